@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"bytes"
@@ -15,6 +15,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	"syncagent/agent/alarm"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
@@ -22,17 +24,6 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// testNetwork is a network with its admin key.
-
-// policy signs a text that lets the named identities do everything, and adds lines.
-
-// testAgent is a whole agent in a folder of its own.
-
-// start runs the agent until stop, or until the test ends.
-
-// fails starts an agent that must not start.
-
-// testLog writes what the agent logs into the test's own log.
 func TestAgentKeepsWhatItAcknowledged(t *testing.T) {
 	a := startAgent(t, nil)
 	if err := a.put("/a/b", "value"); err != nil {
@@ -57,13 +48,13 @@ func TestAgentKeepsWhatItAcknowledged(t *testing.T) {
 }
 
 func TestAgentWithoutPolicy(t *testing.T) {
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a := newTestAgent(t, n)
 	a.start()
-	if e := ErrorOf(a.put("/a", "1")); e.Code != CodeNoPolicy || e.Hint == "" {
+	if e := agent.ErrorOf(a.put("/a", "1")); e.Code != agent.CodeNoPolicy || e.Hint == "" {
 		t.Errorf("put: %+v", e)
 	}
-	if _, err := a.get("/a"); ErrorOf(err).Code != CodeNoPolicy {
+	if _, err := a.get("/a"); agent.ErrorOf(err).Code != agent.CodeNoPolicy {
 		t.Errorf("get: %v", err)
 	}
 	if s := a.status(); len(s.GetAlarms()) != 1 || s.GetAlarms()[0].GetCode() != alarm.CodeNoPolicy {
@@ -71,13 +62,13 @@ func TestAgentWithoutPolicy(t *testing.T) {
 	}
 	apply := func(text []byte) error { return applyPolicy(t.Context(), a.client, text) }
 	identities := map[string]record.PublicKey{"one": a.key}
-	if e := ErrorOf(apply(newTestNetwork(t).policy(1, identities))); e == nil || e.Code != CodeBadPolicy {
+	if e := agent.ErrorOf(apply(agenttest.Genesis().Policy(1, identities))); e == nil || e.Code != agent.CodeBadPolicy {
 		t.Errorf("a policy of another network: %+v", e)
 	}
-	if e := ErrorOf(apply(testNetwork{n.id, newTestNetwork(t).admin}.policy(1, identities))); e == nil || e.Code != CodeBadPolicy {
+	if e := agent.ErrorOf(apply(agenttest.Network{ID: n.ID, Admin: agenttest.Genesis().Admin}.Policy(1, identities))); e == nil || e.Code != agent.CodeBadPolicy {
 		t.Errorf("a policy by another admin: %+v", e)
 	}
-	if err := apply(n.policy(5, identities)); err != nil {
+	if err := apply(n.Policy(5, identities)); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.put("/a", "1"); err != nil {
@@ -86,17 +77,17 @@ func TestAgentWithoutPolicy(t *testing.T) {
 	if s := a.status(); len(s.GetAlarms()) != 0 {
 		t.Errorf("alarms: %v", s.GetAlarms())
 	}
-	if e := ErrorOf(apply(n.policy(4, identities))); e == nil || e.Code != CodePrecondition {
+	if e := agent.ErrorOf(apply(n.Policy(4, identities))); e == nil || e.Code != agent.CodePrecondition {
 		t.Errorf("a lower serial: %+v", e)
 	}
-	if e := ErrorOf(a.put("/.sys/x", "1")); e == nil || e.Code != CodeDenied {
+	if e := agent.ErrorOf(a.put("/.sys/x", "1")); e == nil || e.Code != agent.CodeDenied {
 		t.Errorf("/.sys: %+v", e)
 	}
 }
 
 // A policy file that is no good is an alarm, not the end.
 func TestAgentBadPolicyFile(t *testing.T) {
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a := newTestAgent(t, n)
 	if err := os.WriteFile(a.config.PolicyFile(), []byte("nonsense"), 0o644); err != nil {
 		t.Fatal(err)
@@ -109,7 +100,7 @@ func TestAgentBadPolicyFile(t *testing.T) {
 	if codes != "bad-policy no-policy " {
 		t.Errorf("alarms: %s", codes)
 	}
-	a.apply(n.policy(1, map[string]record.PublicKey{"one": a.key}))
+	a.apply(n.Policy(1, map[string]record.PublicKey{"one": a.key}))
 	eventually(t, "no alarm is left", func() bool { return len(a.status().GetAlarms()) == 0 })
 }
 
@@ -133,7 +124,7 @@ func TestAgentStopsInTimeWithOpenWatches(t *testing.T) {
 
 // What keeps an agent from starting is said with its code and a hint, and the agent that has it goes on.
 func TestAgentRefusesToStart(t *testing.T) {
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	first := newTestAgent(t, n)
 	first.start()
 	id, err := first.client.Agent.ID(t.Context(), connect.NewRequest(&apiv1.IDRequest{}))
@@ -142,18 +133,18 @@ func TestAgentRefusesToStart(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		change func(a *testAgent)
-		code   Code
+		code   agent.Code
 	}{
-		"same data dir":  {func(a *testAgent) { a.config.DataDir = first.config.DataDir }, CodeInUse},
-		"same socket":    {func(a *testAgent) { a.config.API.Socket = first.config.API.Socket }, CodeInUse},
-		"p2p port":       {func(a *testAgent) { a.config.Listen = []string{strings.Split(id.Msg.GetAddrs()[0], "/p2p/")[0]} }, CodeInUse},
-		"no network":     {func(a *testAgent) { a.config.Network = "" }, CodeBadConfig},
-		"bad config":     {func(a *testAgent) { a.config.Log.Level = "loud" }, CodeBadConfig},
-		"no identity":    {func(a *testAgent) { _ = os.Remove(a.config.IdentityFile()) }, CodeNoKeyFile},
-		"loose identity": {func(a *testAgent) { _ = os.Chmod(a.config.IdentityFile(), 0o644) }, CodeBadKeyFile},
+		"same data dir":  {func(a *testAgent) { a.config.DataDir = first.config.DataDir }, agent.CodeInUse},
+		"same socket":    {func(a *testAgent) { a.config.API.Socket = first.config.API.Socket }, agent.CodeInUse},
+		"p2p port":       {func(a *testAgent) { a.config.Listen = []string{strings.Split(id.Msg.GetAddrs()[0], "/p2p/")[0]} }, agent.CodeInUse},
+		"no network":     {func(a *testAgent) { a.config.Network = "" }, agent.CodeBadConfig},
+		"bad config":     {func(a *testAgent) { a.config.Log.Level = "loud" }, agent.CodeBadConfig},
+		"no identity":    {func(a *testAgent) { _ = os.Remove(a.config.IdentityFile()) }, agent.CodeNoKeyFile},
+		"loose identity": {func(a *testAgent) { _ = os.Chmod(a.config.IdentityFile(), 0o644) }, agent.CodeBadKeyFile},
 		"mirror dir": {func(a *testAgent) {
-			a.config.Mirrors = []MirrorConfig{{Prefix: "/a", Dir: filepath.Dir(a.config.File), Mode: "pull"}}
-		}, CodeBadConfig},
+			a.config.Mirrors = []agent.MirrorConfig{{Prefix: "/a", Dir: filepath.Dir(a.config.File), Mode: "pull"}}
+		}, agent.CodeBadConfig},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := newTestAgent(t, n)
@@ -162,7 +153,7 @@ func TestAgentRefusesToStart(t *testing.T) {
 			if codeOf(err) != test.code {
 				t.Fatalf("%v", err)
 			}
-			if e := ErrorOf(err); e.Hint == "" {
+			if e := agent.ErrorOf(err); e.Hint == "" {
 				t.Errorf("no hint: %+v", e)
 			}
 			if _, err := os.Lstat(a.config.API.Socket); a.config.API.Socket != first.config.API.Socket && !os.IsNotExist(err) {
@@ -177,21 +168,21 @@ func TestAgentRefusesToStart(t *testing.T) {
 
 // A data directory belongs to one network.
 func TestAgentWrongNetwork(t *testing.T) {
-	a := newTestAgent(t, newTestNetwork(t))
+	a := newTestAgent(t, agenttest.Genesis())
 	a.start()
 	a.stop()
-	other := newTestNetwork(t)
-	a.config.Network, a.config.Admins = other.id.String(), []string{record.KeyOf(other.admin).String()}
-	if err := a.fails(); err == nil || ErrorOf(err).Hint == "" {
+	other := agenttest.Genesis()
+	a.config.Network, a.config.Admins = other.ID.String(), []string{record.KeyOf(other.Admin).String()}
+	if err := a.fails(); err == nil || agent.ErrorOf(err).Hint == "" {
 		t.Errorf("%v", err)
 	}
 }
 
 func TestAgentReload(t *testing.T) {
-	a := newTestAgent(t, newTestNetwork(t))
+	a := newTestAgent(t, agenttest.Genesis())
 	a.start()
-	levels := new(Levels)
-	a.agent.options.Levels = levels
+	levels := new(agent.Levels)
+	a.agent.Options().Levels = levels
 	c := a.config
 	c.Log.Level, c.Bootstrap, c.API.HTTP = "debug", []string{"127.0.0.1:9"}, ""
 	applied, waiting, err := a.agent.Reload(c)
@@ -202,9 +193,9 @@ func TestAgentReload(t *testing.T) {
 	if err != nil || len(applied) != 0 || len(waiting) != 1 {
 		t.Errorf("again: %v %v %v", applied, waiting, err)
 	}
-	a.agent.options.Load = func() (Config, error) { return c, nil }
+	a.agent.Options().Load = func() (agent.Config, error) { return c, nil }
 	c.Log.Level = "loud"
-	if _, err := a.client.Agent.Reload(t.Context(), connect.NewRequest(&apiv1.ReloadRequest{})); ErrorOf(err).Code != CodeBadConfig {
+	if _, err := a.client.Agent.Reload(t.Context(), connect.NewRequest(&apiv1.ReloadRequest{})); agent.ErrorOf(err).Code != agent.CodeBadConfig {
 		t.Errorf("a bad file by the API: %v", err)
 	}
 	a.agent.ReloadFile()
@@ -224,9 +215,9 @@ func TestAgentReload(t *testing.T) {
 func TestAgentReloadsMirrorsAndLimits(t *testing.T) {
 	a := startAgent(t, nil)
 	base := t.TempDir()
-	mirrorsTo := func(names ...string) (list []MirrorConfig) {
+	mirrorsTo := func(names ...string) (list []agent.MirrorConfig) {
 		for _, name := range names {
-			m := config.Alike[MirrorConfig](config.DefaultMirror())
+			m := config.Alike[agent.MirrorConfig](config.DefaultMirror())
 			m.Name, m.Prefix, m.Dir = name, "/p", filepath.Join(base, name)
 			list = append(list, m)
 		}
@@ -268,13 +259,13 @@ func TestAgentReloadsMirrorsAndLimits(t *testing.T) {
 
 	c.Limits.Watches = 1
 	reload("limits.watches")
-	for i, want := range []Code{"", CodeBusy} {
+	for i, want := range []agent.Code{"", agent.CodeBusy} {
 		stream, err := a.client.KV.Watch(context.Background(), connect.NewRequest(&apiv1.WatchRequest{Prefixes: []string{"/"}}))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer stream.Close() //nolint:errcheck // it is only there
-		if ok := stream.Receive(); ok != (want == "") || !ok && ErrorOf(stream.Err()).Code != want {
+		if ok := stream.Receive(); ok != (want == "") || !ok && agent.ErrorOf(stream.Err()).Code != want {
 			t.Errorf("watch %d: %v", i, stream.Err())
 		}
 	}
@@ -283,16 +274,16 @@ func TestAgentReloadsMirrorsAndLimits(t *testing.T) {
 // Two agents with a mirror each: what is put on one becomes a file on the other, and its trigger runs.
 func TestAgentsReplicateAndMirror(t *testing.T) {
 	t.Parallel()
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	one, two := newTestAgent(t, n), newTestAgent(t, n)
-	policy := n.policy(1, map[string]record.PublicKey{"one": one.key, "two": two.key})
+	policy := n.Policy(1, map[string]record.PublicKey{"one": one.key, "two": two.key})
 	if err := os.WriteFile(one.config.PolicyFile(), policy, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	one.start()
 	two.config.Bootstrap = one.addresses()
 	dir, triggers := filepath.Join(t.TempDir(), "out"), t.TempDir()
-	two.config.Mirrors = []MirrorConfig{{Name: "m", Prefix: "/certs", Dir: dir, Mode: "pull", TriggersDir: triggers}}
+	two.config.Mirrors = []agent.MirrorConfig{{Name: "m", Prefix: "/certs", Dir: dir, Mode: "pull", TriggersDir: triggers}}
 	if err := os.Chmod(triggers, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -332,7 +323,7 @@ func TestAgentNotifiesSystemd(t *testing.T) {
 	defer conn.Close() //nolint:errcheck // the test is over then
 	t.Setenv("NOTIFY_SOCKET", socket)
 	t.Setenv("WATCHDOG_USEC", "300000")
-	a := newTestAgent(t, newTestNetwork(t))
+	a := newTestAgent(t, agenttest.Genesis())
 	a.start()
 	receive := func(want string) {
 		t.Helper()
@@ -358,9 +349,9 @@ func TestAgentNotifiesSystemd(t *testing.T) {
 
 // The metrics of all parts fit into one registry, and can be gathered.
 func TestAgentMetrics(t *testing.T) {
-	a := newTestAgent(t, newTestNetwork(t))
+	a := newTestAgent(t, agenttest.Genesis())
 	a.start()
-	response, err := http.Get("http://" + a.agent.running.http.Addr().String() + "/metrics")
+	response, err := http.Get("http://" + a.agent.HTTPAddr() + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}

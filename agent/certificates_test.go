@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"bytes"
@@ -12,25 +12,26 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/agent"
 	"syncagent/agent/certs"
 	"syncagent/agent/config"
 )
 
 func TestAlarmOfMirroredCertificates(t *testing.T) {
 	t.Parallel()
-	files := CertFiles{Cert: filepath.Join(t.TempDir(), "tls.crt"), Key: filepath.Join(t.TempDir(), "tls.key")}
+	files := agent.CertFiles{Cert: filepath.Join(t.TempDir(), "tls.crt"), Key: filepath.Join(t.TempDir(), "tls.key")}
 	// It began an hour ago: less than a quarter of its life is left.
-	if err := CreateAuthority(files, "test", 10*time.Minute); err != nil {
+	if err := agent.CreateAuthority(files, "test", 10*time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(files.Cert)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := startAgent(t, func(c *Config) {
-		m := config.Alike[MirrorConfig](config.DefaultMirror())
+	a := startAgent(t, func(c *agent.Config) {
+		m := config.Alike[agent.MirrorConfig](config.DefaultMirror())
 		m.Prefix, m.Dir = "/certs", t.TempDir()
-		c.Mirrors = []MirrorConfig{m}
+		c.Mirrors = []agent.MirrorConfig{m}
 	})
 	for _, path := range []string{"/certs/web/tls.crt", "/elsewhere/tls.crt"} {
 		if err := a.put(path, string(text)); err != nil {

@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"errors"
@@ -10,6 +10,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/p2p"
@@ -24,7 +26,7 @@ func newWritingAgent(t *testing.T, names ...string) *testAgent {
 	a := newMember(t)
 	base := t.TempDir()
 	for _, name := range names {
-		m := config.Alike[MirrorConfig](config.DefaultMirror())
+		m := config.Alike[agent.MirrorConfig](config.DefaultMirror())
 		m.Name, m.Prefix, m.Dir = name, "/"+name, filepath.Join(base, name)
 		a.config.Mirrors = append(a.config.Mirrors, m)
 	}
@@ -56,9 +58,9 @@ func TestAgentStartsWithoutWhatTheHostLacks(t *testing.T) {
 	}
 	triggers := t.TempDir()
 	c.Mirrors[3].TriggersDir = filepath.Join(triggers, "missing")
-	c.Triggers = []TriggerConfig{{Name: "x", Path: "/none", Command: []string{"true"}, User: nobodyHere}}
-	c.Mirrors = append(c.Mirrors, MirrorConfig{Name: "none", Prefix: "/none", Dir: filepath.Join(base, "none"), Mode: "pull"})
-	c.LocalRules = []LocalRuleConfig{{Group: nobodyHere, Rules: []string{"/ rw"}}}
+	c.Triggers = []agent.TriggerConfig{{Name: "x", Path: "/none", Command: []string{"true"}, User: nobodyHere}}
+	c.Mirrors = append(c.Mirrors, agent.MirrorConfig{Name: "none", Prefix: "/none", Dir: filepath.Join(base, "none"), Mode: "pull"})
+	c.LocalRules = []agent.LocalRuleConfig{{Group: nobodyHere, Rules: []string{"/ rw"}}}
 	c.API.SocketGroup, c.API.HTTP = nobodyHere, "203.0.113.77:0"
 	a.start()
 
@@ -90,7 +92,7 @@ func TestAgentStartsWithoutWhatTheHostLacks(t *testing.T) {
 	if err := os.Remove(c.Mirrors[2].Dir); err != nil {
 		t.Fatal(err)
 	}
-	a.agent.running.mirrors.Retry()
+	a.agent.RetryMirrors()
 	eventually(t, "the trigger ran", func() bool { _, err := os.Stat(ran); return err == nil })
 	eventually(t, "the alarms ended", func() bool {
 		return !slices.Contains(a.alarms(), "mirror-failing linked") && !slices.Contains(a.alarms(), "trigger-files triggered")
@@ -124,21 +126,21 @@ func TestTriggerMendedWhileTheAgentIsDown(t *testing.T) {
 func TestReloadOfAFileThatIsNotIts(t *testing.T) {
 	a := newWritingAgent(t, "one")
 	a.start()
-	var next Config
-	a.agent.options.Load = func() (Config, error) { return next, nil }
-	for name, change := range map[string]func(*Config){
-		"empty":           func(c *Config) { file := c.File; *c = DefaultConfig(); c.File = file },
-		"without network": func(c *Config) { c.Network = "" },
-		"without admins":  func(c *Config) { c.Admins = nil },
-		"another network": func(c *Config) { c.Network = newTestNetwork(t).id.String() },
-		"a new owner that is missing": func(c *Config) {
+	var next agent.Config
+	a.agent.Options().Load = func() (agent.Config, error) { return next, nil }
+	for name, change := range map[string]func(*agent.Config){
+		"empty":           func(c *agent.Config) { file := c.File; *c = agent.DefaultConfig(); c.File = file },
+		"without network": func(c *agent.Config) { c.Network = "" },
+		"without admins":  func(c *agent.Config) { c.Admins = nil },
+		"another network": func(c *agent.Config) { c.Network = agenttest.Genesis().ID.String() },
+		"a new owner that is missing": func(c *agent.Config) {
 			c.Mirrors = slices.Clone(c.Mirrors)
 			c.Mirrors[0].Owner = nobodyHere
 		},
 	} {
 		next = a.config
 		change(&next)
-		if _, err := a.client.Agent.Reload(t.Context(), connect.NewRequest(&apiv1.ReloadRequest{})); ErrorOf(err).Code != CodeBadConfig {
+		if _, err := a.client.Agent.Reload(t.Context(), connect.NewRequest(&apiv1.ReloadRequest{})); agent.ErrorOf(err).Code != agent.CodeBadConfig {
 			t.Errorf("%s: %v", name, err)
 		}
 		if alarms := a.alarms(); !slices.Equal(alarms, []string{"bad-reload "}) || len(a.status().GetMirrors()) != 1 {
@@ -156,11 +158,11 @@ func TestReloadOfAFileThatIsNotIts(t *testing.T) {
 func TestReloadNamesWhatGoes(t *testing.T) {
 	a := newWritingAgent(t, "one", "two", "owned")
 	a.config.Mirrors[2].Owner = nobodyHere
-	a.config.Triggers = []TriggerConfig{{Name: "nginx", Path: "/one", Command: []string{"true"}}}
-	a.config.LocalRules = []LocalRuleConfig{{User: "54321", Rules: []string{"/one rw", "control"}}, {Group: nobodyHere, As: "web"}}
+	a.config.Triggers = []agent.TriggerConfig{{Name: "nginx", Path: "/one", Command: []string{"true"}}}
+	a.config.LocalRules = []agent.LocalRuleConfig{{User: "54321", Rules: []string{"/one rw", "control"}}, {Group: nobodyHere, As: "web"}}
 	a.start()
 	next := a.config
-	a.agent.options.Load = func() (Config, error) { return next, nil }
+	a.agent.Options().Load = func() (agent.Config, error) { return next, nil }
 	reload := func() *apiv1.ReloadResponse {
 		t.Helper()
 		r, err := a.client.Agent.Reload(t.Context(), connect.NewRequest(&apiv1.ReloadRequest{}))
@@ -182,7 +184,7 @@ func TestReloadNamesWhatGoes(t *testing.T) {
 	if w := reload().GetWarnings(); len(w) == 0 || !strings.Contains(w[0], "no local rule is left") {
 		t.Errorf("warnings %q", w)
 	}
-	if list := a.agent.Alarms().List(); slices.ContainsFunc(list, func(a Alarm) bool { return a.Code == p2p.AlarmClosed }) {
+	if list := a.agent.Alarms().List(); slices.ContainsFunc(list, func(a agent.Alarm) bool { return a.Code == p2p.AlarmClosed }) {
 		t.Errorf("alarms about rules that are gone: %v", list)
 	}
 }

@@ -1,40 +1,42 @@
-package agent
+package agent_test
 
 import (
 	"slices"
 	"strings"
 	"testing"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	"syncagent/crdtstore/record"
 )
 
 // TestDoctorAsksAnAgent asks a whole agent at its TCP and its QUIC port, and reports addresses that lead to another agent than
 // the one that they name.
 func TestDoctorAsksAnAgent(t *testing.T) {
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a := newTestAgent(t, n)
 	a.config.Listen = append(a.config.Listen, "/ip4/127.0.0.1/udp/0/quic-v1")
 	a.start()
 	other := record.KeyOf(newKey(t)).String()
 	c := a.config
-	for _, address := range a.agent.running.node.Addrs() {
+	for _, address := range a.agent.Addrs() {
 		at, _, _ := strings.Cut(address, "/p2p/")
 		c.Bootstrap = append(c.Bootstrap, address, at+"/p2p/"+other)
 	}
-	said := map[Severity]int{}
+	said := map[agent.Severity]int{}
 	eventually(t, "an agent that takes connections", func() bool { // it hangs up while it starts
 		clear(said)
-		findings := Diagnose(t.Context(), c, a.client, "test")
+		findings := agent.Diagnose(t.Context(), c, a.client, "test")
 		for _, f := range findings {
 			if f.Check == "bootstrap" {
 				said[f.Severity]++
 			}
 		}
-		return said[SeverityWarn] == 2 && !slices.ContainsFunc(findings, func(f Finding) bool {
-			return f.Severity == SeverityFail && f.Check != "alarm" // it has no policy
+		return said[agent.SeverityWarn] == 2 && !slices.ContainsFunc(findings, func(f agent.Finding) bool {
+			return f.Severity == agent.SeverityFail && f.Check != "alarm" // it has no policy
 		})
 	})
-	if len(said) != 2 || said[SeverityOK] != 2 {
+	if len(said) != 2 || said[agent.SeverityOK] != 2 {
 		t.Errorf("found %v, want two addresses that are right and two that lead elsewhere", said)
 	}
 }

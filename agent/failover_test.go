@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 )
@@ -20,7 +22,7 @@ type followed struct {
 	faults chan string
 }
 
-func follow(t *testing.T, c *Client, prefix string) followed {
+func follow(t *testing.T, c *agent.Client, prefix string) followed {
 	t.Helper()
 	f := followed{make(chan map[string]string, 1), make(chan string, 100)}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -65,7 +67,7 @@ func follow(t *testing.T, c *Client, prefix string) followed {
 			f.state <- now
 			return nil
 		})
-		if !errors.Is(err, context.Canceled) && ErrorOf(err).Code != CodeCanceled {
+		if !errors.Is(err, context.Canceled) && agent.ErrorOf(err).Code != agent.CodeCanceled {
 			f.faults <- fmt.Sprintf("follow ended: %v", err)
 		}
 	}()
@@ -132,9 +134,9 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // that goes back.
 func TestG12_FollowGoesOnWithAnotherAgent(t *testing.T) {
 	t.Parallel()
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a, b := newTestAgent(t, n), newTestAgent(t, n)
-	policy := n.policy(1, map[string]record.PublicKey{"a": a.key, "b": b.key})
+	policy := n.Policy(1, map[string]record.PublicKey{"a": a.key, "b": b.key})
 	a.start()
 	a.config.Listen = []string{strings.Split(a.addresses()[0], "/p2p/")[0]} // the same after a restart
 	b.config.Bootstrap = a.addresses()
@@ -148,7 +150,7 @@ func TestG12_FollowGoesOnWithAnotherAgent(t *testing.T) {
 	a.mustPut("/f/old", "1")
 	eventually(t, "b has it", same)
 
-	c, err := Dial(a.config.API.Socket, b.config.API.Socket)
+	c, err := agent.Dial(a.config.API.Socket, b.config.API.Socket)
 	if err != nil {
 		t.Fatal(err)
 	}

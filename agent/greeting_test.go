@@ -1,10 +1,11 @@
-package agent
+package agent_test
 
 import (
 	"testing"
 
 	"connectrpc.com/connect"
 
+	"syncagent/agent"
 	apiv1 "syncagent/agent/api/v1"
 )
 
@@ -14,16 +15,16 @@ func TestRefusedCertificateIsSaid(t *testing.T) {
 	t.Parallel()
 	a := newTLSAgent(t)
 	stranger := a.dir + "/stranger.key"
-	if _, err := CreateKey(stranger); err != nil {
+	if _, err := agent.CreateKey(stranger); err != nil {
 		t.Fatal(err)
 	}
 	for n := range 100 {
-		c, err := DialTargets(Target{Address: a.url, Key: stranger, CA: a.config.API.TLS.ClientCA})
+		c, err := agent.DialTargets(agent.Target{Address: a.url, Key: stranger, CA: a.config.API.TLS.ClientCA})
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, err = c.KV.Put(t.Context(), connect.NewRequest(&apiv1.PutRequest{Path: "/certs/web", Value: make([]byte, 100<<10)}))
-		if e := ErrorOf(err); e == nil || e.Code != CodeDenied {
+		if e := agent.ErrorOf(err); e == nil || e.Code != agent.CodeDenied {
 			t.Errorf("try %d: %v", n, err)
 		}
 		c.Close()

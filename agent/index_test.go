@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"slices"
@@ -6,6 +6,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 )
@@ -34,12 +36,12 @@ func (a *testAgent) finds(index, value string, want ...string) {
 }
 
 func TestIndexFollowsTheView(t *testing.T) {
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a := newTestAgent(t, n)
-	a.config.Indexes = []IndexConfig{{Name: "owner", Prefix: "/s", JSON: "meta.owner"}, {Name: "host", Prefix: "/hosts", Segment: 2}}
+	a.config.Indexes = []agent.IndexConfig{{Name: "owner", Prefix: "/s", JSON: "meta.owner"}, {Name: "host", Prefix: "/hosts", Segment: 2}}
 	all := func(serial int, lines ...string) {
 		t.Helper()
-		policy := n.policy(serial, map[string]record.PublicKey{"a": a.key}, lines...)
+		policy := n.Policy(serial, map[string]record.PublicKey{"a": a.key}, lines...)
 		a.apply(policy)
 	}
 	a.start()
@@ -69,14 +71,14 @@ func TestIndexFollowsTheView(t *testing.T) {
 		t.Errorf("status %v", x)
 	}
 	for _, wrong := range []*apiv1.ListRequest{{Index: "none", IndexValue: "x"}, {IndexValue: "x"}} {
-		if _, err := a.found(wrong); ErrorOf(err) == nil || ErrorOf(err).Code != CodeBadRequest {
+		if _, err := a.found(wrong); agent.ErrorOf(err) == nil || agent.ErrorOf(err).Code != agent.CodeBadRequest {
 			t.Errorf("%v: %v", wrong, err)
 		}
 	}
 
 	// A reload changes what is asked for, a restart nothing.
 	next := a.config
-	next.Indexes = []IndexConfig{{Name: "owner", Prefix: "/", JSON: "meta.owner"}}
+	next.Indexes = []agent.IndexConfig{{Name: "owner", Prefix: "/", JSON: "meta.owner"}}
 	if applied, _, err := a.agent.Reload(next); err != nil || !slices.Contains(applied, "indexes") {
 		t.Errorf("%v %v", applied, err)
 	}

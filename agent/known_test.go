@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
@@ -14,14 +16,14 @@ import (
 // An agent knows of what it shows, of what came before, of what was deleted, and of what the policy does not allow any
 // more; it does not know of what it never got.
 func TestKnown(t *testing.T) {
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a := newTestAgent(t, n)
 	a.start()
-	a.apply(n.policy(1, map[string]record.PublicKey{"a": a.key}))
+	a.apply(n.Policy(1, map[string]record.PublicKey{"a": a.key}))
 	before := a.mustPut("/f/a", "1")
 	shown, gone, revoked := a.mustPut("/f/a", "2"), a.mustPut("/f/gone", "1"), a.mustPut("/g", "1")
 	a.remove("/f/gone")
-	a.apply(n.policy(2, nil, fmt.Sprintf("identity a %s", a.key), "a peer", "a / read", "a /f write"))
+	a.apply(n.Policy(2, nil, fmt.Sprintf("identity a %s", a.key), "a peer", "a / read", "a /f write"))
 	eventually(t, "the policy is applied", func() bool { return a.version("/g") == "" })
 
 	var asked []*apiv1.KnownRequest_Version
@@ -50,7 +52,7 @@ func TestKnown(t *testing.T) {
 		"too many": asked, "no path": {{Version: shown}}, "no index": {{Path: "/f/a", Version: shown[:len(shown)-4]}}, "no version": {{Path: "/f/a"}},
 	} {
 		_, err := a.client.KV.Known(t.Context(), connect.NewRequest(&apiv1.KnownRequest{Versions: faulty}))
-		if e := ErrorOf(err); e == nil || e.Code != CodeBadRequest && e.Code != CodeBadPath {
+		if e := agent.ErrorOf(err); e == nil || e.Code != agent.CodeBadRequest && e.Code != agent.CodeBadPath {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"context"
@@ -19,6 +19,8 @@ import (
 	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/crdtstore/record"
@@ -54,22 +56,22 @@ func (s somebody) dial(file string) (c net.Conn, err error) {
 }
 
 // client returns clients of the agent whose connections that user opens.
-func (s somebody) client(t *testing.T, file string) (*Client, *http.Client) {
+func (s somebody) client(t *testing.T, file string) (*agent.Client, *http.Client) {
 	t.Helper()
 	transport := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return s.dial(file) }}
 	t.Cleanup(transport.CloseIdleConnections)
 	h := &http.Client{Transport: transport}
-	return &Client{
+	return &agent.Client{
 		KV: apiv1connect.NewKVClient(h, "http://agent"), Agent: apiv1connect.NewAgentClient(h, "http://agent"),
 		Policy: apiv1connect.NewPolicyClient(h, "http://agent"),
 	}, h
 }
 
-func codeOfCall[T any](_ T, err error) Code {
+func codeOfCall[T any](_ T, err error) agent.Code {
 	if err == nil {
 		return ""
 	}
-	return ErrorOf(err).Code
+	return agent.ErrorOf(err).Code
 }
 
 // Rules for users and groups of the host narrow who opens the socket, and change by a reload.
@@ -77,12 +79,12 @@ func TestSocketOpenedByAnotherUser(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("acting as other users needs root")
 	}
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a := newTestAgent(t, n)
 	grafana := record.PublicKey(newKey(t).Public().(ed25519.PublicKey))
 	policy := func(serial int, lines ...string) []byte {
 		lines = append(lines, "identity grafana "+grafana.String())
-		return n.policy(serial, map[string]record.PublicKey{"web1": a.key}, lines...)
+		return n.Policy(serial, map[string]record.PublicKey{"web1": a.key}, lines...)
 	}
 	if err := os.WriteFile(a.config.PolicyFile(), policy(1, "grafana /metrics read"), 0o600); err != nil {
 		t.Fatal(err)
@@ -96,11 +98,11 @@ func TestSocketOpenedByAnotherUser(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	a.config.API.Socket, a.config.API.SocketMode = filepath.Join(dir, "s"), 0o666
-	a.config.LocalRules = []LocalRuleConfig{
+	a.config.LocalRules = []agent.LocalRuleConfig{
 		{User: "54321", Rules: []string{"/certs rw"}},
 		{Group: "54400", As: "grafana"},
 	}
-	a.client, err = Dial(a.config.API.Socket)
+	a.client, err = agent.Dial(a.config.API.Socket)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,10 +113,10 @@ func TestSocketOpenedByAnotherUser(t *testing.T) {
 		}
 	}
 	ctx := t.Context()
-	get := func(c *Client, path string) Code {
+	get := func(c *agent.Client, path string) agent.Code {
 		return codeOfCall(c.KV.Get(ctx, connect.NewRequest(&apiv1.GetRequest{Path: path})))
 	}
-	want := func(what string, got, want Code) {
+	want := func(what string, got, want agent.Code) {
 		t.Helper()
 		if got != want {
 			t.Errorf("%s: %q, want %q", what, got, want)
@@ -122,16 +124,16 @@ func TestSocketOpenedByAnotherUser(t *testing.T) {
 	}
 	deploy, _ := somebody{uid: 54321, gid: 54321}.client(t, a.config.API.Socket)
 	want("read by rule", get(deploy, "/certs/a"), "")
-	want("read beside the rule", get(deploy, "/certs2/a"), CodeDenied)
+	want("read beside the rule", get(deploy, "/certs2/a"), agent.CodeDenied)
 	want("write by rule", codeOfCall(deploy.KV.Put(ctx, put("/certs/b", "v"))), "")
-	want("write beside the rule", codeOfCall(deploy.KV.Put(ctx, put("/metrics/b", "v"))), CodeDenied)
-	want("control", codeOfCall(deploy.Agent.PausePeers(ctx, connect.NewRequest(&apiv1.PausePeersRequest{}))), CodeDenied)
+	want("write beside the rule", codeOfCall(deploy.KV.Put(ctx, put("/metrics/b", "v"))), agent.CodeDenied)
+	want("control", codeOfCall(deploy.Agent.PausePeers(ctx, connect.NewRequest(&apiv1.PausePeersRequest{}))), agent.CodeDenied)
 	graph, _ := somebody{uid: 54322, gid: 54322, groups: []uint32{54400}}.client(t, a.config.API.Socket)
 	want("read as an identity", get(graph, "/metrics/a"), "")
-	want("read beside the identity", get(graph, "/certs/a"), CodeDenied)
-	want("write as an identity that reads", codeOfCall(graph.KV.Put(ctx, put("/metrics/b", "v"))), CodeDenied)
+	want("read beside the identity", get(graph, "/certs/a"), agent.CodeDenied)
+	want("write as an identity that reads", codeOfCall(graph.KV.Put(ctx, put("/metrics/b", "v"))), agent.CodeDenied)
 	stranger, plain := somebody{uid: 54323, gid: 54323}.client(t, a.config.API.Socket)
-	want("read by a stranger", get(stranger, "/certs/a"), CodeDenied)
+	want("read by a stranger", get(stranger, "/certs/a"), agent.CodeDenied)
 	for _, path := range []string{"/v1/kv/certs/a", "/", "/metrics", "/debug/pprof/"} {
 		if r, err := plain.Get("http://agent" + path); err != nil || r.StatusCode != http.StatusForbidden {
 			t.Errorf("%s for a stranger: %v %v", path, r, err)
@@ -147,9 +149,9 @@ func TestSocketOpenedByAnotherUser(t *testing.T) {
 	if err := applyPolicy(ctx, a.client, policy(2)); err != nil {
 		t.Fatal(err)
 	}
-	want("read as an identity without the right", get(graph, "/metrics/a"), CodeDenied)
+	want("read as an identity without the right", get(graph, "/metrics/a"), agent.CodeDenied)
 	c := a.config
-	c.LocalRules = []LocalRuleConfig{{User: "54323", Rules: []string{"/certs read"}}}
+	c.LocalRules = []agent.LocalRuleConfig{{User: "54323", Rules: []string{"/certs read"}}}
 	if applied, _, err := a.agent.Reload(c); err != nil || !slices.Equal(applied, []string{"local_rules"}) {
 		t.Fatalf("%q %v", applied, err)
 	}
@@ -157,10 +159,10 @@ func TestSocketOpenedByAnotherUser(t *testing.T) {
 	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("the connection of who has no rule any more: %v", err)
 	}
-	eventually(t, "the new rules count", func() bool { return get(stranger, "/certs/a") == "" && get(deploy, "/certs/a") == CodeDenied })
+	eventually(t, "the new rules count", func() bool { return get(stranger, "/certs/a") == "" && get(deploy, "/certs/a") == agent.CodeDenied })
 }
 
-func applyPolicy(ctx context.Context, c *Client, signed []byte) error {
+func applyPolicy(ctx context.Context, c *agent.Client, signed []byte) error {
 	_, err := c.Policy.Apply(ctx, connect.NewRequest(&apiv1.ApplyRequest{Signed: signed}))
 	return err
 }

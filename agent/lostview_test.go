@@ -1,10 +1,12 @@
-package agent
+package agent_test
 
 import (
 	"os"
 	"path/filepath"
 	"testing"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	"syncagent/agent/config"
 	"syncagent/crdtstore/record"
 )
@@ -12,12 +14,12 @@ import (
 // A store that was moved away is empty until other agents have filled it: nothing that it does not know of is taken for
 // deleted.
 func TestMirrorOfAnEmptiedStoreKeepsItsFiles(t *testing.T) {
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a := newTestAgent(t, n)
-	m := config.Alike[MirrorConfig](config.DefaultMirror())
+	m := config.Alike[agent.MirrorConfig](config.DefaultMirror())
 	m.Prefix, m.Dir = "/p", filepath.Join(t.TempDir(), "out")
-	a.config.Mirrors = []MirrorConfig{m}
-	policy := n.policy(1, map[string]record.PublicKey{"a": a.key})
+	a.config.Mirrors = []agent.MirrorConfig{m}
+	policy := n.Policy(1, map[string]record.PublicKey{"a": a.key})
 	a.start()
 	a.apply(policy)
 	a.mustPut("/p/cert", "1")

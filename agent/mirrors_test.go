@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"syncagent/agent"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 )
@@ -28,13 +29,13 @@ func TestMirrorCommandsOfTheConfiguration(t *testing.T) {
 	dir := filepath.Join(out, "m")
 	note := func(file string) []string { return []string{"/bin/sh", "-c", "cat >> " + filepath.Join(out, file)} }
 	read := func(file string) string { b, _ := os.ReadFile(filepath.Join(out, file)); return string(b) }
-	a := startAgent(t, func(c *Config) {
-		c.Mirrors = []MirrorConfig{
+	a := startAgent(t, func(c *agent.Config) {
+		c.Mirrors = []agent.MirrorConfig{
 			{Name: "m", Prefix: "/m", Dir: dir, Mode: "pull", Exclude: []string{"*.bak"}, OnChange: note("changed"),
 				Check: []string{"/bin/sh", "-c", `! grep -rq bad "$SYNCAGENT_STAGED"`}},
 			{Name: "r", Prefix: "/r", Dir: filepath.Join(out, "r"), Mode: "pull", OnChange: []string{"/bin/sh", "-c", `! grep -rq wrong "$SYNCAGENT_DIR"`}, Rollback: true},
 		}
-		c.Triggers = []TriggerConfig{
+		c.Triggers = []agent.TriggerConfig{
 			{Path: "/m/sub", Command: note("sub")},
 			{Name: "fails", Path: "/", Command: []string{"false"}, Retries: 1},
 		}
@@ -71,8 +72,8 @@ func TestMirrorCommandsOfTheConfiguration(t *testing.T) {
 func TestHeldRemovalsAreConfirmed(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "m")
-	a := startAgent(t, func(c *Config) {
-		c.Mirrors = []MirrorConfig{{Prefix: "/m", Dir: dir, Mode: "pull", MaxDelete: 0.1}}
+	a := startAgent(t, func(c *agent.Config) {
+		c.Mirrors = []agent.MirrorConfig{{Prefix: "/m", Dir: dir, Mode: "pull", MaxDelete: 0.1}}
 	})
 	count := func() int { all, _ := filepath.Glob(filepath.Join(dir, "f*")); return len(all) }
 	batch := func(op func(path string) *apiv1.Op) {
@@ -96,10 +97,10 @@ func TestHeldRemovalsAreConfirmed(t *testing.T) {
 		return &apiv1.Op{Op: &apiv1.Op_Put{Put: &apiv1.PutRequest{Path: p, Value: []byte("x")}}}
 	})
 	eventually(t, "filled", func() bool { return count() == 30 })
-	if _, err := confirm("/m"); ErrorOf(err) == nil || ErrorOf(err).Code != CodePrecondition {
+	if _, err := confirm("/m"); agent.ErrorOf(err) == nil || agent.ErrorOf(err).Code != agent.CodePrecondition {
 		t.Errorf("confirmed what is not held: %v", err)
 	}
-	if _, err := confirm("nope"); ErrorOf(err) == nil || ErrorOf(err).Code != CodeNotFound || !strings.Contains(ErrorOf(err).Hint, "/m") {
+	if _, err := confirm("nope"); agent.ErrorOf(err) == nil || agent.ErrorOf(err).Code != agent.CodeNotFound || !strings.Contains(agent.ErrorOf(err).Hint, "/m") {
 		t.Errorf("confirmed a mirror that is not there: %v", err)
 	}
 	batch(func(p string) *apiv1.Op {
@@ -118,9 +119,9 @@ func TestMirrorsPushAndGoBothWays(t *testing.T) {
 	t.Parallel()
 	top := t.TempDir()
 	left, right, pushed := filepath.Join(top, "left"), filepath.Join(top, "right"), filepath.Join(top, "pushed")
-	a := startAgent(t, func(c *Config) {
+	a := startAgent(t, func(c *agent.Config) {
 		c.Limits.Value = 4 << 20
-		c.Mirrors = []MirrorConfig{
+		c.Mirrors = []agent.MirrorConfig{
 			{Name: "left", Prefix: "/shared", Dir: left, Mode: "both", PreserveMode: true, ConflictCopy: true},
 			{Name: "right", Prefix: "/shared", Dir: right, Mode: "both", PreserveMode: true},
 			{Name: "pushed", Prefix: "/pushed", Dir: pushed, Mode: "push"},

@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"flag"
@@ -11,6 +11,9 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 )
 
 // knownMetrics returns the name of every metric that an agent can have, with its help where it is one of ours.
@@ -18,11 +21,11 @@ func knownMetrics(t *testing.T) map[string]string {
 	t.Helper()
 	known := map[string]string{}
 	// Those with a fixed description, also if they have no value yet, from a whole agent.
-	a := newTestAgent(t, newTestNetwork(t))
+	a := newTestAgent(t, agenttest.Genesis())
 	a.start()
 	descs := make(chan *prometheus.Desc)
 	go func() {
-		a.agent.running.metrics.registry.Describe(descs)
+		a.agent.Registry().Describe(descs)
 		close(descs)
 	}()
 	for d := range descs {
@@ -30,10 +33,10 @@ func knownMetrics(t *testing.T) map[string]string {
 		known[m[1]] = m[2]
 	}
 	// Those that depend on what there is, from one that has a peer, a mirror and an alarm.
-	a = newFleet(t, 2, nil, func(_ int, c *Config) { mirrorTo(c, "true") })[0]
+	a = newFleet(t, 2, nil, func(_ int, c *agent.Config) { mirrorTo(c, "true") })[0]
 	a.agent.Alarms().Raise("paused", "", "m")
 	eventually(t, "the clock of the peer is known", func() bool {
-		families, err := a.agent.running.metrics.registry.Gather()
+		families, err := a.agent.Registry().Gather()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,26 +1,27 @@
-package agent
+package agent_test
 
 import (
 	"bytes"
 	"reflect"
 	"testing"
 
+	"syncagent/agent"
 	"syncagent/agent/config"
 )
 
 // Every setting survives on its way between the released types and those of package config.
 func TestReleasedConfigHoldsEverySetting(t *testing.T) {
 	t.Parallel()
-	var c Config
+	var c agent.Config
 	number := int64(0)
 	fill(reflect.ValueOf(&c).Elem(), &number)
-	if back := ConfigOf(*c.own()); !reflect.DeepEqual(back, c) {
+	if back := agent.ConfigOf(*c.Own()); !reflect.DeepEqual(back, c) {
 		t.Errorf("there and back:\n%+v\nwant\n%+v", back, c)
 	}
-	if got, want := c.Render(), c.own().Render(); !bytes.Equal(got, want) || len(got) < 1000 {
+	if got, want := c.Render(), c.Own().Render(); !bytes.Equal(got, want) || len(got) < 1000 {
 		t.Errorf("rendered as\n%s\nwant\n%s", got, want)
 	}
-	if d := DefaultConfig(); !reflect.DeepEqual(*d.own(), config.Default()) {
+	if d := agent.DefaultConfig(); !reflect.DeepEqual(*d.Own(), config.Default()) {
 		t.Errorf("defaults %+v", d)
 	}
 }

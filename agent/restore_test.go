@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"bytes"
@@ -8,6 +8,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 )
@@ -16,11 +18,11 @@ import (
 // only dead addresses and an old policy, and still brings what it wrote after the backup.
 func TestHostComesBackAfterRestore(t *testing.T) {
 	t.Parallel()
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a, b, restored := newTestAgent(t, n), newTestAgent(t, n), newTestAgent(t, n)
 	members := map[string]record.PublicKey{"a": a.key, "b": b.key}
 	for _, one := range []*testAgent{a, b} {
-		if err := os.WriteFile(one.config.PolicyFile(), n.policy(1, members), 0o644); err != nil {
+		if err := os.WriteFile(one.config.PolicyFile(), n.Policy(1, members), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -49,13 +51,13 @@ func TestHostComesBackAfterRestore(t *testing.T) {
 	b.stop()
 	a.stop()
 
-	from, err := OpenBackup(&backup)
+	from, err := agent.OpenBackup(&backup)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer from.Close()
 	members["restored"] = restored.key
-	if _, err := from.Restore(t.Context(), restored.config, n.policy(2, members)); err != nil {
+	if _, err := from.Restore(t.Context(), restored.config, n.Policy(2, members)); err != nil {
 		t.Fatal(err)
 	}
 	restored.start()

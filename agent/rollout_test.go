@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"fmt"
@@ -11,6 +11,8 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/crdtstore/record"
@@ -18,16 +20,16 @@ import (
 )
 
 // newFleet starts agents web0, web1, ... that know each other; change may set them up before.
-func newFleet(t *testing.T, count int, lines []string, change func(i int, c *Config)) []*testAgent {
+func newFleet(t *testing.T, count int, lines []string, change func(i int, c *agent.Config)) []*testAgent {
 	t.Helper()
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	agents, identities := make([]*testAgent, count), map[string]record.PublicKey{}
 	for i := range agents {
 		agents[i] = newTestAgent(t, n)
 		agents[i].config.Name = fmt.Sprintf("web%d", i)
 		identities[agents[i].config.Name] = agents[i].key
 	}
-	policy := n.policy(1, identities, lines...)
+	policy := n.Policy(1, identities, lines...)
 	for i, a := range agents {
 		if change != nil {
 			change(i, &a.config)
@@ -55,8 +57,8 @@ func newFleet(t *testing.T, count int, lines []string, change func(i int, c *Con
 }
 
 // mirrorTo adds a mirror of /certs with a command after changes.
-func mirrorTo(c *Config, command string) {
-	m := config.Alike[MirrorConfig](config.DefaultMirror())
+func mirrorTo(c *agent.Config, command string) {
+	m := config.Alike[agent.MirrorConfig](config.DefaultMirror())
 	m.Name, m.Prefix, m.Dir = "certs", "/certs", filepath.Join(filepath.Dir(c.File), "certs")
 	m.OnChange = []string{"/bin/sh", "-c", command}
 	c.Mirrors = append(c.Mirrors, m)
@@ -67,7 +69,7 @@ func mirrorTo(c *Config, command string) {
 func TestWaitNamesWhoseTriggerFails(t *testing.T) {
 	t.Parallel()
 	broken := filepath.Join(t.TempDir(), "broken")
-	agents := newFleet(t, 4, nil, func(i int, c *Config) {
+	agents := newFleet(t, 4, nil, func(i int, c *agent.Config) {
 		switch i {
 		case 1, 2:
 			mirrorTo(c, "cat >/dev/null")
@@ -157,7 +159,7 @@ func TestWaitNamesWhoseTriggerFails(t *testing.T) {
 // TestG7_ProgressTellsNothingOfWhatOneMayNotRead holds that who may not read a path learns neither that it is there nor
 // how far anybody is with it, and is not waited for.
 func TestG7_ProgressTellsNothingOfWhatOneMayNotRead(t *testing.T) {
-	agents := newFleet(t, 1, nil, func(_ int, c *Config) { mirrorTo(c, "cat") })
+	agents := newFleet(t, 1, nil, func(_ int, c *agent.Config) { mirrorTo(c, "cat") })
 	if err := agents[0].put("/certs/a", "1"); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +168,7 @@ func TestG7_ProgressTellsNothingOfWhatOneMayNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	placed := []p2p.Placed{{Path: "/certs/a", Version: shown}}
-	members := agents[0].agent.running.members()
+	members := agents[0].agent.Members()
 	if got := members.Progress(agents[0].key, placed, 0); got.Of[0].Stage == 0 {
 		t.Errorf("to itself: %v", got)
 	}

@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"context"
@@ -12,6 +12,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/rollout"
@@ -21,7 +23,7 @@ import (
 // rolloutFleet starts agents with a mirror of /certs that refuses files with the word bad, and whose command notes the paths.
 func rolloutFleet(t *testing.T, count int) []*testAgent {
 	t.Helper()
-	return newFleet(t, count, nil, func(_ int, c *Config) {
+	return newFleet(t, count, nil, func(_ int, c *agent.Config) {
 		mirrorTo(c, "cat >>"+filepath.Join(filepath.Dir(c.File), "runs"))
 		c.Mirrors[0].Check = []string{"/bin/sh", "-c", `! grep -r bad "$SYNCAGENT_STAGED"`}
 	})
@@ -300,11 +302,11 @@ func TestG13_EditDuringARolloutWins(t *testing.T) {
 // TestG6_RolloutGivesNoRights holds that the right to write the paths of a rollout does not replace that to write what it changes.
 func TestG6_RolloutGivesNoRights(t *testing.T) {
 	t.Parallel()
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a, b := newTestAgent(t, n), newTestAgent(t, n)
 	a.config.Name, b.config.Name = "web0", "web1"
 	mirrorTo(&a.config, "cat >/dev/null")
-	policy := n.policy(1, map[string]record.PublicKey{"web0": a.key}, "identity web1 "+b.key.String(), "web1 peer", "web1 / read",
+	policy := n.Policy(1, map[string]record.PublicKey{"web0": a.key}, "identity web1 "+b.key.String(), "web1 peer", "web1 / read",
 		"web1 /certs/.syncagent-rollout rw", "web1 /certs/b rw")
 	for _, one := range []*testAgent{a, b} {
 		if err := os.WriteFile(one.config.PolicyFile(), policy, 0o644); err != nil {
@@ -341,13 +343,13 @@ func TestG6_RolloutGivesNoRights(t *testing.T) {
 // which refuses its file takes the change back.
 func TestG13_TemplatesTakeStepsToo(t *testing.T) {
 	t.Parallel()
-	agents := newFleet(t, 2, nil, func(_ int, c *Config) {
+	agents := newFleet(t, 2, nil, func(_ int, c *agent.Config) {
 		dir := filepath.Dir(c.File)
 		source := filepath.Join(dir, "site.tmpl")
 		if err := os.WriteFile(source, []byte(`{{ range ls "conf/hosts" }}{{ .Key }}={{ .Value }} {{ end }}{{ key "conf/limit" }}`), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		c.Templates = []TemplateConfig{{
+		c.Templates = []agent.TemplateConfig{{
 			Source: source, Destination: filepath.Join(dir, "out/site"), Check: []string{"/bin/sh", "-c", `! grep bad "$SYNCAGENT_STAGED/site"`},
 		}}
 	})

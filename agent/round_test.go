@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"fmt"
@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"syncagent/agent"
 )
 
 // A command that a mirror and two templates have in common runs once for a write, and finds all of their files in one state,
@@ -19,9 +21,9 @@ func TestG9_CommandFindsAllFilesOfAWrite(t *testing.T) {
 	slow := inDir(t, top, "slow.tmpl", `{{ $n := key "app/n" }}{{ range loop 5000 }}{{ $x := sha256Hex $n }}{{ end }}{{ $n }}`)
 	file := func(name string) string { return filepath.Join(top, "files", name) }
 	command := []string{fmt.Sprintf("echo $(cat %s) $(cat %s) $(cat %s) >> %s", file("quick"), file("m/n"), file("slow"), out)}
-	a := startAgent(t, func(c *Config) {
-		c.Mirrors = []MirrorConfig{{Prefix: "/app", Dir: file("m"), Mode: "pull", OnChange: command}}
-		c.Templates = []TemplateConfig{
+	a := startAgent(t, func(c *agent.Config) {
+		c.Mirrors = []agent.MirrorConfig{{Prefix: "/app", Dir: file("m"), Mode: "pull", OnChange: command}}
+		c.Templates = []agent.TemplateConfig{
 			{Source: quick, Destination: file("quick"), OnChange: command},
 			{Source: slow, Destination: file("slow"), OnChange: command},
 		}

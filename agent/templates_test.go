@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"os"
@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"syncagent/agent"
 	apiv1 "syncagent/agent/api/v1"
 )
 
@@ -43,9 +44,9 @@ func TestTemplatesOfTheConfiguration(t *testing.T) {
 	source := inDir(t, top, "app.tmpl", `{{ range ls "app/hosts" }}{{ .Key }}={{ .Value }}
 {{ end }}limit={{ key "app/limit" }}
 `)
-	a := startAgent(t, func(c *Config) {
-		c.Mirrors = []MirrorConfig{{Name: "m", Prefix: "/files", Dir: dir, Mode: "both"}}
-		c.Templates = []TemplateConfig{
+	a := startAgent(t, func(c *agent.Config) {
+		c.Mirrors = []agent.MirrorConfig{{Name: "m", Prefix: "/files", Dir: dir, Mode: "both"}}
+		c.Templates = []agent.TemplateConfig{
 			{
 				Name: "app", Source: source, Destination: filepath.Join(dir, "app.conf"), FileMode: 0o640,
 				Check:    []string{"/bin/sh", "-c", `! grep -q bad "$SYNCAGENT_STAGED/app.conf"`},
@@ -105,9 +106,9 @@ func TestWaitForTemplates(t *testing.T) {
 	top := t.TempDir()
 	source := inDir(t, top, "t", `{{ key "a" }}{{ keyOrDefault "b" "" }}`)
 	file := filepath.Join(top, "out", "file")
-	a := startAgent(t, func(c *Config) {
-		c.Templates = []TemplateConfig{{Source: source, Destination: file, OnChange: []string{"/bin/sh", "-c", `! grep -q bad ` + file},
-			Splay: Duration(50 * time.Millisecond)}}
+	a := startAgent(t, func(c *agent.Config) {
+		c.Templates = []agent.TemplateConfig{{Source: source, Destination: file, OnChange: []string{"/bin/sh", "-c", `! grep -q bad ` + file},
+			Splay: agent.Duration(50 * time.Millisecond)}}
 	})
 	write := func(path, value string) *apiv1.WaitResponse {
 		t.Helper()

@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"crypto"
@@ -23,6 +23,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/keys"
@@ -32,9 +34,9 @@ import (
 // tlsAgent is an agent that serves TLS, with an authority of its own and keys for the parts in the policy.
 type tlsAgent struct {
 	*testAgent
-	network testNetwork
+	network agenttest.Network
 	dir     string
-	ca      *Authority
+	ca      *agent.Authority
 	url     string
 	keys    map[string]ed25519.PrivateKey
 	serial  int
@@ -50,7 +52,7 @@ func newTLSAgent(t *testing.T) *tlsAgent {
 	t.Helper()
 	a := prepareTLSAgent(t)
 	a.start()
-	a.url = "https://" + a.agent.running.api.TLS().Addr().String()
+	a.url = "https://" + a.agent.Listeners().TLS().Addr().String()
 	for _, path := range []string{"/certs/web", "/certs2/web", "/hush/key", "/public/x", "/drop/x"} {
 		if err := a.put(path, "value of "+path); err != nil {
 			t.Fatal(err)
@@ -65,24 +67,24 @@ const testLife = 30 * 24 * time.Hour
 // prepareTLSAgent is newTLSAgent without the start.
 func prepareTLSAgent(t *testing.T) *tlsAgent {
 	t.Helper()
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a := &tlsAgent{testAgent: newTestAgent(t, n), network: n, dir: t.TempDir(), keys: map[string]ed25519.PrivateKey{}}
 	for _, name := range []string{"reader", "writer", "gone", "stranger"} {
 		a.keys[name] = newKey(t)
 	}
-	authority := CertFiles{Cert: filepath.Join(a.dir, "ca.crt"), Key: filepath.Join(a.dir, "ca.key")}
-	if err := CreateAuthority(authority, "test", testLife); err != nil {
+	authority := agent.CertFiles{Cert: filepath.Join(a.dir, "ca.crt"), Key: filepath.Join(a.dir, "ca.key")}
+	if err := agent.CreateAuthority(authority, "test", testLife); err != nil {
 		t.Fatal(err)
 	}
 	var err error
-	a.ca, err = LoadAuthority(authority)
+	a.ca, err = agent.LoadAuthority(authority)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.config.API.TLS = TLSConfig{
+	a.config.API.TLS = agent.TLSConfig{
 		Listen: "127.0.0.1:0", Cert: filepath.Join(a.dir, "server.crt"), Key: filepath.Join(a.dir, "server.key"), ClientCA: authority.Cert,
 	}
-	if err := a.ca.Server(CertFiles{Cert: a.config.API.TLS.Cert, Key: a.config.API.TLS.Key}, []string{"127.0.0.1", "localhost"}, testLife); err != nil {
+	if err := a.ca.Server(agent.CertFiles{Cert: a.config.API.TLS.Cert, Key: a.config.API.TLS.Key}, []string{"127.0.0.1", "localhost"}, testLife); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(a.config.PolicyFile(), a.nextPolicy(tlsPolicy...), 0o600); err != nil {
@@ -96,11 +98,11 @@ func (a *tlsAgent) nextPolicy(lines ...string) []byte {
 	for _, name := range []string{"reader", "writer", "gone"} {
 		lines = append(lines, fmt.Sprintf("identity %s %s", name, record.KeyOf(a.keys[name])))
 	}
-	return a.network.policy(a.serial, map[string]record.PublicKey{"web1": a.key}, lines...)
+	return a.network.Policy(a.serial, map[string]record.PublicKey{"web1": a.key}, lines...)
 }
 
 // sign makes a certificate; change may change what it says. Signer nil: it is signed by its own key.
-func (a *tlsAgent) sign(by *Authority, key crypto.Signer, change func(*x509.Certificate)) tls.Certificate {
+func (a *tlsAgent) sign(by *agent.Authority, key crypto.Signer, change func(*x509.Certificate)) tls.Certificate {
 	a.t.Helper()
 	t := keys.Template("grafana", time.Hour)
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
@@ -108,7 +110,7 @@ func (a *tlsAgent) sign(by *Authority, key crypto.Signer, change func(*x509.Cert
 		change(t)
 	}
 	if by == nil {
-		by = &Authority{Cert: t, Key: key}
+		by = &agent.Authority{Cert: t, Key: key}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, t, by.Cert, key.Public(), by.Key)
 	if err != nil {
@@ -147,7 +149,7 @@ func otherKey(t *testing.T) crypto.Signer {
 func TestClientCertificates(t *testing.T) {
 	a := newTLSAgent(t)
 	a.apply(append([]string{"revoke " + record.KeyOf(a.keys["gone"]).String()}, tlsPolicy...)...)
-	foreign := &Authority{Cert: keys.Template("foreign", time.Hour), Key: otherKey(t)}
+	foreign := &agent.Authority{Cert: keys.Template("foreign", time.Hour), Key: otherKey(t)}
 	foreign.Cert.IsCA, foreign.Cert.BasicConstraintsValid = true, true
 	uris := func(list ...string) func(*x509.Certificate) {
 		return func(c *x509.Certificate) {
@@ -325,28 +327,28 @@ func TestCallersByTLS(t *testing.T) {
 	if _, err := kv.Put(ctx, put("/certs/grpc", "v")); err != nil {
 		t.Errorf("put by gRPC: %v", err)
 	}
-	relay := &Client{KV: a.kvOf(subject)}
+	relay := &agent.Client{KV: a.kvOf(subject)}
 	op := func(path string) []*apiv1.Op {
 		return []*apiv1.Op{{Op: &apiv1.Op_Put{Put: &apiv1.PutRequest{Path: path, Value: []byte("v")}}}}
 	}
-	if _, err := relay.WriteSigned(ctx, a.keys["writer"], a.network.id, op("/certs/signed")); err != nil {
+	if _, err := relay.WriteSigned(ctx, a.keys["writer"], a.network.ID, op("/certs/signed")); err != nil {
 		t.Errorf("relay by a name that may only read: %v", err)
 	}
-	if got := codeOfCall(relay.WriteSigned(ctx, a.keys["reader"], a.network.id, op("/certs/signed"))); got != CodeDenied {
+	if got := codeOfCall(relay.WriteSigned(ctx, a.keys["reader"], a.network.ID, op("/certs/signed"))); got != agent.CodeDenied {
 		t.Errorf("relay of a write by who may only read: %q", got)
 	}
 
 	// Over TLS, nobody controls the agent or learns names from it; identities may read the policy.
 	for name, test := range map[string]struct {
 		cert tls.Certificate
-		show Code
-	}{"identity": {a.identity("writer"), ""}, "name": {subject, CodeDenied}} {
+		show agent.Code
+	}{"identity": {a.identity("writer"), ""}, "name": {subject, agent.CodeDenied}} {
 		h := a.http(test.cert)
-		agent, policy := apiv1connect.NewAgentClient(h, a.url), apiv1connect.NewPolicyClient(h, a.url)
-		if got := codeOfCall(agent.PausePeers(ctx, connect.NewRequest(&apiv1.PausePeersRequest{}))); got != CodeDenied {
+		agentAPI, policy := apiv1connect.NewAgentClient(h, a.url), apiv1connect.NewPolicyClient(h, a.url)
+		if got := codeOfCall(agentAPI.PausePeers(ctx, connect.NewRequest(&apiv1.PausePeersRequest{}))); got != agent.CodeDenied {
 			t.Errorf("%s pauses: %q", name, got)
 		}
-		if got := codeOfCall(agent.Reload(ctx, connect.NewRequest(&apiv1.ReloadRequest{}))); got != CodeDenied {
+		if got := codeOfCall(agentAPI.Reload(ctx, connect.NewRequest(&apiv1.ReloadRequest{}))); got != agent.CodeDenied {
 			t.Errorf("%s reloads: %q", name, got)
 		}
 		if got := codeOfCall(policy.Show(ctx, connect.NewRequest(&apiv1.ShowRequest{}))); got != test.show {

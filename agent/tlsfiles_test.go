@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/agent"
 	"syncagent/agent/server/listen"
 	"syncagent/p2p"
 )
@@ -47,11 +48,11 @@ func (a *tlsAgent) replace(cert, key string) {
 func TestTLSFilesChange(t *testing.T) {
 	t.Parallel()
 	a := newTLSAgent(t)
-	look := a.agent.running.api.Refresh
+	look := a.agent.Listeners().Refresh
 	if got := a.serverName(); got != "127.0.0.1" {
 		t.Fatalf("the first certificate is for %q", got)
 	}
-	next := CertFiles{Cert: filepath.Join(a.dir, "next.crt"), Key: filepath.Join(a.dir, "next.key")}
+	next := agent.CertFiles{Cert: filepath.Join(a.dir, "next.crt"), Key: filepath.Join(a.dir, "next.key")}
 	if err := a.ca.Server(next, []string{"localhost", "127.0.0.1"}, testLife); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +66,7 @@ func TestTLSFilesChange(t *testing.T) {
 	}
 	other := a.config
 	other.API.TLS.Cert = filepath.Join(a.dir, "none")
-	if _, _, err := a.agent.Reload(other); codeOf(err) != CodeBadConfig {
+	if _, _, err := a.agent.Reload(other); codeOf(err) != agent.CodeBadConfig {
 		t.Errorf("reload that names a missing file: %v", err)
 	}
 	if got := a.serverName(); got != "127.0.0.1" {
@@ -101,7 +102,7 @@ func TestReloadWithoutTLS(t *testing.T) {
 	t.Parallel()
 	a := newTLSAgent(t)
 	c := a.config
-	c.API.TLS, c.Limits.Watches = TLSConfig{}, 7
+	c.API.TLS, c.Limits.Watches = agent.TLSConfig{}, 7
 	applied, waiting, err := a.agent.Reload(c)
 	if err != nil || strings.Join(applied, " ") != "limits.watches" ||
 		strings.Join(waiting, " ") != "api.tls.listen api.tls.cert api.tls.key api.tls.client_ca" {
@@ -119,14 +120,14 @@ func TestTLSFilesAreLookedAt(t *testing.T) {
 	var done sync.WaitGroup
 	done.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
-			a.agent.running.api.Refresh()
-			a.agent.running.api.Recheck()
+			a.agent.Listeners().Refresh()
+			a.agent.Listeners().Recheck()
 		}
 	})
 	defer done.Wait()
 	defer cancel()
 
-	next := CertFiles{Cert: filepath.Join(a.dir, "next.crt"), Key: filepath.Join(a.dir, "next.key")}
+	next := agent.CertFiles{Cert: filepath.Join(a.dir, "next.crt"), Key: filepath.Join(a.dir, "next.key")}
 	if err := a.ca.Server(next, []string{"localhost", "127.0.0.1"}, testLife); err != nil {
 		t.Fatal(err)
 	}
@@ -139,8 +140,8 @@ func TestTLSFilesAreLookedAt(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer connected.Close() //nolint:errcheck // nothing to lose
-	other := CertFiles{Cert: filepath.Join(a.dir, "other.crt"), Key: filepath.Join(a.dir, "other.key")}
-	if err := CreateAuthority(other, "other", testLife); err != nil {
+	other := agent.CertFiles{Cert: filepath.Join(a.dir, "other.crt"), Key: filepath.Join(a.dir, "other.key")}
+	if err := agent.CreateAuthority(other, "other", testLife); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(other.Cert)
@@ -191,7 +192,7 @@ func TestClosedParts(t *testing.T) {
 			return func() { write(t, a.config.API.TLS.ClientCA, string(whole)) }
 		}, "api.tls", "api.tls.client_ca"},
 		"ended": {func(t *testing.T, a *tlsAgent) func() {
-			old, next := CertFiles{Cert: filepath.Join(a.dir, "old.crt"), Key: filepath.Join(a.dir, "old.key")}, CertFiles{Cert: filepath.Join(a.dir, "next.crt"), Key: filepath.Join(a.dir, "next.key")}
+			old, next := agent.CertFiles{Cert: filepath.Join(a.dir, "old.crt"), Key: filepath.Join(a.dir, "old.key")}, agent.CertFiles{Cert: filepath.Join(a.dir, "next.crt"), Key: filepath.Join(a.dir, "next.key")}
 			if err := errors.Join(a.ca.Server(old, []string{"x"}, -time.Minute), a.ca.Server(next, []string{"127.0.0.1"}, testLife)); err != nil {
 				t.Fatal(err)
 			}
@@ -223,7 +224,7 @@ func TestClosedParts(t *testing.T) {
 				t.Fatalf("%+v", list)
 			}
 			mend()
-			listeners := a.agent.running.api
+			listeners := a.agent.Listeners()
 			listeners.Refresh()
 			if list := a.agent.Alarms().List(); len(list) != 0 { // a reload would tell of them
 				t.Errorf("alarms right after it was mended: %v", list)
@@ -247,7 +248,7 @@ func TestTokenOfTheStatusPage(t *testing.T) {
 	}
 	fetch := func(header string) (int, string) {
 		t.Helper()
-		r, err := http.NewRequest(http.MethodGet, "http://"+a.agent.running.http.Addr().String()+"/", nil)
+		r, err := http.NewRequest(http.MethodGet, "http://"+a.agent.HTTPAddr()+"/", nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"bytes"
@@ -17,6 +17,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
@@ -33,7 +35,7 @@ func randomBytes(seed uint64, n int) []byte {
 // largeAgent is an agent that takes values of up to 4 MiB, and a client's key with rights of its own.
 func largeAgent(t *testing.T) (*testAgent, ed25519.PrivateKey) {
 	t.Helper()
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a := newTestAgent(t, n)
 	a.config.Limits.Value = 4 << 20
 	_, key, err := ed25519.GenerateKey(nil)
@@ -41,7 +43,7 @@ func largeAgent(t *testing.T) (*testAgent, ed25519.PrivateKey) {
 		t.Fatal(err)
 	}
 	a.start()
-	text := n.policy(1, map[string]record.PublicKey{"a": a.key}, "identity client "+record.KeyOf(key).String(), "client /of write")
+	text := n.Policy(1, map[string]record.PublicKey{"a": a.key}, "identity client "+record.KeyOf(key).String(), "client /of write")
 	a.apply(text)
 	return a, key
 }
@@ -52,7 +54,7 @@ func (a *testAgent) raw(method, path string, body io.Reader) (int, []byte) {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	answer, err := a.client.c.HTTP().Do(r)
+	answer, err := a.client.Own().HTTP().Do(r)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -102,7 +104,7 @@ func TestLargeValuesByRawRequests(t *testing.T) {
 	if err := os.WriteFile(files[0], []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r, err := a.client.c.HTTP().Get("http://agent/v1/kv/big")
+	r, err := a.client.Own().HTTP().Get("http://agent/v1/kv/big")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +142,7 @@ func TestLargeValuesByStreams(t *testing.T) {
 		t.Error("the value comes back as another")
 	}
 	_, err := a.client.KV.Get(ctx, connect.NewRequest(&apiv1.GetRequest{Path: "/big"}))
-	if e := ErrorOf(err); e == nil || e.Code != CodeTooLarge {
+	if e := agent.ErrorOf(err); e == nil || e.Code != agent.CodeTooLarge {
 		t.Errorf("get with the value: %v", err)
 	}
 	r, err := a.client.KV.Get(ctx, connect.NewRequest(&apiv1.GetRequest{Path: "/big", WithoutValue: true}))
@@ -173,11 +175,11 @@ func TestLargeValuesByStreams(t *testing.T) {
 		t.Error("the signed value is another")
 	}
 	_, err = a.client.UploadSigned(ctx, key, record.NetworkID{}, &apiv1.PutRequest{Path: "/big"}, bytes.NewReader(signed))
-	if e := ErrorOf(err); e == nil || e.Code != CodeDenied {
+	if e := agent.ErrorOf(err); e == nil || e.Code != agent.CodeDenied {
 		t.Errorf("signed by who may not write: %v", err)
 	}
 	_, err = a.client.Upload(ctx, &apiv1.PutRequest{Path: "/big"}, bytes.NewReader(randomBytes(5, 5<<20)))
-	if e := ErrorOf(err); e == nil || e.Code != CodeTooLarge {
+	if e := agent.ErrorOf(err); e == nil || e.Code != agent.CodeTooLarge {
 		t.Errorf("over the limit: %v", err)
 	}
 	broken := io.MultiReader(bytes.NewReader(signed), &failing{})
@@ -247,7 +249,7 @@ func TestUploadsThatMakeNoSense(t *testing.T) {
 			}
 		}
 		_, err := stream.CloseAndReceive()
-		if e := ErrorOf(err); e == nil || e.Code != CodeBadRequest && e.Code != CodeBadPath {
+		if e := agent.ErrorOf(err); e == nil || e.Code != agent.CodeBadRequest && e.Code != agent.CodeBadPath {
 			t.Errorf("%s: %v", name, err)
 		}
 		cancel()
@@ -288,7 +290,7 @@ func TestUploadsThatNobodyPermits(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := stream.CloseAndReceive()
-		if e := ErrorOf(err); e == nil || !strings.Contains(e.Message, test.want) {
+		if e := agent.ErrorOf(err); e == nil || !strings.Contains(e.Message, test.want) {
 			t.Errorf("%s: %v", test.name, err)
 		}
 	}

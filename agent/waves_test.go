@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"syncagent/agent"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/mirrors"
 	"syncagent/sync/mirror"
@@ -22,10 +23,10 @@ import (
 // wavesFleet starts agents with a mirror of /certs in waves, whose check refuses the word bad and whose command notes the paths.
 func wavesFleet(t *testing.T, count int) []*testAgent {
 	t.Helper()
-	agents := newFleet(t, count, nil, func(_ int, c *Config) {
+	agents := newFleet(t, count, nil, func(_ int, c *agent.Config) {
 		mirrorTo(c, "cat >>"+filepath.Join(filepath.Dir(c.File), "runs"))
 		c.Mirrors[0].Check = []string{"/bin/sh", "-c", `! grep -r bad "$SYNCAGENT_STAGED"`}
-		c.Mirrors[0].Waves, c.Mirrors[0].Hold = []string{"1", "all"}, Duration(time.Second)
+		c.Mirrors[0].Waves, c.Mirrors[0].Hold = []string{"1", "all"}, agent.Duration(time.Second)
 	})
 	for _, a := range agents {
 		eventually(t, "the first fill", func() bool { return a.status().GetMirrors()[0].GetState() == "ok" })
@@ -99,7 +100,7 @@ func TestWavesOfServices(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { _ = m.Run(ctx) })
-		running.Go(func() { _ = ReportMirror(ctx, a.client, m, mirror.ModePull, nil) })
+		running.Go(func() { _ = agent.ReportMirror(ctx, a.client, m, mirror.ModePull, nil) })
 		t.Cleanup(func() { cancel(); running.Wait() })
 		all[i] = m
 		eventually(t, "the agent knows the mirror", func() bool { return m.Status().State == mirror.StateOK && len(a.status().GetMirrors()) == 1 })
@@ -124,14 +125,14 @@ func TestWavesOfServices(t *testing.T) {
 // its own host.
 func TestWavesOfTemplates(t *testing.T) {
 	t.Parallel()
-	agents := newFleet(t, 3, nil, func(_ int, c *Config) {
+	agents := newFleet(t, 3, nil, func(_ int, c *agent.Config) {
 		dir := filepath.Dir(c.File)
 		if err := errors.Join(os.MkdirAll(filepath.Join(dir, "out"), 0o755), os.WriteFile(filepath.Join(dir, "t"), []byte(`{{keyOrDefault "a" "none"}}`), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		c.Templates = []TemplateConfig{{
+		c.Templates = []agent.TemplateConfig{{
 			Source: filepath.Join(dir, "t"), Destination: filepath.Join(dir, "out", "f"), Check: []string{"/bin/sh", "-c", `! grep -r bad "$SYNCAGENT_STAGED"`},
-			Waves: []string{"1", "all"}, Hold: Duration(time.Second),
+			Waves: []string{"1", "all"}, Hold: agent.Duration(time.Second),
 		}}
 	})
 	for _, a := range agents {

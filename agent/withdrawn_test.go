@@ -1,4 +1,4 @@
-package agent
+package agent_test
 
 import (
 	"fmt"
@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/agent"
+	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 )
@@ -14,17 +16,17 @@ import (
 // One wrong letter in a policy takes no file from a mirror and runs no command, nor does the right letter.
 func TestWithdrawnRightLeavesMirroredFiles(t *testing.T) {
 	t.Parallel()
-	n := newTestNetwork(t)
+	n := agenttest.Genesis()
 	a := newTestAgent(t, n)
 	rules := func(serial int, read string) []byte {
-		return n.policy(serial, map[string]record.PublicKey{}, fmt.Sprintf("identity one %s", a.key), "one peer", "one / write", "one "+read+" read")
+		return n.Policy(serial, map[string]record.PublicKey{}, fmt.Sprintf("identity one %s", a.key), "one peer", "one / write", "one "+read+" read")
 	}
 	if err := os.WriteFile(a.config.PolicyFile(), rules(1, "/certs/web"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	top := t.TempDir()
 	dir, log := filepath.Join(top, "m"), filepath.Join(top, "log")
-	a.config.Mirrors = []MirrorConfig{{Name: "m", Prefix: "/certs/web", Dir: dir, Mode: "pull", OnChange: []string{"/bin/sh", "-c", "cat >> " + log}}}
+	a.config.Mirrors = []agent.MirrorConfig{{Name: "m", Prefix: "/certs/web", Dir: dir, Mode: "pull", OnChange: []string{"/bin/sh", "-c", "cat >> " + log}}}
 	a.start()
 	holds := func(name string) bool { _, err := os.Stat(filepath.Join(dir, name)); return err == nil }
 	ran := func() string { b, _ := os.ReadFile(log); return string(b) }

@@ -2,13 +2,17 @@
 package agenttest
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 
 	"syncagent/acl"
 	"syncagent/agent"
@@ -45,56 +49,95 @@ func NewNetwork(dir string) (agent.Config, error) {
 // NewHosts returns the configurations of the agents of a new network, in folders of dir that have their names. Each may write
 // everything. To find each other, all but the first need its addresses in Bootstrap.
 func NewHosts(dir string, names ...string) ([]agent.Config, error) {
-	_, admin, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	genesis := record.Genesis{Admins: []record.PublicKey{record.KeyOf(admin)}}
-	if _, err := rand.Read(genesis.Nonce[:]); err != nil {
-		return nil, err
-	}
-	policy := fmt.Sprintf("syncagent-policy 1\nnetwork %s\nserial 1\n", genesis.ID())
+	network := Genesis()
 	var all []agent.Config
+	keys := map[string]record.PublicKey{}
 	for _, name := range names {
 		home := filepath.Join(dir, name)
-		c := agent.DefaultConfig()
-		c.File, c.Name, c.Network = filepath.Join(home, "syncagent.yaml"), name, genesis.ID().String()
-		c.Admins = []string{record.KeyOf(admin).String()}
-		c.DataDir, c.API.Socket, c.API.HTTP = filepath.Join(home, "data"), filepath.Join(home, "agent.sock"), ""
-		c.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
 		if err := os.Mkdir(home, 0o700); err != nil {
 			return nil, err
 		}
-		key, err := agent.CreateKey(c.IdentityFile())
+		c, key, err := network.NewHost(home, name)
 		if err != nil {
 			return nil, err
 		}
-		policy += fmt.Sprintf("identity %s %s\n%[1]s peer\n%[1]s / rw\n", name, record.KeyOf(key))
-		all = append(all, c)
+		all, keys[name] = append(all, c), key
 	}
+	policy := network.Policy(1, keys)
 	for _, c := range all {
-		if err := os.WriteFile(c.PolicyFile(), acl.Sign([]byte(policy), genesis.ID(), admin), 0o600); err != nil {
+		if err := os.WriteFile(c.PolicyFile(), policy, 0o600); err != nil {
 			return nil, err
 		}
 	}
 	return all, nil
 }
 
+// Network is a network with its admin key, for tests that write their own policies.
+type Network struct {
+	ID    record.NetworkID
+	Admin ed25519.PrivateKey
+}
+
+// Genesis returns a new network, which has neither hosts nor a policy.
+func Genesis() Network {
+	seed := make([]byte, ed25519.SeedSize)
+	_, _ = rand.Read(seed) // it never fails
+	admin := ed25519.NewKeyFromSeed(seed)
+	genesis := record.Genesis{Admins: []record.PublicKey{record.KeyOf(admin)}}
+	_, _ = rand.Read(genesis.Nonce[:])
+	return Network{genesis.ID(), admin}
+}
+
+// NewHost creates an identity in dir, and returns its key and the configuration of its agent. The host has no policy yet: write one
+// to PolicyFile of the configuration, or apply one to the running agent.
+func (n Network) NewHost(dir, name string) (agent.Config, record.PublicKey, error) {
+	c := agent.DefaultConfig()
+	c.File, c.Name, c.Network = filepath.Join(dir, "syncagent.yaml"), name, n.ID.String()
+	c.Admins = []string{record.KeyOf(n.Admin).String()}
+	c.DataDir, c.API.Socket, c.API.HTTP = filepath.Join(dir, "data"), filepath.Join(dir, "agent.sock"), ""
+	c.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
+	key, err := agent.CreateKey(c.IdentityFile())
+	if err != nil {
+		return agent.Config{}, record.PublicKey{}, err
+	}
+	return c, record.KeyOf(key), nil
+}
+
+// Policy returns a signed policy in which the named hosts may write everything. The lines are added to it.
+func (n Network) Policy(serial int, hosts map[string]record.PublicKey, lines ...string) []byte {
+	text := fmt.Appendf(nil, "syncagent-policy 1\nnetwork %s\nserial %d\n", n.ID, serial)
+	for _, name := range slices.Sorted(maps.Keys(hosts)) {
+		text = fmt.Appendf(text, "identity %s %s\n%[1]s peer\n%[1]s / rw\n", name, hosts[name])
+	}
+	for _, line := range lines {
+		text = fmt.Appendln(text, line)
+	}
+	return acl.Sign(text, n.ID, n.Admin)
+}
+
 // Run runs an agent in this process, and returns when it serves. Stop ends it.
 func Run(c agent.Config) (stop func() error, err error) {
+	_, stop, err = RunWith(c, agent.Options{})
+	return stop, err
+}
+
+// RunWith is Run for tests that set options, such as a log, or call methods of the agent. It sets OnReady itself. Stop may be called
+// more than once.
+func RunWith(c agent.Config, o agent.Options) (a *agent.Agent, stop func() error, err error) {
 	ready := make(chan struct{})
-	a, err := agent.New(c, agent.Options{Version: "test", OnReady: func() { close(ready) }})
+	o.Version, o.OnReady = cmp.Or(o.Version, "test"), func() { close(ready) }
+	a, err = agent.New(c, o)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- a.Run(ctx) }()
 	select {
 	case <-ready:
-		return func() error { cancel(); return <-done }, nil
+		return a, sync.OnceValue(func() error { cancel(); return <-done }), nil
 	case err := <-done:
 		cancel()
-		return nil, err
+		return nil, nil, err
 	}
 }
