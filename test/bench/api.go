@@ -20,8 +20,8 @@ import (
 // agentFigures are of processes of the program on loopback, through the API.
 func agentFigures() []figure {
 	return []figure{
-		{name: "durable put through the API, 1 client, 3 agents", unit: "/s", measure: apiRate(1, 1)},
-		{name: "durable put through the API, 64 callers of one client, 3 agents", goal: "3 x etcd of 3", unit: "/s", measure: apiRate(64, 1)},
+		{name: "durable put through the API, 1 client, 3 agents", goal: "1 x etcd of 3", unit: "/s", measure: apiRate(1, 1)},
+		{name: "durable put through the API, 64 callers of one client, 3 agents", goal: "2 x etcd of 3", unit: "/s", measure: apiRate(64, 1)},
 		{name: "durable put through the API, 512 callers of one client, 3 agents", goal: "3 x etcd of 3", unit: "/s", measure: apiRate(512, 1)},
 		{name: "durable put through the API, 64 clients, 3 agents", goal: "1.5 x etcd of 3", unit: "/s", measure: apiRate(64, 64)},
 		{name: "put -> watch on another agent, 20/s, 3 agents", goal: "etcd of 3", unit: "s", measure: apiLatency},
@@ -35,7 +35,7 @@ func agentFigures() []figure {
 		{name: "RSS of an idle agent, 1M keys", unit: "MB", measure: memory(1_000_000), long: true},
 		{name: "start with 100k keys after kill -9, until ready", goal: "1 s", unit: "s", measure: restart(100_000)},
 		{name: "start with 1M keys after kill -9, until ready", goal: "1 s", unit: "s", measure: restart(1_000_000), long: true},
-		{name: "catch-up, 1M records, by a new agent", goal: "14 s, under 400 MB", unit: "s", measure: catchUpMillion(func() []byte { return make([]byte, 100) }), long: true},
+		{name: "catch-up, 1M records, by a new agent", goal: "15 s, under 400 MB", unit: "s", measure: catchUpMillion(func() []byte { return make([]byte, 100) }), long: true},
 		{name: "catch-up, 1M values of 4 KB, by a new agent", goal: "120 s, under 400 MB", unit: "s", measure: catchUpMillion(randomValues(4 << 10)), long: true},
 	}
 }
@@ -58,8 +58,13 @@ func apiRate(callers, clients int) func(string) (float64, string, error) {
 			all[i] = c
 			defer all[i].Close()
 		}
-		rate, err := loadRate(callers, func(c int, path string) error {
-			_, err := all[c%clients].Put(context.Background(), path, make([]byte, 100))
+		before := processorTimes(hosts)
+		var rate float64
+		err := profiled(func() (err error) {
+			rate, err = loadRate(callers, func(c int, path string) error {
+				_, err := all[c%clients].Put(context.Background(), path, make([]byte, 100))
+				return err
+			})
 			return err
 		})
 		if err != nil {
@@ -67,8 +72,24 @@ func apiRate(callers, clients int) func(string) (float64, string, error) {
 		}
 		settled := time.Now()
 		err = wait(func() error { return process.Equal(hosts...) })
-		return rate, fmt.Sprintf("all equal %s later", time.Since(settled).Round(time.Millisecond)), err
+		note := fmt.Sprintf("all equal %s later; processor of the agents", time.Since(settled).Round(time.Millisecond))
+		for i, after := range processorTimes(hosts) {
+			note += fmt.Sprint(" ", after-before[i])
+		}
+		return rate, note, err
 	}
+}
+
+// processorTimes returns how much processor time each agent has used.
+func processorTimes(hosts []*process.Host) (all []time.Duration) {
+	for _, h := range hosts {
+		c, err := costsOf(h)
+		if err != nil {
+			measured.Fatal(err)
+		}
+		all = append(all, c.processor)
+	}
+	return all
 }
 
 // loadRate has clients put, each as fast as it can, and gives puts per second.

@@ -25,9 +25,9 @@ func TestMain(m *testing.M) {
 func TestFiguresRun(t *testing.T) {
 	*scale, *repeat = 0.001, 1
 	t.Cleanup(removeBuilt)
-	some := regexp.MustCompile(`^(raw|durable put in process, 64|restore|catch-up, (1k single puts|200 MB in values of 4)|heal after a cut, 1k|100 writers|bytes on the wire per put, 2 agents, 5000|propagation p50 / p99, 2 agents, 5000|puts beside|etcd of 1: durable put, 64|bare gossipsub: message to the last, 2 hosts, 500|go-ds-crdt, bitswap, badger: (durable|catch-up))`)
+	some := regexp.MustCompile(`^(raw|durable put in process, 64|restore|catch-up, (1k single puts|200 MB in values of 4)|heal after a cut, 1k|100 writers|bytes on the wire per put, 2 agents, 5000|propagation p50 / p99, 2 agents, 5000|puts beside|growth: a put|etcd of 1: durable put, 64|bare gossipsub: message to the last, 2 hosts, 500|go-ds-crdt, bitswap, badger: (durable|catch-up))`)
 	run := 0
-	for _, f := range slices.Concat(storeFigures(), backupFigures(), networkFigures(), valueFigures(), floodFigures(), etcdFigures(), libraryFigures()) {
+	for _, f := range slices.Concat(storeFigures(), backupFigures(), networkFigures(), valueFigures(), floodFigures(), growthFigures(), etcdFigures(), libraryFigures()) {
 		if !some.MatchString(f.name) {
 			continue
 		}

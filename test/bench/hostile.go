@@ -110,9 +110,9 @@ func (h *hostileMember) write() (*record.Write, record.OutgoingEntry) {
 }
 
 // block makes a block on top of links, signed by key.
-func (h *hostileMember) block(key ed25519.PrivateKey, b record.Bundle, height uint64, links ...record.Digest) []byte {
+func (f *fleet) block(key ed25519.PrivateKey, b record.Bundle, height uint64, links ...record.Digest) []byte {
 	b.Origin = record.KeyOf(key)
-	b.Sign(key, h.fleet.ID, links)
+	b.Sign(key, f.ID, links)
 	return record.EncodeBlock(links, height, b.Encode())
 }
 
@@ -128,7 +128,7 @@ func (h *hostileMember) writes() error {
 		}
 		h.seq++
 		h.height++
-		raw := h.block(h.Key, record.Bundle{Incarnation: 1, Seq: h.seq, Prev: h.prev, Writes: []*record.Write{w}}, h.height, links...)
+		raw := h.fleet.block(h.Key, record.Bundle{Incarnation: 1, Seq: h.seq, Prev: h.prev, Writes: []*record.Write{w}}, h.height, links...)
 		h.prev = record.DigestOf(raw)
 		parcels = append(parcels, record.Parcel{Block: raw, Entries: [][]byte{e.Bytes}})
 		out = append(out, record.Outgoing{Block: raw, Entries: []record.OutgoingEntry{e}})
@@ -151,7 +151,7 @@ func (h *hostileMember) invents() error {
 			return err
 		}
 		genesis := record.DigestOf(record.GenesisBlock(h.fleet.ID, 0))
-		raw := h.block(key, record.Bundle{Incarnation: 1, Seq: 1}, 2, genesis)
+		raw := h.fleet.block(key, record.Bundle{Incarnation: 1, Seq: 1}, 2, genesis)
 		h.Node.Publish(record.Outgoing{Block: raw})
 		parcels = append(parcels, record.Parcel{Block: raw})
 	}

@@ -61,7 +61,7 @@ func run() error {
 	defer removeBuilt()
 	fmt.Printf("%s, %d CPUs, %s, median of %d\n\n", time.Now().Format("2006-01-02 15:04"), runtime.NumCPU(), runtime.Version(), *repeat)
 	fmt.Printf("| %-54s | %17s | %-22s | %s\n|---|---|---|---\n", "figure", "measured", "goal", "note")
-	for _, f := range slices.Concat(storeFigures(), historyFigures(), readFigures(), backupFigures(), networkFigures(), valueFigures(), floodFigures(), agentFigures(), etcdFigures(), libraryFigures()) {
+	for _, f := range slices.Concat(storeFigures(), historyFigures(), readFigures(), backupFigures(), networkFigures(), valueFigures(), floodFigures(), agentFigures(), growthFigures(), etcdFigures(), libraryFigures()) {
 		if !wanted.MatchString(f.name) {
 			continue
 		}
@@ -148,7 +148,7 @@ func show(v float64, unit string) string {
 		return rounded(time.Duration(v * float64(time.Second)))
 	case "/s":
 		return fmt.Sprintf("%.0f/s", v)
-	case "x fewer":
+	case "x", "x fewer":
 		return fmt.Sprintf("%.2f %s", v, unit)
 	default:
 		return fmt.Sprintf("%.0f %s", v, unit)
