@@ -12,7 +12,6 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/server"
 	"syncagent/agent/server/access"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
@@ -325,14 +324,4 @@ func confirmations(store staging.Store, paths []string, waits map[string]bool) (
 		}
 	}
 	return ops, nil
-}
-
-// isConfirmed reports whether somebody confirmed the removal of a path that is gone.
-func isConfirmed(snap server.Snapshot, path string) (bool, error) {
-	by, visible, err := snap.Shown(path)
-	if err != nil || visible || by.IsZero() {
-		return false, err
-	}
-	c, visible, err := snap.Shown(record.Confirmation(path, by))
-	return !visible && !c.IsZero(), err
 }

@@ -7,13 +7,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
+	"syncagent/agent/server"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
@@ -99,15 +99,15 @@ func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
 		open.Owner, open.Group, open.FileMode, open.Include, open.Exclude = "", "", 0, nil, nil
 		mc = &open
 	}
-	source := local{store: s.o.Store}
+	store := s.o.Store
 	if takesRollouts(mc.Mode) {
-		source = local{s.o.Store.Files(), new(atomic.Pointer[[]string])}
+		store = store.Files()
 	}
-	one, err := New(mc, source, setup)
+	one, err := New(mc, Store{direct: server.NewDirect(store)}, setup)
 	if err != nil {
 		return nil, err
 	}
-	one.closed, one.taken = closed, source.taken
+	one.closed, one.rollouts = closed, store.Listed
 	one.turn = s.hosts.newTurn(mc.Waves, time.Duration(mc.Hold))
 	return one, nil
 }
@@ -126,7 +126,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 		open.Owner, open.Group, open.FileMode = "", "", 0
 		tc, closed = &open, why
 	}
-	one, err := NewTemplate(tc, file, local{store: s.o.Store.Files()}, setup)
+	one, err := NewTemplate(tc, file, Store{direct: server.NewDirect(s.o.Store.Files())}, setup)
 	if err != nil {
 		return nil, err
 	}

@@ -23,13 +23,13 @@ import (
 type Mirror struct {
 	*mirror.Mirror
 	title, mode string
-	template    *template.Source          // nil: it mirrors a prefix
-	rendered    *config.TemplateConfig    // of the template
-	triggers    *trigger.Runner           // nil: none
-	faulty      string                    // why files in triggers_dir cannot be used; empty: all can
-	paused      bool                      // it does not run
-	closed      string                    // why it cannot run on this host at present; empty: it can
-	taken       *atomic.Pointer[[]string] // prefixes whose rollout its files show; nil: it takes none
+	template    *template.Source       // nil: it mirrors a prefix
+	rendered    *config.TemplateConfig // of the template
+	triggers    *trigger.Runner        // nil: none
+	faulty      string                 // why files in triggers_dir cannot be used; empty: all can
+	paused      bool                   // it does not run
+	closed      string                 // why it cannot run on this host at present; empty: it can
+	rollouts    func() []string        // returns the prefixes whose rollout its files show; nil: not known
 	log         *slog.Logger
 
 	turn   *turn                            // nil: the agent does not decide about its changes
@@ -145,8 +145,8 @@ func (one *Mirror) Status() mirror.Status {
 			s.LastError = s.Problems[0].Reason
 		}
 	}
-	if one.taken != nil && one.taken.Load() != nil {
-		for _, prefix := range *one.taken.Load() {
+	if one.rollouts != nil {
+		for _, prefix := range one.rollouts() {
 			s.Notes = append(s.Notes, "its files have the new values of a rollout: syncagent rollout status "+prefix)
 		}
 	}

@@ -2,8 +2,8 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -23,6 +23,8 @@ type kv struct {
 	Options
 	store Store           // which its calls read: that of Options, or its Files
 	stop  context.Context //nolint:containedctx // ends all streams when the agent stops; it is no request's context
+
+	direct bool // the agent itself calls, and only the store judges: see Direct
 }
 
 func (k *kv) Put(ctx context.Context, r *connect.Request[apiv1.PutRequest]) (*connect.Response[apiv1.WriteResponse], error) {
@@ -95,6 +97,9 @@ func (k *kv) get(ctx context.Context, path string, value bool) (crdtstore.Item, 
 func (k *kv) readable(ctx context.Context, path string) (Snapshot, error) {
 	if err := record.CheckPath(path); err != nil {
 		return nil, err
+	}
+	if k.direct {
+		return k.store.Snapshot()
 	}
 	p := k.store.Policy()
 	if p == nil {
@@ -202,12 +207,17 @@ func (k *kv) Known(ctx context.Context, r *connect.Request[apiv1.KnownRequest]) 
 	if p == nil {
 		return nil, crdtstore.ErrNoPolicy
 	}
+	answers, err := k.known(ctx, p, asked)
+	return respond(&apiv1.KnownResponse{Answers: answers}, err)
+}
+
+func (k *kv) known(ctx context.Context, p *acl.Policy, asked []*apiv1.KnownRequest_Version) (answers []*apiv1.KnownResponse_Answer, err error) {
 	snap, err := k.store.Snapshot()
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Close()
-	out, l := &apiv1.KnownResponse{}, labels{policy: p}
+	l := labels{policy: p}
 	for _, a := range asked {
 		path := a.GetPath()
 		if err := record.CheckPath(path); err != nil {
@@ -217,13 +227,13 @@ func (k *kv) Known(ctx context.Context, r *connect.Request[apiv1.KnownRequest]) 
 		if err != nil || noIndex {
 			return nil, badRequest("version of %s: want one with its index", path)
 		}
-		answer, err := k.answer(snap, &l, path, v, !record.Reserved(path) && k.reads(ctx, p, path))
+		answer, err := k.answer(snap, &l, path, v, k.direct || !record.Reserved(path) && k.reads(ctx, p, path))
 		if err != nil {
 			return nil, err
 		}
-		out.Answers = append(out.Answers, answer)
+		answers = append(answers, answer)
 	}
-	return respond(out, ctx.Err())
+	return answers, ctx.Err()
 }
 
 // answer is about one version. Reads: the caller may read the path.
@@ -239,13 +249,12 @@ func (k *kv) answer(snap Snapshot, l *labels, path string, v record.Version, rea
 	if err != nil || shown.IsZero() {
 		return answer, err
 	}
-	past, err := snap.History(path, false)
-	if err != nil {
+	item, err := snap.Version(path, shown)
+	if err != nil && !errors.Is(err, crdtstore.ErrNotFound) {
 		return nil, err
 	}
-	i := slices.IndexFunc(past, func(i crdtstore.Item) bool { return i.Version == shown })
-	if i >= 0 && past[i].Deleted {
-		answer.Deleted = l.entry(&past[i])
+	if item.Deleted {
+		answer.Deleted = l.entry(&item)
 	}
 	return answer, nil
 }

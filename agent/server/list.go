@@ -33,6 +33,10 @@ func (k *kv) open(ctx context.Context, prefix string) (*reading, error) {
 	if err != nil {
 		return nil, err
 	}
+	if k.direct {
+		snap, err := k.store.Snapshot()
+		return &reading{Snapshot: snap, prefix: clean, all: true}, err
+	}
 	p := k.store.Policy()
 	if p == nil {
 		return nil, crdtstore.ErrNoPolicy

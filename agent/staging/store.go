@@ -6,6 +6,8 @@
 package staging
 
 import (
+	"sync/atomic"
+
 	"syncagent/agent/server"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
@@ -17,7 +19,7 @@ type Store struct {
 	synced func() bool // with another member, since the start
 	self   record.PublicKey
 	taken  *Taken
-	files  bool // see Files
+	files  *atomic.Pointer[[]string] // see Files and Listed; nil: the store as it is
 }
 
 // New returns the store of an agent as it is. Synced reports whether the agent has synced with another member since its start. Taken may
@@ -29,8 +31,16 @@ func New(s *crdtstore.Store, self record.PublicKey, synced func() bool, taken *T
 // Files returns the store as the files of this host show it: with the changes of rollouts that have reached the host. Its snapshots
 // are a *View.
 func (s Store) Files() Store {
-	s.files = true
+	s.files = new(atomic.Pointer[[]string])
 	return s
+}
+
+// Listed returns the prefixes whose rollout was in the last list of this result of Files.
+func (s Store) Listed() []string {
+	if s.files == nil || s.files.Load() == nil {
+		return nil
+	}
+	return *s.files.Load()
 }
 
 // Self is the key of this agent.
@@ -42,7 +52,7 @@ func (s Store) Snapshot() (server.Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.files {
+	if s.files != nil {
 		return newView(snapshot{n, s.synced}, s), nil
 	}
 	return snapshot{n, s.synced}, nil

@@ -110,9 +110,6 @@ func (n *View) loadAbove(path string) error {
 	return nil
 }
 
-// Taken returns the prefixes whose rollout has reached this host, as far as they were read.
-func (n *View) Taken() []string { return n.taken }
-
 // ByRollout reports whether the files of this host have a version of a path because of a rollout, or had it before that ended. Somebody
 // looks after such a change, so nobody has to wait for other hosts.
 func (n *View) ByRollout(path string, v record.Version) (bool, error) {
@@ -200,6 +197,7 @@ func (n *View) List(prefix string, values bool, fn func(crdtstore.Item) error) e
 			return err
 		}
 	}
+	n.store.files.Store(new(n.taken))
 	var changed []string
 	for path := range n.staged {
 		if _, ok, err := n.replaced(path); err != nil {

@@ -15,7 +15,7 @@ var errRestart = errors.New("a rollout changed")
 
 // Watch is that of the store. When a rollout changes, the present state comes anew, after an EventReset.
 func (s Store) Watch(ctx context.Context, o crdtstore.WatchOptions, fn func(crdtstore.Event) error) error {
-	if !s.files {
+	if s.files == nil {
 		return s.Store.Watch(ctx, o, fn)
 	}
 	inner := o

@@ -284,7 +284,7 @@ func (c *cli) newMirror(client *client.Client, prefix, dir string, f mirrorOptio
 	if err := c.checkPlace(set.Dir, taken...); err != nil {
 		return nil, nil, err
 	}
-	m, err = mirrors.New(&set, mirrors.Remote{Client: client}, s)
+	m, err = mirrors.New(&set, mirrors.Store{Client: client}, s)
 	if err != nil {
 		return nil, nil, api.Errorf("usage", "%w", err)
 	}

@@ -82,7 +82,7 @@ func (c *cli) runRender(ctx context.Context, words []string, f renderOptions) er
 }
 
 // templateFrom returns the settings of a template, and the store that it is rendered from.
-func (c *cli) templateFrom(from, file string, f renderOptions) (t *config.TemplateConfig, store mirrors.Remote, err error) {
+func (c *cli) templateFrom(from, file string, f renderOptions) (t *config.TemplateConfig, store mirrors.Store, err error) {
 	t = &f.template
 	t.Prefix, err = c.cleanPrefix(t.Prefix)
 	if err != nil {
@@ -205,7 +205,7 @@ func (c *cli) render(ctx context.Context, from, file string, f renderOptions) er
 }
 
 // newTemplate checks the flags, and makes what keeps the file of a template.
-func (c *cli) newTemplate(t *config.TemplateConfig, store mirrors.Remote, f renderOptions) (*mirrors.Mirror, error) {
+func (c *cli) newTemplate(t *config.TemplateConfig, store mirrors.Store, f renderOptions) (*mirrors.Mirror, error) {
 	file := t.Destination
 	s, err := c.setup(&f.fileFlags, &t.ChangeConfig)
 	if err != nil {

@@ -1,0 +1,62 @@
+package mirrors
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+
+	"connectrpc.com/connect"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/client"
+)
+
+// transport carries the calls of a Store to the agent: a server.Direct, which says what they do, or overHTTP.
+type transport interface {
+	Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*apiv1.Entry) error) (cursor string, err error)
+	Download(ctx context.Context, path, version string) (*apiv1.Entry, io.ReadCloser, error)
+	Known(ctx context.Context, versions []*apiv1.KnownRequest_Version) ([]*apiv1.KnownResponse_Answer, error)
+	Write(ctx context.Context, ops []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error)
+	Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv1.Event) error, reached func(state uint64)) error
+}
+
+// overHTTP is the transport of other processes.
+type overHTTP struct{ *client.Client }
+
+// Watch follows one stream: a mirror lists again after a lost connection. States have no numbers here, see mirror.Change.
+func (c overHTTP) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv1.Event) error, reached func(state uint64)) error {
+	reached(0) // the call below returns with the first event, which may never come
+	stream, err := c.KV.Watch(ctx, connect.NewRequest(r))
+	if err != nil {
+		return err
+	}
+	defer stream.Close() //nolint:errcheck // its error is stream.Err
+	for stream.Receive() {
+		for _, e := range stream.Msg().GetEvents() {
+			if err := fn(e); err != nil {
+				return err
+			}
+		}
+		reached(0)
+	}
+	if stream.Err() == nil && ctx.Err() == nil {
+		return errors.New("the agent ended the watch")
+	}
+	return stream.Err()
+}
+
+// ForFiles has the agent answer a client from now on with what files of its host show: see package staging.
+func ForFiles(c *client.Client) {
+	h := c.HTTP()
+	h.Transport = withFilesHeader{h.Transport}
+}
+
+type withFilesHeader struct{ http.RoundTripper }
+
+func (t withFilesHeader) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set(api.FilesHeader, "1")
+	return t.RoundTripper.RoundTrip(r)
+}
