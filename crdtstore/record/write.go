@@ -201,18 +201,20 @@ func (v Version) String() string { return fmt.Sprintf("%s-%03x", v.WriteString()
 
 // ParseVersion reads what String or WriteString wrote. Whole tells that the index was left out.
 func ParseVersion(s string) (v Version, whole bool, err error) {
-	bad := fmt.Errorf("version %q: want HLC-WRITE or HLC-WRITE-INDEX as shown by get, ls or put", s)
+	bad := func() error {
+		return fmt.Errorf("version %q: want HLC-WRITE or HLC-WRITE-INDEX as shown by get, ls or put", s)
+	}
 	parts := strings.Split(s, "-")
 	if len(parts) != 2 && len(parts) != 3 {
-		return v, false, bad
+		return v, false, bad()
 	}
 	v.HLC, err = ParseHLC(parts[0])
 	if err != nil {
-		return v, false, bad
+		return v, false, bad()
 	}
 	b, err := hex.DecodeString(parts[1])
 	if err != nil || len(b) != len(v.Write) || hex.EncodeToString(b) != parts[1] {
-		return v, false, bad
+		return v, false, bad()
 	}
 	copy(v.Write[:], b)
 	if len(parts) == 2 {
@@ -220,7 +222,7 @@ func ParseVersion(s string) (v Version, whole bool, err error) {
 	}
 	i, err := strconv.ParseUint(parts[2], 16, 16)
 	if err != nil || len(parts[2]) != 3 || i >= MaxSlots || fmt.Sprintf("%03x", i) != parts[2] {
-		return v, false, bad
+		return v, false, bad()
 	}
 	v.Index = uint16(i)
 	return v, false, nil
