@@ -23,14 +23,14 @@ import (
 )
 
 // serveFake returns a mirror's source that reads from a fake agent.
-func serveFake(t *testing.T, h apiv1connect.KVHandler) mirrors.Remote {
+func serveFake(t *testing.T, h apiv1connect.KVHandler) mirrors.Store {
 	t.Helper()
 	client, err := client.Dial(listenFake(t, h))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	return mirrors.Remote{Client: client}
+	return mirrors.Store{Client: client}
 }
 
 // listenFake serves a fake agent, and returns its socket.
@@ -55,7 +55,7 @@ func listenMux(t *testing.T, mux *http.ServeMux) string {
 	return socket
 }
 
-func put(t *testing.T, s mirrors.Remote, path, value string) {
+func put(t *testing.T, s mirrors.Store, path, value string) {
 	t.Helper()
 	if _, err := s.Client.KV.Put(t.Context(), connect.NewRequest(&apiv1.PutRequest{Path: path, Value: []byte(value)})); err != nil {
 		t.Fatal(err)
@@ -201,7 +201,7 @@ func TestSourceCursorOfNoUseResets(t *testing.T) {
 		}
 		return fmt.Errorf("told of %+v", c)
 	}
-	for name, s := range map[string]mirrors.Remote{
+	for name, s := range map[string]mirrors.Store{
 		"reset event": serveFake(t, newFakeAgent()), "bad cursor": serveFake(t, damaged{newFakeAgent()}),
 	} {
 		if err := s.Watch(t.Context(), "/m", "elsewhere", never); !errors.Is(err, mirror.ErrReset) {
