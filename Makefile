@@ -9,15 +9,17 @@ TESTFLAGS ?=
 PREFIX   ?= /usr/local
 
 version := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
-ldflags := -s -w -buildid= -X main.version=$(version)
 sources := $(shell find . -name '*.go' -not -path './.git/*' -not -path './bin/*')
 
 # make test race=-race: with the race detector, which needs a C compiler and twice the time. .ci/run does that.
 race ?=
 
-# One way to build for all targets, so that none compiles again what another has compiled: tests start the program, too.
-export GOFLAGS += -trimpath
-export CGO_ENABLED = $(if $(race),1,0)
+# Tests and the demo use Go's plain settings, so that they share the build cache with `go build` and `go test`. The race detector needs
+# cgo; the programs that tests build keep the setting of the environment.
+gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(race) -exec 'env CGO_ENABLED=$(CGO_ENABLED)') -shuffle=on -parallel=6 $(TESTFLAGS)
+
+# The program for hosts is static, and the same commit gives the same bytes.
+gobuild = CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -buildid= -X main.version=$(version)'
 
 .DEFAULT_GOAL := help
 .PHONY: help demo test system hosts lint fuzz simulate chaos faults bench build install deb rpm tar packages proto clean
@@ -25,14 +27,15 @@ export CGO_ENABLED = $(if $(race),1,0)
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z ]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-demo: build ## three agents on this machine, a cut and its healing; leaves nothing behind
-	@test/demo.sh bin/syncagent
+demo: ## three agents on this machine, a cut and its healing; leaves nothing behind
+	$(GO) build ./cmd/syncagent
+	@test/demo.sh ./syncagent
 
 test: ## the tests of all packages; race=-race adds the race detector; `go test -short ./crdtstore/...` takes 10 s
-	$(GO) test $(race) -shuffle=on -parallel=6 $(TESTFLAGS) $$($(GO) list ./... | grep -v /test/)
+	$(gotest) $$($(GO) list ./... | grep -v /test/)
 
 system: ## the tests of whole agents below test/, which take as long again
-	$(GO) test $(race) -shuffle=on -parallel=6 $(TESTFLAGS) ./test/*/
+	$(gotest) ./test/*/
 
 hosts: deb ## the package on real Debian hosts, where the examples of the documents are typed (root)
 	$(GO) test ./test/hosts -count=1 -timeout 40m -v $(TESTFLAGS) -deb "$$(ls -t $(CURDIR)/dist/*_$(arch).deb | head -n 1)"
@@ -68,13 +71,16 @@ faults: ## tests of the tests: planted faults must be found, dying at any named 
 	$(GO) test ./test -timeout 60m -run TestGuards -v -guards
 	$(GO) test -count=1 -timeout 30m -tags faults -run 'Failpoints' -v ./test/e2e
 
+# The figures are those of the program for hosts.
+bench: export CGO_ENABLED = 0
+bench: export GOFLAGS += -trimpath
 bench: ## one table of figures beside their goals; BENCH=. runs the packages' own benchmarks that match, too
 	$(GO) run ./test/bench -repeat 5
 	$(if $(BENCH),$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...)
 
 build: ## bin/syncagent, static
 	@[ -e bin/syncagent ] || echo 'building bin/syncagent; with a cold cache this takes a minute or two' >&2
-	$(GO) build -ldflags '$(ldflags)' -o bin/syncagent ./cmd/syncagent
+	$(gobuild) -o bin/syncagent ./cmd/syncagent
 
 install: build ## bin/syncagent into $(DESTDIR)$(PREFIX)/bin
 	install -D -m 0755 bin/syncagent '$(DESTDIR)$(PREFIX)/bin/syncagent'
@@ -87,7 +93,7 @@ deb rpm tar: ## a package for GOARCH (amd64, arm64) under dist/; the same commit
 	@$(MAKE) --no-print-directory build GOARCH=$$($(GO) env GOHOSTARCH)
 	@mkdir -p $(dir $(packed))
 	if [ $(arch) = $$($(GO) env GOHOSTARCH) ]; then cp bin/syncagent $(packed); \
-	else GOOS=linux GOARCH=$(arch) $(GO) build -ldflags '$(ldflags)' -o $(packed) ./cmd/syncagent; fi
+	else GOOS=linux GOARCH=$(arch) $(gobuild) -o $(packed) ./cmd/syncagent; fi
 	configs/package.sh $@ '$(version)' $(arch) $(packed) bin/syncagent
 
 packages: ## all packages for amd64 and arm64, with SHA256SUMS
@@ -99,4 +105,4 @@ proto: ## generate the API code from its .proto file, and the example and the re
 	$(GO) run -modfile=tools/go.mod tools/protogen/main.go agent/api/v1/syncagent.proto agent/api/health/v1/health.proto agent/api/reflection/v1/reflection.proto
 
 clean: ## remove what make built
-	rm -rf bin dist
+	rm -rf bin dist syncagent

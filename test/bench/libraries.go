@@ -68,7 +68,6 @@ var buildStack = sync.OnceValues(func() (program string, err error) {
 	program = filepath.Join(dir, "stack")
 	cmd := exec.Command("go", "build", "-o", program, ".")
 	cmd.Dir = filepath.Join(strings.TrimSpace(string(root)), "test", "bench", "stack")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		lines := bytes.Split(bytes.TrimSpace(out), []byte("\n"))
 		return "", fmt.Errorf("%w: test/bench/stack cannot be built: %s", errAbsent, lines[len(lines)-1])

@@ -28,7 +28,7 @@ const fetched = "dpkg --purge syncagent; mv syncagent.deb syncagent_1_amd64.deb"
 
 func TestReadme(t *testing.T) {
 	network(t, 2, 0).read("README.md",
-		example{begins: "make build", except: "test/e2e starts the playground"},
+		example{begins: "go build", except: "test/e2e starts the playground"},
 		example{begins: "apt install", on: "web1 web2", before: "web1: " + fetched + "\nweb2: " + fetched},
 		example{begins: "web1$ syncagent init"},
 	)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -66,10 +67,11 @@ func newContainer(t *testing.T, user int, variables ...string) container {
 	t.Helper()
 	needs(t, "unshare", "ip", "mount", "chroot", "sh")
 	c := container{process.NewHost(t, filepath.Join(process.TempDir(t), "data")), t.TempDir()}
-	err := os.WriteFile(filepath.Join(c.root, "syncagent"), []byte(read(t, process.Program)), 0o755)
-	if err == nil {
-		err = os.Mkdir(filepath.Join(c.root, "data"), 0o755)
+	c.install(t, process.Program, "/syncagent")
+	for _, library := range sharedLibraries(process.Program) {
+		c.install(t, library, library)
 	}
+	err := os.Mkdir(filepath.Join(c.root, "data"), 0o755)
 	if err == nil {
 		err = os.Chown(c.Dir, user, user)
 	}
@@ -79,6 +81,26 @@ func newContainer(t *testing.T, user int, variables ...string) container {
 	c.Program = "/syncagent"
 	c.as(user, variables...)
 	return c
+}
+
+// sharedLibraries returns the files that a program needs to start. The static program of the image, which .ci/run tests, needs none. With
+// Go's plain settings it needs the C library.
+func sharedLibraries(program string) []string {
+	out, _ := exec.Command("ldd", program).Output() // it fails for a static program
+	return slices.DeleteFunc(strings.Fields(string(out)), func(word string) bool { return !filepath.IsAbs(word) })
+}
+
+// install copies a file into the container.
+func (c container) install(t *testing.T, file, to string) {
+	t.Helper()
+	to = filepath.Join(c.root, to)
+	err := os.MkdirAll(filepath.Dir(to), 0o755)
+	if err == nil {
+		err = os.WriteFile(to, []byte(read(t, file)), 0o755)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // as has the next commands run as this user, with these variables.

@@ -59,15 +59,16 @@ func run(m *testing.M, tags string) (code int, err error) {
 	return m.Run(), nil
 }
 
-// Build puts the program into a directory, as users get it but for the build tags. `go run` keeps what it linked in the build
-// cache, so that only the first package that asks waits for the linker.
+// Build puts the program into a directory. Except for the build tags it uses the settings of the environment, as `go test` does,
+// so it compiles nothing again. `go run` keeps what it linked in the build cache, so that only the first package that asks waits for
+// the linker.
 func Build(dir, tags string) (file string, err error) {
 	file = filepath.Join(dir, "syncagent")
 	if err := os.RemoveAll(file); err != nil { // it may be a link to something else
 		return "", err
 	}
 	cmd := exec.Command("go", "run", "-tags", tags, "-exec", "cp", "syncagent/cmd/syncagent", file)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
+	cmd.Stderr = os.Stderr
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("build the program: %w", err)
 	}
