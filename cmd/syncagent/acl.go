@@ -12,7 +12,7 @@ var _ = command("", "setup", nil, func(_ *cli, cmd *cobra.Command, _ *none) {
 	cmd.AddGroup(&cobra.Group{ID: "hosts", Title: "Hosts:"}, &cobra.Group{ID: "policy", Title: "Policy:"}, &cobra.Group{ID: rare, Title: "Less often:"})
 })
 
-// addAdminKeyFlag lets the user name the key that signs policies and tokens.
-func (c *cli) addAdminKeyFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&c.adminKey, "admin-key", "", "sign with the key in `FILE`")
+// addAdminKeyFlag lets the user name the file of the key that signs policies and tokens. Empty means the one beside the configuration.
+func addAdminKeyFlag(cmd *cobra.Command, file *string) {
+	cmd.Flags().StringVar(file, "admin-key", "", "sign with the key in `FILE`")
 }

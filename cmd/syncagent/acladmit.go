@@ -28,6 +28,7 @@ const (
 )
 
 type admitOptions struct {
+	adminKey          string
 	group             string
 	groupGiven        bool // else group is the default
 	all, replace, yes bool
@@ -67,7 +68,7 @@ the invitation is revoked or the host is away for a long time.`
 	cmd.Flags().BoolVar(&o.replace, "replace", false, "give the host the name of an old key, which is retired")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().StringVar(&o.group, "group", defaultGroup, "`@NAME` of the group to add the host to")
-	c.addAdminKeyFlag(cmd)
+	addAdminKeyFlag(cmd, &o.adminKey)
 	cmd.MarkFlagsMutuallyExclusive("all", "replace")
 })
 
@@ -83,7 +84,7 @@ func (c *cli) runACLAdmit(ctx context.Context, words []string, o admitOptions) e
 	if o.replace { // only the old key loses read rights
 		check = c.guardLoss(lossOptions{keep: true, valuesOnly: true})
 	}
-	return c.editPolicy(ctx, check, func(p *change) ([]byte, error) { return c.admitText(p.now, hosts, o) })
+	return c.editPolicy(ctx, o.adminKey, check, func(p *change) ([]byte, error) { return c.admitText(p.now, hosts, o) })
 }
 
 // choose returns the hosts that the lines or names mean, or all that wait, without those that are admitted already.

@@ -12,7 +12,12 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-var _ = command("acl", "policy", (*cli).runACLApply, func(c *cli, cmd *cobra.Command, o *lossOptions) {
+type applyOptions struct {
+	adminKey string
+	loss     lossOptions
+}
+
+var _ = command("acl", "policy", (*cli).runACLApply, func(c *cli, cmd *cobra.Command, o *applyOptions) {
 	cmd.Use = "apply FILE"
 	cmd.Short = "Sign a policy file and put it in force"
 	cmd.Long = `Check a policy file, sign it with the admin key, and put it in force on this agent, which
@@ -24,16 +29,16 @@ fails if live values would be lost because their authors may no longer write the
 these values, --drop drops them.
 
 Keys that the file no longer names are added to it as former keys.`
-	c.addAdminKeyFlag(cmd)
-	o.add(cmd)
+	addAdminKeyFlag(cmd, &o.adminKey)
+	o.loss.add(cmd)
 })
 
-func (c *cli) runACLApply(ctx context.Context, words []string, o lossOptions) error {
+func (c *cli) runACLApply(ctx context.Context, words []string, o applyOptions) error {
 	text, err := readPolicy(words[0])
 	if err != nil {
 		return err
 	}
-	return c.applyPolicy(ctx, c.guardLoss(o), func(p *change) ([]byte, error) { return p.prepare(words[0], text) })
+	return c.applyPolicy(ctx, o.adminKey, c.guardLoss(o.loss), func(p *change) ([]byte, error) { return p.prepare(words[0], text) })
 }
 
 // prepare checks a text that somebody wrote, and adds the former keys that it leaves out.

@@ -18,6 +18,7 @@ import (
 )
 
 type inviteOptions struct {
+	adminKey    string
 	until, away string
 	hosts       int
 }
@@ -45,7 +46,7 @@ While the network is split, each part can admit as many hosts as --hosts allows.
 	cmd.Flags().StringVar(&o.until, "until", "30d", "admit hosts until the date or for the time `T`")
 	cmd.Flags().IntVar(&o.hosts, "hosts", 1000, "admit at most `N` hosts at a time")
 	cmd.Flags().StringVar(&o.away, "away", "30d", "retire a host that has been silent for `D`, in days")
-	c.addAdminKeyFlag(cmd)
+	addAdminKeyFlag(cmd, &o.adminKey)
 })
 
 // terms returns the invitation that the options describe.
@@ -89,7 +90,7 @@ func (c *cli) runACLInvite(ctx context.Context, words []string, o inviteOptions)
 	if err != nil {
 		return err
 	}
-	admin, genesis, err := c.tokenKey(cfg)
+	admin, genesis, err := tokenKey(cfg, o.adminKey)
 	if err != nil {
 		return err
 	}
@@ -98,7 +99,7 @@ func (c *cli) runACLInvite(ctx context.Context, words []string, o inviteOptions)
 		return err
 	}
 	i.Key, i.Group = record.KeyOf(key), group
-	err = c.editPolicy(ctx, nil, func(p *change) ([]byte, error) {
+	err = c.editPolicy(ctx, o.adminKey, nil, func(p *change) ([]byte, error) {
 		if !p.now.File.HasGroup(group) {
 			return nil, usagef("the policy has no group %s", group).WithHint("names of groups begin with @; `syncagent acl show` lists them, and a line `group @NAME` adds one")
 		}

@@ -11,8 +11,9 @@ import (
 )
 
 type retireOptions struct {
-	at   string
-	loss lossOptions
+	adminKey string
+	at       string
+	loss     lossOptions
 }
 
 var _ = command("acl", "hosts", (*cli).runACLRetire, func(c *cli, cmd *cobra.Command, o *retireOptions) {
@@ -23,7 +24,7 @@ var _ = command("acl", "hosts", (*cli).runACLRetire, func(c *cli, cmd *cobra.Com
 was wiped. It loses all rights, and what it wrote until then stays. If anyone may still
 have the key, use ` + "`syncagent acl revoke`" + `: they could backdate writes.`
 	cmd.Flags().StringVar(&o.at, "at", "", "keep only what it wrote up to the time `T` (default: now)")
-	c.addAdminKeyFlag(cmd)
+	addAdminKeyFlag(cmd, &o.adminKey)
 	o.loss.add(cmd)
 })
 
@@ -37,7 +38,7 @@ func (c *cli) runACLRetire(ctx context.Context, words []string, o retireOptions)
 		}
 	}
 	until = until.Add(time.Second) // the text has whole seconds
-	return c.editPolicy(ctx, c.guardLoss(o.loss), func(p *change) ([]byte, error) {
+	return c.editPolicy(ctx, o.adminKey, c.guardLoss(o.loss), func(p *change) ([]byte, error) {
 		text, key, err := p.now.edit(words[0])
 		if err != nil {
 			return nil, err

@@ -10,16 +10,16 @@ import (
 	"syncagent/acl"
 )
 
-var _ = command("acl", "policy", (*cli).runACLRevert, func(c *cli, cmd *cobra.Command, o *lossOptions) {
+var _ = command("acl", "policy", (*cli).runACLRevert, func(c *cli, cmd *cobra.Command, o *applyOptions) {
 	cmd.Use = "revert SERIAL"
 	cmd.Short = "Go back to an earlier policy"
 	cmd.Long = `Go back to an earlier policy. It gets a new serial. ` + "`syncagent acl log`" + ` lists them.
 Revoked keys stay revoked. As with apply, live values are lost only with --drop.`
-	c.addAdminKeyFlag(cmd)
-	o.add(cmd)
+	addAdminKeyFlag(cmd, &o.adminKey)
+	o.loss.add(cmd)
 })
 
-func (c *cli) runACLRevert(ctx context.Context, words []string, o lossOptions) error {
+func (c *cli) runACLRevert(ctx context.Context, words []string, o applyOptions) error {
 	old, err := c.choosePolicy(ctx, words)
 	if err != nil {
 		return err
@@ -29,7 +29,7 @@ func (c *cli) runACLRevert(ctx context.Context, words []string, o lossOptions) e
 		return nil
 	}
 	var revoked []string
-	err = c.applyPolicy(ctx, c.guardLoss(o), func(p *change) ([]byte, error) {
+	err = c.applyPolicy(ctx, o.adminKey, c.guardLoss(o.loss), func(p *change) ([]byte, error) {
 		text, err := p.keepFormer(acl.Unsigned(old.GetSigned()))
 		if err == nil {
 			revoked, err = revokedSince(old.GetSigned(), text)

@@ -21,6 +21,7 @@ import (
 const maxKeepFile = 16 << 20
 
 type revokeOptions struct {
+	adminKey        string
 	since, keepFile string
 	yes             bool
 }
@@ -45,7 +46,7 @@ new key. It can keep the old name.`
 	cmd.Flags().StringVar(&o.since, "since", "", "only list what the key wrote since `T`")
 	cmd.Flags().StringVar(&o.keepFile, "keep", "", "keep the versions listed in `FILE`, one a line")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
-	c.addAdminKeyFlag(cmd)
+	addAdminKeyFlag(cmd, &o.adminKey)
 	cmd.MarkFlagsMutuallyExclusive("since", "keep")
 })
 
@@ -66,7 +67,7 @@ func (c *cli) runACLRevoke(ctx context.Context, words []string, o revokeOptions)
 		}
 	}
 	ofClient := false
-	err := c.editPolicy(ctx, c.guardLoss(lossOptions{yes: o.yes, revokes: who}), func(p *change) ([]byte, error) {
+	err := c.editPolicy(ctx, o.adminKey, c.guardLoss(lossOptions{yes: o.yes, revokes: who}), func(p *change) ([]byte, error) {
 		text, key, err := p.now.edit(who)
 		if err != nil {
 			return nil, err

@@ -24,7 +24,7 @@ const (
 	maxBatchTotal = 16 << 20 // bytes of paths and values
 )
 
-var _ = command("", rare, (*cli).runBatch, func(c *cli, cmd *cobra.Command, _ *none) {
+var _ = command("", rare, (*cli).runBatch, func(c *cli, cmd *cobra.Command, o *writeOptions) {
 	cmd.Use = "batch [FILE|-]"
 	cmd.SuggestFor = []string{"txn", "transaction"}
 	cmd.Short = "Write many changes atomically"
@@ -39,11 +39,15 @@ Each line of FILE (default: standard input) is one JSON object:
 "if_version":"V" and, for a put, "if_absent":true work as in put and rm. If one of the
 conditions fails on this agent, or a line is invalid, nothing is written. A batch has at
 most 1,024 lines and 16 MiB.`
-	c.addKeyFlag(cmd)
-	c.addWaitFlags(cmd)
+	o.addKeyFlag(cmd)
+	o.addWaitFlags(c, cmd)
 })
 
-func (c *cli) runBatch(ctx context.Context, words []string, _ none) error {
+func (c *cli) runBatch(ctx context.Context, words []string, o writeOptions) error {
+	w, err := c.newWriter(ctx, o)
+	if err != nil {
+		return err
+	}
 	in, err := c.open("batch file", cmp.Or(strings.Join(words, ""), "-"))
 	if err != nil {
 		return err
@@ -63,12 +67,12 @@ func (c *cli) runBatch(ctx context.Context, words []string, _ none) error {
 			return err
 		}
 	}
-	w, err := c.write(ctx, ops, nil)
+	r, err := w.write(ctx, ops, nil)
 	if err != nil {
 		return err
 	}
-	c.show(writeJSON{w.GetVersion(), w.GetHlc(), w.GetPaths()}, func() { fmt.Fprintf(c.stdout, "%s %d paths\n", w.GetVersion(), w.GetPaths()) })
-	return nil
+	c.show(writeJSON{r.GetVersion(), r.GetHlc(), r.GetPaths()}, func() { fmt.Fprintf(c.stdout, "%s %d paths\n", r.GetVersion(), r.GetPaths()) })
+	return w.await(ctx)
 }
 
 // parseBatch reads all lines before anything is sent. Errors name the line.

@@ -4,25 +4,22 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"net/http"
 	"strings"
 	"time"
 
 	"connectrpc.com/connect"
-	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
-	"syncagent/agent/keys"
 	"syncagent/crdtstore/record"
 )
 
-// agent returns a client of the agent that --server, --socket or the configuration names. It does not connect yet. With --key it signs
-// what it writes. If it cannot be made, each of its calls returns the reason, so that commands check errors in one place.
+// agent returns a client of the agent that --server, --socket or the configuration names. It does not connect yet. If it cannot be made,
+// each of its calls returns the reason, so that commands check errors in one place.
 func (c *cli) agent() *client.Client {
 	if c.client != nil {
 		return c.client
@@ -53,23 +50,7 @@ func (c *cli) dial() (*client.Client, error) {
 		h := client.HTTP()
 		h.Transport = idleTimeout{h.Transport, c.timeout}
 	}
-	if err != nil || c.signKey == "" {
-		return client, err
-	}
-	key, err := keys.Load(c.signKey)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, api.Errorf(api.CodeNoKeyFile, "no key file %s", c.signKey).WithHint("`syncagent id new --out %s` creates one", c.signKey)
-	}
-	if err != nil {
-		return nil, err
-	}
-	network := "" // without a configuration the agent names it
-	if cfg, err := c.loadConfig(nil); err == nil {
-		network = cfg.Network
-	} else if !errors.Is(err, fs.ErrNotExist) || c.configFile != "" {
-		return nil, err
-	}
-	return client.WithKey(key, network), nil
+	return client, err
 }
 
 func (c *cli) dialAgent() (*client.Client, error) {
@@ -142,28 +123,6 @@ func (c *cli) explainMissing(ctx context.Context, path string, err error, comman
 	before := hlc.Time().Add(-time.Millisecond).UTC().Format(time.RFC3339Nano)
 	return e.WithHint("%s deleted it at %s; `syncagent restore %s --at %s` brings it back", authorOf(last), timeOf(last.GetHlc()), path, before)
 }
-
-// write is Write of the client with the time limit for its kind: none for a large value without --timeout.
-func (c *cli) write(ctx context.Context, ops []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error) {
-	limited := c.bounded
-	if content != nil {
-		limited = c.streaming
-	}
-	ctx, cancel := limited(ctx)
-	defer cancel()
-	w, err := c.agent().Write(ctx, ops, content)
-	if err == nil {
-		c.wrote(w, ops)
-	}
-	return w, err
-}
-
-// addKeyFlag lets a command that writes sign with a key of the user's.
-func (c *cli) addKeyFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&c.signKey, "key", "", "sign the write with the identity key in `FILE`, and use its rights instead of the agent's")
-}
-
-func putOp(put *apiv1.PutRequest) []*apiv1.Op { return []*apiv1.Op{{Op: &apiv1.Op_Put{Put: put}}} }
 
 // receive calls fn for each message that the agent streams. It ends after --timeout.
 func receive[Q, A any](ctx context.Context, c *cli, call func(context.Context, *connect.Request[Q]) (*connect.ServerStreamForClient[A], error), request *Q, fn func(*A) error) error {

@@ -48,6 +48,7 @@ it cannot be used with --key.`
 var importFormats = append([]string{formatDir}, convert.Names()...)
 
 type importOptions struct {
+	writeOptions
 	remove, yes, dryRun, watch, follow bool
 	include, exclude                   []string
 	format                             string
@@ -74,20 +75,24 @@ var _ = command("", "data", (*cli).runImport, func(c *cli, cmd *cobra.Command, o
 	cmd.Flags().StringArrayVar(&o.exclude, "exclude", nil, "leave out what matches `PATTERN`; may be repeated")
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of the input: "+oneOf(importFormats)+" (default: detected)")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(importFormats, cobra.ShellCompDirectiveNoFileComp))
-	c.addWaitFlags(cmd)
+	o.addWaitFlags(c, cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "dry-run")
 	cmd.MarkFlagsMutuallyExclusive("watch", "follow-links")
-	c.addKeyFlag(cmd)
+	o.addKeyFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "key") // later changes in DIR are written as the agent
 })
 
 func (c *cli) runImport(ctx context.Context, words []string, o importOptions) error {
+	w, err := c.newWriter(ctx, o.writeOptions)
+	if err != nil {
+		return err
+	}
 	source, prefix := words[0], words[1]
 	if _, err := os.Stat(prefix); err == nil && prefix[0] != '/' && strings.HasPrefix(source, "/") {
 		return api.Errorf(api.CodeBadPath, "bad path %q: it must begin with /", prefix).
 			WithHint("the directory comes first: syncagent import %s %s", prefix, source)
 	}
-	prefix, err := record.CleanPrefix(prefix)
+	prefix, err = record.CleanPrefix(prefix)
 	if err != nil {
 		return err
 	}
@@ -99,7 +104,7 @@ func (c *cli) runImport(ctx context.Context, words []string, o importOptions) er
 		return err
 	}
 	defer in.close() //nolint:errcheck // read only
-	i, err := c.newImporter(prefix, o, source)
+	i, err := newImporter(w, prefix, o, source)
 	if err != nil {
 		return err
 	}
@@ -112,7 +117,7 @@ func (c *cli) runImport(ctx context.Context, words []string, o importOptions) er
 	if copied != nil {
 		return err
 	}
-	if late := c.awaitWrites(ctx); late != nil {
+	if late := w.await(ctx); late != nil {
 		return late
 	}
 	if !o.watch {

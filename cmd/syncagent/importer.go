@@ -34,7 +34,7 @@ type importer struct {
 	filter *mirror.Filter
 	stream bool // the input is no directory
 	whole  bool // nothing may be left out
-	batch  changer
+	writer *writer
 	bar    *progress
 	report importReport
 
@@ -62,13 +62,14 @@ type importReport struct {
 	Skipped   int `json:"skipped"`
 }
 
-func (c *cli) newImporter(prefix string, o importOptions, source string) (*importer, error) {
+func newImporter(w *writer, prefix string, o importOptions, source string) (*importer, error) {
 	filter, err := mirror.NewFilter(o.include, o.exclude, prefix, source)
 	if err != nil {
 		return nil, usagef("%v", err)
 	}
+	w.dryRun = o.dryRun
 	i := &importer{
-		importOptions: o, cli: c, prefix: prefix, filter: filter, batch: changer{cli: c, dryRun: o.dryRun},
+		importOptions: o, cli: w.cli, prefix: prefix, filter: filter, writer: w,
 		waits: map[string]incoming{}, rest: map[[16]byte]struct{}{}, empty: true, tools: map[string]bool{}, remarks: map[string][]string{},
 	}
 	return i, nil
@@ -100,7 +101,7 @@ func (i *importer) copy(ctx context.Context, in importInput) error {
 	if err != nil {
 		return err
 	}
-	return i.batch.flush(ctx)
+	return i.writer.flush(ctx)
 }
 
 // ask returns what the store shows of paths. Changes of them that were collected are written first.
@@ -109,9 +110,9 @@ func (i *importer) ask(ctx context.Context, paths []string) (map[string]shown, e
 	for _, path := range paths {
 		have[path] = shown{}
 	}
-	for _, op := range i.batch.ops {
+	for _, op := range i.writer.ops {
 		if _, again := have[op.GetPut().GetPath()]; again {
-			if err := i.batch.flush(ctx); err != nil {
+			if err := i.writer.flush(ctx); err != nil {
 				return nil, err
 			}
 			break
@@ -232,7 +233,7 @@ func (i *importer) settle(ctx context.Context) error {
 			continue
 		}
 		i.report.Written++
-		if err := i.batch.change(ctx, "put", path, len(v.content), putOp(put)[0]); err != nil {
+		if err := i.writer.change(ctx, "put", path, len(v.content), putOp(put)[0]); err != nil {
 			return err
 		}
 	}
@@ -272,9 +273,9 @@ func (i *importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 		}
 	}
 	if err == nil {
-		i.batch.say("put", path)
+		i.writer.say("put", path)
 		if !i.dryRun {
-			err = i.batch.putLarge(ctx, put, content)
+			err = i.writer.putLarge(ctx, put, content)
 		}
 	}
 	switch {
@@ -326,7 +327,7 @@ func (i *importer) link(ctx context.Context, path string, v *convert.Value) erro
 	target := pathBelow(i.prefix, v.Link)
 	err := i.settle(ctx)
 	if err == nil {
-		err = i.batch.flush(ctx)
+		err = i.writer.flush(ctx)
 	}
 	if err != nil {
 		return err
@@ -339,7 +340,7 @@ func (i *importer) link(ctx context.Context, path string, v *convert.Value) erro
 	switch {
 	case api.CodeOf(err) == api.CodeNotFound && i.dryRun:
 		i.report.Written++
-		i.batch.say("put", path)
+		i.writer.say("put", path)
 		return nil
 	case api.CodeOf(err) == api.CodeNotFound:
 		return i.skip(path, v.Name, lost)
@@ -393,7 +394,7 @@ func (i *importer) deleteRest(ctx context.Context) error {
 	}
 	for _, path := range gone {
 		i.report.Deleted++
-		if err := i.batch.change(ctx, "delete", path, 0, deleteOp(path)); err != nil {
+		if err := i.writer.change(ctx, "delete", path, 0, deleteOp(path)); err != nil {
 			return err
 		}
 	}
@@ -420,7 +421,7 @@ func (i *importer) finish(err error) error {
 	r := i.report
 	i.bar.clear()
 	if err != nil {
-		return i.batch.failure(err, "wrote")
+		return i.writer.failure(err, "wrote")
 	}
 	switch {
 	case i.dryRun:

@@ -86,7 +86,7 @@ func (c *cli) initialisedAlready(ctx context.Context, s setup, o setupOptions) e
 	if len(present(cfg.IdentityFile())) == 0 {
 		c.warn("%s is missing: restore it, or create a new identity with `syncagent join \"$(cat %s)\"%s`", cfg.IdentityFile(), cfg.TokenFile(), s.flag())
 	}
-	return c.printToken(ctx, cfg, defaultTokenLife)
+	return c.printToken(ctx, cfg, "", defaultTokenLife)
 }
 
 // writeNetwork writes the first policy and the token of a new network beside the configuration, and returns the token.

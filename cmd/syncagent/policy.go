@@ -132,8 +132,8 @@ type change struct {
 }
 
 // editPolicy is applyPolicy for a change of the text in force, which there must be.
-func (c *cli) editPolicy(ctx context.Context, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
-	return c.applyPolicy(ctx, check, func(p *change) ([]byte, error) {
+func (c *cli) editPolicy(ctx context.Context, adminKey string, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
+	return c.applyPolicy(ctx, adminKey, check, func(p *change) ([]byte, error) {
 		if p.now == nil {
 			return nil, errNoPolicy()
 		}
@@ -143,12 +143,12 @@ func (c *cli) editPolicy(ctx context.Context, check func(context.Context, *chang
 
 // applyPolicy calls edit for a new text and check for what that text takes away, signs it, and returns when it is in force
 // on the agent. A nil text from edit means that there is nothing to do; check may be nil, and may add to the text.
-func (c *cli) applyPolicy(ctx context.Context, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
+func (c *cli) applyPolicy(ctx context.Context, adminKey string, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
 	cfg, err := c.loadNetworkConfig()
 	if err != nil {
 		return err
 	}
-	key, err := c.policyKey(cfg)
+	key, err := policyKey(cfg, adminKey)
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 )
 
 type putOptions struct {
+	writeOptions
 	mode, ttl, ifVersion string
 	ifAbsent             bool
 }
@@ -47,12 +48,16 @@ and the later write wins.`
 	f.StringVar(&o.ttl, "ttl", "", "expire after `D`, such as 90s, 12h or 30d")
 	f.StringVar(&o.ifVersion, "if-version", "", "write only if the current version on this agent is `V`")
 	f.BoolVar(&o.ifAbsent, "if-absent", false, "write only if the path does not exist on this agent")
-	c.addKeyFlag(cmd)
-	c.addWaitFlags(cmd)
+	o.addKeyFlag(cmd)
+	o.addWaitFlags(c, cmd)
 	cmd.MarkFlagsMutuallyExclusive("if-version", "if-absent")
 })
 
 func (c *cli) runPut(ctx context.Context, words []string, o putOptions) error {
+	w, err := c.newWriter(ctx, o.writeOptions)
+	if err != nil {
+		return err
+	}
 	path, value := words[0], words[1]
 	if !strings.HasPrefix(path, "/") { // it may be the value, so it is not quoted
 		f := api.Errorf(api.CodeBadPath, "bad path: it must begin with /")
@@ -89,12 +94,12 @@ func (c *cli) runPut(ctx context.Context, words []string, o putOptions) error {
 		}
 		c.takeMode(ctx, r, mode)
 	}
-	w, err := c.write(ctx, putOp(r), large)
+	done, err := w.write(ctx, putOp(r), large)
 	if err != nil {
 		return err
 	}
-	c.printWrite(w, path+" written")
-	return nil
+	c.printWrite(done, path+" written")
+	return w.await(ctx)
 }
 
 // checkNewPath refuses a path that looks like another one: a web page or chat left a space at its end, or something invisible.

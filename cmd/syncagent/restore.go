@@ -13,6 +13,7 @@ import (
 )
 
 type restoreOptions struct {
+	writeOptions
 	ifVersion, at string
 	dryRun, yes   bool
 	deleted       bool
@@ -44,11 +45,15 @@ Old values are kept for seven days, or longer if store.history says so.`
 	cmd.Flags().BoolVar(&o.deleted, "deleted", false, "restore what was deleted at and below PREFIX")
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "with --at or --deleted, print what would change, but change nothing")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "with --at, delete what is newer without asking")
-	c.addWaitFlags(cmd)
+	o.addWaitFlags(c, cmd)
 	cmd.MarkFlagsMutuallyExclusive("if-version", "at", "deleted")
 })
 
 func (c *cli) runRestore(ctx context.Context, words []string, o restoreOptions) error {
+	w, err := c.newWriter(ctx, o.writeOptions)
+	if err != nil {
+		return err
+	}
 	at := words[0]
 	switch many := o.at != "" || o.deleted; {
 	case at != "" && at[0] != '/' && isFile(at):
@@ -63,12 +68,17 @@ func (c *cli) runRestore(ctx context.Context, words []string, o restoreOptions) 
 		return usagef("--dry-run goes with --at and --deleted")
 	}
 	if len(words) == 1 {
-		return c.restoreTree(ctx, at, o)
+		err = c.restoreTree(ctx, w, at, o)
+	} else {
+		err = c.restoreVersion(ctx, w, at, words[1], o)
 	}
-	return c.restoreVersion(ctx, at, words[1], o)
+	if err != nil {
+		return err
+	}
+	return w.await(ctx)
 }
 
-func (c *cli) restoreVersion(ctx context.Context, path, version string, o restoreOptions) error {
+func (c *cli) restoreVersion(ctx context.Context, w *writer, path, version string, o restoreOptions) error {
 	err := record.CheckPath(path)
 	if err != nil {
 		return err
@@ -85,17 +95,16 @@ func (c *cli) restoreVersion(ctx context.Context, path, version string, o restor
 	if err != nil {
 		return err
 	}
-	w, err := ask(ctx, c, c.agent().KV.Restore, r)
+	done, err := w.restore(ctx, r)
 	if err != nil {
 		return err
 	}
-	c.printWrite(w, path+" restored")
-	c.wrote(w, putOp(&apiv1.PutRequest{Path: path}))
+	c.printWrite(done, path+" restored")
 	return nil
 }
 
-// tree restores what has changed below a prefix since a time, or what was deleted.
-func (c *cli) restoreTree(ctx context.Context, prefix string, o restoreOptions) error {
+// restoreTree restores what has changed below a prefix since a time, or what was deleted.
+func (c *cli) restoreTree(ctx context.Context, w *writer, prefix string, o restoreOptions) error {
 	prefix, err := record.CleanPrefix(prefix)
 	if err != nil {
 		return err
@@ -108,7 +117,8 @@ func (c *cli) restoreTree(ctx context.Context, prefix string, o restoreOptions) 
 			return err
 		}
 	}
-	r := restorer{changer: changer{cli: c, dryRun: o.dryRun}}
+	w.dryRun = o.dryRun
+	r := restorer{writer: w}
 	when := ""
 	if o.deleted {
 		err = r.restoreDeleted(ctx, prefix)
@@ -139,7 +149,7 @@ func (c *cli) restoreTree(ctx context.Context, prefix string, o restoreOptions) 
 
 // restorer writes entries as they were.
 type restorer struct {
-	changer
+	*writer
 	restored, deleted, lost int
 }
 
@@ -153,8 +163,8 @@ func (r *restorer) restoreSince(ctx context.Context, prefix string, at time.Time
 	if !r.dryRun {
 		defer r.cli.busy("restoring")()
 	}
-	_, err := r.cli.agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: at.UnixMilli(), Values: true}, func(e *apiv1.Entry) error {
-		return r.restore(ctx, e) // the list is of one state: what is written meanwhile does not change it
+	_, err := r.agent.Entries(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: at.UnixMilli(), Values: true}, func(e *apiv1.Entry) error {
+		return r.restoreEntry(ctx, e) // the list is of one state: what is written meanwhile does not change it
 	})
 	return err
 }
@@ -163,7 +173,7 @@ func (r *restorer) restoreSince(ctx context.Context, prefix string, at time.Time
 func (r *restorer) confirmDeletes(ctx context.Context, prefix string, at time.Time) error {
 	newer := 0
 	done := r.cli.busy("comparing")
-	_, err := r.cli.agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: at.UnixMilli()}, func(e *apiv1.Entry) error {
+	_, err := r.agent.Entries(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: at.UnixMilli()}, func(e *apiv1.Entry) error {
 		if e.GetDeleted() {
 			newer++
 		}
@@ -179,11 +189,11 @@ func (r *restorer) confirmDeletes(ctx context.Context, prefix string, at time.Ti
 // restoreDeleted restores what was deleted. What has expired stays away.
 func (r *restorer) restoreDeleted(ctx context.Context, prefix string) error {
 	defer r.cli.busy("restoring")()
-	_, err := r.cli.agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: true}, func(e *apiv1.Entry) error {
+	_, err := r.agent.Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: true}, func(e *apiv1.Entry) error {
 		if e.GetExpires() != nil {
 			return nil
 		}
-		h, err := ask(ctx, r.cli, r.cli.agent().KV.History, &apiv1.HistoryRequest{Path: e.GetPath(), Limit: 100, Values: true})
+		h, err := ask(ctx, r.cli, r.agent.KV.History, &apiv1.HistoryRequest{Path: e.GetPath(), Limit: 100, Values: true})
 		if err != nil {
 			return err
 		}
@@ -192,15 +202,15 @@ func (r *restorer) restoreDeleted(ctx context.Context, prefix string) error {
 			case old.GetExpires() != nil && old.GetExpires().AsTime().Before(time.Now()):
 				return nil
 			case !old.GetDeleted():
-				return r.restore(ctx, old)
+				return r.restoreEntry(ctx, old)
 			}
 		}
-		return r.restore(ctx, &apiv1.Entry{Path: e.GetPath(), Dropped: true}) // only the delete is left
+		return r.restoreEntry(ctx, &apiv1.Entry{Path: e.GetPath(), Dropped: true}) // only the delete is left
 	})
 	return err
 }
 
-func (r *restorer) restore(ctx context.Context, e *apiv1.Entry) error {
+func (r *restorer) restoreEntry(ctx context.Context, e *apiv1.Entry) error {
 	path := e.GetPath()
 	switch {
 	case e.GetDropped():
@@ -223,11 +233,6 @@ func (r *restorer) restore(ctx context.Context, e *apiv1.Entry) error {
 	if err := r.flush(ctx); err != nil {
 		return err
 	}
-	w, err := ask(ctx, r.cli, r.cli.agent().KV.Restore, &apiv1.RestoreRequest{Path: path, Version: e.GetVersion()})
-	if err != nil {
-		return err
-	}
-	r.cli.wrote(w, putOp(&apiv1.PutRequest{Path: path}))
-	r.wrote(w, 1)
-	return nil
+	_, err := r.restore(ctx, &apiv1.RestoreRequest{Path: path, Version: e.GetVersion()})
+	return err
 }

@@ -24,6 +24,7 @@ import (
 )
 
 type restoreBackupOptions struct {
+	adminKey        string
 	identity, group string
 	dryRun          bool
 }
@@ -44,7 +45,7 @@ or new ones from ` + "`syncagent join`" + ` with the token that --dry-run prints
 --dry-run prints a new token, and restore-backup admits an identity that the backup's policy
 does not have.`
 	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt with the age identity in `FILE`")
-	cmd.Flags().StringVar(&c.adminKey, "admin-key", "", "admit this host, or sign a new token, with the key in `FILE`")
+	cmd.Flags().StringVar(&o.adminKey, "admin-key", "", "admit this host, or sign a new token, with the key in `FILE`")
 	cmd.Flags().StringVar(&o.group, "group", defaultGroup, "`@NAME` of the group to add this host to")
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only verify the backup and print what it contains")
 })
@@ -61,7 +62,7 @@ func (c *cli) runRestoreBackup(ctx context.Context, words []string, o restoreBac
 	bar := c.newProgress("blocks", func() int { return total })
 	b.OnProgress(func(blocks int64) { bar.at(int(blocks), total) })
 	if o.dryRun {
-		return c.checkBackup(ctx, b, bar)
+		return c.checkBackup(ctx, b, o, bar)
 	}
 	return c.fillFrom(ctx, b, o, bar)
 }
@@ -119,15 +120,15 @@ func decrypted(file io.Reader, identityFile string) (io.Reader, error) {
 }
 
 // checkBackup verifies a backup and prints what it holds.
-func (c *cli) checkBackup(ctx context.Context, b *backup.Backup, bar *progress) error {
+func (c *cli) checkBackup(ctx context.Context, b *backup.Backup, o restoreBackupOptions, bar *progress) error {
 	blocks, entries, err := b.Check(ctx)
 	bar.clear()
 	if err != nil {
 		return err
 	}
 	h := b.Head
-	if c.adminKey != "" {
-		h.Token, err = freshToken(h.Token, c.adminKey)
+	if o.adminKey != "" {
+		h.Token, err = freshToken(h.Token, o.adminKey)
 		if err != nil {
 			return err
 		}
@@ -228,8 +229,8 @@ func (c *cli) admission(cfg config.Config, b *backup.Backup, self record.PublicK
 		return nil, nil
 	}
 	host := acl.Identity{Alias: cfg.AgentName(), Key: self}
-	admin, err := c.policyKey(cfg)
-	if c.adminKey == "" && isNoKey(err) {
+	admin, err := policyKey(cfg, o.adminKey)
+	if o.adminKey == "" && isNoKey(err) {
 		return nil, api.Errorf(api.CodeDenied, "the backup's policy does not admit this host, %s", host).
 			WithHint("admit it with --admin-key FILE, or restore the identity.key of an admitted host")
 	}

@@ -14,6 +14,7 @@ import (
 )
 
 type rmOptions struct {
+	writeOptions
 	recursive, yes, dryRun, force bool
 	ifVersion                     string
 }
@@ -32,19 +33,27 @@ see syncagent history and syncagent restore.`
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "print the paths that would be deleted, but delete nothing")
 	cmd.Flags().BoolVarP(&o.force, "force", "f", false, "succeed even if there is nothing to delete")
 	cmd.Flags().StringVar(&o.ifVersion, "if-version", "", "delete only if the current version on this agent is `V`")
-	c.addKeyFlag(cmd)
-	c.addWaitFlags(cmd)
+	o.addKeyFlag(cmd)
+	o.addWaitFlags(c, cmd)
 	cmd.MarkFlagsMutuallyExclusive("if-version", "recursive")
 })
 
 func (c *cli) runRm(ctx context.Context, words []string, o rmOptions) error {
-	if o.recursive {
-		return c.removeTree(ctx, words[0], o)
+	w, err := c.newWriter(ctx, o.writeOptions)
+	if err != nil {
+		return err
 	}
-	return c.removeOne(ctx, words[0], o)
+	remove := c.removeOne
+	if o.recursive {
+		remove = c.removeTree
+	}
+	if err := remove(ctx, w, words[0], o); err != nil {
+		return err
+	}
+	return w.await(ctx)
 }
 
-func (c *cli) removeOne(ctx context.Context, path string, o rmOptions) error {
+func (c *cli) removeOne(ctx context.Context, w *writer, path string, o rmOptions) error {
 	err := record.CheckPath(path)
 	if err != nil {
 		return err
@@ -54,7 +63,7 @@ func (c *cli) removeOne(ctx context.Context, path string, o rmOptions) error {
 	if err != nil {
 		return err
 	}
-	if o.dryRun || c.signKey != "" { // the agent may read what a key may only write
+	if o.dryRun || o.key != "" { // the agent may read what a key may only write
 		_, err := ask(ctx, c, c.agent().KV.Get, &apiv1.GetRequest{Path: path, WithoutValue: true})
 		if o.dryRun && err == nil {
 			fmt.Fprintln(c.stdout, path)
@@ -65,15 +74,15 @@ func (c *cli) removeOne(ctx context.Context, path string, o rmOptions) error {
 		r.AllowMissing = true
 	}
 	ops := []*apiv1.Op{{Op: &apiv1.Op_Delete{Delete: r}}}
-	w, err := c.write(ctx, ops, nil)
+	done, err := w.write(ctx, ops, nil)
 	if o.force && r.IfVersion == "" && api.CodeOf(err) == api.CodeDenied { // perhaps to see whether it is there
 		r.AllowMissing = true
-		w, err = c.write(ctx, ops, nil)
+		done, err = w.write(ctx, ops, nil)
 	}
 	if err != nil {
 		return c.explainMissing(ctx, path, o.forgive(err), "syncagent rm -r")
 	}
-	c.printWrite(w, path+" deleted")
+	c.printWrite(done, path+" deleted")
 	return nil
 }
 
@@ -85,7 +94,7 @@ func (o rmOptions) forgive(err error) error {
 	return err
 }
 
-func (c *cli) removeTree(ctx context.Context, prefix string, o rmOptions) error {
+func (c *cli) removeTree(ctx context.Context, w *writer, prefix string, o rmOptions) error {
 	prefix, err := record.CleanPrefix(prefix)
 	if err != nil {
 		return err
@@ -118,7 +127,7 @@ func (c *cli) removeTree(ctx context.Context, prefix string, o rmOptions) error 
 			inOrderOfStore(r.GetNetwork(), paths)
 		}
 	}
-	return c.removeAll(ctx, paths)
+	return c.removeAll(ctx, w, paths)
 }
 
 // manyPaths is from how many paths on the agent's cache cannot hold what it reads for each of them.
@@ -142,25 +151,24 @@ func inOrderOfStore(network string, paths []string) {
 }
 
 // removeAll deletes paths. A path that was deleted meanwhile is no error.
-func (c *cli) removeAll(ctx context.Context, paths []string) error {
-	batch := changer{cli: c}
+func (c *cli) removeAll(ctx context.Context, w *writer, paths []string) error {
 	bar := c.newProgress("paths", func() int { return len(paths) })
 	defer bar.clear()
-	batch.sent = func(w *apiv1.WriteResponse) {
-		bar.at(batch.written, len(paths))
-		c.printWrite(w, fmt.Sprintf("%d of %d paths deleted", batch.written, len(paths)))
+	w.sent = func(r *apiv1.WriteResponse) {
+		bar.at(w.written, len(paths))
+		c.printWrite(r, fmt.Sprintf("%d of %d paths deleted", w.written, len(paths)))
 	}
 	var err error
 	for _, p := range paths {
-		err = batch.add(ctx, p, 0, deleteOp(p))
+		err = w.add(ctx, p, 0, deleteOp(p))
 		if err != nil {
 			break
 		}
 	}
 	if err == nil {
-		err = batch.flush(ctx)
+		err = w.flush(ctx)
 	}
-	return batch.failure(err, "deleted")
+	return w.failure(err, "deleted")
 }
 
 func deleteOp(path string) *apiv1.Op {

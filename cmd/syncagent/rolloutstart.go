@@ -134,11 +134,11 @@ func (c *cli) changesFrom(ctx context.Context, prefix, from string, remove bool)
 		return "", nil, fileFailure("directory", dir, err)
 	}
 	defer files.Close() //nolint:errcheck // read only
-	i, err := c.newImporter(prefix, importOptions{remove: remove}, dir)
+	i, err := newImporter(&writer{cli: c, hold: true}, prefix, importOptions{remove: remove}, dir)
 	if err != nil {
 		return "", nil, err
 	}
-	i.whole, i.batch.hold = true, true
+	i.whole = true
 	have := map[string]bool{}
 	if err := i.below(ctx, func(path string) { have[path] = true }); err != nil {
 		return "", nil, err
@@ -175,7 +175,7 @@ func (c *cli) changesFrom(ctx context.Context, prefix, from string, remove bool)
 		}
 	}
 	var changes []rollout.Change
-	for _, op := range i.batch.ops {
+	for _, op := range i.writer.ops {
 		if put := op.GetPut(); put != nil {
 			changes = append(changes, rollout.Change{Path: put.GetPath(), Value: put.GetValue(), Mode: put.Mode})
 		} else {

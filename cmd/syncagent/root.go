@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 )
 
@@ -27,12 +26,8 @@ type cli struct {
 	quiet      bool
 	verbose    bool
 	timeout    time.Duration
-	signKey    string // file of the key that signs writes; empty: the agent signs
-	adminKey   string // file of the key that signs policies and tokens; empty: the one beside the configuration
 
-	client *client.Client     // what agent returns, once it was called
-	wait   *apiv1.WaitRequest // of --wait; nil without it
-	writes []write            // that --wait is for
+	client *client.Client // what agent returns, once it was called
 }
 
 const rootShort = "Keep small values in sync across hosts, and write them to disk as files"

@@ -24,7 +24,8 @@ import (
 const defaultTokenLife = 30 * 24 * time.Hour
 
 type tokenOptions struct {
-	expires string
+	adminKey string
+	expires  string
 }
 
 var _ = command("", rare, (*cli).runToken, func(c *cli, cmd *cobra.Command, o *tokenOptions) {
@@ -37,7 +38,7 @@ the addresses of agents. A host that joined has no rights until it is admitted.
 The token must be signed with an admin key with which the network was created. The default is
 admin.key beside the configuration.`
 	cmd.Flags().StringVar(&o.expires, "expires", "30d", "the token is valid for `D`")
-	c.addAdminKeyFlag(cmd)
+	addAdminKeyFlag(cmd, &o.adminKey)
 })
 
 func (c *cli) runToken(ctx context.Context, _ []string, o tokenOptions) error {
@@ -49,7 +50,7 @@ func (c *cli) runToken(ctx context.Context, _ []string, o tokenOptions) error {
 	if err != nil {
 		return err
 	}
-	return c.printToken(ctx, cfg, life)
+	return c.printToken(ctx, cfg, o.adminKey, life)
 }
 
 // loadNetworkConfig reads the configuration of a host that is part of a network.
@@ -63,8 +64,8 @@ func (c *cli) loadNetworkConfig() (config.Config, error) {
 }
 
 // policyKey reads the key that signs policies for the network.
-func (c *cli) policyKey(cfg config.Config) (ed25519.PrivateKey, error) {
-	key, file, err := c.readAdminKey(cfg)
+func policyKey(cfg config.Config, adminKey string) (ed25519.PrivateKey, error) {
+	key, file, err := readAdminKey(cfg, adminKey)
 	if err != nil {
 		return nil, err
 	}
@@ -75,8 +76,9 @@ func (c *cli) policyKey(cfg config.Config) (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
-func (c *cli) readAdminKey(cfg config.Config) (key ed25519.PrivateKey, file string, err error) {
-	file = cmp.Or(c.adminKey, cfg.AdminKeyFile())
+// readAdminKey reads the file of --admin-key, or else the key beside the configuration.
+func readAdminKey(cfg config.Config, adminKey string) (key ed25519.PrivateKey, file string, err error) {
+	file = cmp.Or(adminKey, cfg.AdminKeyFile())
 	key, err = keys.Load(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = api.Errorf(api.CodeNoKeyFile, "no admin key %s", file).
@@ -86,8 +88,8 @@ func (c *cli) readAdminKey(cfg config.Config) (key ed25519.PrivateKey, file stri
 }
 
 // tokenKey reads the key that signs tokens for the network, and the network's genesis.
-func (c *cli) tokenKey(cfg config.Config) (key ed25519.PrivateKey, g record.Genesis, err error) {
-	key, file, err := c.readAdminKey(cfg)
+func tokenKey(cfg config.Config, adminKey string) (key ed25519.PrivateKey, g record.Genesis, err error) {
+	key, file, err := readAdminKey(cfg, adminKey)
 	if err != nil {
 		return nil, g, err
 	}
@@ -103,8 +105,8 @@ func (c *cli) tokenKey(cfg config.Config) (key ed25519.PrivateKey, g record.Gene
 }
 
 // printToken prints a new token for this host's network.
-func (c *cli) printToken(ctx context.Context, cfg config.Config, life time.Duration) error {
-	key, genesis, err := c.tokenKey(cfg)
+func (c *cli) printToken(ctx context.Context, cfg config.Config, adminKey string, life time.Duration) error {
+	key, genesis, err := tokenKey(cfg, adminKey)
 	if err != nil {
 		return err
 	}

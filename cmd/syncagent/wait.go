@@ -43,20 +43,14 @@ Hosts without a mirror for the paths count only for stored. If the hosts need lo
 of each host is printed.`
 
 // addWaitFlags lets a command that writes wait for other hosts after it.
-func (c *cli) addWaitFlags(cmd *cobra.Command) {
-	var who, stage string
+func (o *writeOptions) addWaitFlags(c *cli, cmd *cobra.Command) {
 	cmd.Long += waitHelp
-	cmd.Flags().StringVar(&who, "wait", "", "wait until these hosts have the write: `N|all|connected|HOST,...`; exit code 7 after --timeout (10s)")
-	cmd.Flags().StringVar(&stage, "for", "", "`STAGE` to wait for: stored (default), mirrored or triggered")
+	cmd.Flags().StringVar(&o.wait, "wait", "", "wait until these hosts have the write: `N|all|connected|HOST,...`; exit code 7 after --timeout (10s)")
+	cmd.Flags().StringVar(&o.stage, "for", "", "`STAGE` to wait for: stored (default), mirrored or triggered")
 	_ = cmd.RegisterFlagCompletionFunc("wait", c.completer(func(ctx context.Context, _ []string) []string {
 		return append([]string{"all", "connected"}, c.members(ctx, nil)...)
 	}))
 	_ = cmd.RegisterFlagCompletionFunc("for", cobra.FixedCompletions([]string{"stored", "mirrored", "triggered"}, cobra.ShellCompDirectiveNoFileComp))
-	cmd.PreRunE = func(cmd *cobra.Command, _ []string) (err error) {
-		c.wait, err = c.waitRequest(cmd.Context(), who, stage)
-		return err
-	}
-	cmd.PostRunE = func(cmd *cobra.Command, _ []string) error { return c.awaitWrites(cmd.Context()) }
 }
 
 // waitRequest returns a request that lacks only the write and the timeout, or nil without --wait. It finds the hosts that the user named
@@ -111,29 +105,25 @@ type write struct {
 	paths   []string
 }
 
-// wrote remembers a write for --wait.
-func (c *cli) wrote(w *apiv1.WriteResponse, ops []*apiv1.Op) {
-	if c.wait == nil {
-		return
-	}
-	one := write{version: w.GetVersion()}
+// remember keeps a write for await.
+func (w *writer) remember(version string, ops []*apiv1.Op) {
+	one := write{version: version}
 	for _, op := range ops {
 		one.paths = append(one.paths, cmp.Or(op.GetDelete().GetPath(), op.GetPut().GetPath()))
 	}
-	c.writes = append(c.writes, one)
+	w.writes = append(w.writes, one)
 }
 
-// awaitWrites returns when the hosts of --wait have all writes of this command.
-func (c *cli) awaitWrites(ctx context.Context) error {
-	writes := c.writes
-	c.writes = nil
-	deadline := time.Now().Add(cmp.Or(c.timeout, waitTime))
+// await returns when the hosts of --wait have all writes of this command.
+func (w *writer) await(ctx context.Context) error {
+	writes := w.writes
+	deadline := time.Now().Add(cmp.Or(w.cli.timeout, waitTime))
 	for n, one := range writes {
 		left := max(time.Until(deadline), time.Millisecond)
-		if c.timeout == 0 && c.wait.GetStage() == apiv1.Stage_STAGE_TRIGGERED {
+		if w.cli.timeout == 0 && w.wait.GetStage() == apiv1.Stage_STAGE_TRIGGERED {
 			left = 0 // the agent knows how long the hosts delay their commands
 		}
-		r, err := c.askWait(ctx, one, left)
+		r, err := w.askWait(ctx, one, left)
 		if err != nil {
 			return err
 		}
@@ -144,19 +134,19 @@ func (c *cli) awaitWrites(ctx context.Context) error {
 		if len(writes) > 1 {
 			what = fmt.Sprintf("write %d of %d: ", n+1, len(writes))
 		}
-		return c.waitFailure(r, what)
+		return w.waitFailure(r, what)
 	}
 	return nil
 }
 
 // askWait waits for one write. With a timeout of 0 the agent chooses one.
-func (c *cli) askWait(ctx context.Context, one write, timeout time.Duration) (*apiv1.WaitResponse, error) {
-	question := proto.CloneOf(c.wait)
+func (w *writer) askWait(ctx context.Context, one write, timeout time.Duration) (*apiv1.WaitResponse, error) {
+	question := proto.CloneOf(w.wait)
 	question.Paths, question.Version = one.paths, one.version
 	if timeout > 0 {
 		question.Timeout = durationpb.New(timeout)
 	}
-	r, err := askWithin(ctx, cmp.Or(timeout, waitMost)+waitSlack, c.agent().KV.Wait, question)
+	r, err := askWithin(ctx, cmp.Or(timeout, waitMost)+waitSlack, w.agent.KV.Wait, question)
 	if e := api.ErrorOf(err); e != nil {
 		if ctx.Err() != nil {
 			return nil, err // interrupted
@@ -167,12 +157,12 @@ func (c *cli) askWait(ctx context.Context, one write, timeout time.Duration) (*a
 }
 
 // waitFailure reports the progress of each agent.
-func (c *cli) waitFailure(r *apiv1.WaitResponse, what string) error {
-	if !c.json() {
-		printProgress(c.stderr, r.GetHosts(), false)
+func (w *writer) waitFailure(r *apiv1.WaitResponse, what string) error {
+	if !w.cli.json() {
+		printProgress(w.cli.stderr, r.GetHosts(), false)
 	}
 	var lacking, failed []string
-	stage := c.wait.GetStage()
+	stage := w.wait.GetStage()
 	unmirrored := stage > apiv1.Stage_STAGE_STORED
 	for _, h := range r.GetHosts() {
 		switch {

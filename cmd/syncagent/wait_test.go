@@ -7,21 +7,22 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
-
-	apiv1 "syncagent/agent/api/v1"
 )
 
 // An agent that does not answer whether others have a write changes nothing about its being stored: exit code 7.
 func TestWaitForAnAgentThatFallsSilent(t *testing.T) {
 	socket := silentAgent(t)
-	c := &cli{socket: socket, wait: &apiv1.WaitRequest{}}
-	_, err := c.askWait(t.Context(), write{"v", []string{"/a"}}, 50*time.Millisecond-waitSlack)
+	w, err := (&cli{socket: socket}).newWriter(t.Context(), writeOptions{wait: "all"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = w.askWait(t.Context(), write{"v", []string{"/a"}}, 50*time.Millisecond-waitSlack)
 	if f := classify(t.Context(), err); exitCode(f) != exitReplicas {
 		t.Errorf("exit code %d: %v", exitCode(f), err)
 	}
 	interrupted, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err = c.askWait(interrupted, write{"v", []string{"/a"}}, time.Minute)
+	_, err = w.askWait(interrupted, write{"v", []string{"/a"}}, time.Minute)
 	if f := classify(interrupted, err); exitCode(f) != exitInterrupted {
 		t.Errorf("exit code %d: %v", exitCode(f), err)
 	}
