@@ -78,12 +78,7 @@ func newImporter(w *writer, prefix string, o importOptions, source string) (*imp
 // copy imports an input.
 func (i *importer) copy(ctx context.Context, in importInput) error {
 	if !i.dryRun && !i.cli.verbose { // both print a line per path
-		i.bar = i.cli.newProgress("files", func() int {
-			if i.stream {
-				return 0
-			}
-			return in.count()
-		})
+		i.bar = i.cli.newProgress("files", in.count)
 	}
 	var err error
 	if i.remove {

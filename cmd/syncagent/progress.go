@@ -21,12 +21,16 @@ type progress struct {
 	done        int
 }
 
-// newProgress returns nil with --quiet, and if stderr is no terminal; then it does not call total.
+// newProgress returns nil with --quiet, and if stderr is no terminal; then it does not call total. A nil total is unknown.
 func (c *cli) newProgress(what string, total func() int) *progress {
 	if c.quiet || !isTerminal(c.stderr) {
 		return nil
 	}
-	n, now := total(), time.Now()
+	n := 0
+	if total != nil {
+		n = total()
+	}
+	now := time.Now()
 	return &progress{w: c.stderr, what: what, total: n, start: now, last: now}
 }
 
@@ -58,7 +62,7 @@ func (p *progress) clear() {
 
 // busy shows on a terminal, from the second second on, that a request of unknown length still runs. Done ends that.
 func (c *cli) busy(what string) (done func()) {
-	p := c.newProgress(what, func() int { return 0 })
+	p := c.newProgress(what, nil)
 	if p == nil {
 		return func() {}
 	}

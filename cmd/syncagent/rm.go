@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -99,76 +100,108 @@ func (c *cli) removeTree(ctx context.Context, w *writer, prefix string, o rmOpti
 	if err != nil {
 		return err
 	}
-	var paths []string
-	done := c.busy("listing the paths")
+	var paths spool // those that the user confirms: a path that is added in the meantime stays
+	defer paths.close()
+	bar := c.newProgress("paths listed", nil)
 	_, err = c.agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Names: true}, func(e *apiv1.Entry) error {
-		paths = append(paths, e.GetPath())
+		bar.step()
+		paths.add(e.GetPath())
 		return nil
 	})
-	done()
+	bar.clear()
 	switch {
 	case err != nil:
 		return err
-	case len(paths) == 0 && o.force:
+	case paths.count == 0 && o.force:
 		return nil
-	case len(paths) == 0:
+	case paths.count == 0:
 		return api.Errorf(api.CodeNotFound, "nothing at or below %s", prefix)
 	case o.dryRun:
-		for _, p := range paths {
-			fmt.Fprintln(c.stdout, p)
-		}
-		return nil
+		return paths.each(func(path string) error {
+			_, err := fmt.Fprintln(c.stdout, path)
+			return err
+		})
 	}
-	if err := c.confirm(o.yes, fmt.Sprintf("delete %d paths at and below %s", len(paths), prefix)); err != nil {
+	if err := c.confirm(o.yes, fmt.Sprintf("delete %d paths at and below %s", paths.count, prefix)); err != nil {
 		return err
 	}
-	if len(paths) > manyPaths {
-		if r, err := ask(ctx, c, c.agent().KV.Clock, &apiv1.ClockRequest{Paths: paths[:1]}); err == nil { // else it takes longer
-			inOrderOfStore(r.GetNetwork(), paths)
-		}
-	}
-	return c.removeAll(ctx, w, paths)
+	return c.removeAll(ctx, w, &paths)
 }
 
-// manyPaths is from how many paths on the agent's cache cannot hold what it reads for each of them.
-const manyPaths = 20_000
-
-// inOrderOfStore puts paths into the order in which the agents of a network store them. Then an agent reads each block of its disk
-// once.
-func inOrderOfStore(network string, paths []string) {
-	id, err := record.ParseNetworkID(network)
-	if err != nil {
-		return
-	}
-	keys := make(map[string]record.Tag, len(paths))
-	for _, p := range paths {
-		keys[p] = id.PathKey(p)
-	}
-	slices.SortFunc(paths, func(a, b string) int {
-		x, y := keys[a], keys[b]
-		return bytes.Compare(x[:], y[:])
-	})
-}
+const (
+	manyPaths   = 20_000  // from so many paths on, the agent's cache cannot hold what it reads for each of them
+	sortedPaths = 100_000 // are in memory at a time
+)
 
 // removeAll deletes paths. A path that was deleted meanwhile is no error.
-func (c *cli) removeAll(ctx context.Context, w *writer, paths []string) error {
-	bar := c.newProgress("paths", func() int { return len(paths) })
+func (c *cli) removeAll(ctx context.Context, w *writer, paths *spool) error {
+	var bar *progress
+	if !c.stdout.terminal() { // there each write prints a line
+		bar = c.newProgress("paths deleted", func() int { return paths.count })
+	}
 	defer bar.clear()
 	w.sent = func(r *apiv1.WriteResponse) {
-		bar.at(w.written, len(paths))
-		c.printWrite(r, fmt.Sprintf("%d of %d paths deleted", w.written, len(paths)))
+		c.printWrite(r, fmt.Sprintf("%d of %d paths deleted", w.written, paths.count))
+		bar.at(w.written, paths.count)
 	}
+	remove := func(path string) error { return w.add(ctx, path, 0, deleteOp(path)) }
 	var err error
-	for _, p := range paths {
-		err = w.add(ctx, p, 0, deleteOp(p))
-		if err != nil {
-			break
-		}
+	if network, known := c.networkForOrder(ctx, paths); known {
+		err = inOrderOfStore(network, paths, sortedPaths, remove)
+	} else {
+		err = paths.each(remove)
 	}
 	if err == nil {
 		err = w.flush(ctx)
 	}
 	return w.failure(err, "deleted")
+}
+
+// networkForOrder returns the network of the agent if there are so many paths that their order matters. Without it deletes take longer.
+func (c *cli) networkForOrder(ctx context.Context, paths *spool) (network record.NetworkID, known bool) {
+	if paths.count <= manyPaths {
+		return network, false
+	}
+	request := &apiv1.ClockRequest{}
+	_ = paths.each(func(path string) error {
+		request.Paths = []string{path}
+		return errFirst
+	})
+	r, _ := ask(ctx, c, c.agent().KV.Clock, request) // no answer names no network
+	network, err := record.ParseNetworkID(r.GetNetwork())
+	return network, err == nil
+}
+
+// inOrderOfStore calls fn for paths in the order in which the agents of a network store them, which is that of their keys. Then an agent
+// reads each block of its disk once. Keys are hashes, so equal ranges of them have about as many paths: each pass over the spool sorts one
+// range of about perPass paths.
+func inOrderOfStore(network record.NetworkID, paths *spool, perPass int, fn func(path string) error) error {
+	type keyed struct {
+		key  record.Tag
+		path string
+	}
+	var sorted []keyed
+	passes := uint64((paths.count + perPass - 1) / perPass)
+	for pass := range passes {
+		sorted = sorted[:0]
+		err := paths.each(func(path string) error {
+			key := network.PathKey(path)
+			if uint64(binary.BigEndian.Uint32(key[:]))*passes>>32 == pass {
+				sorted = append(sorted, keyed{key, path})
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		slices.SortFunc(sorted, func(a, b keyed) int { return bytes.Compare(a.key[:], b.key[:]) })
+		for _, one := range sorted {
+			if err := fn(one.path); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func deleteOp(path string) *apiv1.Op {

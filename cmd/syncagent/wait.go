@@ -107,36 +107,46 @@ type write struct {
 
 // remember keeps a write for await.
 func (w *writer) remember(version string, ops []*apiv1.Op) {
-	one := write{version: version}
 	for _, op := range ops {
-		one.paths = append(one.paths, cmp.Or(op.GetDelete().GetPath(), op.GetPut().GetPath()))
+		w.writes.add(cmp.Or(op.GetDelete().GetPath(), op.GetPut().GetPath()))
 	}
-	w.writes = append(w.writes, one)
+	w.writes.add(version)
+	w.waits++
 }
 
 // await returns when the hosts of --wait have all writes of this command.
 func (w *writer) await(ctx context.Context) error {
-	writes := w.writes
+	defer w.writes.close()
 	deadline := time.Now().Add(cmp.Or(w.cli.timeout, waitTime))
-	for n, one := range writes {
-		left := max(time.Until(deadline), time.Millisecond)
-		if w.cli.timeout == 0 && w.wait.GetStage() == apiv1.Stage_STAGE_TRIGGERED {
-			left = 0 // the agent knows how long the hosts delay their commands
+	var paths []string
+	n := 0
+	return w.writes.each(func(line string) error {
+		if strings.HasPrefix(line, "/") {
+			paths = append(paths, line)
+			return nil
 		}
-		r, err := w.askWait(ctx, one, left)
-		if err != nil {
-			return err
-		}
-		if r.GetDone() {
-			continue
-		}
-		what := ""
-		if len(writes) > 1 {
-			what = fmt.Sprintf("write %d of %d: ", n+1, len(writes))
-		}
-		return w.waitFailure(r, what)
+		one := write{line, paths}
+		paths = nil
+		n++
+		return w.awaitWrite(ctx, one, n, deadline)
+	})
+}
+
+// awaitWrite waits for write number n of the command.
+func (w *writer) awaitWrite(ctx context.Context, one write, n int, deadline time.Time) error {
+	left := max(time.Until(deadline), time.Millisecond)
+	if w.cli.timeout == 0 && w.wait.GetStage() == apiv1.Stage_STAGE_TRIGGERED {
+		left = 0 // the agent knows how long the hosts delay their commands
 	}
-	return nil
+	r, err := w.askWait(ctx, one, left)
+	if err != nil || r.GetDone() {
+		return err
+	}
+	what := ""
+	if w.waits > 1 {
+		what = fmt.Sprintf("write %d of %d: ", n, w.waits)
+	}
+	return w.waitFailure(r, what)
 }
 
 // askWait waits for one write. With a timeout of 0 the agent chooses one.

@@ -52,7 +52,8 @@ type writer struct {
 	bytes, slotBytes int         // of ops
 
 	wait   *apiv1.WaitRequest // nil without --wait
-	writes []write            // that --wait is for
+	waits  int                // writes that --wait is for
+	writes spool              // of each of them the paths, then the version
 }
 
 // newWriter checks the options before anything is written.
