@@ -267,9 +267,43 @@ func (s *Store) Write(ctx context.Context, ops []Op) (record.Version, error) {
 	return s.write(ctx, req)
 }
 
-// write passes a request to the owner. The owner keeps its pins, since it may take the request after the caller has
-// given up.
+// Written is the outcome of one write of WriteEach.
+type Written struct {
+	Version record.Version
+	Err     error
+}
+
+// WriteEach is Write for several independent writes: each succeeds or fails alone. They reach the owner at the same moment, so they
+// usually share one block and one sync.
+func (s *Store) WriteEach(ctx context.Context, writes [][]Op) []Written {
+	out, reqs := make([]Written, len(writes)), make([]*writeRequest, len(writes))
+	for i, ops := range writes {
+		reqs[i], out[i].Err = s.request(ops)
+	}
+	for i, req := range reqs { // not in the loop above: the owner would commit the first write while the others are hashed
+		if out[i].Err == nil {
+			out[i].Err = s.submit(ctx, req)
+		}
+	}
+	for i, req := range reqs {
+		if out[i].Err == nil {
+			out[i].Version, out[i].Err = s.committed(ctx, req)
+		}
+	}
+	return out
+}
+
+// write passes a request to the owner, and waits for the answer.
 func (s *Store) write(ctx context.Context, req *writeRequest) (record.Version, error) {
+	if err := s.submit(ctx, req); err != nil {
+		return record.Version{}, err
+	}
+	return s.committed(ctx, req)
+}
+
+// submit passes a request to the owner. The owner keeps its pins, since it may take the request after the caller has
+// given up.
+func (s *Store) submit(ctx context.Context, req *writeRequest) error {
 	req.chunks = s.chunks
 	s.chunks.Pin(req.pins)
 	err := s.checkHere(req.pins)
@@ -278,8 +312,12 @@ func (s *Store) write(ctx context.Context, req *writeRequest) (record.Version, e
 	}
 	if err != nil {
 		s.chunks.Unpin(req.pins)
-		return record.Version{}, err
 	}
+	return err
+}
+
+// committed waits for the answer to a request that was submitted.
+func (s *Store) committed(ctx context.Context, req *writeRequest) (record.Version, error) {
 	r, err := await(ctx, s, req.done)
 	if err != nil {
 		return record.Version{}, err

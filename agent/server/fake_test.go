@@ -59,6 +59,14 @@ func testPolicy(serial int, prefixes ...string) *acl.Policy {
 	return acl.CompileFile(record.NetworkID{}, f)
 }
 
+func (f *fakeStore) WriteEach(ctx context.Context, writes [][]crdtstore.Op) []crdtstore.Written {
+	out := make([]crdtstore.Written, len(writes))
+	for i, ops := range writes {
+		out[i].Version, out[i].Err = f.Write(ctx, ops)
+	}
+	return out
+}
+
 func (f *fakeStore) Write(_ context.Context, ops []crdtstore.Op) (record.Version, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

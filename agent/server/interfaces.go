@@ -16,6 +16,7 @@ import (
 // are safe for concurrent use.
 type Store interface {
 	Write(ctx context.Context, ops []crdtstore.Op) (record.Version, error)
+	WriteEach(ctx context.Context, writes [][]crdtstore.Op) []crdtstore.Written
 	RelayIf(ctx context.Context, w *record.Write, entries [][]byte, conditions []crdtstore.Op) (record.Version, error)
 	HLCFor(paths []string) (record.HLC, error)
 	ModesOf(paths []string) ([]uint16, error)

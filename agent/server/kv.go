@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -56,9 +54,11 @@ func (k *kv) write(ctx context.Context, ops []crdtstore.Op) (*apiv1.WriteRespons
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.WriteResponse{
-		Version: v.WriteString(), Hlc: v.HLC.String(), Paths: int64(len(ops)),
-	}, nil
+	return writeResponse(v, ops), nil
+}
+
+func writeResponse(v record.Version, ops []crdtstore.Op) *apiv1.WriteResponse {
+	return &apiv1.WriteResponse{Version: v.WriteString(), Hlc: v.HLC.String(), Paths: int64(len(ops))}
 }
 
 // mayCommit refuses a caller that may not write, before its value comes.
@@ -75,7 +75,7 @@ func (k *kv) mayCommit(ctx context.Context, ops []crdtstore.Op) error {
 	return nil
 }
 
-// commit is the only way of callers to the store's Write.
+// commit is the only way of callers to the store's Write, as Many is to WriteEach. Both check the caller's rights.
 func (k *kv) commit(ctx context.Context, ops []crdtstore.Op) (record.Version, error) {
 	if err := access.CallerOf(ctx).CheckWrite(k.store.Policy(), ops); err != nil {
 		return record.Version{}, err
@@ -157,45 +157,6 @@ func (k *kv) watch(ctx context.Context, r *apiv1.WatchRequest, out func(*apiv1.W
 }
 
 const maxWatchPrefixes = 256
-
-// mostWrites is how many writes a request may have.
-const mostWrites = 256
-
-// writes serves the service Writes.
-type writes struct{ *Server }
-
-// Many makes each write as if it had come alone: it needs its own room, is counted and logged, and has its own error.
-func (s writes) Many(ctx context.Context, r *connect.Request[apiv1.ManyRequest]) (*connect.Response[apiv1.ManyResponse], error) {
-	if n := len(r.Msg.GetWrites()); n > mostWrites {
-		return nil, api.Errorf(api.CodeTooLarge, "%d writes in one request, the limit is %d", n, mostWrites)
-	}
-	results := make([]*apiv1.WriteResult, len(r.Msg.GetWrites()))
-	var all sync.WaitGroup
-	for i, one := range r.Msg.GetWrites() {
-		all.Go(func() { results[i] = s.writeOne(ctx, one) })
-	}
-	all.Wait()
-	return connect.NewResponse(&apiv1.ManyResponse{Results: results}), nil
-}
-
-func (s writes) writeOne(ctx context.Context, r *apiv1.BatchRequest) *apiv1.WriteResult {
-	start, method := time.Now(), "KV/Batch"
-	answer, err := (*connect.Response[apiv1.WriteResponse])(nil), errBusy
-	if s.requests.enter() {
-		if ops := r.GetOps(); len(ops) == 1 && ops[0].GetPut() != nil {
-			method = "KV/Put"
-			answer, err = s.kv.Put(ctx, connect.NewRequest(ops[0].GetPut()))
-		} else {
-			answer, err = s.kv.Batch(ctx, connect.NewRequest(r))
-		}
-		s.requests.leave()
-	}
-	s.answered(ctx, method, false, err, time.Since(start))
-	if err != nil {
-		return &apiv1.WriteResult{Result: &apiv1.WriteResult_Error{Error: infoOf(err)}}
-	}
-	return &apiv1.WriteResult{Result: &apiv1.WriteResult_Written{Written: answer.Msg}}
-}
 
 // Known reports whether this agent knows versions. Those that the caller may not read count as withdrawn.
 func (k *kv) Known(ctx context.Context, r *connect.Request[apiv1.KnownRequest]) (*connect.Response[apiv1.KnownResponse], error) {
