@@ -28,6 +28,7 @@ type queued struct {
 	answer *apiv1.WriteResponse
 	err    error
 	done   chan struct{}
+	caller sync.WaitGroup // until the caller has returned
 }
 
 // The most that a shared request has, as the agent accepts it. A larger write has a request of its own.
@@ -52,6 +53,8 @@ func (q *queue) write(ctx context.Context, c *Client, r *apiv1.BatchRequest) (*a
 		return send(ctx, c, r)
 	}
 	w := &queued{ctx: ctx, write: r, done: make(chan struct{})}
+	w.caller.Add(1)
+	defer w.caller.Done()
 	q.waiting = append(q.waiting, w)
 	q.mu.Unlock()
 	select {
@@ -109,6 +112,11 @@ func (q *queue) next(c *Client) {
 	go func() {
 		defer q.next(c)
 		q.share(c, batch)
+		// Busy callers write again as soon as they have their answers. If the next request left before they wake up, the callers
+		// would take turns in two groups, and the agents would sign, sync and send twice as many blocks.
+		for _, w := range batch {
+			w.caller.Wait()
+		}
 	}()
 }
 
