@@ -276,7 +276,6 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	for _, loop := range []func(context.Context) error{
 		n.dialLoop, n.joinLoop, n.showLoop, n.seekLoop, n.policyLoop, n.syncLoop, n.wantsLoop, n.tickLoop, n.saveLoop,
 		func(ctx context.Context) error { return n.publishLoop(ctx, t) },
-		func(ctx context.Context) error { return n.receiveLoop(ctx, t) },
 	} {
 		g.Go(func() error { return loop(gctx) })
 	}

@@ -117,6 +117,10 @@ func TestNothingIsPublishedToNobody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	sub, err := topic.Subscribe()
+	if err != nil {
+		t.Fatal(err)
+	}
 	go func() { _ = n.publishLoop(t.Context(), topic) }()
 	for range 2 { // when the second was taken the first is done with
 		n.Publish(r.put([]byte("v"), "/alone"))
@@ -126,10 +130,10 @@ func TestNothingIsPublishedToNobody(t *testing.T) {
 			return len(n.outbox.items) == 0
 		}, "the publisher takes it")
 	}
-	if err := topic.topic.Publish(t.Context(), []byte("by the test itself")); err != nil {
+	if err := topic.Publish(t.Context(), []byte("by the test itself")); err != nil {
 		t.Fatal(err)
 	}
-	m, err := topic.sub.Next(t.Context()) // an agent hears what it publishes
+	m, err := sub.Next(t.Context()) // an agent hears what it publishes
 	if err != nil || string(m.Data) != "by the test itself" {
 		t.Errorf("it published %q, %v", m.Data, err)
 	}

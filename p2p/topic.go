@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -25,16 +26,14 @@ const (
 	seenFor        = 30 * time.Second
 )
 
-// topic is the gossip topic of the network.
-type topic struct {
-	topic *pubsub.Topic
-	sub   *pubsub.Subscription
-}
+// sentToAll begins the nonce of a message that its origin has sent to every member itself. Such a message is not relayed. Older agents
+// see a nonce like any other.
+const sentToAll = "SAD1"
 
 func (n *Node) topicName() string { return "/syncagent/1/" + n.o.Network.String() }
 
-// joinTopic starts gossipsub. Messages are not signed: blocks are, by their origin.
-func (n *Node) joinTopic(ctx context.Context) (*topic, error) {
+// joinTopic starts gossipsub, until ctx ends. Messages are not signed: blocks are, by their origin.
+func (n *Node) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
 	params := pubsub.DefaultGossipSubParams()
 	// Own messages go to all peers; the mesh is for those that are not connected to the origin. Each link of it costs a copy of
 	// each message. With less than two links per agent the mesh may fall apart.
@@ -69,11 +68,10 @@ func (n *Node) joinTopic(ctx context.Context) (*topic, error) {
 	if err != nil {
 		return nil, fmt.Errorf("join topic: %w", err)
 	}
-	sub, err := t.Subscribe(pubsub.WithBufferSize(gossipQueue))
-	if err != nil {
+	if _, err := t.Relay(); err != nil { // a subscription without a queue: validate takes the messages
 		return nil, fmt.Errorf("join topic: %w", err)
 	}
-	return &topic{topic: t, sub: sub}, nil
+	return t, nil
 }
 
 func (n *Node) memberOnly(p peer.ID) error {
@@ -97,6 +95,11 @@ func messageID(m *pb.Message) string {
 type gossip struct {
 	parcels []record.Parcel // each with its block; the store finds them parsed
 	blocks  []*record.Block
+}
+
+// relayedBy reports whether a message has blocks of others than the peer that sent it.
+func (g *gossip) relayedBy(from peer.ID) bool {
+	return slices.ContainsFunc(g.blocks, func(b *record.Block) bool { return b.Origin.PeerID() != from })
 }
 
 // parseGossip reads a message and makes the cheap checks: all but signatures and the block before.
@@ -152,7 +155,7 @@ func matchEntries(block *record.Block, entries []*record.Received) error {
 	return nil
 }
 
-// validate is the topic validator: it decides whether a message is taken and relayed.
+// validate is the topic validator. It puts a valid message into the inbox of the peer that sent it, and decides whether it is relayed.
 func (n *Node) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
 	if from == n.host.ID() {
 		return pubsub.ValidationAccept
@@ -161,7 +164,8 @@ func (n *Node) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubs
 		return pubsub.ValidationIgnore
 	}
 	n.received.Add(int64(len(m.Data)))
-	if s := n.session(from); s != nil {
+	s := n.session(from)
+	if s != nil {
 		s.touch()
 		if !n.limits.Of(from).AllowGossip(len(m.Data)) {
 			return pubsub.ValidationIgnore // a sync brings what it held
@@ -187,7 +191,17 @@ func (n *Node) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubs
 		n.limits.Of(from).CountDuplicate() // no violation, as it may have relayed what its origin sent
 		return pubsub.ValidationReject
 	}
-	m.ValidatorData = g
+	if s != nil && s.inbox.put(g, len(m.Data)) {
+		for _, b := range g.blocks {
+			n.seen.gossiped(b.Digest, from)
+		}
+	} else {
+		n.stats.dropped.Inc()
+	}
+	// Only an origin may say so: otherwise a hostile member could stop the blocks of others by being first with them.
+	if bytes.HasPrefix(m.Data, []byte(sentToAll)) && !g.relayedBy(from) {
+		return pubsub.ValidationIgnore
+	}
 	return pubsub.ValidationAccept
 }
 
@@ -214,31 +228,6 @@ func (n *Node) byMembers(g *gossip) bool {
 	return true
 }
 
-// receiveLoop puts messages into the inboxes of the sessions that they came from.
-func (n *Node) receiveLoop(ctx context.Context, t *topic) error {
-	defer t.sub.Cancel()
-	for {
-		m, err := t.sub.Next(ctx)
-		if err != nil {
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			return fmt.Errorf("receive gossip: %w", err)
-		}
-		g, ok := m.ValidatorData.(*gossip)
-		if !ok || m.ReceivedFrom == n.host.ID() {
-			continue
-		}
-		if s := n.session(m.ReceivedFrom); s == nil || !s.inbox.put(g, len(m.Data)) {
-			n.stats.dropped.Inc()
-			continue
-		}
-		for _, b := range g.blocks {
-			n.seen.gossiped(b.Digest, m.ReceivedFrom)
-		}
-	}
-}
-
 // gossipLoop hands one peer's gossiped blocks to the replica. All that came during a commit are handed over together.
 func (n *Node) gossipLoop(ctx context.Context, s *session) {
 	for rung(ctx, s.inbox.bell) {
@@ -247,7 +236,7 @@ func (n *Node) gossipLoop(ctx context.Context, s *session) {
 		relayed := false
 		for _, g := range s.inbox.take() {
 			ask = n.origin(s, g)
-			relayed = relayed || slices.ContainsFunc(g.blocks, func(b *record.Block) bool { return b.Origin != s.key })
+			relayed = relayed || g.relayedBy(s.id)
 			parcels = append(parcels, g.parcels...)
 		}
 		if len(parcels) == 0 {

@@ -175,3 +175,54 @@ func TestRemovedMemberHearsNoGossip(t *testing.T) {
 	case <-time.After(time.Second): // nothing must happen, so there is no condition to wait for
 	}
 }
+
+// TestMessageSentToAllIsNotRelayed: only its origin may say that a message needs no relay.
+func TestMessageSentToAllIsNotRelayed(t *testing.T) {
+	keys, policy := testMembers(t, 3)
+	a, origin := start(t, "a", newFake(keys[0], policy), Options{}), newFake(keys[1], policy)
+	other := record.KeyOf(keys[2]).PeerID()
+	eventually(t, func() bool { return a.node.gate.role(other) == member }, "a knows its members")
+	for _, tc := range []struct {
+		name, nonce string
+		from        peer.ID
+		want        pubsub.ValidationResult
+	}{
+		{"sent to all by its origin", sentToAll, origin.self.PeerID(), pubsub.ValidationIgnore},
+		{"another member says so", sentToAll, other, pubsub.ValidationAccept},
+		{"any other nonce", "none", origin.self.PeerID(), pubsub.ValidationAccept},
+	} {
+		m := &pubsub.Message{Message: &pb.Message{Data: pack([]Outgoing{origin.put([]byte("v"), "/p")}, policy)[0]}}
+		copy(m.Data, tc.nonce)
+		if got := a.node.validate(t.Context(), tc.from, m); got != tc.want {
+			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestMessageSentToAllIsTaken(t *testing.T) {
+	keys, policy := testMembers(t, 2)
+	a := start(t, "a", newFake(keys[0], policy), Options{})
+	topic := joinRaw(t, a, rawPeer(t, keys[1])) // it answers no sync
+	m := pack([]Outgoing{newFake(keys[1], policy).put([]byte("v"), "/p")}, policy)[0]
+	copy(m, sentToAll)
+	if err := topic.Publish(t.Context(), m); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, func() bool { return a.holds("/p") == 1 }, "a takes the block")
+}
+
+// TestBusyAgentAsksForRelaysWhileAMemberIsNotConnected: that member may be reached through the others.
+func TestBusyAgentAsksForRelaysWhileAMemberIsNotConnected(t *testing.T) {
+	n := &Node{sessions: map[peer.ID]*session{"b": {role: member}, "pinned": {role: bootstrap}}}
+	three := &fakePolicy{Keys: make([]record.PublicKey, 3)}
+	if !n.needsRelays(three, 0) {
+		t.Error("no relays although a member is not connected")
+	}
+	n.sessions["c"] = &session{role: member}
+	if n.needsRelays(three, 0) {
+		t.Error("a busy agent that is connected to all asks for relays")
+	}
+	if !n.needsRelays(three, busyWithin) {
+		t.Error("no relays for an agent that is not busy")
+	}
+}
