@@ -94,7 +94,7 @@ func TestKeptHeartbeatReplacesNoAdmission(t *testing.T) {
 	host, _ := n.invite(2, a)
 	host.apply(n.inviting(2))
 	n.clock.advance(5 * 24 * time.Hour)
-	heartbeat := record.Version{HLC: record.HLCFromMilli(n.clock.wall), Write: host.heartbeat(n.clock.wall).ID()}
+	heartbeat := record.Version{HLC: record.HLCFromMilli(n.clock.wall), Write: n.heartbeat(host).ID()}
 	if err := host.publishHeartbeat(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -154,7 +154,7 @@ func TestWhatExpiredByAWrongClockComesBack(t *testing.T) {
 	}
 }
 
-// An agent asks for the clock every few seconds. That must not keep the owner from what it does when it has been idle for a while.
+// An agent asks for the clock every few seconds. That must not keep the apply loop from what it does when it has been idle for a while.
 func TestIdleStoreSyncsWhileItsClockIsAskedFor(t *testing.T) {
 	t.Parallel()
 	n, a, b, _ := three(t, 1)
@@ -163,7 +163,7 @@ func TestIdleStoreSyncsWhileItsClockIsAskedFor(t *testing.T) {
 	if got := n.start("a", a.disk.powerCut(0)).get("/p"); got != "-" {
 		t.Fatalf("a has synced %q already: this shows nothing", got)
 	}
-	n.clock.advance(syncWithin)
+	n.clock.advance(time.Second)
 	eventually(t, "a sync of what came from others", func() bool {
 		a.ClockAhead()
 		a.disk.mu.Lock()

@@ -4,54 +4,56 @@ import (
 	"errors"
 	"time"
 
+	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/clock"
+	"syncagent/crdtstore/internal/compact"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
 
 // Errors that callers tell apart. They come wrapped, with what and where.
 var (
-	ErrNotFound     = errors.New("not found")
-	ErrDenied       = errors.New("denied by the policy")
-	ErrNoPolicy     = errors.New("no policy yet")
-	ErrPrecondition = errors.New("precondition failed")
-	ErrTooLarge     = errors.New("over a limit")
-	ErrClock        = errors.New("clock is off")
+	ErrNotFound     = apply.ErrNotFound
+	ErrDenied       = apply.ErrDenied
+	ErrNoPolicy     = apply.ErrNoPolicy
+	ErrPolicy       = apply.ErrPolicy // a policy text was refused
+	ErrPrecondition = apply.ErrPrecondition
+	ErrTooLarge     = apply.ErrTooLarge
+	ErrClock        = apply.ErrClock
+	ErrFormat       = apply.ErrFormat // the policy asks for a newer format
+	ErrClosed       = apply.ErrClosed
 	ErrDiskFull     = disk.ErrFull
 	ErrLocked       = disk.ErrLocked
 	ErrCorrupt      = disk.ErrCorrupt
-	ErrVersion      = errors.New("store of an unknown version")
-	ErrNetwork      = errors.New("data directory belongs to another network")
-	ErrFormat       = errors.New("the policy asks for a newer format")
-	ErrClosed       = errors.New("store is closed")
+	ErrVersion      = schema.ErrVersion
+	ErrNetwork      = schema.ErrNetwork
+	ErrHistoryStays = compact.ErrStays // the own chains cannot be replaced now
 	ErrBadCursor    = errors.New("bad cursor")
 )
 
-// Op is one change of a write.
-type Op struct {
-	Path   string
-	Delete bool
-	Value  []byte  // at most record.MaxInlineValue bytes
-	Upload *Upload // in place of Value: of any size; must stay open until Write returns
-	// Mode holds permission bits. With 0 the path keeps the bits that it has, or had before it was deleted or expired, so
-	// that a key that is renewed keeps its mode. NoMode removes them.
-	Mode    uint16
-	Expires time.Time
-	// IfVersion, when not nil, must be the version this agent shows for the path; the zero version means "not there".
-	// An index of AnyIndex matches any slot of the write.
-	IfVersion *record.Version
-	// MustExist refuses the write with ErrNotFound when this agent shows nothing at the path.
-	MustExist bool
-	// Narrow keeps the path's mode if Mode would let more users read or write the mirrored file.
-	Narrow bool
-	// Past adds the value to the path's history alone, just below the version in IfVersion. It is for the only operation of a write.
-	Past bool
-}
+type (
+	// Op is one change of a write.
+	Op = apply.Op
+	// Upload is a value that is ready for a write.
+	Upload = chunks.Upload
+	// Stats is a reading of the store's counters.
+	Stats = apply.Stats
+	// History is what this agent's own writes weigh on every host.
+	History = compact.History
+	// Clock is where a store gets the time from.
+	Clock = clock.Source
+	// ClockReset is the result of a reset of agent time.
+	ClockReset = apply.ClockReset
+)
 
-// NoMode in Op.Mode stands for no permission bits: a mirror uses its default.
-const NoMode = 0xffff
-
-// AnyIndex stands for "any index" in Op.IfVersion.
-const AnyIndex = 0xffff
+const (
+	// NoMode in Op.Mode stands for no permission bits: a mirror uses its default.
+	NoMode = apply.NoMode
+	// AnyIndex stands for "any index" in Op.IfVersion.
+	AnyIndex = apply.AnyIndex
+)
 
 // Item is one path as this agent shows it.
 type Item struct {
@@ -89,23 +91,4 @@ type Event struct {
 	Cursor string // resume after this event with it; opaque
 	More   bool   // further events of the same write follow; act when it is false
 	Item   Item
-}
-
-// Stats is a reading of the store's counters.
-type Stats struct {
-	Entries     int64 // visible
-	ViewDigest  [32]byte
-	BlockDigest [32]byte
-	Blocks      int64
-	Heads       int
-	Judging     bool  // the view is being updated after a policy change
-	Unready     int   // writes of which entries are still missing
-	Parked      int   // blocks waiting for blocks that they name
-	Missing     int   // entries this agent may read, wants and lacks
-	Withheld    int64 // slots it may not read
-	Serial      uint64
-	PolicyHash  [32]byte
-	DiskFree    uint64 // bytes
-	AgentTime   time.Time
-	Incarnation uint64
 }

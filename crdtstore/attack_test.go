@@ -134,7 +134,7 @@ func (w *attackWorld) revoke(key ed25519.PrivateKey) string {
 	return "revoke " + record.KeyOf(key).String()
 }
 
-// ask asks a for an entry, as the owner of key.
+// ask asks a for an entry, as the apply loop of key.
 func (w *attackWorld) ask(key ed25519.PrivateKey, want record.Want) string {
 	switch answer := w.a.Serve(record.KeyOf(key), []record.Want{want})[0]; {
 	case len(answer.Entry) > 0:

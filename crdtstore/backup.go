@@ -3,6 +3,7 @@ package crdtstore
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/chain"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
 
@@ -72,12 +74,12 @@ func (s *Store) Backup(ctx context.Context, reader record.PublicKey, head Backup
 		return head, fmt.Errorf("back up as %s, which may not replicate: %w", reader, ErrDenied)
 	}
 	// Own blocks must be synced before they leave the host: after a power cut their numbers would be used again.
-	if err := s.sync(); err != nil {
+	if err := s.loop.Sync(); err != nil {
 		return head, err
 	}
 	head.Network, head.PeerID, head.Time = s.network.String(), s.self.String(), s.AgentTime().UTC()
-	head.Blocks, head.Entries, head.Missing = int64(n.counters.blocks), int64(n.counters.entries), s.wants.Len()
-	head.ViewDigest = hex.EncodeToString(n.counters.viewDigest[:])
+	head.Blocks, head.Entries, head.Missing = int64(n.counters.Blocks), int64(n.counters.Entries), s.loop.Wants.Len()
+	head.ViewDigest = hex.EncodeToString(n.counters.ViewDigest[:])
 	b := &backup{s: s, view: n.view, policy: n.policy, reader: reader, w: w, sum: sha256.New(), chunks: map[chunks.Ref]bool{}}
 	b.write([]byte(backupMagic))
 	text, err := json.Marshal(head)
@@ -116,7 +118,7 @@ func (b *backup) write(data []byte) {
 }
 
 func (b *backup) frame(kind byte, payload []byte) {
-	b.write(be.AppendUint32([]byte{kind}, uint32(len(payload))))
+	b.write(binary.BigEndian.AppendUint32([]byte{kind}, uint32(len(payload))))
 	b.write(payload)
 }
 
@@ -129,7 +131,7 @@ func (b *backup) policies() error {
 
 // blocks writes all blocks in the view, whether or not they were published to peers.
 func (b *backup) blocks(ctx context.Context, total int64, progress func(done, total int64)) error {
-	d, err := loadChains(b.view)
+	d, err := schema.LoadChains(b.view)
 	if err != nil {
 		return err
 	}

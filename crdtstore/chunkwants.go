@@ -8,25 +8,26 @@ import (
 
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/record"
 )
 
 // ChunkWants returns up to limit chunks to ask a peer for now. The peer may read all of them. While the disk is nearly
 // full there are none.
 func (s *Store) ChunkWants(peer record.PublicKey, limit int) []record.ChunkWant {
-	if s.checkRoom() != nil {
+	if s.loop.CheckRoom() != nil {
 		return nil
 	}
-	return s.wants.Chunks(peer, s.Policy(), s.tick(), limit)
+	return s.loop.Wants.Chunks(peer, s.Policy(), s.clock.Milli(), limit)
 }
 
 // storeChunk stores a pinned chunk, and notes which values are complete with it.
 func (s *Store) storeChunk(ref chunks.Ref, data []byte) error {
-	defer s.begin()()
+	defer s.clock.Begin()()
 	if err := s.chunks.Put(ref, data); err != nil {
 		return err
 	}
-	if s.wants.Came(ref, s.tick()) {
+	if s.loop.Wants.Came(ref, s.clock.Milli()) {
 		s.chunks.Notify()
 	}
 	return nil
@@ -36,33 +37,33 @@ func (s *Store) storeChunk(ref chunks.Ref, data []byte) error {
 // record.ErrFormat means that the peer sent something else.
 func (s *Store) TakeChunk(_ context.Context, from record.PublicKey, want record.ChunkWant, a record.Answer) error {
 	if a.Status != record.Here {
-		s.wants.Refused(from, want.PathKey, want.Version, s.tick())
-		s.wants.Unanswered(want)
+		s.loop.Wants.Refused(from, want.PathKey, want.Version, s.clock.Milli())
+		s.loop.Wants.Unanswered(want)
 		return nil
 	}
 	if record.ChunkID(a.Entry) != want.Chunk {
-		s.wants.Unanswered(want)
+		s.loop.Wants.Unanswered(want)
 		return fmt.Errorf("%w: not the chunk that was asked for", record.ErrFormat)
 	}
 	ref := chunks.Ref{Path: want.PathKey, ID: want.Chunk}
 	s.chunks.Pin([]chunks.Ref{ref})
 	defer s.chunks.Unpin([]chunks.Ref{ref}) // if the value was dropped since, this removes the chunk
-	defer s.wants.Unanswered(want)
-	if tags, ok := s.wants.IsMissing(want); !ok || !s.Policy().MayRead(s.self, tags) {
+	defer s.loop.Wants.Unanswered(want)
+	if tags, ok := s.loop.Wants.IsMissing(want); !ok || !s.Policy().MayRead(s.self, tags) {
 		return nil
 	}
 	return s.storeChunk(ref, a.Entry)
 }
 
 // GiveBack returns wants that a peer did not answer. Other peers may be asked at once.
-func (s *Store) GiveBack(wants []record.ChunkWant) { s.wants.Unanswered(wants...) }
+func (s *Store) GiveBack(wants []record.ChunkWant) { s.loop.Wants.Unanswered(wants...) }
 
 // ServeChunk answers another agent's chunk want. The right to read is checked on the path of the entry that names the
 // chunk, and the chunk against its ID.
 func (s *Store) ServeChunk(reader record.PublicKey, w record.ChunkWant) record.Answer {
 	v := s.kv.View()
 	defer v.Close()
-	sl, err := s.loadSlot(v, w.PathKey, w.Version)
+	sl, err := contents.LoadSlot(s.chunks, v, w.PathKey, w.Version)
 	if err != nil || !slices.Contains(sl.Chunks, w.Chunk) {
 		return record.Answer{}
 	}

@@ -1,80 +1,40 @@
 package crdtstore
 
 import (
-	"sync"
+	"context"
 	"time"
 
-	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/internal/apply"
 )
 
-// Clock is where a store gets the time from. Tests have their own.
-type Clock interface {
-	// Now returns the wall clock, which may jump, and a clock that only moves forward.
-	Now() (wall time.Time, monotonic time.Duration)
-}
-
-type systemClock struct{ start time.Time }
-
-func (c systemClock) Now() (time.Time, time.Duration) {
-	now := time.Now()
-	return now.Add(fault.ClockOffset()), now.Sub(c.start)
-}
-
-// agentClock reads agent time, by which writes are dated: the wall clock, but it never goes back, neither when the clock is set nor
-// over a restart.
-type agentClock struct {
-	Clock
-	mu    sync.Mutex
-	time  int64         // agent time at its last reading, Unix milliseconds
-	mono  time.Duration // monotonic clock at that reading
-	slept time.Duration // by how much agent time jumped last, because this agent was off or its machine slept
-	woke  int64         // agent time after that
-}
-
-func newAgentClock(c Clock) *agentClock {
-	if c == nil {
-		c = systemClock{time.Now()}
+// ResetClock sets agent time back to the wall clock. It is the cure after a clock that ran ahead. Apart from a policy,
+// nothing else lets versions go back (G4): what was written ahead of time is hidden until it is due. Watches are
+// notified as for a new policy.
+func (s *Store) ResetClock(ctx context.Context) (ClockReset, error) {
+	var reset ClockReset
+	err := s.loop.RunTask(ctx, func(t *apply.Turn) (err error) {
+		reset, err = t.ResetClock()
+		return err
+	})
+	if err != nil { // the task may still be running
+		return ClockReset{}, err
 	}
-	_, mono := c.Now()
-	return &agentClock{Clock: c, mono: mono}
+	return reset, nil
 }
 
-// set sets agent time, Unix milliseconds.
-func (c *agentClock) set(ms int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.time = ms
+// ClockAhead returns by how much agent time is ahead of this host's clock, and, if writes are refused because of that,
+// the reason.
+func (s *Store) ClockAhead() (ahead time.Duration, refusal string) {
+	s.loop.Wake() // the clock may have been set
+	return s.loop.ClockAhead()
 }
 
-// read returns agent time in Unix milliseconds.
-func (c *agentClock) read() int64 {
-	wall, mono := c.Now()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	// Only whole milliseconds are carried over, so that many short calls lose no time.
-	elapsed := (mono - c.mono).Milliseconds()
-	c.mono += time.Duration(elapsed) * time.Millisecond
-	before := c.time
-	c.time = max(wall.UnixMilli(), before+elapsed)
-	if jump := c.time - before - elapsed; before != 0 && jump > invitedEvery.Milliseconds() {
-		c.slept, c.woke = time.Duration(jump)*time.Millisecond, c.time
-	}
-	return c.time
-}
-
-// sleptFor returns for how long this agent was off, or its machine slept, if that ended less than an hour ago.
-func (c *agentClock) sleptFor() time.Duration {
-	now := c.read()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if now-c.woke > invitedEvery.Milliseconds() {
-		return 0
-	}
-	return c.slept
-}
-
-// tick returns agent time in Unix milliseconds.
-func (s *Store) tick() int64 { return s.clock.read() }
+// RefuseWrites makes local writes fail with an error that wraps ErrClock, until it is called with an empty reason. A
+// wrong clock would date writes before, or far after, those of all others.
+func (s *Store) RefuseWrites(reason string) { s.loop.RefuseWrites(reason) }
 
 // AgentTime returns the time that writes are dated with.
-func (s *Store) AgentTime() time.Time { return time.UnixMilli(s.tick()).UTC() }
+func (s *Store) AgentTime() time.Time { return s.clock.Time() }
+
+// AtWork returns how long the oldest unfinished step that may wait for the disk has taken so far, 0 if there is none.
+func (s *Store) AtWork() time.Duration { return s.clock.AtWork() }

@@ -146,7 +146,8 @@ func TestHistoryStays(t *testing.T) {
 			case "no member":
 				a.apply(n.policy(hosts, "b peer", "b / rw", "a / rw"))
 			default:
-				a.caughtUp.Store(0)
+				a.stop()
+				a = n.start("a", a.disk) // and meets nobody
 			}
 			before := a.Stats().Blocks
 			_, err := a.Compact(t.Context())
@@ -332,7 +333,7 @@ func TestG10_InventedMarksAreCharged(t *testing.T) {
 		}
 		taken += got.New
 	}
-	if got := len(w.a.chains.Load().Marks); taken*256 != got || got < freeMarks || got > freeMarks+4*marksOfOne+256 {
+	if got := len(w.a.loop.Chains.Load().Marks); taken*256 != got || got < freeMarks || got > freeMarks+4*marksOfOne+256 {
 		t.Errorf("%d marks in %d blocks were taken, %d are free", got, taken, freeMarks)
 	}
 }
@@ -365,9 +366,23 @@ func TestWeighEndsWithItsCaller(t *testing.T) {
 	if _, err := a.Write(t.Context(), []Op{{Path: "/a", Value: []byte("1")}}); err != nil {
 		t.Fatal(err)
 	}
-	left, leave := context.WithCancel(t.Context())
-	leave()
-	if _, err := a.weigh(left, &neededWrites{}); !errors.Is(err, context.Canceled) {
-		t.Errorf("weigh: %v", err)
+	for looks, what := range []string{"slot", "write"} {
+		if _, err := a.Weigh(&leaving{t.Context(), looks}); !errors.Is(err, context.Canceled) {
+			t.Errorf("the caller left before the only %s: %v", what, err)
+		}
 	}
+}
+
+// leaving is a context that ends after some looks at it.
+type leaving struct {
+	context.Context
+	looks int
+}
+
+func (c *leaving) Err() error {
+	c.looks--
+	if c.looks < 0 {
+		return context.Canceled
+	}
+	return nil
 }

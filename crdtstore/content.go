@@ -2,14 +2,16 @@ package crdtstore
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 
 	"syncagent/crdtstore/chunks"
+	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/crdtstore/record"
 )
 
 // Content reads the value of an item that was read with its value. A large value is read chunk by chunk: only one is in
@@ -83,7 +85,7 @@ func (s *Store) lost(sl *view.Slot, chunk chunks.Ref, cause error) error {
 		return fmt.Errorf("read %s: %w", sl.Path, cause)
 	}
 	v := s.kv.View()
-	now, err := s.loadSlot(v, chunk.Path, sl.Version)
+	now, err := contents.LoadSlot(s.chunks, v, chunk.Path, sl.Version)
 	v.Close()
 	if err != nil {
 		return fmt.Errorf("read %s: %w", sl.Path, err)
@@ -94,25 +96,22 @@ func (s *Store) lost(sl *view.Slot, chunk chunks.Ref, cause error) error {
 	if !errors.Is(cause, chunks.ErrMissing) || !now.Lacking && !now.Torn {
 		s.alarm("corrupt", "a part of the value of "+sl.Path+" is damaged or missing in data_dir/chunks; it is fetched again from the other agents")
 	}
-	s.wants.Lost(chunk, s.chunks.Has)
-	select {
-	case s.inbox <- &chunkNews{chunk.Path, sl.Version, true}:
-	case <-s.stopped:
-	}
+	s.loop.Wants.Lost(chunk, s.chunks.Has)
+	_ = s.loop.Send(context.Background(), &apply.ChunkNews{Key: chunk.Path, Version: sl.Version, Lost: true}) // if it has stopped, the next start finds out
 	return fmt.Errorf("read %s: %w: %w", sl.Path, ErrCorrupt, cause)
 }
 
 // Reuse prepares the value of an item for another write of its path, without reading it. It fails with ErrNotFound if
 // the version was dropped since, and with ErrCorrupt if a chunk is lost.
 func (s *Store) Reuse(i *Item) (*Upload, error) {
-	u := &Upload{s: s, path: i.Path, value: i.Value}
+	u := s.chunks.NewUpload(i.Path)
+	u.Value = i.Value
 	if i.Chunks == nil {
 		return u, nil
 	}
-	u.list = record.ChunkList{Size: uint64(i.Size), Chunks: i.Chunks}
-	u.pins = chunks.Refs(s.network.PathKey(i.Path), i.Chunks)
-	s.chunks.Pin(u.pins)
-	for _, ref := range u.pins {
+	u.List.Size = uint64(i.Size)
+	for _, ref := range chunks.Refs(s.network.PathKey(i.Path), i.Chunks) {
+		u.Add(ref)
 		if !s.chunks.Has(ref) {
 			u.Close()
 			return nil, s.lost(&view.Slot{Version: i.Version, Path: i.Path}, ref, chunks.ErrMissing)

@@ -59,21 +59,22 @@ func TestG2_ConvergenceWhateverTheOrder(t *testing.T) {
 func checkHeads(t *testing.T, nodes ...*node) {
 	t.Helper()
 	for _, x := range nodes {
-		if err := x.checkEngine(x.chains.Load()); err != nil {
+		if err := x.checkEngine(x.loop.Chains.Load()); err != nil {
 			t.Fatalf("%s: %v", x.name, err)
 		}
 	}
 }
 
 func (s *Store) checkEngine(d *chain.State) error {
-	if s.engine == nil { // nothing was written in this run
+	own, engine := s.loop.Own()
+	if engine == nil { // nothing was written in this run
 		return nil
 	}
 	want := record.DigestOf(record.GenesisBlock(s.network, 0))
-	if c, ok := d.Ends[s.chain]; ok {
+	if c, ok := d.Ends[own]; ok {
 		want = c.Digest
 	}
-	heads := s.engine.Library.InternalStats(context.Background()).Heads
+	heads := engine.Library.InternalStats(context.Background()).Heads
 	if len(heads) != 1 || !bytes.Equal(heads[0].Bytes(), want.CID()) {
 		return fmt.Errorf("go-ds-crdt has heads %v, the own chain ends with %s", heads, want)
 	}

@@ -13,46 +13,54 @@
 //   - A write is a transaction: its slots become visible together. Its time is a hybrid logical clock (HLC).
 //   - A block is a log record with some writes, and a chain is the log of one run of an agent. Vector returns the version vector.
 //   - A mark is a truncation point: the log up to there is replaced by a later one.
-//   - The owner is the goroutine of the apply loop, the only one that writes rows. A turn is one pass of it, and one commit.
+//   - The apply loop is the one goroutine that writes rows. A turn is one pass of it, and one commit.
+//
+// # Packages
+//
+// This package opens the store, reads it, and serves other agents. Its parts lie below internal:
+//
+//	apply      the apply loop: every change of the rows
+//	view       what a path shows, as a pure function
+//	chain      the version vector, forks and truncation points
+//	engine     go-ds-crdt, which makes the blocks of this agent
+//	incoming   what came too early: a block before the one that it follows, an entry before its block
+//	missing    what has not come, and whom to ask for it
+//	compact    log compaction
+//	schema     keys and layouts of the rows; package disk stores them in badger
+//	contents   reads an entry wherever it lies
+//	clock      agent time, which never goes back
 //
 // # One put, line by line
 //
-// In the goroutine of the caller:
+// The files are those of package apply. In the goroutine of the caller:
 //
-//  1. Write calls request, which checks the operations and makes an entry for each, with a random salt, and the slot that names
-//     it by its hash (local.go). A large value is stored before, by Upload.
-//  2. write sends the request to the inbox of the owner, and waits. The inbox is bounded: that is the back-pressure.
+//  1. NewWrite checks the operations and makes an entry for each, with a random salt, and the slot that names it by its hash
+//     (request.go). A large value is stored before, by Upload.
+//  2. Submit sends the request to the inbox of the loop, and Committed waits. The inbox is bounded: that is the back-pressure.
 //
 // In the apply loop:
 //
-//  3. turns waits for requests and calls step (owner.go, step.go). Writes that came while the disk synced the ones before are
+//  3. turns waits for requests and calls Step (run.go, step.go). Writes that came while the disk synced the ones before are
 //     taken together: group commit.
 //  4. put judges one write: the policy, the conditions, and the mode that a path keeps. Its time is above that of every version
 //     that its paths show here (local.go).
 //  5. add puts the slots into the state of their paths (paths.go). Entries lie in the rows of their slots or, if they are
 //     64 KiB and more, in the turn's segment (segments.go).
-//  6. publish packs the writes into blocks. makeBlock signs one, and go-ds-crdt makes it the next of the chain (chain.go, internal/engine).
-//  7. finish finds out what follows (settle.go): view.Resolve, a pure function, decides what each path shows (internal/view). Rows
-//     for slots, view and change feed are collected, and the digest of the view follows. Meanwhile the segment is written and
-//     synced, if there is one.
+//  6. publish packs the writes into blocks. MakeBlock signs one, and go-ds-crdt makes it the next of the chain (ownchain.go).
+//  7. finish finds out what follows (settle.go): view.Resolve decides what each path shows. Rows for slots, view and change feed
+//     are collected, and the digest of the view follows. Meanwhile the segment is written and synced, if there is one.
 //  8. commit commits all rows at once (step.go). Until then nobody sees any of it, and a crash leaves nothing.
 //  9. conclude syncs the rows, gives the caller its version, hands the block to the network (OnCommit), and wakes watches, which
 //     read the feed (conclude.go).
 //
-// A block of another agent takes the same way. Deliver parses it and verifies signatures in the goroutine of the connection
-// (ingest.go), block takes it in a turn (turn.go), and from step 7 on nothing differs. What comes too early waits in a bounded cache
-// (internal/incoming). What does not come is asked for, and its write is not shown before (internal/missing).
+// A block of another agent takes the same way. Store.Deliver parses it and verifies signatures in the goroutine of the connection,
+// block takes it in a turn (turn.go), and from step 7 on nothing differs. A write is not shown while something of it is missing.
 //
-// # Other work
+// # Where values lie
 //
-// Compaction: an agent publishes the writes that are still needed in a new chain (renew.go) and marks the old ones
-// (marks.go), and then everybody drops those (drop.go). history.go says when.
-//
-// A value lies in one of two places: a small one in the row of its slot, a large one in a file (package chunks). The entries of
-// a write of 64 KiB or more share a file, a segment. A value over 256 KiB has a file for each of its chunks. Callers and a
-// goroutine of its own (chunkturn.go) write and remove these; the owner only counts which of them the slots use.
-//
-// rows.go lists the rows. Package disk stores them.
+// A value lies in one of two places: in the row of its slot, or in a file of package chunks. The entries of a write of 64 KiB or
+// more share a file, a segment. A value over 256 KiB has a file for each of its chunks. A file never changes. It is synced before
+// the commit that names it, and removed when no row and no reader needs it any more (chunkfiles.go).
 //
 // # Guarantees
 //

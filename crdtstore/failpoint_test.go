@@ -12,6 +12,7 @@ import (
 
 	"syncagent/crdtstore/disk/disktest"
 	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/internal/schema"
 )
 
 // failpoints returns the named steps of this package.
@@ -93,7 +94,7 @@ func TestFailpointsOfARebuild(t *testing.T) {
 	}
 	want := a.tree()
 	a.stop()
-	if err := os.WriteFile(filepath.Join(dir, "store", rebuildMark), []byte("for a test"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "store", schema.DamagedFile), []byte("for a test"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	met := map[string]bool{}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -67,42 +67,23 @@ func TestFullDiskGivesSpaceBack(t *testing.T) {
 	a.checkMany("/many", 60, count)
 }
 
-// TestPassTakesNoMoreThanItsRoom holds that the pass begins with the segments that give back most, and leaves those for which it has no room.
-func TestPassTakesNoMoreThanItsRoom(t *testing.T) {
-	t.Parallel()
-	g := segments{all: map[uint64]*segment{1: {size: 100, live: 40}, 2: {size: 100, live: 10}, 3: {size: 100, live: 90}, 4: {size: 100, live: 60, withdrawn: true}}}
-	for room, want := range map[uint64][]uint64{0: nil, 49: {2}, 50: {1, 2}, 110: {1, 2, 4}} {
-		g.choose(room)
-		var moving []uint64
-		for number, one := range g.all {
-			if one.moving {
-				moving = append(moving, number)
-			}
-		}
-		slices.Sort(moving)
-		if left := len(want) < 3; !slices.Equal(moving, want) || g.left != left || g.stale != left || g.withdrawn != left {
-			t.Errorf("with room for %d bytes it moves %v, want %v; %+v", room, moving, want, g)
-		}
-	}
-}
-
 // On a full disk, one turn refuses all that peers brought: each turn takes some room itself.
 func TestFullDiskRefusesAllAtOnce(t *testing.T) {
 	t.Parallel()
 	n := newTestNet(t, 1)
 	s := n.openByHand("a")
 	s.kv.(*memKV).lacks = disk.Roomy - disk.Scarce
-	var requests []*ingestRequest
+	var requests []*apply.Ingest
 	for range 3 {
-		r := &ingestRequest{from: record.KeyOf(testKey("b")), parcels: []*parcel{{}}, done: make(chan ingestResult, 1)}
+		r := &apply.Ingest{From: record.KeyOf(testKey("b")), Parcels: []*apply.Parcel{{}}, Done: make(chan apply.Ingested, 1)}
 		requests = append(requests, r)
-		s.queue.add(r)
+		s.loop.Add(r)
 	}
-	if err := s.step(); err != nil {
+	if err := s.loop.Step(); err != nil {
 		t.Fatal(err)
 	}
 	for i, r := range requests {
-		if len(r.done) == 0 {
+		if len(r.Done) == 0 {
 			t.Errorf("request %d waits", i)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"syncagent/acl"
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
 )
 
@@ -168,7 +169,7 @@ func (n *testNet) options(name string) Options {
 	binary.BigEndian.PutUint64(src[:], n.rand.Uint64())
 	return Options{
 		Network: n.id, Key: testKey(name), Admins: n.genesis.Admins,
-		Rand: rand.NewChaCha8(src), Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		sizes: apply.DefaultSizes, Rand: rand.NewChaCha8(src), Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	}
 }
 
@@ -406,7 +407,7 @@ func (nd *node) tended() {
 		nd.t.Fatalf("%s: %v", nd.name, err)
 	}
 	for _, n := range whole {
-		nd.inbox <- n
+		nd.send(n)
 	}
 	if err := nd.Answered(context.Background(), nd.self, nil, nil); err != nil { // one turn after them
 		nd.t.Fatal(err)
@@ -436,5 +437,13 @@ func meet(nodes ...*node) {
 				}
 			}
 		}
+	}
+}
+
+// send gives the apply loop a request, and does not wait for its turn.
+func (nd *node) send(r apply.Request) {
+	nd.t.Helper()
+	if err := nd.loop.Send(context.Background(), r); err != nil {
+		nd.t.Fatal(err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -308,11 +309,11 @@ func (h *history) explain(i int, path string) string {
 	}
 	defer n.Close()
 	k := s.network.PathKey(path)
-	err = n.view.Scan(slotKey(k, record.Version{})[:17], nil, true, func(key, value []byte) (bool, error) {
-		_, v, _ := parseSlotKey(key)
+	err = n.view.Scan(schema.SlotKey(k, record.Version{})[:17], nil, true, func(key, value []byte) (bool, error) {
+		_, v, _ := schema.ParseSlotKey(key)
 		sl, _ := view.Decode(k, v, value)
-		_, unready, _ := n.view.Get(unreadyKey(v.Write))
-		_, want, _ := n.view.Get(wantKey(k, v))
+		_, unready, _ := n.view.Get(schema.UnreadyKey(v.Write))
+		_, want, _ := n.view.Get(schema.WantKey(k, v))
 		fmt.Fprintf(&b, "slot %s by %s state %d own %v allowed %v unready %v want %v due %v\n", v, s.Policy().Alias(sl.Author), sl.State, sl.Own, n.policy.Allowed(sl.Author, sl.Tags, v), unready, want, v.HLC.Milli() <= n.now+view.DueAhead.Milliseconds())
 		return true, nil
 	})

@@ -3,6 +3,8 @@ package crdtstore
 import (
 	"slices"
 
+	"syncagent/crdtstore/internal/contents"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -10,18 +12,18 @@ import (
 // Holds reports whether the write that the version names is here, ready and on disk: its block is stored, and all its
 // entries that this agent may read, except those that a later one replaced. The path key is that of the version's slot.
 func (n *Snapshot) Holds(k record.Tag, v record.Version) (bool, error) {
-	s, err := readSlot(n.view, k, v)
+	s, err := schema.ReadSlot(n.view, k, v)
 	if err != nil || s == nil {
 		return false, err
 	}
-	if _, waits, err := n.view.Get(unreadyKey(v.Write)); err != nil || waits {
+	if _, waits, err := n.view.Get(schema.UnreadyKey(v.Write)); err != nil || waits {
 		return false, err
 	}
 	if lacks, err := n.lacks(s); err != nil || lacks {
 		return false, err
 	}
 	if !n.synced { // the caller relies on the answer
-		if err := n.s.sync(); err != nil {
+		if err := n.s.loop.Sync(); err != nil {
 			return false, err
 		}
 		n.synced = true
@@ -35,7 +37,7 @@ func (n *Snapshot) lacks(s *view.Slot) (bool, error) {
 	if s.Holds() || s.State == view.Void || !n.may(s) {
 		return false, nil
 	}
-	if err := s.Load(n.s.reader(n.view)); err != nil || s.Over(n.now) {
+	if err := s.Load(contents.Reader(n.s.chunks, n.view)); err != nil || s.Over(n.now) {
 		return false, err
 	}
 	slots, err := n.slots(s.PathKey())
@@ -45,13 +47,13 @@ func (n *Snapshot) lacks(s *view.Slot) (bool, error) {
 // Shown returns the version that decides what a path shows, which may be a delete, or zero if there is none. visible is
 // false if the path shows nothing.
 func (n *Snapshot) Shown(path string) (v record.Version, visible bool, err error) {
-	raw, ok, err := n.view.Get(shownKey(path))
+	raw, ok, err := n.view.Get(schema.ShownKey(path))
 	if err != nil || !ok {
 		return v, false, err
 	}
-	shown, err := decodeShown(raw)
+	shown, err := schema.DecodeShown(raw)
 	if err != nil || !n.judge {
-		return shown.version, shown.visible, err
+		return shown.Version, shown.Visible, err
 	}
 	item, err := n.item(path, shown, false)
 	return item.Version, !item.Deleted, err

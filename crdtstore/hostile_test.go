@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
 )
 
@@ -143,7 +144,7 @@ func TestG7_SecretNamedUnderOtherTags(t *testing.T) {
 	a, c := n.start("a", nil), n.start("c", nil)
 	a.apply(p)
 	c.apply(p)
-	a.put("/secret", strings.Repeat("hidden ", segmentFrom/7+1))
+	a.put("/secret", strings.Repeat("hidden ", apply.DefaultSizes.SegmentFrom/7+1))
 	var secret record.Parcel
 	if err := a.Missing(t.Context(), nil, c.self, func(p record.Parcel) error { secret = p; return nil }); err != nil {
 		t.Fatal(err)
@@ -153,7 +154,7 @@ func TestG7_SecretNamedUnderOtherTags(t *testing.T) {
 		t.Fatal(err)
 	}
 	key := testKey("b")
-	e := &record.Entry{Kind: record.KindPut, Path: "/open/1", Value: make([]byte, segmentFrom)}
+	e := &record.Entry{Kind: record.KindPut, Path: "/open/1", Value: make([]byte, apply.DefaultSizes.SegmentFrom)}
 	w := &record.Write{Author: record.KeyOf(key), HLC: record.HLCFromMilli(n.clock.wall), Slots: []record.Slot{
 		{Entry: e.ID(), Tags: n.id.Tags("/open/1")},
 		{Entry: stolen.IDs()[0], Tags: n.id.Tags("/open/2")},
@@ -213,7 +214,8 @@ func TestG1_RunningHostThatWasCloned(t *testing.T) {
 	t.Parallel()
 	n, a, b, _ := three(t, 1)
 	a.put("/before", "v")
-	chain, end := a.chain, a.last.Ends[a.chain]
+	chain, _ := a.loop.Own()
+	end, _ := a.loop.Chains.End(chain)
 	meet(a, b)
 	a.put("/a", "of the first")
 	for i := range 20 { // some with a lower digest than the block of the first
@@ -238,7 +240,9 @@ func TestG1_CloneThatReplacedTheChain(t *testing.T) {
 	t.Parallel()
 	n, a, b, _ := three(t, 1)
 	a.put("/before", "v")
-	mark := record.Mark{Incarnation: a.chain.Incarnation, Seq: a.last.Ends[a.chain].Seq + 5}
+	chain, _ := a.loop.Own()
+	end, _ := a.loop.Chains.End(chain)
+	mark := record.Mark{Incarnation: chain.Incarnation, Seq: end.Seq + 5}
 	meet(a, b)
 	w := &record.Write{Author: a.self, HLC: record.HLCFromMilli(n.clock.wall + 1), Slots: []record.Slot{mark.Slot(n.id)}}
 	block := n.forge(testKey("a"), 7, 1, record.Digest{}, 2, []record.Digest{n.genesisDigest()}, w)
@@ -261,7 +265,7 @@ func TestG6_SlotUnderForeignPrefixes(t *testing.T) {
 	n := newTestNet(t, 1)
 	a := n.start("a", nil)
 	a.apply(n.policy([]string{"a", "m"}, "* peer", "a /a rw", "m / rw"))
-	for range pathWindow {
+	for range apply.DefaultSizes.Window {
 		a.put("/a/x", "again")
 	}
 	own := n.id.Tags("/a/x")

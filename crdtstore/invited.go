@@ -9,109 +9,20 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
-	"syncagent/crdtstore/internal/view"
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
 )
 
-// A host that came by an invitation is judged as if the policy named it (acl.Policy.WithHosts). What admits it are sightings:
-// signed writes of one slot each, which spread and are stored and renewed as all writes are. They stand in blocks of their own,
-// and a turn ends before the blocks of a host that they admit. So what such a host wrote is judged when it comes, and its
-// entries are kept, also where nobody can be asked for them again, as in a restore.
+// This file is how a host shows its invitation, and how a member admits it. internal/apply judges by the sightings that follow.
 
 const (
-	invitedEvery   = time.Hour     // how often is looked which hosts were away for too long; after a sleep they have as long to show up
-	heartbeats     = 4             // how many there are in the time after which a host counts as gone
-	admissionAhead = time.Minute   // how far the clock of a new host may be ahead
-	maxFirstBlock  = 2 << 10       // bytes of the block that a new host shows
-	firstBlockFor  = 6 * time.Hour // after that a host shows another one: its heartbeat must be younger than any host may be away
+	heartbeats     = 4           // how many there are in the time after which a host counts as gone
+	admissionAhead = time.Minute // how far the clock of a new host may be ahead
+	maxFirstBlock  = 2 << 10     // bytes of the block that a new host shows
 )
 
 // ErrInvitation wraps the reason why an invitation does not admit a host.
 var ErrInvitation = errors.New("invitation not taken")
-
-// Judge returns the policy of a text with the hosts that came by its invitations.
-func (s *Store) Judge(in *acl.Signed, texts []*acl.Signed) (*acl.Policy, error) {
-	v := s.kv.View()
-	defer v.Close()
-	seen, err := s.sightings(v)
-	return acl.Compile(s.network, in, texts).WithHosts(s.network, seen, acl.Observer{Self: s.self, Now: s.AgentTime(), Slept: s.clock.sleptFor()}), err
-}
-
-func (s *Store) sightings(v disk.View) (seen []record.Sighting, err error) {
-	err = v.Scan(key('s', record.SightingRange()), nil, false, func(k, raw []byte) (bool, error) {
-		sl, err := slotOf(k, raw)
-		if err != nil {
-			return false, err
-		}
-		if one, ok := s.sighting(sl); ok {
-			seen = append(seen, one)
-		}
-		return true, nil
-	})
-	return seen, err
-}
-
-func (s *Store) sighting(sl *view.Slot) (record.Sighting, bool) {
-	return record.SightingOf(s.network, sl.Author, sl.Version.HLC, record.Slot{Entry: sl.Entry, Tags: sl.Tags})
-}
-
-// judgeInvited puts a policy with the present hosts in force, if they changed.
-func (t *turn) judgeInvited() error {
-	s := t.s
-	s.invitedJudged = t.now
-	if t.policy == nil || len(t.policy.File().Invitations()) == 0 {
-		return nil
-	}
-	p, err := s.Judge(s.effective(s.texts), s.texts)
-	if err != nil {
-		return err
-	}
-	if p.Judge() == t.policy.Judge() {
-		s.enforce(p) // it knows later heartbeats
-		return nil
-	}
-	stay, err := s.judgesNoRow(p)
-	if err != nil {
-		return err
-	}
-	t.putInForce(p, s.texts, stay)
-	return nil
-}
-
-// judgesNoRow reports whether a policy adds hosts to the one in force and nothing else, and no writes of them are held. Then there
-// is nothing to judge again: a host that joins costs the same, however much is stored.
-func (s *Store) judgesNoRow(p *acl.Policy) (bool, error) {
-	hosts, only := p.HostsSince(s.Policy())
-	if !only || slices.Contains(hosts, s.self) {
-		return false, nil
-	}
-	v := s.kv.View()
-	defer v.Close()
-	_, complete, err := v.Get(unknownAuthorKey(nil))
-	if err != nil || !complete {
-		return false, err
-	}
-	for _, k := range hosts {
-		if _, wrote, err := v.Get(unknownAuthorKey(k[:])); err != nil || wrote {
-			return false, err
-		}
-	}
-	return true, nil
-}
-
-// noteUnknownAuthor notes that a write is held whose author the policy does not know.
-func (t *turn) noteUnknownAuthor(author record.PublicKey, tags []record.Tag) {
-	if !t.policy.Known(author) && !record.IsSighting(tags) && !fault.Planted("forget-strangers") {
-		t.rows.Set(unknownAuthorKey(author[:]), nil)
-	}
-}
-
-// waitsForAdmission reports whether a block is of a host that a sighting in this turn may admit.
-func (t *turn) waitsForAdmission(b *record.Block) bool {
-	return t.s.invitedJudged == 0 && b.Bundle != nil && !t.policy.Known(b.Origin)
-}
 
 // FirstBlock returns a block by which this host shows that it came by an invitation and lives, or nil if it has none. It begins a
 // chain, so that others can take it before all else.
@@ -123,60 +34,14 @@ func (s *Store) FirstBlock(ctx context.Context) ([]byte, error) {
 		return nil, nil // an admin has admitted it since
 	}
 	var block []byte
-	err := s.runTask(ctx, func(t *turn) error {
-		err := t.makeFirstBlock()
-		block = s.firstBlock
+	err := s.loop.RunTask(ctx, func(t *apply.Turn) (err error) {
+		block, err = t.FirstBlock()
 		return err
 	})
 	if err != nil { // the task may still be running
 		return nil, err
 	}
 	return block, nil
-}
-
-func (t *turn) makeFirstBlock() error {
-	s := t.s
-	if age := t.now - s.firstBlockAt; s.firstBlock != nil && age >= 0 && age < firstBlockFor.Milliseconds() {
-		return nil
-	}
-	seen, err := s.sightings(t.view)
-	if err != nil {
-		return err
-	}
-	admission := record.Sighting{By: record.KeyOf(s.options.Invitation), Host: s.self, At: record.HLCFromMilli(t.now)}
-	if i := slices.IndexFunc(seen, func(o record.Sighting) bool {
-		return o.By == admission.By && o.Host == s.self && o.At < admission.At // else the clock was ahead
-	}); i >= 0 {
-		admission = seen[i] // the invitation may have ended since
-	}
-	w := admission.Write(s.network)
-	w.Sign(s.options.Invitation, s.network)
-	if err := s.endChain(); err != nil {
-		return err
-	}
-	s.firstBlock, err = t.publishSightings(w, s.heartbeat(t.now))
-	s.firstBlockAt = t.now
-	return err
-}
-
-func (s *Store) heartbeat(now int64) *record.Write {
-	sign := record.Sighting{By: s.self, Host: s.self, Name: s.options.Name, At: record.HLCFromMilli(now)}
-	return sign.Write(s.network)
-}
-
-// publishSightings makes a block of sightings.
-func (t *turn) publishSightings(writes ...*record.Write) ([]byte, error) {
-	b, err := t.makeBlock(writes)
-	if err != nil {
-		return nil, err
-	}
-	t.out = append(t.out, record.Outgoing{Block: b.Raw})
-	for _, w := range writes {
-		if err := t.write(w, false, nil); err != nil {
-			return nil, err
-		}
-	}
-	return b.Raw, nil
 }
 
 // publishHeartbeat publishes a heartbeat of this host if it came by an invitation and the last one is old.
@@ -189,10 +54,7 @@ func (s *Store) publishHeartbeat(ctx context.Context) error {
 	if s.AgentTime().Sub(g.Seen) < g.Away()/heartbeats {
 		return nil
 	}
-	return s.runTask(ctx, func(t *turn) error {
-		_, err := t.publishSightings(s.heartbeat(t.now))
-		return err
-	})
+	return s.loop.RunTask(ctx, (*apply.Turn).PublishHeartbeat)
 }
 
 // Admit takes the first block of a host that is no member yet. The host must have proved its key. Errors that wrap ErrInvitation are
@@ -208,7 +70,7 @@ func (s *Store) Admit(ctx context.Context, host record.PublicKey, block []byte) 
 	if err := cmp.Or(err, r.Invalid); err != nil {
 		return err
 	}
-	if err := s.runTask(ctx, func(*turn) error { return nil }); err != nil { // the policy changes before that
+	if err := s.loop.RunTask(ctx, func(*apply.Turn) error { return nil }); err != nil { // the policy changes before that
 		return err
 	}
 	p := s.Policy()

@@ -239,14 +239,14 @@ func TestJoiningHostHasNothingJudgedAgain(t *testing.T) {
 	a := n.start("a", nil)
 	a.apply(n.inviting(10))
 	a.put("/x", "1")
-	passes := a.force.Load().generation
+	passes := a.loop.InForce().Generation
 	for i := range 3 {
 		host := n.startInvited(fmt.Sprint("host", i), "invitation")
 		if err := a.admit(host); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := a.force.Load().generation - passes; got != 0 {
+	if got := a.loop.InForce().Generation - passes; got != 0 {
 		t.Errorf("all paths were judged again %d times", got)
 	}
 }
@@ -283,7 +283,7 @@ func TestG2_SightingBesideAValue(t *testing.T) {
 	a, b := n.start("a", nil), n.start("b", nil)
 	host, _ := n.invite(10, b, a)
 	e := &record.Entry{Kind: record.KindPut, Path: "/y", Value: []byte("1")}
-	w := host.heartbeat(n.clock.wall)
+	w := n.heartbeat(host)
 	w.Slots = append(w.Slots, record.Slot{Entry: e.ID(), Tags: n.id.Tags("/y")})
 	both := record.Parcel{Block: n.forge(testKey("host"), 1, 1, record.Digest{}, 2, []record.Digest{n.genesisDigest()}, w), Entries: [][]byte{e.Encode()}}
 	a.take(both) // before it knows the host
@@ -310,4 +310,10 @@ func TestOlderPolicyThatRevokesGoesOn(t *testing.T) {
 	if news.Load() == before {
 		t.Error("the others are not told of it")
 	}
+}
+
+// heartbeat returns the write by which a host says now that it lives.
+func (n *testNet) heartbeat(host *node) *record.Write {
+	alive := record.Sighting{By: host.self, Host: host.self, Name: host.options.Name, At: record.HLCFromMilli(n.clock.wall)}
+	return alive.Write(n.id)
 }

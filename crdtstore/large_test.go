@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
 
@@ -242,14 +244,14 @@ func TestG7_NamingAChunkGivesNothing(t *testing.T) {
 	a.putLarge("/secret/x", largeValue(5, 2*record.ChunkSize))
 	u := c.upload("/open/y", largeValue(6, 2*record.ChunkSize))
 	for i, ref := range a.disk.chunks.refs() {
-		u.list.Chunks[i] = ref.ID
+		u.List.Chunks[i] = ref.ID
 	}
 	if _, err := c.Write(context.Background(), []Op{{Path: "/open/y", Upload: u}}); err != nil {
 		t.Fatal(err)
 	}
 	a.pull(c)
 	a.tended()
-	want := record.ChunkWant{PathKey: n.id.PathKey("/open/y"), Version: mustShow(t, c, "/open/y"), Chunk: u.list.Chunks[0]}
+	want := record.ChunkWant{PathKey: n.id.PathKey("/open/y"), Version: mustShow(t, c, "/open/y"), Chunk: u.List.Chunks[0]}
 	if got := a.ServeChunk(c.self, want); got.Status != record.NotHere {
 		t.Errorf("c got status %d", got.Status)
 	}
@@ -338,7 +340,7 @@ func TestLostChunkIsFetchedAgain(t *testing.T) {
 		if !b.alarmed("corrupt") {
 			t.Errorf("%s: no alarm", harm)
 		}
-		b.inbox <- &chunkNews{ref.Path, item.Version, false} // noted when the value was complete, and late
+		b.send(&apply.ChunkNews{Key: ref.Path, Version: item.Version}) // noted when the value was complete, and late
 		b.tended()
 		if got := b.fetchChunks(a); got != 1 || b.get("/p/x") != value {
 			t.Errorf("%s: %d chunks were fetched again", harm, got)
@@ -403,7 +405,7 @@ func TestLargeValueOnDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, "store", rebuildMark), []byte("for a test"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "store", schema.DamagedFile), []byte("for a test"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	a = n.startOn("a", nil, dir)
@@ -458,7 +460,7 @@ func TestRelayOfALargeValueNeedsItsChunks(t *testing.T) {
 	t.Parallel()
 	_, a, _, _ := three(t, 1)
 	u := a.upload("/p/x", largeValue(11, 2*record.ChunkSize))
-	e := &record.Entry{Kind: record.KindChunked, Path: "/p/x", Value: u.list.Encode()}
+	e := &record.Entry{Kind: record.KindChunked, Path: "/p/x", Value: u.List.Encode()}
 	e.Salt[0] = 1
 	hlc, err := a.HLCFor([]string{e.Path})
 	if err != nil {
@@ -466,7 +468,7 @@ func TestRelayOfALargeValueNeedsItsChunks(t *testing.T) {
 	}
 	w := &record.Write{Author: record.KeyOf(testKey("b")), HLC: hlc, Slots: []record.Slot{{Entry: e.ID(), Tags: a.network.Tags(e.Path)}}}
 	w.Sign(testKey("b"), a.network)
-	ref := u.pins[1]
+	ref := u.Pins[1]
 	data, _ := a.disk.chunks.Get(ref, nil)
 	if err := a.disk.chunks.Remove(ref); err != nil {
 		t.Fatal(err)

@@ -37,7 +37,7 @@ func TestChunksThatArriveDuringTheCommitStay(t *testing.T) {
 	var started atomic.Bool
 	came := 0
 	o.chunks, o.kv = disk.chunks, &slowKV{disk, func() {
-		if !started.Load() || b.wants.Len() == 0 || came > 0 {
+		if !started.Load() || b.loop.Wants.Len() == 0 || came > 0 {
 			return
 		}
 		if _, err := b.tend(); err != nil {

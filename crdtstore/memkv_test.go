@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/schema"
 )
 
 // memKV is a disk in memory that can lose power: what was committed after the last Sync may be gone, from the end.
@@ -192,4 +193,15 @@ func (v *memView) Close() {
 	v.disk.mu.Lock()
 	defer v.disk.mu.Unlock()
 	delete(v.disk.views, v)
+}
+
+// counters returns those of the last commit.
+func (m *memKV) counters() schema.Counters {
+	v := m.View()
+	defer v.Close()
+	c, err := schema.ReadCounters(v)
+	if err != nil {
+		panic(err)
+	}
+	return c
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"syncagent/crdtstore/internal/apply"
 )
 
 func (nd *node) write(op Op) {
@@ -49,7 +51,7 @@ func TestPutKeepsMode(t *testing.T) {
 		{"taken off", []Op{{Mode: 0o600}, {Mode: NoMode}, {}}, "0"},
 		{"put again after a delete", []Op{{Mode: 0o600}, {Delete: true}, {Delete: true}, {}}, "0600"},
 		{"put again after it expired", []Op{{Mode: 0o600, Expires: soon()}, {}}, "0600"},
-		{"of an entry with a row of its own", []Op{{Mode: 0o600, Value: make([]byte, segmentFrom+1)}, {}}, "0600"},
+		{"of an entry with a row of its own", []Op{{Mode: 0o600, Value: make([]byte, apply.DefaultSizes.SegmentFrom+1)}, {}}, "0600"},
 		{"narrowed", []Op{{Mode: 0o644}, {Mode: 0o600, Narrow: true}}, "0600"},
 		{"not widened", []Op{{Mode: 0o600}, {Mode: 0o644, Narrow: true}}, "0600"},
 		{"not widened by none", []Op{{Mode: 0o600}, {Mode: NoMode, Narrow: true}}, "0600"},
@@ -100,7 +102,7 @@ func TestModeBelowTheWindow(t *testing.T) {
 	_, a, b, _ := three(t, 1)
 	b.write(Op{Path: "/k", Mode: 0o600})
 	a.pull(b)
-	for range 2 * pathWindow {
+	for range 2 * apply.DefaultSizes.Window {
 		a.write(Op{Path: "/k", Delete: true})
 	}
 	a.write(Op{Path: "/k"})

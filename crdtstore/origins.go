@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
 
@@ -18,7 +19,7 @@ func (n *Snapshot) Origins(ctx context.Context, versions []Item) (map[record.ID]
 	if len(wanted) == 0 {
 		return found, nil
 	}
-	err := n.view.Scan([]byte{blockPrefix}, nil, false, func(_, raw []byte) (bool, error) {
+	err := n.view.Scan([]byte{schema.BlockPrefix}, nil, false, func(_, raw []byte) (bool, error) {
 		if !names(raw, authors) {
 			return true, ctx.Err()
 		}

@@ -3,6 +3,7 @@ package crdtstore
 import (
 	"slices"
 
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -68,6 +69,6 @@ func (n *Snapshot) outcomeOfAny(k record.Tag, shown record.Version) (Outcome, er
 
 // voided reports whether the version is here but not allowed.
 func (n *Snapshot) voided(k record.Tag, v record.Version) (bool, error) {
-	s, err := readSlot(n.view, k, v)
+	s, err := schema.ReadSlot(n.view, k, v)
 	return s != nil && !n.policy.Allowed(s.Author, s.Tags, s.Version), err
 }

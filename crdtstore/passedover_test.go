@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"syncagent/acl"
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
 )
 
@@ -37,14 +38,14 @@ func TestLargeWriteIsNotPassedOverForEver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.queue.add(policyTask(signed))
-	if err := a.catchUp(); err != nil {
+	a.loop.Add(apply.PolicyTask(signed))
+	if err := a.loop.CatchUp(); err != nil {
 		t.Fatal(err)
 	}
-	blocks := &ingestRequest{from: b.self}
+	blocks := &apply.Ingest{From: b.self, Done: make(chan apply.Ingested, 1)}
 	if err := b.Missing(context.Background(), nil, a.self, func(p record.Parcel) error {
 		checked, _, _, err := a.check(a.self, []record.Parcel{p})
-		blocks.parcels = append(blocks.parcels, checked...)
+		blocks.Parcels = append(blocks.Parcels, checked...)
 		return err
 	}); err != nil {
 		t.Fatal(err)
@@ -53,25 +54,25 @@ func TestLargeWriteIsNotPassedOverForEver(t *testing.T) {
 	for i := range record.MaxSlots {
 		ops = append(ops, Op{Path: fmt.Sprintf("/a/%d", i), Value: make([]byte, 1<<10)})
 	}
-	large, err := a.request(ops)
+	large, err := a.loop.NewWrite(ops)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.queue.add(blocks)
-	a.queue.add(large)
-	for len(large.done) == 0 && len(a.queue.ingests) > 0 {
-		if err := a.step(); err != nil {
+	a.loop.Add(blocks)
+	a.loop.Add(large)
+	for len(large.Done) == 0 && len(blocks.Done) == 0 {
+		if err := a.loop.Step(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if len(a.queue.ingests) == 0 {
+	if len(blocks.Done) > 0 {
 		t.Error("the write had to wait until no block was left")
 	}
-	if err := a.catchUp(); err != nil {
+	if err := a.loop.CatchUp(); err != nil {
 		t.Fatal(err)
 	}
-	if r := <-large.done; r.err != nil {
-		t.Error(r.err)
+	if r := <-large.Done; r.Err != nil {
+		t.Error(r.Err)
 	}
 	if err := a.Close(); err != nil {
 		t.Error(err)

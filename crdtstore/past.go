@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -12,7 +13,9 @@ import (
 // Deleted calls fn for every path that prefix covers and that no longer shows anything, with the version that deleted it or
 // has expired. Confirmations of removals are no deleted values.
 func (n *Snapshot) Deleted(prefix string, fn func(Item) error) error {
-	gone := func(path string, shown shownRow) bool { return (!shown.visible || n.judge) && !record.Confirms(path) }
+	gone := func(path string, shown schema.Shown) bool {
+		return (!shown.Visible || n.judge) && !record.Confirms(path)
+	}
 	return n.each(prefix, gone, n.findShown, func(l *listed) (*Item, error) {
 		item, err := n.itemOf(l.path, l.slot, false)
 		if err != nil || !item.Deleted || item.Version.IsZero() {
@@ -25,7 +28,7 @@ func (n *Snapshot) Deleted(prefix string, fn func(Item) error) error {
 // Changed calls fn for every path that prefix covers and that has changed since a time, with what it showed then: Deleted if
 // that was nothing, or has expired since; Size -1 if the entry is no longer held. Rights are those of now.
 func (n *Snapshot) Changed(prefix string, since time.Time, fn func(Item) error) error {
-	newer := func(_ string, shown shownRow) bool { return shown.version.HLC.Milli() > since.UnixMilli() }
+	newer := func(_ string, shown schema.Shown) bool { return shown.Version.HLC.Milli() > since.UnixMilli() }
 	find := func(l *listed) error {
 		slots, err := n.slots(l.key)
 		if err != nil {
@@ -37,7 +40,7 @@ func (n *Snapshot) Changed(prefix string, since time.Time, fn func(Item) error) 
 		if past >= 0 {
 			l.then = slots[past]
 		}
-		shown := slices.IndexFunc(slots, func(s *view.Slot) bool { return s.Version == l.shown.version })
+		shown := slices.IndexFunc(slots, func(s *view.Slot) bool { return s.Version == l.shown.Version })
 		if shown < 0 || n.judge {
 			return n.findShown(l)
 		}

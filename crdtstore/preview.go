@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"syncagent/acl"
+	"syncagent/crdtstore/internal/contents"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -35,7 +37,7 @@ func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, fn func(PathCh
 		if winner != nil {
 			n.countLive(live, winner, next)
 		}
-		if !slices.ContainsFunc(slots, func(s *view.Slot) bool { return !judgeAlike(n.policy, next, n.s.self, s) }) {
+		if !slices.ContainsFunc(slots, func(s *view.Slot) bool { return !view.JudgeAlike(n.policy, next, n.s.self, s) }) {
 			return nil
 		}
 		path := n.nameOf(slots, now, then) // this agent holds what it wrote, even if it may not read it
@@ -71,7 +73,7 @@ const livePrefixes = 1000
 
 // countLive counts a path by its winning slot, unless that is known to show nothing.
 func (n *Snapshot) countLive(live map[string]acl.Live, winner *view.Slot, next *acl.Policy) {
-	seen := winner.Has() && winner.Load(n.s.reader(n.view)) == nil
+	seen := winner.Has() && winner.Load(contents.Reader(n.s.chunks, n.view)) == nil
 	if seen && !winner.Visible(n.now) {
 		return
 	}
@@ -153,7 +155,7 @@ func (n *Snapshot) nameOf(slots []*view.Slot, rules ...*view.Rules) string {
 		if s.State == view.Void || !s.Has() || !anyReads(rules, s) {
 			continue
 		}
-		if err := s.Load(n.s.reader(n.view)); err == nil {
+		if err := s.Load(contents.Reader(n.s.chunks, n.view)); err == nil {
 			return s.Path
 		}
 	}
@@ -176,21 +178,15 @@ func (n *Snapshot) eachPath(ctx context.Context, fn func([]*view.Slot) error) er
 		slots = nil
 		return err
 	}
-	var key record.Tag
-	err := n.view.Scan([]byte{'s'}, nil, false, func(row, value []byte) (bool, error) {
-		path, version, ok := parseSlotKey(row)
-		if !ok {
-			return false, ErrCorrupt
-		}
-		if path != key {
+	err := schema.ScanSlots(n.view, nil, nil, false, func(_ []byte, s *view.Slot) (bool, error) {
+		if len(slots) > 0 && slots[0].PathKey() != s.PathKey() {
 			if err := errors.Join(ctx.Err(), flush()); err != nil {
 				return false, err
 			}
-			key = path
 		}
-		s, err := view.Decode(path, version, bytes.Clone(value))
+		s.Data = bytes.Clone(s.Data)
 		slots = append(slots, s)
-		return true, err
+		return true, nil
 	})
 	if err != nil {
 		return err

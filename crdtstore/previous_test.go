@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/schema"
 )
 
 // TestStoreOfThePreviousVersion holds that a data directory of the version before this one opens, shows what it showed,
@@ -45,20 +46,20 @@ func TestStoreOfALaterVersionIsRefused(t *testing.T) {
 	a := n.start("a", mem)
 	a.stop()
 	v := mem.View()
-	id, _, err := v.Get(identityKey)
+	id, _, err := v.Get(schema.IdentityKey)
 	v.Close()
 	if err != nil {
 		t.Fatal(err)
 	}
 	later := disk.NewRows()
-	later.Set(identityKey, append([]byte{0, 0, 0, storeVersion + 1}, id[4:]...))
+	later.Set(schema.IdentityKey, append([]byte{0, 0, 0, schema.Version + 1}, id[4:]...))
 	if err := mem.Commit(later); err != nil {
 		t.Fatal(err)
 	}
 	o := n.options("a")
 	o.kv, o.chunks = mem, mem.chunks
 	_, err = Open(o)
-	if !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), fmt.Sprintf("it has version %d, this program knows versions 1 to %d", storeVersion+1, storeVersion)) {
+	if !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), fmt.Sprintf("it has version %d, this program knows versions 1 to %d", schema.Version+1, schema.Version)) {
 		t.Errorf("opening a store of a later version: %v", err)
 	}
 }

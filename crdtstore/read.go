@@ -2,11 +2,14 @@ package crdtstore
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/contents"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -16,39 +19,37 @@ import (
 type Snapshot struct {
 	s        *Store
 	view     disk.View
-	counters counters
+	counters schema.Counters
 	reported uint64 // number of the change feed up to which watches may report: that of counters, or the one before
 	policy   *acl.Policy
 	judge    bool // the rows are being judged again, after a change of policy or a reset of the clock: do not rely on them
 	synced   bool // what it shows is known to survive a power cut
 	now      int64
-	near     *frameReader // of a list, whose entries lie near each other; nil: there is none
+	near     *contents.Frames // of a list, whose entries lie near each other; nil: there is none
 }
 
 // Snapshot returns the present state.
 func (s *Store) Snapshot() (*Snapshot, error) {
-	reported := s.reported.Load()
+	reported := s.loop.Reported()
 	// The view comes before the policy, so that no row is judged by an older one than its own.
 	v := s.kv.View()
-	n := &Snapshot{s: s, view: v, now: s.tick()}
-	f := s.force.Load()
+	n := &Snapshot{s: s, view: v, now: s.clock.Milli()}
+	f := s.loop.InForce()
 	if f != nil {
-		n.policy = f.policy
+		n.policy = f.Policy
 	}
-	raw, err := getRow(v, countersKey)
-	if err == nil {
-		n.counters, err = decodeCounters(raw)
-	}
+	var err error
+	n.counters, err = schema.ReadCounters(v)
 	if err != nil {
 		v.Close()
 		return nil, err
 	}
-	n.reported = n.counters.feed
+	n.reported = n.counters.Feed
 	if reported < n.reported {
 		n.reported-- // the last turn may not be concluded, and bring a policy that is not in force
 	}
-	n.judge = n.counters.judged != n.counters.generation
-	if f != nil && f.generation != n.counters.generation {
+	n.judge = n.counters.Judging()
+	if f != nil && f.Generation != n.counters.Generation {
 		n.judge = true // the view is older than the policy
 	}
 	return n, nil
@@ -62,26 +63,26 @@ func (n *Snapshot) Close() { n.view.Close() }
 func (n *Snapshot) Cursor() string { return n.s.cursor(n.reported, n.runOf(n.reported)) }
 
 // Number returns the number of changes of the view so far, for WatchOptions.Reached.
-func (n *Snapshot) Number() uint64 { return n.counters.feed }
+func (n *Snapshot) Number() uint64 { return n.counters.Feed }
 
 func (n *Snapshot) runOf(number uint64) uint64 {
-	raw, ok, err := n.view.Get(feedKey(number))
+	raw, ok, err := n.view.Get(schema.FeedKey(number))
 	if err != nil || !ok || len(raw) < 8 {
 		return 0
 	}
-	return be.Uint64(raw)
+	return binary.BigEndian.Uint64(raw)
 }
 
 // Get reads one path. It fails with ErrNotFound, or ErrCorrupt if what is stored does not have its hash.
 func (n *Snapshot) Get(path string, value bool) (Item, error) {
-	row, ok, err := n.view.Get(shownKey(path))
+	row, ok, err := n.view.Get(schema.ShownKey(path))
 	if err != nil {
 		return Item{}, err
 	}
 	if !ok {
 		return Item{}, fmt.Errorf("%s: %w", path, ErrNotFound)
 	}
-	shown, err := decodeShown(row)
+	shown, err := schema.DecodeShown(row)
 	if err != nil {
 		return Item{}, err
 	}
@@ -93,7 +94,7 @@ func (n *Snapshot) Get(path string, value bool) (Item, error) {
 }
 
 // item reads what a path shows.
-func (n *Snapshot) item(path string, shown shownRow, value bool) (Item, error) {
+func (n *Snapshot) item(path string, shown schema.Shown, value bool) (Item, error) {
 	s, err := n.slot(path, shown)
 	if err != nil {
 		return Item{}, err
@@ -102,9 +103,9 @@ func (n *Snapshot) item(path string, shown shownRow, value bool) (Item, error) {
 }
 
 // slot reads the slot that a path shows, or, while the rows are being judged again, the one that it should show. It may be nil.
-func (n *Snapshot) slot(path string, shown shownRow) (*view.Slot, error) {
+func (n *Snapshot) slot(path string, shown schema.Shown) (*view.Slot, error) {
 	k := n.s.network.PathKey(path)
-	s, err := needSlot(n.view, k, shown.version)
+	s, err := schema.NeedSlot(n.view, k, shown.Version)
 	if err != nil {
 		return nil, n.corrupt(path, err)
 	}
@@ -132,7 +133,7 @@ func (n *Snapshot) next(k record.Tag) (*view.Slot, error) {
 func (n *Snapshot) viewRules(failed *error) *view.Rules {
 	r := n.rules()
 	r.Ready = func(id record.ID) bool {
-		_, waits, err := n.view.Get(unreadyKey(id))
+		_, waits, err := n.view.Get(schema.UnreadyKey(id))
 		if err != nil {
 			*failed = err
 		}
@@ -144,11 +145,10 @@ func (n *Snapshot) viewRules(failed *error) *view.Rules {
 // slots reads all slots of a path, highest first.
 func (n *Snapshot) slots(k record.Tag) ([]*view.Slot, error) {
 	var slots []*view.Slot
-	err := n.view.Scan(slotKey(k, record.Version{})[:17], nil, true, func(row, value []byte) (bool, error) {
-		_, v, _ := parseSlotKey(row)
-		s, err := view.Decode(k, v, bytes.Clone(value))
+	err := schema.ScanSlots(n.view, k[:], nil, true, func(_ []byte, s *view.Slot) (bool, error) {
+		s.Data = bytes.Clone(s.Data)
 		slots = append(slots, s)
-		return true, err
+		return true, nil
 	})
 	return slots, err
 }
@@ -156,7 +156,7 @@ func (n *Snapshot) slots(k record.Tag) ([]*view.Slot, error) {
 // rules returns what the view depends on, without readiness.
 func (n *Snapshot) rules() *view.Rules {
 	return &view.Rules{
-		Now: n.now, History: n.s.history, Voided: n.counters.voided,
+		Now: n.now, History: n.s.options.History, Voided: n.counters.Voided,
 		Allowed: func(s *view.Slot) bool { return n.policy.Allowed(s.Author, s.Tags, s.Version) },
 		Reads:   func(s *view.Slot) bool { return n.policy.MayRead(n.s.self, s.Tags) },
 	}
@@ -169,9 +169,9 @@ func (n *Snapshot) itemOf(path string, s *view.Slot, value bool) (Item, error) {
 		return Item{Path: path, Deleted: true}, nil
 	}
 	item := Item{Path: path, Version: s.Version, Author: s.Author, Entry: s.Entry}
-	data, err := n.near.read(s), error(nil)
+	data, err := n.near.Read(s), error(nil)
 	if data == nil { // then this finds out why
-		data, err = n.s.entryData(n.view, s)
+		data, err = contents.Entry(n.s.chunks, n.view, s)
 	}
 	if err != nil {
 		return Item{}, n.corrupt(path, err)
@@ -206,7 +206,7 @@ func (n *Snapshot) corrupt(path string, err error) error {
 
 // List calls fn for every visible path that prefix covers, in ascending order of bytes. It ends with an error of fn.
 func (n *Snapshot) List(prefix string, values bool, fn func(Item) error) error {
-	visible := func(_ string, shown shownRow) bool { return shown.visible }
+	visible := func(_ string, shown schema.Shown) bool { return shown.Visible }
 	return n.each(prefix, visible, n.findShown, func(l *listed) (*Item, error) {
 		item, err := n.itemOf(l.path, l.slot, values)
 		if err != nil || item.Deleted {
@@ -221,11 +221,11 @@ func (n *Snapshot) Names(prefix string, fn func(Item) error) error {
 	if n.judge {
 		return n.List(prefix, false, fn)
 	}
-	return n.scan(prefix, func(path string, shown shownRow) error {
-		if !shown.visible {
+	return n.scan(prefix, func(path string, shown schema.Shown) error {
+		if !shown.Visible {
 			return nil
 		}
-		return fn(Item{Path: path, Version: shown.version})
+		return fn(Item{Path: path, Version: shown.Version})
 	})
 }
 
@@ -237,8 +237,8 @@ func (n *Snapshot) Count(prefix string) (count int64, err error) {
 
 // Rollouts returns the prefixes at and below a prefix whose change goes out in steps at present.
 func (n *Snapshot) Rollouts(prefix string) (prefixes []string, err error) {
-	err = n.rows(prefix, func(path string, shown shownRow) error {
-		if at, name, ok := record.CutRollout(path); ok && name == record.RolloutPlan && shown.visible {
+	err = n.rows(prefix, func(path string, shown schema.Shown) error {
+		if at, name, ok := record.CutRollout(path); ok && name == record.RolloutPlan && shown.Visible {
 			prefixes = append(prefixes, at)
 		}
 		return nil
@@ -248,8 +248,8 @@ func (n *Snapshot) Rollouts(prefix string) (prefixes []string, err error) {
 
 // scan calls fn for the view rows that prefix covers, with those of what was deleted or has expired: the path itself, then all below
 // it.
-func (n *Snapshot) scan(prefix string, fn func(path string, shown shownRow) error) error {
-	return n.rows(prefix, func(path string, shown shownRow) error {
+func (n *Snapshot) scan(prefix string, fn func(path string, shown schema.Shown) error) error {
+	return n.rows(prefix, func(path string, shown schema.Shown) error {
 		if record.HiddenBelow(prefix, path) {
 			return nil
 		}
@@ -258,9 +258,9 @@ func (n *Snapshot) scan(prefix string, fn func(path string, shown shownRow) erro
 }
 
 // rows is scan with the rows of rollouts.
-func (n *Snapshot) rows(prefix string, fn func(path string, shown shownRow) error) error {
+func (n *Snapshot) rows(prefix string, fn func(path string, shown schema.Shown) error) error {
 	visit := func(k, value []byte) error {
-		shown, err := decodeShown(value)
+		shown, err := schema.DecodeShown(value)
 		if err != nil {
 			return err
 		}
@@ -268,21 +268,21 @@ func (n *Snapshot) rows(prefix string, fn func(path string, shown shownRow) erro
 	}
 	if prefix == "/" {
 		prefix = ""
-	} else if row, ok, err := n.view.Get(shownKey(prefix)); err != nil {
+	} else if row, ok, err := n.view.Get(schema.ShownKey(prefix)); err != nil {
 		return err
 	} else if ok {
-		if err := visit(shownKey(prefix), row); err != nil {
+		if err := visit(schema.ShownKey(prefix), row); err != nil {
 			return err
 		}
 	}
-	return n.view.Scan(shownKey(prefix+"/"), nil, false, func(k, value []byte) (bool, error) {
+	return n.view.Scan(schema.ShownKey(prefix+"/"), nil, false, func(k, value []byte) (bool, error) {
 		return true, visit(k, value)
 	})
 }
 
 // Version reads one version of a path, shown or not. It fails with ErrNotFound if this agent does not hold it, or may not read it.
 func (n *Snapshot) Version(path string, v record.Version) (Item, error) {
-	s, err := readSlot(n.view, n.s.network.PathKey(path), v)
+	s, err := schema.ReadSlot(n.view, n.s.network.PathKey(path), v)
 	if err != nil {
 		return Item{}, n.corrupt(path, err)
 	}

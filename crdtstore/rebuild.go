@@ -51,7 +51,7 @@ func (s *Store) openDir(dir string) error {
 
 // carryOver takes what proves itself from all stores in the list, and then removes the list.
 func (s *Store) carryOver(list string, asides []string) (err error) {
-	s.carried, err = s.chunks.List()
+	s.loop.Carried, err = s.chunks.List()
 	if err != nil {
 		return err
 	}
@@ -61,8 +61,8 @@ func (s *Store) carryOver(list string, asides []string) (err error) {
 		}
 		fault.Point("rebuild.taken-over")
 	}
-	s.carried = nil
-	if err := s.checkRoom(); err != nil { // the turns may have refused something: the next start takes it
+	s.loop.Carried = nil
+	if err := s.loop.CheckRoom(); err != nil { // the turns may have refused something: the next start takes it
 		return fmt.Errorf("rebuild store: %w", err)
 	}
 	if err := os.Remove(list); err != nil {
@@ -78,7 +78,6 @@ func (s *Store) alarmAside(dir string, cause error) {
 	if err != nil || len(asides) == 0 {
 		return
 	}
-	s.incomplete = true // until the operator removes the damaged store
 	reason := ""
 	if cause != nil {
 		reason = " (" + cause.Error() + ")"

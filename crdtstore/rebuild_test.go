@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
 
@@ -30,7 +31,7 @@ func TestRebuildGoesOnAfterACrash(t *testing.T) {
 			a.apply(n.openPolicy())
 			a.put("/only", "here")
 			a.stop()
-			if err := os.WriteFile(filepath.Join(dir, "store", rebuildMark), []byte("for a test"), 0o600); err != nil {
+			if err := os.WriteFile(filepath.Join(dir, "store", schema.DamagedFile), []byte("for a test"), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			if err := os.Rename(filepath.Join(dir, "store"), filepath.Join(dir, asideName+"1")); err != nil {
@@ -60,7 +61,7 @@ func (n *testNet) damaged(dir string) (tree string) {
 	a.putLarge("/p/large", largeValue(1, 3*record.ChunkSize))
 	tree = a.tree()
 	a.stop()
-	if err := os.WriteFile(filepath.Join(dir, "store", rebuildMark), []byte("for a test"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "store", schema.DamagedFile), []byte("for a test"), 0o600); err != nil {
 		n.t.Fatal(err)
 	}
 	return tree

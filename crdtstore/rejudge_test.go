@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"syncagent/acl"
+	"syncagent/crdtstore/internal/apply"
 )
 
 // TestRowsAreRightAfterAnyPolicies lets policies follow each other while the rows are still being put right by earlier
@@ -49,9 +50,9 @@ func TestRowsAreRightAfterAnyPolicies(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			set := policyTask(signed)
-			done = append(done, set.done)
-			a.inbox <- set
+			set := apply.PolicyTask(signed)
+			done = append(done, set.Done)
+			a.send(set)
 		}
 		for _, d := range done {
 			if err := <-d; err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
 )
 
@@ -148,7 +149,7 @@ func TestG1_RepeatedRelayHoldsTheEntry(t *testing.T) {
 		}
 		value := "one"
 		if large {
-			value = strings.Repeat("large", segmentFrom/4)
+			value = strings.Repeat("large", apply.DefaultSizes.SegmentFrom/4)
 		}
 		w, entries := clientWrite(t, n, a, "deploy", "/x", value)
 		if _, err := a.RelayIf(context.Background(), w, entries, nil); err != nil {

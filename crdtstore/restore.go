@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
 )
 
@@ -101,7 +103,7 @@ func (b *BackupReader) next() (frame, error) {
 	if err := b.read(head[:]); err != nil {
 		return frame{}, err
 	}
-	size := be.Uint32(head[1:])
+	size := binary.BigEndian.Uint32(head[1:])
 	if size > maxBackupFrame {
 		return frame{}, fmt.Errorf("%w: a frame of %d bytes", ErrBackup, size)
 	}
@@ -307,13 +309,13 @@ const restoreBatch = 4 << 20 // bytes of parcels that are given to the turns at 
 
 // restore takes the place of Run.
 func (s *Store) restore(ctx context.Context, b *BackupReader, policies [][]byte) (out Restored, err error) {
-	if err := s.known.fill(s.kv.View(), nil); err != nil { // the store is empty: every path is new
+	if err := s.loop.IndexPaths(nil); err != nil { // the store is empty: every path is new
 		return out, err
 	}
 	if err := s.restorePolicies(append(policies, b.Policies...)); err != nil {
 		return out, err
 	}
-	s.carried = make(map[chunks.Ref]bool)
+	s.loop.Carried = make(map[chunks.Ref]bool)
 	var batch []record.Parcel
 	size := 0
 	flush := func() error {
@@ -358,7 +360,7 @@ func (s *Store) restoreChunk(frame []byte) error {
 	}
 	data := frame[copy(ref.Path[:], frame):]
 	ref.ID = record.ChunkID(data)
-	s.carried[ref] = true
+	s.loop.Carried[ref] = true
 	return s.chunks.Put(ref, data)
 }
 
@@ -368,9 +370,9 @@ func (s *Store) restorePolicies(texts [][]byte) error {
 		if err != nil {
 			continue // perhaps its admin is no longer pinned here
 		}
-		s.queue.add(policyTask(signed))
+		s.loop.Add(apply.PolicyTask(signed))
 	}
-	if err := s.catchUp(); err != nil {
+	if err := s.loop.CatchUp(); err != nil {
 		return err
 	}
 	if s.Policy() == nil {
@@ -389,38 +391,29 @@ func (s *Store) restoreParcels(batch []record.Parcel) (int, error) {
 	if invalid != nil {
 		return 0, fmt.Errorf("%w: %w", ErrBackup, invalid)
 	}
-	r := &ingestRequest{from: s.self, parcels: checked, done: make(chan ingestResult, 1)}
-	s.queue.add(r)
-	if err := s.catchUp(); err != nil {
+	r := &apply.Ingest{From: s.self, Parcels: checked, Done: make(chan apply.Ingested, 1)}
+	s.loop.Add(r)
+	if err := s.loop.CatchUp(); err != nil {
 		return 0, err
 	}
-	got := <-r.done
+	got := <-r.Done
 	switch {
-	case got.err != nil:
-		return 0, got.err
+	case got.Err != nil:
+		return 0, got.Err
 	case got.Invalid != nil:
 		return 0, fmt.Errorf("%w: %w", ErrBackup, got.Invalid)
 	}
 	return got.New, nil
 }
 
-// catchUp makes turns until nothing is left to do. The caller owns the store.
-func (s *Store) catchUp() error {
-	for s.busy() {
-		if err := s.step(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // noneParked returns an error if blocks wait for others, or did so and were dropped.
 func (s *Store) noneParked() error {
-	for _, p := range s.parked.Select(func(*parcel) bool { return true }) {
-		return fmt.Errorf("%w: block %s, which others need, is not in it", ErrBackup, p.block.Prev)
-	}
-	if s.parked.Dropped > 0 {
+	switch lacks, waiting := s.loop.Parked(); {
+	case !waiting:
+		return nil
+	case lacks == record.Digest{}:
 		return fmt.Errorf("%w: blocks that others need are not in it", ErrBackup)
+	default:
+		return fmt.Errorf("%w: block %s, which others need, is not in it", ErrBackup, lacks)
 	}
-	return nil
 }

@@ -217,3 +217,6 @@ func TestPolicyThatIsNotKeptChangesNothing(t *testing.T) {
 		t.Errorf("a text that is forgotten at once is change %d after %d, and %d texts are kept of %d", after, before, len(a.Policies()), kept)
 	}
 }
+
+// policiesKept is how many policy texts an agent keeps beside the one in force.
+const policiesKept = 10

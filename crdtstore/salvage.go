@@ -3,16 +3,19 @@ package crdtstore
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/contents"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -31,26 +34,15 @@ func damaged(err error) bool {
 		!errors.Is(err, ErrVersion) && !errors.Is(err, fs.ErrPermission) && !disk.IsResourceError(err)
 }
 
-// rebuildMark is a file in a store that was found damaged while it ran. The next start builds the store anew.
-const rebuildMark = "DAMAGED"
-
 // markDamaged makes the next start build the store anew. It is called when a turn met damaged rows: this run and the next
 // would only meet them again.
 func (s *Store) markDamaged(cause error) {
 	if s.dir == "" || !errors.Is(cause, ErrCorrupt) {
 		return
 	}
-	if err := os.WriteFile(filepath.Join(s.dir, "store", rebuildMark), []byte(cause.Error()), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(s.dir, "store", schema.DamagedFile), []byte(cause.Error()), 0o600); err != nil {
 		s.log.Error("damaged store not marked", "error", err)
 	}
-}
-
-// openRows opens the rows in dir, unless they were marked as damaged.
-func openRows(dir string, log *slog.Logger) (*disk.DB, error) {
-	if reason, err := os.ReadFile(filepath.Join(dir, rebuildMark)); err == nil {
-		return nil, fmt.Errorf("%w: %s", ErrCorrupt, reason)
-	}
-	return disk.Open(dir, rowOptions(log))
 }
 
 // salvaged is what proves itself in a damaged store.
@@ -86,10 +78,10 @@ func (s *Store) salvageSegments(out *salvaged) {
 		if ref.Path != (record.Tag{}) {
 			continue // a chunk
 		}
-		in, at := &frameReader{files: s.chunks, ref: ref}, uint32(frameSize)
-		for data, err := in.next(); err == nil; data, err = in.next() {
-			out.addEntry(data, savedEntry{at: view.Place{Segment: be.Uint64(ref.ID[:]), At: at, Size: uint32(len(data))}})
-			at += uint32(len(data)) + frameSize
+		in, at := &contents.Frames{Files: s.chunks, Ref: ref}, uint32(contents.FrameSize)
+		for data, err := in.Next(); err == nil; data, err = in.Next() {
+			out.addEntry(data, savedEntry{at: view.Place{Segment: binary.BigEndian.Uint64(ref.ID[:]), At: at, Size: uint32(len(data))}})
+			at += uint32(len(data)) + contents.FrameSize
 		}
 	}
 }
@@ -104,7 +96,7 @@ func (o *salvaged) add(network record.NetworkID, k, value []byte) {
 		if p, err := acl.ParseSigned(bytes.Clone(value)); err == nil {
 			o.policies = append(o.policies, p)
 		}
-	case blockPrefix:
+	case schema.BlockPrefix:
 		b, err := record.ParseBlock(bytes.Clone(value))
 		if err == nil && !o.seen[b.Digest] && b.Verify(network) == nil {
 			o.seen[b.Digest] = true
@@ -113,7 +105,7 @@ func (o *salvaged) add(network record.NetworkID, k, value []byte) {
 	case 'e':
 		o.addEntry(value, savedEntry{data: bytes.Clone(value)})
 	case 's':
-		sl, err := slotOf(k, value)
+		sl, err := schema.SlotOf(k, value)
 		switch {
 		case err != nil:
 		case len(sl.Data) > 0:
@@ -137,7 +129,7 @@ func (s *Store) savedData(id record.ID, saved savedEntry) []byte {
 	if saved.data != nil || saved.at.Segment == 0 {
 		return saved.data
 	}
-	data, err := s.readSegment(saved.at)
+	data, err := contents.ReadAt(s.chunks, saved.at)
 	if err == nil {
 		_, _, _, err = view.ParseHeld(id, data)
 	}
@@ -149,40 +141,36 @@ func (s *Store) savedData(id record.ID, saved savedEntry) []byte {
 
 // takeOver puts what was salvaged into the new store, in the same turns that take it from peers.
 func (s *Store) takeOver(old salvaged) error {
-	// Open has not returned, so the caller is not ready for callbacks. It will find what they would report.
-	options := s.options
-	s.options.OnCommit, s.options.OnPolicy, s.options.OnForeign, s.options.OnWants = nil, nil, nil, nil
-	defer func() { s.options = options }()
 	for _, p := range old.policies {
 		if _, ok := p.SignedBy(s.network, s.options.Admins); ok && p.Network == s.network {
-			s.queue.add(policyTask(p))
+			s.loop.Add(apply.PolicyTask(p))
 		}
 	}
-	r, size := &ingestRequest{from: s.self}, 0
+	r, size := &apply.Ingest{From: s.self}, 0
 	for _, b := range old.blocks {
-		p := &parcel{block: b, byID: make(map[record.ID]*record.Received), bytes: len(b.Raw)}
+		p := &apply.Parcel{Block: b, ByID: make(map[record.ID]*record.Received), Bytes: len(b.Raw)}
 		for _, w := range b.Writes {
 			for i := range w.Slots {
 				id := w.Slots[i].Entry
 				if data := s.savedData(id, old.entries[id]); data != nil {
-					p.byID[id] = &record.Received{Raw: data}
-					p.bytes += len(data)
+					p.ByID[id] = &record.Received{Raw: data}
+					p.Bytes += len(data)
 				}
 			}
 		}
-		r.parcels = append(r.parcels, p)
-		if size += p.bytes; size >= restoreBatch {
-			s.queue.add(r)
-			if err := s.catchUp(); err != nil {
+		r.Parcels = append(r.Parcels, p)
+		if size += p.Bytes; size >= restoreBatch {
+			s.loop.Add(r)
+			if err := s.loop.CatchUp(); err != nil {
 				return fmt.Errorf("take over what was saved: %w", err)
 			}
-			r, size = &ingestRequest{from: s.self}, 0
+			r, size = &apply.Ingest{From: s.self}, 0
 		}
 	}
-	if len(r.parcels) > 0 {
-		s.queue.add(r)
+	if len(r.Parcels) > 0 {
+		s.loop.Add(r)
 	}
-	if err := s.catchUp(); err != nil {
+	if err := s.loop.CatchUp(); err != nil {
 		return fmt.Errorf("take over what was saved: %w", err)
 	}
 	return s.kv.Sync()

@@ -16,6 +16,7 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/disk/disktest"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
 
@@ -44,7 +45,7 @@ func makeFilled(t *testing.T) {
 	n := newTestNet(t, 0)
 	dir := t.TempDir()
 	o := n.options("a")
-	o.Dir, o.segment = dir, 1<<30 // entries in the tables
+	o.Dir, o.sizes.SegmentFrom = dir, 1<<30 // entries in the tables
 	a, b := n.run("a", o), n.start("b", nil)
 	a.apply(n.openPolicy())
 	random := rand.NewChaCha8([32]byte{})
@@ -322,12 +323,12 @@ func TestSalvageKeepsWhatNobodyElseHas(t *testing.T) {
 	n := newTestNet(t, 1)
 	dir := t.TempDir()
 	digest := fillStore(t, n, dir)
-	b, err := disk.Open(filepath.Join(dir, "store"), rowOptions(n.options("a").Log))
+	b, err := disk.Open(filepath.Join(dir, "store"), schema.DiskOptions(n.options("a").Log))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := disk.NewRows()
-	r.Set(countersKey, []byte("garbage"))
+	r.Set(schema.CountersKey, []byte("garbage"))
 	if err := errors.Join(b.Commit(r), b.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -420,7 +421,7 @@ func TestG7_WithdrawnRightLeavesNoByteAfterARestart(t *testing.T) {
 	}
 	checkHeads(t, b)
 	b.stop()
-	for _, left := range []string{scrubNew, scrubOld} {
+	for _, left := range []string{".scrub-new", ".scrub-old"} {
 		if _, err := os.Stat(filepath.Join(dir, "store"+left)); err == nil {
 			t.Errorf("%s is left", left)
 		}
@@ -450,15 +451,15 @@ func TestScrubSurvivesACrash(t *testing.T) {
 		a.stop()
 	}
 	open("asked for")
-	if err := os.MkdirAll(store+scrubNew, 0o700); err != nil {
+	if err := os.MkdirAll(store+".scrub-new", 0o700); err != nil {
 		t.Fatal(err)
 	}
 	open("half written")
-	copyTo(scrubNew)
-	if err := os.Rename(store, store+scrubOld); err != nil {
+	copyTo(".scrub-new")
+	if err := os.Rename(store, store+".scrub-old"); err != nil {
 		t.Fatal(err)
 	}
 	open("between the renames")
-	copyTo(scrubOld)
+	copyTo(".scrub-old")
 	open("before the old one was removed")
 }

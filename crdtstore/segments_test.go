@@ -3,6 +3,7 @@ package crdtstore
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +14,9 @@ import (
 	"time"
 
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/contents"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -104,7 +108,7 @@ func TestEntriesAreMovedInPieces(t *testing.T) {
 	eventually(t, "segments of at most 4 MiB and an entry", func() bool {
 		a.fileBytes()
 		for _, ref := range a.disk.chunks.refs() {
-			if data, err := a.disk.chunks.Get(ref, nil); err == nil && len(data) > segmentBytes+record.MaxInlineValue {
+			if data, err := a.disk.chunks.Get(ref, nil); err == nil && len(data) > 4<<20+record.MaxInlineValue {
 				return false
 			}
 		}
@@ -168,24 +172,58 @@ func TestG7_WithdrawnRightLeavesNoByteInASegment(t *testing.T) {
 // new policy.
 func TestG7_CompactionLeavesNoByteOfWhatIsWithdrawn(t *testing.T) {
 	t.Parallel()
-	n, a, b, _ := three(t, 1)
-	a.putMany("/many", 20)
-	b.pull(a)
-	a.apply(n.policy(hosts, "group @hosts a b c", "@hosts peer", "a / rw"))
-	err := b.runTask(t.Context(), func(t *turn) error {
-		t.policy = a.Policy()
-		t.s.counters.judgeAnew()
-		p, err := t.path(n.id.PathKey("/many/007"), true)
-		if err != nil {
-			return err
+	n := newTestNet(t, 1)
+	b := n.openByHand("b")
+	files := b.options.chunks.(*memChunks)
+	do := func(r apply.Request) {
+		t.Helper()
+		b.loop.Add(r)
+		if err := b.loop.Step(); err != nil {
+			t.Fatal(err)
 		}
-		return t.dropSlot(p.slots[0])
+	}
+	setPolicy := func(text []byte) {
+		t.Helper()
+		p, err := b.checkPolicy(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		do(apply.PolicyTask(p))
+	}
+	a, policy := n.start("a", nil), n.openPolicy()
+	a.apply(policy)
+	setPolicy(policy)
+	a.putMany("/secret", 20)
+	a.putMany("/many", 40) // so more than half of the segment stays in use
+	both := &apply.Ingest{From: a.self}
+	err := a.Missing(t.Context(), nil, b.self, func(p record.Parcel) error {
+		checked, _, _, err := b.check(a.self, []record.Parcel{p})
+		both.Parcels = append(both.Parcels, checked...)
+		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "files without it", func() bool { return !b.disk.chunks.has(manyValue("/many", 7)) })
-	b.checkMany("/many", 8, 20)
+	do(both)
+	if len(files.refs()) != 1 || !files.has(manyValue("/secret", 7)) {
+		t.Fatal("both writes should lie in one segment")
+	}
+
+	setPolicy(n.policy(hosts, "group @hosts a b c", "@hosts peer", "a / rw", "b /many rw"))
+	do(apply.NewTask(func(t *apply.Turn) error {
+		_, err := t.DropBlock(both.Parcels[0].Block, func(record.ID) bool { return false }, 0)
+		return err
+	}))
+	if err := b.loop.CatchUp(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.tend(); err != nil {
+		t.Fatal(err)
+	}
+	if files.has(manyValue("/secret", 7)) {
+		t.Error("a file still has the value")
+	}
+	(&node{Store: b, t: t}).checkMany("/many", 0, 40)
 }
 
 // TestSnapshotKeepsItsEntries holds that a snapshot reads what was dropped since, and that the file goes after it.
@@ -259,7 +297,7 @@ func TestDamagedSegment(t *testing.T) {
 				}
 			}
 			s.Close()
-			found := a.patrolEntries(t.Context())
+			found := a.verifyEntries(t.Context())
 			if !errors.Is(found, ErrCorrupt) {
 				t.Fatalf("the daily look says %v", found)
 			}
@@ -278,19 +316,20 @@ func TestDamagedSegment(t *testing.T) {
 
 // TestZerosInASegment holds that zeros, which a power cut can leave in a file, neither hide what follows them nor are read without end.
 func TestZerosInASegment(t *testing.T) {
-	a, ref := newTestNet(t, 0).start("a", nil), segmentRef(7)
+	const lastPiece = 512 << 10 // the most that is read at once
+	a, ref := newTestNet(t, 0).start("a", nil), contents.SegmentRef(7)
 	if err := a.chunks.Put(ref, append(make([]byte, 2*lastPiece), 0, 0, 0, 1, 'x')); err != nil {
 		t.Fatal(err)
 	}
-	in, last := &frameReader{files: a.chunks, ref: ref}, ""
-	for range 2*lastPiece/frameSize + 1 {
-		data, err := in.next()
+	in, last := &contents.Frames{Files: a.chunks, Ref: ref}, ""
+	for range 2*lastPiece/contents.FrameSize + 1 {
+		data, err := in.Next()
 		if err != nil || data == nil {
 			t.Fatalf("no entry, and %v", err)
 		}
 		last = string(data)
 	}
-	if _, err := in.next(); last != "x" || err == nil {
+	if _, err := in.Next(); last != "x" || err == nil {
 		t.Errorf("the last entry is %q, then %v", last, err)
 	}
 }
@@ -355,9 +394,9 @@ func asVersion3(mem *memKV) (entries int) {
 		switch {
 		case k[0] == 'l':
 			r.Delete([]byte(k))
-			segments = append(segments, be.Uint64([]byte(k[1:])))
+			segments = append(segments, binary.BigEndian.Uint64([]byte(k[1:])))
 		case k[0] == 's':
-			path, version, _ := parseSlotKey([]byte(k))
+			path, version, _ := schema.ParseSlotKey([]byte(k))
 			sl, err := view.Decode(path, version, []byte(value))
 			if err != nil {
 				panic(err)
@@ -366,24 +405,24 @@ func asVersion3(mem *memKV) (entries int) {
 				continue
 			}
 			data := make([]byte, sl.At.Size)
-			if _, err := mem.chunks.ReadAt(segmentRef(sl.At.Segment), data, int64(sl.At.At)); err != nil {
+			if _, err := mem.chunks.ReadAt(contents.SegmentRef(sl.At.Segment), data, int64(sl.At.At)); err != nil {
 				panic(err)
 			}
-			r.Set(entryKey(sl.Entry), data)
+			r.Set(schema.EntryKey(sl.Entry), data)
 			sl.At = view.Place{}
 			r.Set([]byte(k), sl.Encode())
 			entries++
-		case k == string(identityKey):
+		case k == string(schema.IdentityKey):
 			r.Set([]byte(k), append([]byte{0, 0, 0, 3}, value[4:]...))
 		}
 	}
 	for _, number := range segments {
-		if err := mem.chunks.Remove(segmentRef(number)); err != nil {
+		if err := mem.chunks.Remove(contents.SegmentRef(number)); err != nil {
 			panic(err)
 		}
 	}
 	cut := record.ID{1}
-	r.Set(entryKey(cut), []byte("of a turn that was cut off"))
+	r.Set(schema.EntryKey(cut), []byte("of a turn that was cut off"))
 	r.Set([]byte{'x'}, cut[:])
 	if err := errors.Join(mem.Commit(r), mem.Sync()); err != nil {
 		panic(err)
@@ -418,12 +457,12 @@ func TestEntriesOfVersion3AreMoved(t *testing.T) {
 	if a.tree() != want {
 		t.Error("the tree is another one after the entries were moved")
 	}
-	if err := a.patrolEntries(t.Context()); err != nil {
+	if err := a.verifyEntries(t.Context()); err != nil {
 		t.Error(err)
 	}
 	v := mem.View()
 	defer v.Close()
-	if _, asked, err := v.Get(scrubMark); !asked || err != nil {
+	if _, asked, err := v.Get(schema.ScrubKey); !asked || err != nil {
 		t.Errorf("the next start does not give the space of the rows back: %v", err)
 	}
 }

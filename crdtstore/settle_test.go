@@ -7,6 +7,7 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/missing"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
 
@@ -77,13 +78,13 @@ func TestG5_PostponedOverARestart(t *testing.T) {
 	a.stop()
 	// The state that a stop in between leaves: everything held, nothing shown, the write not ready.
 	r := disk.NewRows()
-	u := &missing.Write{ID: w.ID(), HLC: w.HLC, Arrived: n.clock.wall, Paths: pathKeys(w)}
-	r.Set(unreadyKey(u.ID), u.Encode())
-	c := a.counters
-	c.entries, c.viewDigest = 0, [32]byte{}
-	r.Set(countersKey, c.encode())
+	u := &missing.Write{ID: w.ID(), HLC: w.HLC, Arrived: n.clock.wall, Paths: []record.Tag{n.id.PathKey("/1"), n.id.PathKey("/2")}}
+	r.Set(schema.UnreadyKey(u.ID), u.Encode())
+	c := a.disk.counters()
+	c.Entries, c.ViewDigest = 0, [32]byte{}
+	r.Set(schema.CountersKey, c.Encode())
 	for _, e := range entries {
-		r.Delete(shownKey(e.Path))
+		r.Delete(schema.ShownKey(e.Path))
 	}
 	if err := a.disk.Commit(r); err != nil {
 		t.Fatal(err)

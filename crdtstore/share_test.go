@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
 )
 
@@ -11,7 +12,7 @@ import (
 // next turn.
 func TestManyBlocksHoldNobodyUp(t *testing.T) {
 	t.Parallel()
-	const many = 200
+	const many, turnShare = 200, 4
 	n := newTestNet(t, 1)
 	b, c := n.start("b", nil), n.start("c", nil)
 	policy := n.openPolicy()
@@ -29,18 +30,18 @@ func TestManyBlocksHoldNobodyUp(t *testing.T) {
 	}
 	turn := func() {
 		t.Helper()
-		if err := s.step(); err != nil {
+		if err := s.loop.Step(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.queue.add(policyTask(p))
+	s.loop.Add(apply.PolicyTask(p))
 	turn()
-	bring := func(from *node) *ingestRequest {
+	bring := func(from *node) *apply.Ingest {
 		t.Helper()
-		req := &ingestRequest{from: from.self, done: make(chan ingestResult, 1)}
+		req := &apply.Ingest{From: from.self, Done: make(chan apply.Ingested, 1)}
 		err := from.Missing(t.Context(), nil, s.self, func(p record.Parcel) error {
 			checked, _, invalid, err := s.check(from.self, []record.Parcel{p})
-			req.parcels = append(req.parcels, checked...)
+			req.Parcels = append(req.Parcels, checked...)
 			if err == nil {
 				err = invalid
 			}
@@ -52,44 +53,48 @@ func TestManyBlocksHoldNobodyUp(t *testing.T) {
 		return req
 	}
 	large, small := bring(b), bring(c)
-	s.queue.add(large)
-	s.queue.add(small)
+	s.loop.Add(large)
+	s.loop.Add(small)
 	for i := range 2 {
-		write, err := s.request([]Op{{Path: "/a", Value: []byte("v")}})
+		write, err := s.loop.NewWrite([]Op{{Path: "/a", Value: []byte("v")}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.queue.add(write)
+		s.loop.Add(write)
 		turn()
-		if len(write.done) == 0 {
+		if len(write.Done) == 0 {
 			t.Errorf("turn %d left the write of this host behind", i)
 		}
 	}
-	if len(small.done) == 0 {
+	writes := int64(2)
+	taken := func() int64 { return s.Stats().Blocks - writes - 2 } // of the large request: not the genesis block, nor that of c
+	if len(small.Done) == 0 {
 		t.Error("the small request still waits after two turns")
 	}
-	if large.next == 0 || len(large.done) > 0 {
-		t.Errorf("%d of %d blocks of the large request were taken", large.next, many)
+	if taken() == 0 || len(large.Done) > 0 {
+		t.Errorf("%d of %d blocks of the large request were taken", taken(), many)
 	}
 	// A client that comes again at once does not find the store busy with all the rest.
-	before := large.next
+	before := taken()
 	turn()
-	if large.next > before+turnShare {
-		t.Errorf("the turn after a write of this host took %d blocks", large.next-before)
+	if taken() > before+turnShare {
+		t.Errorf("the turn after a write of this host took %d blocks", taken()-before)
 	}
-	write, err := s.request([]Op{{Path: "/a", Value: []byte("w")}})
+	write, err := s.loop.NewWrite([]Op{{Path: "/a", Value: []byte("w")}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.queue.add(write)
-	before = large.next
-	if turn(); len(write.done) == 0 || large.next > before+turnShare {
-		t.Errorf("the write has %d answers after a turn that took %d blocks beside it", len(write.done), large.next-before)
+	s.loop.Add(write)
+	before = taken()
+	turn()
+	writes++
+	if len(write.Done) == 0 || taken() > before+turnShare {
+		t.Errorf("the write has %d answers after a turn that took %d blocks beside it", len(write.Done), taken()-before)
 	}
 	for range many / turnShare {
 		turn()
 	}
-	if r := <-large.done; r.err != nil || r.New != many {
+	if r := <-large.Done; r.Err != nil || r.New != many {
 		t.Errorf("the large request: %+v", r)
 	}
 }

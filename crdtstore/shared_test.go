@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -18,7 +19,7 @@ func TestEntryOfTwoWritesIsKeptForEither(t *testing.T) {
 	n := newTestNet(t, 1)
 	a := n.start("a", nil)
 	a.apply(n.policy([]string{"a", "x", "y"}, "a peer", "a / rw", "x / rw", "y / rw"))
-	value := strings.Repeat("long", segmentFrom/2)
+	value := strings.Repeat("long", apply.DefaultSizes.SegmentFrom/2)
 	e := &record.Entry{Kind: record.KindPut, Path: "/p", Value: []byte(value)}
 	relay := func(client string, e *record.Entry) record.Version {
 		t.Helper()
@@ -35,7 +36,7 @@ func TestEntryOfTwoWritesIsKeptForEither(t *testing.T) {
 		return v
 	}
 	original := relay("x", e)
-	for i := range pathWindow {
+	for i := range apply.DefaultSizes.Window {
 		a.put("/p", fmt.Sprint("between ", i))
 	}
 	again := relay("y", e)

@@ -7,30 +7,35 @@ import (
 	"maps"
 	"slices"
 
+	"syncagent/acl"
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/contents"
+	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/internal/schema/schematest"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
 
 // noteAcknowledged notes in the model that a write is promised.
-func (n *simNode) noteAcknowledged(w *simWrite, r writeResult) {
-	if r.err != nil {
+func (n *simNode) noteAcknowledged(w *simWrite, r apply.Written) {
+	if r.Err != nil {
 		return
 	}
 	m := n.sim.model
-	made := m.writes[r.version.Write]
+	made := m.writes[r.Version.Write]
 	if made == nil || len(made.Slots) != len(w.ops) {
-		n.sim.failf("%s acknowledged %s, which it did not commit", n.name, r.version)
+		n.sim.failf("%s acknowledged %s, which it did not commit", n.name, r.Version)
 	}
-	m.acked[r.version.Write], n.promised[r.version.Write] = n.id, true
+	m.acked[r.Version.Write], n.promised[r.Version.Write] = n.id, true
 	n.durable = max(n.durable, n.agent)
 }
 
 // acknowledged holds what an answer to a write must be.
-func (n *simNode) acknowledged(w *simWrite, r writeResult) {
+func (n *simNode) acknowledged(w *simWrite, r apply.Written) {
 	n.noteAcknowledged(w, r)
 	m, rights := n.sim.model, n.rights()
-	if errors.Is(r.err, ErrDenied) {
+	if errors.Is(r.Err, ErrDenied) {
 		for _, op := range w.ops {
 			if !m.mayWrite(rights, w.author, op.Path, forever) {
 				return
@@ -38,27 +43,27 @@ func (n *simNode) acknowledged(w *simWrite, r writeResult) {
 		}
 		n.sim.failf("%s was denied a write that the policy allows", n.name)
 	}
-	if r.err != nil {
-		if !errors.Is(r.err, ErrPrecondition) && !errors.Is(r.err, ErrNotFound) && !errors.Is(r.err, ErrNoPolicy) {
-			n.sim.failf("%s: write: %v", n.name, r.err)
+	if r.Err != nil {
+		if !errors.Is(r.Err, ErrPrecondition) && !errors.Is(r.Err, ErrNotFound) && !errors.Is(r.Err, ErrNoPolicy) {
+			n.sim.failf("%s: write: %v", n.name, r.Err)
 		}
 		return
 	}
-	n.sim.tracef("%s wrote %s", n.name, r.version)
-	made := m.writes[r.version.Write]
+	n.sim.tracef("%s wrote %s", n.name, r.Version)
+	made := m.writes[r.Version.Write]
 	for i, op := range w.ops {
 		e := m.entries[made.Slots[i].Entry]
 		if e == nil || e.Path != op.Path || !bytes.Equal(e.Value, entryValue(op.Value)) && op.Expires.IsZero() || m.pathOf(&made.Slots[i]) != op.Path {
 			n.sim.failf("%s stored something else than %s: %v", n.name, op.Path, e)
 		}
-		v := r.version
+		v := r.Version
 		v.Index = uint16(i)
 		if old := n.before[op.Path]; !w.again() && n.lastGen == n.beforeGen && old.Compare(v) >= 0 {
 			n.sim.failf("G3: %s showed %s at %s, then wrote %s", n.name, old, op.Path, v)
 		}
 	}
 	if !w.again() && made.HLC.Milli() > n.agent+view.DueAhead.Milliseconds()+1 {
-		n.sim.failf("HLC: %s wrote %s at agent time %d", n.name, r.version, n.agent)
+		n.sim.failf("HLC: %s wrote %s at agent time %d", n.name, r.Version, n.agent)
 	}
 }
 
@@ -71,12 +76,12 @@ func (n *simNode) rights() simRights {
 // check holds the invariants that hold after every turn.
 func (n *simNode) check() {
 	s := n.store
-	now := s.tick()
+	now := s.clock.Milli()
 	if now < n.agent {
 		n.sim.failf("agent time of %s went back from %d to %d", n.name, n.agent, now)
 	}
 	n.agent = now
-	for _, p := range s.texts {
+	for _, p := range n.policies() {
 		n.texts[p.Hash] = true
 	}
 	if n.disk.commitN == n.stepped {
@@ -89,63 +94,63 @@ func (n *simNode) check() {
 	}
 	n.checkHeads()
 	shown := n.shown()
-	if s.counters.judged == n.lastGen {
+	if n.disk.counters().Judged == n.lastGen {
 		for path, old := range n.last {
 			now, ok := shown[path]
 			if !ok && (n.sim.model.deletedSince(n.sim.network.PathKey(path), old, n.agent) || n.sim.model.onceReplaced(path, old, n.agent)) {
 				continue // forgotten
 			}
-			if !ok || old.Compare(now.version) > 0 {
-				n.sim.failf("G4: %s went back at %s from %s to %s\n%s", n.name, path, old, now.version, n.sim.history(path, n.sim.nodes))
+			if !ok || old.Compare(now.Version) > 0 {
+				n.sim.failf("G4: %s went back at %s from %s to %s\n%s", n.name, path, old, now.Version, n.sim.history(path, n.sim.nodes))
 			}
 		}
 	}
-	n.lastGen, n.last = s.counters.judged, map[string]record.Version{}
+	n.lastGen, n.last = n.disk.counters().Judged, map[string]record.Version{}
 	for path, row := range shown {
-		n.last[path] = row.version
+		n.last[path] = row.Version
 	}
 	n.checkList(r)
-	if s.counters.judged == s.counters.generation {
+	if c := n.disk.counters(); !c.Judging() {
 		n.checkAtomic(r, shown)
 	}
 }
 
 // checkHeads holds the chains against what the rows say, and go-ds-crdt's against the own chain.
 func (n *simNode) checkHeads() {
-	if err := n.store.checkEngine(n.store.last); err != nil {
+	if err := n.store.checkEngine(n.store.loop.Chains.Load()); err != nil {
 		n.sim.failf("%s: %v", n.name, err)
 	}
 	v := n.disk.View()
 	defer v.Close()
-	if err := checkChains(v, n.store.last); err != nil {
+	if err := schematest.CheckChains(v, n.store.loop.Chains.Load()); err != nil {
 		n.sim.failf("%s: %v", n.name, err)
 	}
 }
 
 // shown reads the view rows and holds the counters against them.
-func (n *simNode) shown() map[string]shownRow {
+func (n *simNode) shown() map[string]schema.Shown {
 	v := n.disk.View()
 	defer v.Close()
 	var digest [32]byte
 	var visible uint64
-	out := map[string]shownRow{}
+	out := map[string]schema.Shown{}
 	err := v.Scan([]byte{'v'}, nil, false, func(k, value []byte) (bool, error) {
-		row, err := decodeShown(value)
+		row, err := schema.DecodeShown(value)
 		if err != nil {
 			return false, err
 		}
 		path := string(k[1:])
 		out[path] = row
-		if row.visible {
-			slot := n.sim.model.writes[row.version.Write].Slots[row.version.Index]
-			digest = addDigest(digest, digestTerm(path, row.version, slot.Entry))
+		if row.Visible {
+			slot := n.sim.model.writes[row.Version.Write].Slots[row.Version.Index]
+			digest = schema.AddDigest(digest, schema.DigestTerm(path, row.Version, slot.Entry))
 			visible++
 		}
 		return true, nil
 	})
-	c := n.store.counters
-	if err != nil || visible != c.entries || digest != c.viewDigest {
-		n.sim.failf("%s: counters say %d entries, the rows %d, or the digest is wrong (%v)", n.name, c.entries, visible, err)
+	c := n.disk.counters()
+	if err != nil || visible != c.Entries || digest != c.ViewDigest {
+		n.sim.failf("%s: counters say %d entries, the rows %d, or the digest is wrong (%v)", n.name, c.Entries, visible, err)
 	}
 	return out
 }
@@ -192,18 +197,18 @@ func (n *simNode) list(prefix string) []Item {
 
 // checkAtomic holds G5: of a write that shows anywhere, everything shows that is allowed and readable here, unless
 // something newer does. After a policy change slots may come one by one.
-func (n *simNode) checkAtomic(r simRights, shown map[string]shownRow) {
+func (n *simNode) checkAtomic(r simRights, shown map[string]schema.Shown) {
 	m := n.sim.model
 	for _, row := range shown {
-		w := m.writes[row.version.Write]
-		if len(w.Slots) == 1 || n.seen[row.version.Write] != n.store.counters.generation ||
+		w := m.writes[row.Version.Write]
+		if len(w.Slots) == 1 || n.seen[row.Version.Write] != n.disk.counters().Generation ||
 			n.agent-w.HLC.Milli() > view.Horizon.Milliseconds() {
 			continue
 		}
 		for i := range w.Slots {
 			path := m.pathOf(&w.Slots[i])
-			v := record.Version{HLC: w.HLC, Write: row.version.Write, Index: uint16(i)}
-			if path != "" && shown[path].version.Compare(v) < 0 &&
+			v := record.Version{HLC: w.HLC, Write: row.Version.Write, Index: uint16(i)}
+			if path != "" && shown[path].Version.Compare(v) < 0 &&
 				m.reads(r, n.id, path) && m.allowed(r, m.number(w.Author), path, v) {
 				n.sim.failf("G5: %s shows a part of write %s, but not %s", n.name, v.WriteString(), path)
 			}
@@ -227,10 +232,10 @@ func (n *simNode) checkRestart() {
 	if p := n.store.Policy(); r.simPolicy != nil && (p == nil || p.Serial() < r.serial) {
 		n.sim.failf("%s lost policy %d", n.name, r.serial)
 	}
-	if n.store.tick() < n.durable {
-		n.sim.failf("agent time of %s went back over a restart, from %d to %d", n.name, n.durable, n.store.tick())
+	if n.store.clock.Milli() < n.durable {
+		n.sim.failf("agent time of %s went back over a restart, from %d to %d", n.name, n.durable, n.store.clock.Milli())
 	}
-	n.agent = n.store.tick()
+	n.agent = n.store.clock.Milli()
 }
 
 func (n *simNode) heldSlots(id record.ID) int { return n.slotsIn(n.disk.View(), id) }
@@ -239,7 +244,7 @@ func (n *simNode) slotsIn(v disk.View, id record.ID) int {
 	defer v.Close()
 	w, held := n.sim.model.writes[id], 0
 	for i := range w.Slots {
-		if _, ok, _ := v.Get(slotKey(w.Slots[i].PathKey(), record.Version{HLC: w.HLC, Write: id, Index: uint16(i)})); ok {
+		if _, ok, _ := v.Get(schema.SlotKey(w.Slots[i].PathKey(), record.Version{HLC: w.HLC, Write: id, Index: uint16(i)})); ok {
 			held++
 		}
 	}
@@ -254,7 +259,7 @@ func (s *sim) heldAnywhere(id record.ID) bool {
 // checkSent holds G7 on the wire: no entry goes to who may not read it by the sender's policy.
 func (n *simNode) checkSent(msg simMsg) {
 	r := n.rights()
-	for _, p := range n.store.texts {
+	for _, p := range n.policies() {
 		if n.sim.model.policies[p.Hash] == nil {
 			n.sim.failf("%s has a policy that no admin signed", n.name)
 		}
@@ -285,7 +290,7 @@ func (n *simNode) checkSent(msg simMsg) {
 
 // checkDisk holds G7 at rest: no value lies where it may not be read, except at its origin.
 func (n *simNode) checkDisk() string {
-	if n.store.counters.judged != n.store.counters.generation {
+	if c := n.disk.counters(); c.Judging() {
 		return ""
 	}
 	r := n.rights()
@@ -329,19 +334,37 @@ func (n *simNode) checkSegments() string {
 	n.disk.rows.Scan(func(row memRow) bool {
 		if row.key[0] == 's' {
 			if sl, err := view.Decode(record.Tag{}, record.Version{}, row.value); err == nil && sl.State == view.Elsewhere {
-				used[sl.At.Segment] += frameSize + sl.At.Size
+				used[sl.At.Segment] += contents.FrameSize + sl.At.Size
 			}
 		}
 		return true
 	})
-	for number, g := range n.store.segments.all {
-		if g.live != used[number] {
-			return fmt.Sprintf("%s counts %d bytes of segment %d, slots use %d", n.name, g.live, number, used[number])
+	v := n.disk.View()
+	defer v.Close()
+	err := schema.EachSegment(v, func(number uint64, g schema.Segment) error {
+		if g.Live != used[number] {
+			return fmt.Errorf("%s counts %d bytes of segment %d, slots use %d", n.name, g.Live, number, used[number])
 		}
 		delete(used, number)
+		return nil
+	})
+	if err != nil {
+		return err.Error()
 	}
 	if len(used) > 0 {
 		return fmt.Sprintf("slots of %s name segments that have no row: %v", n.name, used)
 	}
 	return ""
+}
+
+// policies returns the texts that the host keeps.
+func (n *simNode) policies() (texts []*acl.Signed) {
+	for _, text := range n.store.Policies() {
+		p := n.sim.signed(text)
+		if p == nil {
+			n.sim.failf("%s has a policy that no admin signed", n.name)
+		}
+		texts = append(texts, p)
+	}
+	return texts
 }

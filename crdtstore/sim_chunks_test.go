@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 
-	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/record"
 )
 
@@ -15,8 +14,8 @@ import (
 // simLarge is the size of a large value: a chunk that begins with the value's mark, and an end that all of them share.
 const simLarge = record.ChunkSize + 4096
 
-// upload stores the large values of ops as a client's upload does, and returns what it pinned. False: the power failed.
-func (n *simNode) upload(ops []Op) (pins []chunks.Ref, ok bool) {
+// upload stores the large values of ops as a client's upload does. False: the power failed.
+func (n *simNode) upload(ops []Op) bool {
 	for i := range ops {
 		op := &ops[i]
 		if len(op.Value) <= record.MaxInlineValue {
@@ -24,17 +23,14 @@ func (n *simNode) upload(ops []Op) (pins []chunks.Ref, ok bool) {
 		}
 		u, err := n.store.Upload(context.Background(), op.Path, bytes.NewReader(op.Value))
 		if errors.Is(err, errPower) {
-			return nil, false
+			return false
 		}
 		if err != nil {
 			n.sim.failf("%s: upload: %v", n.name, err)
 		}
 		op.Value, op.Upload = nil, u
-		pins = append(pins, u.pins...)
-		n.store.chunks.Pin(u.pins)
-		u.Close()
 	}
-	return pins, true
+	return true
 }
 
 // tend does the file work that a turn left behind. False: the power failed.
@@ -52,9 +48,9 @@ func (n *simNode) tend() bool {
 		n.sim.failf("%s: %v", n.name, err)
 	}
 	for _, news := range whole {
-		n.store.queue.add(news)
+		n.store.loop.Add(news)
 	}
-	if n.store.wants.AnyNew() {
+	if n.store.loop.Wants.AnyNew() {
 		n.sim.wake(n.id)
 	}
 	return true

@@ -87,7 +87,7 @@ func (n *simNode) relay(r *simRelay) {
 	if n.store == nil {
 		return
 	}
-	req, err := n.store.relayRequest(r.write, r.entries)
+	req, err := n.store.loop.NewRelay(r.write, r.entries, nil)
 	if err != nil {
 		n.sim.failf("%s: relay: %v", n.name, err)
 	}
@@ -95,6 +95,6 @@ func (n *simNode) relay(r *simRelay) {
 	for _, op := range r.ops {
 		n.handed[string(op.Value)] = true
 	}
-	n.writes = append(n.writes, &simWrite{r.author, r.ops, r, req.done})
-	n.store.queue.add(req)
+	n.writes = append(n.writes, &simWrite{r.author, r.ops, r, req.Done})
+	n.waiting = append(n.waiting, req)
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -15,23 +17,23 @@ import (
 // compact has a host replace its chains, and drop what others have replaced.
 func (n *simNode) compact() {
 	s := n.store
-	do := func(fn func(*turn) error) error {
-		r := &task{fn, make(chan error, 1)}
-		s.queue.add(r)
+	do := func(fn func(*apply.Turn) error) error {
+		r := apply.NewTask(fn)
+		s.loop.Add(r)
 		n.drive()
 		if n.store != s {
 			return errPower
 		}
-		return <-r.done
+		return <-r.Done
 	}
 	n.sim.tracef("compact %s", n.name)
-	needed, err := s.needed(context.Background())
+	needed, err := s.compactor.Needed(context.Background())
 	if err == nil {
-		err = s.renew(do, needed)
+		err = s.compactor.Renew(do, needed)
 	}
 	n.stays = errors.Is(err, ErrHistoryStays)
 	if err == nil || n.stays {
-		_, err = s.sweep(do)
+		_, err = s.compactor.Sweep(do)
 	}
 	if err != nil && !errors.Is(err, errPower) {
 		n.sim.failf("%s: compact: %v", n.name, err)
@@ -93,7 +95,7 @@ func (n *simNode) checkEnded() {
 		}
 	}
 	_ = v.Scan([]byte{'s'}, nil, false, func(k, _ []byte) (bool, error) {
-		if _, version, _ := parseSlotKey(k); !held[version.Write] {
+		if _, version, _ := schema.ParseSlotKey(k); !held[version.Write] {
 			n.sim.failf("%s has a slot of %s, which is in no block", n.name, version)
 		}
 		return true, nil
@@ -112,8 +114,8 @@ func (n *simNode) superseded(id record.ID) bool {
 	for i := range w.Slots {
 		key, own := w.Slots[i].PathKey(), record.Version{HLC: w.HLC, Write: id, Index: uint16(i)}
 		above := n.sim.model.deletedSince(key, own, n.sim.now)
-		_ = v.Scan(slotKey(key, own)[:17], nil, true, func(k, _ []byte) (bool, error) { // fn returns no error
-			_, top, _ := parseSlotKey(k)
+		_ = v.Scan(schema.SlotKey(key, own)[:17], nil, true, func(k, _ []byte) (bool, error) { // fn returns no error
+			_, top, _ := schema.ParseSlotKey(k)
 			above = above || top.Compare(own) > 0
 			return false, nil
 		})
@@ -158,7 +160,7 @@ func (s *sim) history(path string, hosts []*simNode) string {
 				s.model.allowed(hosts[0].rights(), s.model.number(w.Author), path, v))
 			for _, n := range hosts {
 				rows := n.disk.View()
-				if raw, ok, _ := rows.Get(slotKey(key, v)); ok {
+				if raw, ok, _ := rows.Get(schema.SlotKey(key, v)); ok {
 					sl, _ := view.Decode(key, v, raw)
 					fmt.Fprintf(&b, " %s state %d own %v,", n.name, sl.State, sl.Own)
 				}

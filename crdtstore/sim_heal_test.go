@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -21,21 +22,21 @@ func (n *simNode) problem(available map[record.Version]bool, patient bool) strin
 	for _, id := range m.order {
 		held[id] = n.heldSlots(id) > 0
 	}
-	want := m.view(n.rights(), n.id, s.tick(), func(id record.ID) bool { return held[id] },
+	want := m.view(n.rights(), n.id, s.clock.Milli(), func(id record.ID) bool { return held[id] },
 		func(v record.Version) bool { return available[v] }, patient)
 	listed := map[string]bool{}
 	for _, item := range n.list("/") {
 		listed[item.Path] = true
 	}
 	for _, path := range m.paths {
-		if want[path] != shown[path].version {
-			return fmt.Sprintf("G2: %s shows %s at %s, the winner is %s", n.name, shown[path].version, path, want[path])
+		if want[path] != shown[path].Version {
+			return fmt.Sprintf("G2: %s shows %s at %s, the winner is %s", n.name, shown[path].Version, path, want[path])
 		}
 		if want[path].IsZero() {
 			continue
 		}
 		e := m.entries[m.writes[want[path].Write].Slots[want[path].Index].Entry]
-		if visible := e.Kind != record.KindDelete && !e.Expired(s.tick()); visible != listed[path] {
+		if visible := e.Kind != record.KindDelete && !e.Expired(s.clock.Milli()); visible != listed[path] {
 			return fmt.Sprintf("%s lists %s: %v, it should be %v", n.name, path, listed[path], visible)
 		}
 	}
@@ -168,7 +169,7 @@ func (s *sim) differs(hosts []*simNode, patient bool) string {
 			if r.key[0] != 's' {
 				return false
 			}
-			path, version, _ := parseSlotKey(r.key)
+			path, version, _ := schema.ParseSlotKey(r.key)
 			if sl, err := view.Decode(path, version, r.value); err == nil && sl.Holds() {
 				available[version] = true
 			}
@@ -191,14 +192,14 @@ func (n *simNode) describe() string {
 	m, r := n.sim.model, n.rights()
 	for _, path := range m.paths {
 		k := n.sim.network.PathKey(path)
-		err := v.Scan(slotKey(k, record.Version{})[:17], nil, true, func(row, value []byte) (bool, error) {
-			_, version, _ := parseSlotKey(row)
+		err := v.Scan(schema.SlotKey(k, record.Version{})[:17], nil, true, func(row, value []byte) (bool, error) {
+			_, version, _ := schema.ParseSlotKey(row)
 			s, err := view.Decode(k, version, value)
 			if err != nil {
 				return false, err
 			}
-			_, unready, _ := v.Get(unreadyKey(version.Write))
-			_, wanted, _ := v.Get(wantKey(k, version))
+			_, unready, _ := v.Get(schema.UnreadyKey(version.Write))
+			_, wanted, _ := v.Get(schema.WantKey(k, version))
 			fmt.Fprintf(&b, "%s %s state %d own %v unready %v wanted %v read %v write %v\n", path, version, s.State, s.Own, unready, wanted,
 				m.reads(r, n.id, path), m.allowed(r, m.number(s.Author), path, version))
 			return true, nil

@@ -3,18 +3,20 @@ package crdtstore
 import (
 	"bytes"
 
+	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
 
 // do has a host do something in a turn. False means that the power failed.
-func (n *simNode) do(fn func(*turn) error) bool {
-	s, r := n.store, &task{fn, make(chan error, 1)}
-	s.queue.add(r)
+func (n *simNode) do(fn func(*apply.Turn) error) bool {
+	s, r := n.store, apply.NewTask(fn)
+	s.loop.Add(r)
 	n.drive()
 	if n.store != s {
 		return false
 	}
-	if err := <-r.done; err != nil {
+	if err := <-r.Done; err != nil {
 		n.sim.failf("%s: %v", n.name, err)
 	}
 	return true
@@ -23,11 +25,15 @@ func (n *simNode) do(fn func(*turn) error) bool {
 // admitInvited shows a host the invitation of the invited one, if both are up. In the end the clocks are right.
 func (n *simNode) admitInvited() {
 	host := n.sim.nodes[n.sim.invited]
-	if n.store == nil || host.store == nil || host.store.Policy() == nil || !host.do((*turn).makeFirstBlock) || n.store == nil {
+	var block []byte
+	first := func(t *apply.Turn) (err error) {
+		block, err = t.FirstBlock()
+		return err
+	}
+	if n.store == nil || host.store == nil || host.store.Policy() == nil || !host.do(first) || n.store == nil {
 		return
 	}
-	block := host.store.firstBlock
-	if !host.do(func(t *turn) error { return t.s.endChain() }) || n.store == nil { // its next write begins a chain, as after a restart
+	if !host.do((*apply.Turn).EndChain) || n.store == nil { // its next write begins a chain, as after a restart
 		return
 	}
 	if err := n.store.checkFirst(host.key, block); err != nil && !n.sim.healing {
@@ -47,7 +53,7 @@ func (n *simNode) admitInvited() {
 // beginning returns the first block of a chain in which the host writes values.
 func (n *simNode) beginning() (block []byte) {
 	n.disk.rows.Scan(func(row memRow) bool {
-		if row.key[0] == blockPrefix {
+		if row.key[0] == schema.BlockPrefix {
 			b, err := record.ParseBlock(bytes.Clone(row.value))
 			if err == nil && b.Origin == n.key && b.Seq == 1 && len(b.Writes) > 0 && !record.IsSighting(b.Writes[0].Slots[0].Tags) {
 				block = b.Raw

@@ -2,6 +2,7 @@ package crdtstore
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"encoding/binary"
 	"errors"
@@ -13,6 +14,9 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/contents"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -32,6 +36,7 @@ type simNode struct {
 	stepped int // commits at the last check
 
 	writes  []*simWrite
+	waiting []*apply.Write // of them, those that the store has not been given yet
 	ingests []*simIngest
 	others  []chan error // requests of which only the outcome matters
 	old     *memKV       // an image to roll back to
@@ -57,7 +62,7 @@ type simWrite struct {
 	author int
 	ops    []Op
 	relay  *simRelay // nil: the host's own
-	done   chan writeResult
+	done   chan apply.Written
 }
 
 // again reports whether the write may have been there already when the host was asked for it.
@@ -65,7 +70,7 @@ func (w *simWrite) again() bool { return w.relay != nil && w.relay.given > 1 }
 
 type simIngest struct {
 	from int
-	done chan ingestResult
+	done chan apply.Ingested
 }
 
 // simDisk lets the model see what is committed.
@@ -103,13 +108,16 @@ func (n *simNode) start() bool {
 	if n.id == n.sim.invited {
 		invitation = testKey("invitation")
 	}
+	sizes := apply.DefaultSizes // and small ones
+	sizes.Window = cmp.Or(int(n.sim.seed%3*4), sizes.Window)
+	sizes.TurnRows = cmp.Or(int(n.sim.seed%4/3*20), sizes.TurnRows)
+	sizes.SegmentFrom = cmp.Or(int(n.sim.seed%5/3*150), sizes.SegmentFrom)
 	var s *Store
 	err := died(func() (err error) {
 		s, err = Open(Options{
 			Network: n.sim.network, Key: testKey(n.name), Admins: []record.PublicKey{record.KeyOf(testKey("admin"))},
 			Clock: simClock{n}, Rand: rand.NewChaCha8(src), Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
-			Name: n.name, Invitation: invitation, PeerOrigins: 3, window: int(n.sim.seed % 3 * 4), // small ones too
-			turnRows: int(n.sim.seed % 4 / 3 * 20), segment: int(n.sim.seed % 5 / 3 * 150),
+			Name: n.name, Invitation: invitation, PeerOrigins: 3, sizes: sizes,
 			OnCommit: n.announce, OnWants: func() { n.sim.wake(n.id) }, kv: &simDisk{n.disk, n}, chunks: n.disk.chunks,
 		})
 		return err
@@ -123,7 +131,7 @@ func (n *simNode) start() bool {
 		return false
 	}
 	n.store, n.stepped = s, -1
-	if err := s.known.fill(s.kv.View(), make(chan struct{})); err != nil {
+	if err := s.loop.IndexPaths(nil); err != nil {
 		n.sim.failf("%s: index: %v", n.name, err)
 	}
 	n.checkRestart()
@@ -176,7 +184,7 @@ func (n *simNode) drive() {
 			n.crash()
 			return
 		}
-		if !s.busy() && (s.wake == 0 || s.wake > s.tick()) {
+		if !s.loop.Due() && len(n.waiting) == 0 {
 			break
 		}
 		if turns > 2000 {
@@ -188,14 +196,15 @@ func (n *simNode) drive() {
 
 // step makes a turn, sometimes of one write although more wait.
 func (n *simNode) step(turn int) error {
-	s, choice := n.store, turn+int(n.boots)
-	var wait []*writeRequest
-	if w := s.queue.writes; len(w) > 1 && choice%2 == 0 {
-		s.queue.writes, wait = w[:1:1], w[1:]
+	given := len(n.waiting)
+	if (turn+int(n.boots))%2 == 0 {
+		given = min(given, 1)
 	}
-	err := s.step()
-	s.queue.writes = append(s.queue.writes, wait...)
-	return err
+	for _, w := range n.waiting[:given] {
+		n.store.loop.Add(w)
+	}
+	n.waiting = n.waiting[given:]
+	return n.store.loop.Step()
 }
 
 // collect reads the answers to what the host was asked.
@@ -211,8 +220,8 @@ func (n *simNode) collect() {
 	for _, in := range n.ingests {
 		select {
 		case r := <-in.done:
-			if r.err != nil {
-				n.sim.failf("%s: ingest: %v", n.name, r.err)
+			if r.Err != nil {
+				n.sim.failf("%s: ingest: %v", n.name, r.Err)
 			}
 			if r.Invalid != nil && in.from != n.sim.evil {
 				n.sim.failf("%s: invalid block of an honest host: %v", n.name, r.Invalid)
@@ -248,8 +257,8 @@ func (n *simNode) crash() {
 		default:
 		}
 	}
-	n.writes, n.ingests, n.others = nil, nil, nil
-	if err := s.engine.Close(); err != nil {
+	n.writes, n.waiting, n.ingests, n.others = nil, nil, nil, nil
+	if err := s.loop.Close(); err != nil {
 		n.sim.failf("%s: %v", n.name, err)
 	}
 	n.armed = 0
@@ -299,17 +308,17 @@ func (n *simNode) learn(r *disk.Rows) {
 				blocks = append(blocks, b)
 			}
 		case 's':
-			path, version, _ := parseSlotKey([]byte(k))
+			path, version, _ := schema.ParseSlotKey([]byte(k))
 			s, err := view.Decode(path, version, v)
 			if err == nil && s.State == view.Elsewhere {
 				s.Data = make([]byte, s.At.Size)
-				_, err = n.disk.chunks.ReadAt(segmentRef(s.At.Segment), s.Data, int64(s.At.At))
+				_, err = n.disk.chunks.ReadAt(contents.SegmentRef(s.At.Segment), s.Data, int64(s.At.At))
 			}
 			if err == nil && s.Has() {
 				m.entry(s.Data)
 			}
 			if _, ok := n.seen[version.Write]; !ok && n.store != nil {
-				n.seen[version.Write] = n.store.counters.generation
+				n.seen[version.Write] = n.disk.counters().Generation
 			}
 		}
 	}
@@ -344,17 +353,19 @@ func (n *simNode) put(ops []Op) {
 		return
 	}
 	taken := slices.Clone(ops)
-	pins, ok := n.upload(taken)
-	if !ok {
+	if !n.upload(taken) {
 		n.crash()
 		return
 	}
-	req, err := n.store.request(taken)
+	req, err := n.store.loop.NewWrite(taken)
+	for _, op := range taken {
+		if op.Upload != nil {
+			op.Upload.Close() // the request keeps its chunks
+		}
+	}
 	if err != nil {
-		n.store.chunks.Unpin(pins)
 		return
 	}
-	req.chunks, req.pins = n.store.chunks, pins
 	for _, op := range ops {
 		if !op.Delete {
 			asked := simAsked{n.id, op.Path}
@@ -362,8 +373,8 @@ func (n *simNode) put(ops []Op) {
 			n.sim.model.asked[string(op.Value[:min(len(op.Value), len(valueMark)+16)])] = asked // as it is found on a disk
 		}
 	}
-	n.writes = append(n.writes, &simWrite{n.id, ops, nil, req.done})
-	n.store.queue.add(req)
+	n.writes = append(n.writes, &simWrite{n.id, ops, nil, req.Done})
+	n.waiting = append(n.waiting, req)
 }
 
 // offer hands the host a policy, as SetPolicy does.
@@ -375,9 +386,9 @@ func (n *simNode) offer(text []byte) {
 	if p == nil {
 		return
 	}
-	set := policyTask(p)
-	n.others = append(n.others, set.done)
-	n.store.queue.add(set)
+	set := apply.PolicyTask(p)
+	n.others = append(n.others, set.Done)
+	n.store.loop.Add(set)
 }
 
 // signed returns a text that the admin signed, nil otherwise. Every text is looked at once.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
 )
 
@@ -31,7 +32,7 @@ func (n *simNode) receive(m simMsg) {
 	case simAnswers:
 		done := make(chan error, 1)
 		n.others = append(n.others, done)
-		s.queue.add(&answerRequest{from: peer, wants: m.wants, answers: m.answers, done: done})
+		s.loop.Add(&apply.Answers{From: peer, Wants: m.wants, Answers: m.answers, Done: done})
 	case simChunkWants:
 		n.serveChunks(m)
 	case simChunks:
@@ -42,25 +43,25 @@ func (n *simNode) receive(m simMsg) {
 // take hands the host blocks and entries of another one.
 func (n *simNode) take(from int, parcels []record.Parcel) {
 	s, sim := n.store, n.sim
-	req := &ingestRequest{from: sim.keys[from], done: make(chan ingestResult, 1)}
+	req := &apply.Ingest{From: sim.keys[from], Done: make(chan apply.Ingested, 1)}
 	var invalid, err error
-	req.parcels, _, invalid, err = s.check(req.from, parcels)
+	req.Parcels, _, invalid, err = s.check(req.From, parcels)
 	if err != nil {
 		sim.failf("%s: %v", n.name, err)
 	}
 	if invalid != nil && from != sim.evil {
 		sim.failf("%s: parcel of an honest host: %v", n.name, invalid)
 	}
-	if len(req.parcels) > 0 {
-		n.ingests = append(n.ingests, &simIngest{from, req.done})
-		s.queue.add(req)
+	if len(req.Parcels) > 0 {
+		n.ingests = append(n.ingests, &simIngest{from, req.Done})
+		s.loop.Add(req)
 	}
 }
 
 func (n *simNode) answerVector(m simMsg) {
 	s := n.store
 	if s.BlockDigest() == m.digest && m.from != n.sim.evil {
-		s.caughtUp.Store(s.tick())
+		s.CaughtUp(s.AgentTime())
 	}
 	sent := n.stream(m.from, func(send func(record.Parcel) error) error {
 		return s.Missing(context.Background(), m.vector, n.sim.keys[m.from], send)

@@ -188,7 +188,7 @@ func (s *sim) run() {
 func (s *sim) close() {
 	for _, n := range s.nodes {
 		if n.store != nil {
-			if err := n.store.engine.Close(); err != nil {
+			if err := n.store.loop.Close(); err != nil {
 				s.failf("%s: %v", n.name, err)
 			}
 		}

@@ -106,8 +106,8 @@ func (w *simWatcher) pull(events int) {
 
 // differs compares the copy with the view.
 func (w *simWatcher) differs() string {
-	c := w.n.store.counters
-	if c.judged != c.generation {
+	c := w.n.disk.counters()
+	if c.Judging() {
 		return ""
 	}
 	now := map[string]record.Version{}

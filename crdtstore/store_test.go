@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -338,7 +339,7 @@ func TestHistoryTellsWinnersAndLosers(t *testing.T) {
 // as long as the history reaches, and is dropped after that.
 func TestEveryStateOfTheLastDaysIsKept(t *testing.T) {
 	t.Parallel()
-	const minutes, burst = 2 * pathWindow, 2 * view.KeepNewest
+	var minutes, burst = 2 * apply.DefaultSizes.Window, 2 * view.KeepNewest
 	n, a, b, _ := three(t, 1)
 	for i := range minutes {
 		n.clock.advance(time.Minute)
@@ -379,7 +380,7 @@ func TestEveryStateOfTheLastDaysIsKept(t *testing.T) {
 			t.Errorf("%d versions are held that were replaced at once", got)
 		}
 	}
-	n.clock.advance(view.Horizon - minutes/2*time.Minute)
+	n.clock.advance(view.Horizon - time.Duration(minutes/2)*time.Minute)
 	a.tended()
 	if values := held(a); len(values) > minutes/2+2 || values[fmt.Sprint(minutes-1)] != 1 {
 		t.Errorf("%d versions are held, of %d minutes within the horizon", len(values), minutes/2)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
 
@@ -139,7 +141,7 @@ func BenchmarkPutAboveUnreadyWrites(b *testing.B) {
 }
 
 // pathsOfAPut returns the paths that a store looks at in a turn that puts one, which is not committed.
-func pathsOfAPut(t *testing.T, n *testNet, disk *memKV, path string) map[record.Tag]*pathState {
+func pathsOfAPut(t *testing.T, n *testNet, disk *memKV, path string) map[record.Tag]bool {
 	t.Helper()
 	o := n.options("a")
 	o.kv, o.chunks, o.Clock = disk, disk.chunks, &offsetClock{testClock: n.clock}
@@ -147,20 +149,42 @@ func pathsOfAPut(t *testing.T, n *testNet, disk *memKV, path string) map[record.
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.step(), s.catchUp()); err != nil { // a start looks at more
+	if err := errors.Join(s.loop.Step(), s.loop.CatchUp()); err != nil { // a start looks at more
 		t.Fatal(err)
 	}
-	req, err := s.request([]Op{{Path: path, Value: []byte("v")}})
+	req, err := s.loop.NewWrite([]Op{{Path: path, Value: []byte("v")}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.queue.add(req)
-	turn := s.newTurn()
-	_, err = turn.collect(false)
-	err = errors.Join(err, turn.finish())
-	turn.view.Close()
-	if err := errors.Join(err, s.Close()); err != nil {
+	s.loop.Add(req)
+	reads := pathReads{DB: disk, paths: make(map[record.Tag]bool)}
+	s.loop.DB = reads
+	if err := s.loop.Step(); !errors.Is(err, errPower) {
 		t.Fatal(err)
 	}
-	return turn.paths
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return reads.paths
+}
+
+// pathReads notes the paths whose slots are read, and commits nothing.
+type pathReads struct {
+	schema.DB
+	paths map[record.Tag]bool
+}
+
+func (p pathReads) View() disk.View         { return pathReadsView{p.DB.View(), p.paths} }
+func (p pathReads) Commit(*disk.Rows) error { return errPower }
+
+type pathReadsView struct {
+	disk.View
+	paths map[record.Tag]bool
+}
+
+func (v pathReadsView) Scan(prefix, start []byte, down bool, fn func(key, value []byte) (bool, error)) error {
+	if prefix[0] == 's' && len(prefix) > len(record.Tag{}) {
+		v.paths[record.Tag(prefix[1:])] = true
+	}
+	return v.View.Scan(prefix, start, down, fn)
 }

@@ -20,24 +20,6 @@ const (
 	chunkWriters  = 16  // per upload
 )
 
-// Upload is a value that is ready for a write. The chunks of a large one are durable, and stay until Close.
-type Upload struct {
-	s     *Store
-	path  string
-	value []byte           // if it is small
-	list  record.ChunkList // if it is large
-	pins  []chunks.Ref
-}
-
-// Size is the length of the value in bytes.
-func (u *Upload) Size() int64 { return max(int64(u.list.Size), int64(len(u.value))) }
-
-// Close releases the chunks, except those that a write has taken.
-func (u *Upload) Close() {
-	u.s.chunks.Unpin(u.pins)
-	u.pins = nil
-}
-
 // defaultMaxValue is the limit until LimitValues sets another.
 const defaultMaxValue = 64 << 20
 
@@ -55,14 +37,14 @@ func (s *Store) Upload(ctx context.Context, path string, r io.Reader) (*Upload, 
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	u := &Upload{s: s, path: path}
+	u := s.chunks.NewUpload(path)
 	in := bufio.NewReaderSize(io.LimitReader(r, limit+1), 4096)
 	chunk, err := record.ReadChunk(in)
 	if err == nil {
 		if _, last := in.Peek(1); errors.Is(last, io.EOF) {
-			u.value = chunk
+			u.Value = chunk
 		} else {
-			err = u.store(ctx, chunk, in)
+			err = s.storeChunks(ctx, u, chunk, in)
 		}
 	}
 	if err == nil && u.Size() > limit {
@@ -75,30 +57,29 @@ func (s *Store) Upload(ctx context.Context, path string, r io.Reader) (*Upload, 
 	return u, nil
 }
 
-// store stores the first chunk and all that follow. Several are stored at the same time: each waits for the disk, and
+// storeChunks stores the first chunk and all that follow. Several are stored at the same time: each waits for the disk, and
 // chunks that come together are synced together.
-func (u *Upload) store(ctx context.Context, chunk []byte, in io.Reader) error {
+func (s *Store) storeChunks(ctx context.Context, u *Upload, chunk []byte, in io.Reader) error {
 	writers, failing := errgroup.WithContext(ctx)
 	writers.SetLimit(chunkWriters)
-	key := u.s.network.PathKey(u.path)
+	key := s.network.PathKey(u.Path)
 	var err error
 	for err == nil && len(chunk) > 0 && failing.Err() == nil {
-		err = u.s.checkRoom()
+		err = s.loop.CheckRoom()
 		if err != nil {
 			break
 		}
 		data, ref := chunk, chunks.Ref{Path: key, ID: record.ChunkID(chunk)}
-		u.s.chunks.Pin([]chunks.Ref{ref})
-		u.pins = append(u.pins, ref)
-		u.list.Chunks, u.list.Size = append(u.list.Chunks, ref.ID), u.list.Size+uint64(len(chunk))
+		u.Add(ref)
+		u.List.Size += uint64(len(chunk))
 		select {
-		case u.s.storing <- struct{}{}:
+		case s.storing <- struct{}{}:
 		case <-failing.Done(): // the caller has gone, or a chunk could not be stored
 			return cmp.Or(writers.Wait(), failing.Err())
 		}
 		writers.Go(func() error {
-			defer func() { <-u.s.storing }()
-			return u.s.storeChunk(ref, data)
+			defer func() { <-s.storing }()
+			return s.storeChunk(ref, data)
 		})
 		chunk, err = record.ReadChunk(in)
 	}

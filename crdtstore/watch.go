@@ -3,10 +3,12 @@ package crdtstore
 import (
 	"context"
 	"encoding/base64"
+	"encoding/binary"
 	"fmt"
-	"sync"
 
 	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/internal/contents"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -30,9 +32,9 @@ const midRow = 1 << 63
 // cursor returns a place in this agent's change feed: agent, store, run and number.
 func (s *Store) cursor(number, run uint64) string {
 	b := append([]byte(nil), s.self[:8]...)
-	b = be.AppendUint64(b, s.Incarnation())
-	b = be.AppendUint64(b, run)
-	b = be.AppendUint64(b, number)
+	b = binary.BigEndian.AppendUint64(b, s.Incarnation())
+	b = binary.BigEndian.AppendUint64(b, run)
+	b = binary.BigEndian.AppendUint64(b, number)
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
@@ -42,8 +44,8 @@ func (s *Store) parseCursor(text string) (number, run uint64, mine bool, err err
 	if err != nil || len(b) != 32 || base64.RawURLEncoding.EncodeToString(b) != text { // DecodeString ignores line ends and spare bits
 		return 0, 0, false, fmt.Errorf("%w: %q was not given out by an agent", ErrBadCursor, text)
 	}
-	mine = string(b[:8]) == string(s.self[:8]) && be.Uint64(b[8:]) == s.Incarnation()
-	return be.Uint64(b[24:]), be.Uint64(b[16:]), mine, nil
+	mine = string(b[:8]) == string(s.self[:8]) && binary.BigEndian.Uint64(b[8:]) == s.Incarnation()
+	return binary.BigEndian.Uint64(b[24:]), binary.BigEndian.Uint64(b[16:]), mine, nil
 }
 
 // Watch calls fn for every change below the prefixes until ctx ends or fn fails. First comes the present state, then
@@ -54,7 +56,7 @@ func (s *Store) parseCursor(text string) (number, run uint64, mine bool, err err
 // the last one never. Changes by others are reported up to a second before they survive a power cut, unless Durable is
 // set; a cursor of a lost change leads to EventReset. One goroutine calls fn. If fn is slow, nobody else is delayed.
 func (s *Store) Watch(ctx context.Context, o WatchOptions, fn func(Event) error) error {
-	changed, cancel := s.subscribers.add()
+	changed, cancel := s.loop.Subscribe()
 	defer cancel()
 	w := &watch{s: s, o: o, fn: fn}
 	if o.Since != "" {
@@ -85,44 +87,8 @@ func (s *Store) Watch(ctx context.Context, o WatchOptions, fn func(Event) error)
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-s.stopped:
+		case <-s.loop.Stopped():
 			return ErrClosed
-		}
-	}
-}
-
-// subscribers are the watches that wait for a change of the feed.
-type subscribers struct {
-	mu  sync.Mutex
-	all map[chan struct{}]struct{}
-}
-
-// add returns a channel of size one that has a token after every change of the feed.
-func (x *subscribers) add() (changed <-chan struct{}, cancel func()) {
-	c := make(chan struct{}, 1)
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.all == nil {
-		x.all = make(map[chan struct{}]struct{})
-	}
-	x.all[c] = struct{}{}
-	return c, func() {
-		x.mu.Lock()
-		defer x.mu.Unlock()
-		delete(x.all, c)
-	}
-}
-
-func (x *subscribers) notify() {
-	if fault.Planted("bell-lost") {
-		return
-	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for c := range x.all {
-		select {
-		case c <- struct{}{}:
-		default:
 		}
 	}
 }
@@ -216,7 +182,7 @@ func (w *watch) next(ctx context.Context) (bool, error) {
 		return true, w.present(ctx, true)
 	}
 	if len(events) > 0 && w.o.Durable {
-		if err := w.s.durable(w.number); err != nil {
+		if err := w.s.loop.Durable(w.number); err != nil {
 			return false, err
 		}
 	}
@@ -231,15 +197,15 @@ func (w *watch) next(ctx context.Context) (bool, error) {
 // read returns the events of the next row that has any. lost means that the row of the cursor is gone, or was written
 // by another run than the cursor says.
 func (w *watch) read(n *Snapshot) (events []Event, more, lost bool, err error) {
-	if w.number > n.counters.feed || n.runOf(w.number) != w.run && !fault.Planted("trust-cursor") {
+	if w.number > n.counters.Feed || n.runOf(w.number) != w.run && !fault.Planted("trust-cursor") {
 		return nil, false, true, nil
 	}
 	for w.number < n.reported && len(events) == 0 {
-		raw, ok, err := n.view.Get(feedKey(w.number + 1))
+		raw, ok, err := n.view.Get(schema.FeedKey(w.number + 1))
 		if err != nil || !ok {
 			return nil, false, err == nil, err
 		}
-		run, items, err := decodeFeed(raw)
+		run, items, err := schema.DecodeFeed(raw)
 		if err != nil {
 			return nil, false, false, err
 		}
@@ -261,17 +227,17 @@ func (w *watch) read(n *Snapshot) (events []Event, more, lost bool, err error) {
 	return events, w.number < n.reported, false, nil
 }
 
-func (w *watch) events(n *Snapshot, items []feedItem) ([]Event, error) {
+func (w *watch) events(n *Snapshot, items []schema.FeedItem) ([]Event, error) {
 	var events []Event
 	for _, i := range items {
-		switch i.kind {
-		case feedPolicy:
+		switch i.Kind {
+		case schema.FeedPolicy:
 			events = append(events, Event{Type: EventPolicy})
-		case feedGone:
-			if w.wanted(i.path) {
-				events = append(events, Event{Type: EventDelete, Item: Item{Path: i.path, Deleted: true}})
+		case schema.FeedGone:
+			if w.wanted(i.Path) {
+				events = append(events, Event{Type: EventDelete, Item: Item{Path: i.Path, Deleted: true}})
 			}
-		case feedShown:
+		case schema.FeedShown:
 			e, ok, err := w.shown(n, i)
 			if err != nil {
 				return nil, err
@@ -286,12 +252,12 @@ func (w *watch) events(n *Snapshot, items []feedItem) ([]Event, error) {
 
 // shown makes the event for a slot that was shown. If the slot's entry is gone, it was superseded, and a later row says
 // what is shown now.
-func (w *watch) shown(n *Snapshot, i feedItem) (Event, bool, error) {
-	s, err := readSlot(n.view, i.key, i.version)
+func (w *watch) shown(n *Snapshot, i schema.FeedItem) (Event, bool, error) {
+	s, err := schema.ReadSlot(n.view, i.Key, i.Version)
 	if err != nil || s == nil || !s.Holds() || !n.may(s) {
 		return Event{}, false, err
 	}
-	data, err := n.s.entryData(n.view, s)
+	data, err := contents.Entry(n.s.chunks, n.view, s)
 	if err != nil {
 		return Event{}, false, n.corrupt("a watched path", err)
 	}

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/schema"
 )
 
 // watcher collects what a watch tells.
@@ -182,7 +185,7 @@ func TestG12_CursorOlderThanTheFeedStartsOver(t *testing.T) {
 	t.Parallel()
 	n := newTestNet(t, 1)
 	o := n.options("a")
-	o.kv, o.chunks, o.feedBytes = newMemKV(), newMemChunks(), 10_000
+	o.kv, o.chunks, o.sizes.FeedBytes = newMemKV(), newMemChunks(), 10_000
 	a := n.run("a", o)
 	a.apply(n.openPolicy())
 	w := a.watch(t, "", "/p")
@@ -242,16 +245,15 @@ func TestWatchLearnsOfAPolicyInForce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	turn := s.newTurn()
-	defer turn.view.Close()
-	err = errors.Join(before.present(t.Context(), false), turn.takePolicy(policy), turn.finish(), turn.commit())
-	if err != nil {
+	if err := before.present(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := before.next(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(amid.present(t.Context(), false), turn.conclude(ended{})); err != nil {
+	s.loop.DB = beforeSync{s.kv, func() error {
+		_, err := before.next(t.Context())
+		return errors.Join(err, amid.present(t.Context(), false))
+	}}
+	s.loop.Add(apply.PolicyTask(policy))
+	if err := s.loop.Step(); err != nil {
 		t.Fatal(err)
 	}
 	for _, w := range []*watch{before, amid} {
@@ -264,3 +266,11 @@ func TestWatchLearnsOfAPolicyInForce(t *testing.T) {
 		}
 	}
 }
+
+// beforeSync does something between the commit of a turn and its sync.
+type beforeSync struct {
+	schema.DB
+	do func() error
+}
+
+func (b beforeSync) Sync() error { return errors.Join(b.do(), b.DB.Sync()) }

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"slices"
 
+	"syncagent/crdtstore/internal/contents"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -18,7 +20,7 @@ const (
 // listed is a path of a list, with what the list has of it when that was read.
 type listed struct {
 	path  string
-	shown shownRow
+	shown schema.Shown
 	key   record.Tag
 	slot  *view.Slot // that the path shows; nil: none, or not found yet
 	then  *view.Slot // that it showed at the time that Changed is asked for
@@ -39,8 +41,8 @@ func (l *listed) place() (p view.Place) {
 // On the disk, slots lie by the hash of their paths, and entries as they came. In a large store it costs several times as much to find
 // one after the other anywhere than to find many in the order of the disk. So many are read at a time, as long as they are small: first
 // find reads the slots, then load the entries.
-func (n *Snapshot) each(prefix string, want func(path string, shown shownRow) bool, find func(*listed) error, load func(*listed) (*Item, error), fn func(Item) error) error {
-	n.near = &frameReader{files: n.s.chunks}
+func (n *Snapshot) each(prefix string, want func(path string, shown schema.Shown) bool, find func(*listed) error, load func(*listed) (*Item, error), fn func(Item) error) error {
+	n.near = &contents.Frames{Files: n.s.chunks}
 	defer func() { n.near = nil }()
 	var window []*listed
 	held := 0 // bytes
@@ -108,7 +110,7 @@ func (n *Snapshot) each(prefix string, want func(path string, shown shownRow) bo
 		return nil
 	}
 	size := firstWindow
-	err := n.scan(prefix, func(path string, shown shownRow) error {
+	err := n.scan(prefix, func(path string, shown schema.Shown) error {
 		if !want(path, shown) {
 			return nil
 		}

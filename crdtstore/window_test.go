@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
 )
 
@@ -26,7 +27,7 @@ func TestG4_ShownBelowTheWindow(t *testing.T) {
 	n.clock.advance(time.Second)
 	first := a.put("/p", "first")
 	c.pull(a)
-	for i := range pathWindow + 10 {
+	for i := range apply.DefaultSizes.Window + 10 {
 		c.put("/p", fmt.Sprint("revoked ", i))
 	}
 	a.pull(c)
@@ -77,7 +78,7 @@ func TestG3_PutAboveWhatLiesBelowTheWindow(t *testing.T) {
 		nd.apply(n.openPolicy())
 	}
 	first := b.put("/p", "a little ahead")
-	for i := range pathWindow {
+	for i := range apply.DefaultSizes.Window {
 		c.put("/p", fmt.Sprint("not due ", i))
 	}
 	a.pull(b)
@@ -99,7 +100,7 @@ func TestG4_ShownBelowUnreadyWrites(t *testing.T) {
 	a.apply(n.openPolicy())
 	a.put("/p", "first")
 	b.pull(a)
-	for i := range pathWindow {
+	for i := range apply.DefaultSizes.Window {
 		var ops []Op
 		for _, path := range []string{"/p", "/q", "/r"} {
 			ops = append(ops, Op{Path: path, Value: []byte(fmt.Sprint(i))})
@@ -138,7 +139,7 @@ func TestG4_ShownBelowUnreadyWrites(t *testing.T) {
 	}
 	n.clock.advance(time.Second) // the other entry does not come by itself
 	a.fetch(b)
-	if got, want := a.get("/p"), fmt.Sprint(pathWindow-1); got != want {
+	if got, want := a.get("/p"), fmt.Sprint(apply.DefaultSizes.Window-1); got != want {
 		t.Errorf("when all is here it shows %q, not %q", got, want)
 	}
 }

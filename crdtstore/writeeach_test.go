@@ -13,8 +13,8 @@ func TestWriteEachAnswersEveryWriteAlone(t *testing.T) {
 	a.apply(n.openPolicy())
 	got := a.WriteEach(t.Context(), [][]Op{
 		{{Path: "/first", Value: []byte("1")}},
-		{}, // refused before it reaches the owner
-		{{Path: "/half", Value: []byte("2")}, {Path: "/none", Delete: true, MustExist: true}}, // refused by the owner
+		{}, // refused before it reaches the apply loop
+		{{Path: "/half", Value: []byte("2")}, {Path: "/none", Delete: true, MustExist: true}}, // refused by the apply loop
 		{{Path: "/last", Value: []byte("3")}},
 	})
 	for i, want := range []error{nil, ErrTooLarge, ErrNotFound, nil} {

@@ -37,11 +37,11 @@ var guards = []guard{
 		"TestG6_G10_AttacksByBlocks", "another_network"},
 	{"links in what the origin signs", "crdtstore/record/bundle.go", `base := LinksDigest(links)`, `base := LinksDigest(nil)`,
 		"TestG10_WrappedBundleIsRefused", ""},
-	{"tags fit the entry's path", "crdtstore/turn.go", `if !slices.Equal(e.Tags(t.s.network), s.Tags) {`, `if false {`,
+	{"tags fit the entry's path", "crdtstore/internal/apply/turn.go", `if !slices.Equal(e.Tags(t.loop.Network), s.Tags) {`, `if false {`,
 		"TestG6_G10_AttacksByBlocks", "under_the_tags_of_another"},
 	{"entry has its ID", "crdtstore/record/parcel.go", `if f.id == id {`, `if true {`,
 		"TestG6_G10_AttacksByBlocks", "as_the_answer_to_a_want"},
-	{"rights of the author", "crdtstore/turn.go", `return fault.Planted("anybody-writes") || t.policy.Allowed(s.Author, s.Tags, s.Version)`,
+	{"rights of the author", "crdtstore/internal/apply/turn.go", `return fault.Planted("anybody-writes") || t.policy.Allowed(s.Author, s.Tags, s.Version)`,
 		`return true`, "TestG6_G10_AttacksByBlocks|TestG6_AttacksByPolicies", ""},
 	{"time far ahead", "crdtstore/internal/view/resolve.go", `return v.HLC.Milli() <= r.Now+DueAhead.Milliseconds() ||`, `return true ||`,
 		"TestG6_G10_AttacksByBlocks", "time_far_ahead"},
@@ -60,11 +60,11 @@ var guards = []guard{
 		"TestG6_G10_AttacksByBlocks", "empty_segment"},
 	{"UTF-8", "crdtstore/record/path.go", `case !utf8.ValidString(path):`, `case !utf8.ValidString(""):`,
 		"TestG6_G10_AttacksByBlocks", "not_UTF-8"},
-	{"the previous block is known", "crdtstore/turn.go", `case b.Seq == 1:`, `case b.Seq > 0:`,
+	{"the previous block is known", "crdtstore/internal/apply/turn.go", `case b.Seq == 1:`, `case b.Seq > 0:`,
 		"TestG6_G10_AttacksByBlocks", "predecessor"},
 	{"the priority follows from the link", "crdtstore/record/block.go", `b.Links[0] == below && b.Priority`, `b.Links[0] == below && false && b.Priority`,
 		"TestG10_WrappedBundleIsRefused", "with another priority"},
-	{"nobody else ends the own chain", "crdtstore/chain.go", `if s.engine != nil && s.engine.Last != nil &&`, `if s.engine != nil && false &&`,
+	{"nobody else ends the own chain", "crdtstore/internal/apply/ownchain.go", `if l.engine != nil && l.engine.Last != nil &&`, `if l.engine != nil && false &&`,
 		"TestG1_RunningHostThatWasCloned", ""},
 	{"chains of a member", "crdtstore/chainlimit.go", `late = cost > 0 && !s.chainLimit.allow(from, cost, now)`, `late = cost > 0 && !s.chainLimit.allow(from, cost, now) && false`,
 		"TestInventedOriginsAreTakenSlowly", ""},
@@ -72,17 +72,17 @@ var guards = []guard{
 		"TestG10_InventedMarksAreCharged", ""},
 	{"marks by the origin only", "crdtstore/record/mark.go", `if w.Sig != nil || len`, `if len`,
 		"TestMarksNeedTheirOrigin", "of a client"},
-	{"history stays until this agent is caught up", "crdtstore/renew.go", `case s.caughtUp.Load() < s.opened && len(t.policy.Members()) > 1:`, `case false:`,
+	{"history stays until this agent is caught up", "crdtstore/internal/compact/renew.go", `case c.caughtUp.Load() < c.loop.Opened && len(policy.Members()) > 1:`, `case false:`,
 		"TestHistoryStays", "no_other_member"},
-	{"history stays for earlier versions", "crdtstore/renew.go", `case !s.peers.gone(t.now) && t.policy.Format() < record.LastFormat:`, `case false:`,
+	{"history stays for earlier versions", "crdtstore/internal/compact/renew.go", `case !c.peers.gone(c.loop.Clock.Milli()) && policy.Format() < record.LastFormat:`, `case false:`,
 		"TestHistoryStays", "earlier_version"},
-	{"what builds on blocks put off", "crdtstore/chainlimit.go", `late := p.block != nil && !p.held && buildsOn(p.block, out)`, `late := false`,
+	{"what builds on blocks put off", "crdtstore/chainlimit.go", `late := p.Block != nil && !p.Held && buildsOn(p.Block, out)`, `late := false`,
 		"TestInventedOriginsAreTakenSlowly", ""},
 	{"forks are charged", "crdtstore/chainlimit.go", `return !held, err`, `return held && false, err`,
 		"TestForksAndIncarnationsAreCharged", ""},
 	{"the largest share gives way", "crdtstore/internal/incoming/incoming.go", `one.bytes > most.bytes ||`, `one.bytes < most.bytes ||`,
 		"TestNobodyPushesOutWhatOthersBrought", ""},
-	{"a put is above what lies below the window", "crdtstore/paths.go", `if p.sees(s) {`, `if p.sees(s) || true {`,
+	{"a put is above what lies below the window", "crdtstore/internal/apply/paths.go", `if p.sees(s) {`, `if p.sees(s) || true {`,
 		"TestG3_PutAboveWhatLiesBelowTheWindow", ""},
 
 	// What a policy text brings.
@@ -96,7 +96,7 @@ var guards = []guard{
 		"TestG6_AttacksByPolicies|TestG6_G10_AttacksByBlocks", "revo"},
 	{"retired keys end", "acl/policy.go", `v.HLC.Milli() <= w.until && `, ``,
 		"TestG6_G10_AttacksByBlocks", "retired_key"},
-	{"texts with revocations are kept", "crdtstore/policy.go", `if p == in || i <= policiesKept || p.File.Revokes() {`, `if p == in || i <= policiesKept {`,
+	{"texts with revocations are kept", "crdtstore/internal/apply/policy.go", `if p == in || i <= policiesKept || p.File.Revokes() {`, `if p == in || i <= policiesKept {`,
 		"TestG6_AttacksByPolicies", "twelve_policies"},
 
 	// What is asked for.
@@ -104,21 +104,21 @@ var guards = []guard{
 		"TestG7_AttacksByAsking", "by_ID,_as_a_member"},
 	{"right to entries that go along", "crdtstore/serve.go", `if !policy().MayRead(reader, w.Slots[i].Tags) && !fault.Planted("serve-anybody") {`, `if false {`,
 		"TestG7_AttacksByAsking", "by_sync"},
-	{"no byte of what is not for us", "crdtstore/turn.go", `if !own && !t.policy.MayRead(t.s.self, s.Tags) {`, `if false {`,
+	{"no byte of what is not for us", "crdtstore/internal/apply/turn.go", `if !own && !t.policy.MayRead(t.loop.Self, s.Tags) {`, `if false {`,
 		"TestG7_BlindAgentHoldsNoByte", ""},
 
 	// What a client brings.
-	{"entries fit a client's write", "crdtstore/relay.go", `if e.ID() != w.Slots[i].Entry || !w.Slots[i].Matches(s.network, e.Path) {`, `if false {`,
+	{"entries fit a client's write", "crdtstore/internal/apply/request.go", `if e.ID() != w.Slots[i].Entry || !w.Slots[i].Matches(l.Network, e.Path) {`, `if false {`,
 		"TestG6_AttacksByClients", "another_entry"},
-	{"rights of a client", "crdtstore/relay.go", `if !t.policy.MayWrite(w.Author, w.Slots[i].Tags) || !t.policy.Allowed(w.Author, w.Slots[i].Tags, version) {`, `if false {`,
+	{"rights of a client", "crdtstore/internal/apply/relay.go", `if !t.policy.MayWrite(w.Author, w.Slots[i].Tags) || !t.policy.Allowed(w.Author, w.Slots[i].Tags, version) {`, `if false {`,
 		"TestG6_AttacksByClients", "outside_of_the_author"},
-	{"a client's write wins", "crdtstore/relay.go", `if top != nil && top.Version.Compare(version) > 0 && !past {`, `if top != nil && false && !past {`,
+	{"a client's write wins", "crdtstore/internal/apply/relay.go", `if top != nil && top.Version.Compare(version) > 0 && !past {`, `if top != nil && false && !past {`,
 		"TestG6_AttacksByClients", "older_than_what_is_shown"},
-	{"a client's write is not ahead", "crdtstore/relay.go", `if !rules.Due(version) {`, `if false {`,
+	{"a client's write is not ahead", "crdtstore/internal/apply/relay.go", `if !rules.Due(version) {`, `if false {`,
 		"TestG6_AttacksByClients", "from_far_ahead"},
-	{"a client's write is not from before the deletes that are known", "crdtstore/relay.go", `if age := t.now - w.HLC.Milli(); age > t.s.options.Deletes.Milliseconds() {`, `if age := int64(0); age > 1 {`,
+	{"a client's write is not from before the deletes that are known", "crdtstore/internal/apply/relay.go", `if age := t.now - w.HLC.Milli(); age > t.loop.Deletes.Milliseconds() {`, `if age := int64(0); age > 1 {`,
 		"TestG6_AttacksByClients", "long_ago"},
-	{"rights of this agent", "crdtstore/local.go", `if !t.policy.MayWrite(t.s.self, tags) {`, `if false {`,
+	{"rights of this agent", "crdtstore/internal/apply/local.go", `if !t.policy.MayWrite(t.loop.Self, tags) {`, `if false {`,
 		"TestG6_AttacksByClients", "reserved_path"},
 
 	// Who connects.
@@ -153,7 +153,7 @@ var guards = []guard{
 	{"length of a frame", "p2p/frame.go", `if n > most {`, `if false {`,
 		"TestBrokenFrames", ""},
 
-	{"no byte of what its author may not write", "crdtstore/turn.go", `if !t.policy.Allowed(s.Author, s.Tags, s.Version) {
+	{"no byte of what its author may not write", "crdtstore/internal/apply/turn.go", `if !t.policy.Allowed(s.Author, s.Tags, s.Version) {
 			continue`, `if false {
 			continue`, "TestG6_UnauthorisedWriteIsNeverVisible", "stored a value"},
 

@@ -42,7 +42,7 @@ var below = map[string][]string{
 	"agent/server/access": {"configs/usertext", "agent/api", "crdtstore", "acl", "crdtstore/record"},
 	"agent/server/listen": {"agent/server/access", "agent/api", "agent/keys", "acl", "crdtstore/record", "configs/usertext"},
 	"crdtstore":           {"crdtstore", "crdtstore/internal", "crdtstore/disk", "crdtstore/chunks", "acl", "crdtstore/record", "crdtstore/fault", "sync/pause"},
-	"crdtstore/internal":  {"crdtstore/disk", "crdtstore/chunks", "acl", "crdtstore/record", "crdtstore/fault"},
+	"crdtstore/internal":  {"crdtstore/internal", "crdtstore/disk", "crdtstore/chunks", "acl", "crdtstore/record", "crdtstore/fault", "sync/pause"},
 	"crdtstore/disk":      {"crdtstore/disk", "crdtstore/fault"},
 	"crdtstore/chunks":    {"crdtstore/disk", "crdtstore/record", "crdtstore/fault"},
 	"crdtstore/record":    {"crdtstore/record"},

@@ -1,7 +1,7 @@
 // Package chain knows the chains of blocks that an agent has: where each ends, where one forks, and which beginnings are
 // replaced by marks. The digest of its heads is what two agents compare to find out whether they have the same blocks.
 //
-// State is plain memory and reads no blocks. The goroutine that owns the store changes one State, and a Shared makes the same
+// State is plain memory and reads no blocks. The apply loop changes one State, and a Shared makes the same
 // changes for everybody else once they are durable. Nothing here blocks.
 package chain
 
@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 
+	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
 
@@ -195,4 +196,10 @@ func (s *Shared) Digest() [32]byte {
 		s.digest = &sum
 	}
 	return *s.digest
+}
+
+// Renews reports whether a write is older than its chain, so that it was published before. That is never known of writes that
+// clients signed, and of chains of earlier versions, whose numbers say nothing.
+func Renews(c ID, w *record.Write, now int64) bool {
+	return w.Sig == nil && w.HLC.Milli() < c.Began() && c.Began() <= now+view.DueAhead.Milliseconds()
 }

@@ -4,7 +4,7 @@
 // What is missing follows from slots and policy. The store keeps a row for each, tells List about every change, and asks it what
 // to ask a member for. Whom it asked, and who had nothing, is in memory only.
 //
-// All methods of List are safe for concurrent use. They hold its lock, for which the owner of the store waits: so each looks at a
+// All methods of List are safe for concurrent use. They hold its lock, for which the apply loop waits: so each looks at a
 // bounded number of slots. One goroutine uses Writes.
 package missing
 

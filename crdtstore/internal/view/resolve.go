@@ -5,9 +5,12 @@
 package view
 
 import (
+	"errors"
 	"slices"
 	"time"
 
+	"syncagent/acl"
+	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 )
@@ -152,4 +155,28 @@ func Highest(slots []*Slot, r *Rules) *Slot {
 		}
 	}
 	return nil
+}
+
+// JudgeAlike reports whether two policies judge a slot alike, for an agent with key self.
+func JudgeAlike(a, b *acl.Policy, self record.PublicKey, s *Slot) bool {
+	return a.MayRead(self, s.Tags) == b.MayRead(self, s.Tags) &&
+		a.Allowed(s.Author, s.Tags, s.Version) == b.Allowed(s.Author, s.Tags, s.Version)
+}
+
+// LastMode returns the mode of the highest allowed and due put that is known, shown or not: a path that was deleted or
+// has expired keeps its mode.
+func LastMode(slots []*Slot, r *Rules, read Reader) (mode uint16, known bool, err error) {
+	for _, s := range slots {
+		if !s.Has() || !r.Due(s.Version) || !r.Allowed(s) {
+			continue
+		}
+		switch err := s.Load(read); {
+		case errors.Is(err, disk.ErrCorrupt): // the new value replaces the damaged one
+		case err != nil:
+			return 0, false, err
+		case s.Kind != record.KindDelete:
+			return s.Mode, true, nil
+		}
+	}
+	return 0, false, nil
 }

@@ -228,3 +228,8 @@ func placeFrom(b []byte) (p Place) {
 	}
 	return p
 }
+
+// Sighting returns what the slot says of an invited host, if it is such a slot.
+func (s *Slot) Sighting(network record.NetworkID) (record.Sighting, bool) {
+	return record.SightingOf(network, s.Author, s.Version.HLC, record.Slot{Entry: s.Entry, Tags: s.Tags})
+}

@@ -1,0 +1,78 @@
+package apply
+
+import (
+	"time"
+
+	"syncagent/crdtstore/fault"
+)
+
+// conclude ends a committed turn: it syncs the rows to disk if anybody relies on them, and only then lets others learn of the turn.
+// Local writes that come while the disk syncs wait, and share the next block and the next sync: group commit.
+//
+// An error means that the turn may not be on disk. Nothing of it was published, and the process must start again.
+func (t *Turn) conclude(ended ended) error {
+	l := t.loop
+	if t.mustSync() {
+		if err := l.Sync(); err != nil {
+			return err
+		}
+		fault.Point("turn.after-sync")
+		l.noteSynced(l.counters.Feed)
+	}
+	if t.then != nil {
+		t.then()
+	}
+	l.reported.Store(l.counters.Feed)
+	l.Chains.Update(t.changes)
+	l.stats.Store(l.newStats())
+	fault.Point("turn.before-acknowledge")
+	if !fault.Planted("acknowledge-first") {
+		t.acknowledge()
+	}
+	fault.Point("turn.after-acknowledge")
+	for _, r := range ended.ingests {
+		r.finish(nil)
+	}
+	for _, r := range ended.answers {
+		r.Done <- r.result
+	}
+	if ended.task != nil {
+		ended.task.Done <- t.refusal
+	}
+	if len(t.out) > 0 && l.Callbacks.OnCommit != nil {
+		l.Callbacks.OnCommit(t.out)
+		fault.Point("turn.after-publish")
+	}
+	if len(t.feed) > 0 {
+		l.subscribers.notify()
+	}
+	if l.Wants.AnyNew() && l.Callbacks.OnWants != nil {
+		l.Callbacks.OnWants()
+	}
+	return nil
+}
+
+// mustSync reports whether the turn must be synced before it is published: if it made writes, or if the last sync was a while ago.
+func (t *Turn) mustSync() bool {
+	l := t.loop
+	_, mono := l.Clock.Now()
+	own := len(t.local) > 0 || t.made || t.then != nil || len(t.repeats) > 0 && !fault.Planted("repeat-unsynced")
+	if (!own || fault.Planted("acknowledge-unsynced")) && mono-l.lastSync < syncWithin {
+		return false
+	}
+	l.unsynced, l.lastSync = false, mono
+	return true
+}
+
+// acknowledge answers the callers of local writes.
+func (t *Turn) acknowledge() {
+	for _, l := range t.local {
+		l.req.answer(Written{Version: l.version})
+	}
+	for _, r := range t.repeats {
+		r.req.answer(Written{Version: r.version})
+	}
+}
+
+// syncWithin is how long blocks and entries of others may wait for their fsync.
+const syncWithin = time.Second

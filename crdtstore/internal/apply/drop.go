@@ -1,0 +1,169 @@
+package apply
+
+import (
+	"slices"
+
+	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/internal/chain"
+	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/internal/view"
+	"syncagent/crdtstore/record"
+)
+
+// An agent deletes what a mark replaces: first the blocks, and with them the slots that are in no other chain. It may still need one
+// of those writes: for its history, or because it shows that version until the newer one arrives. Such a block stays until a later
+// sweep.
+
+// doubtfulFor is how long this agent shows a value that its maker no longer publishes, although nothing newer is known. It
+// was deleted while this agent was away, for longer than deletes are kept.
+const doubtfulFor = view.Horizon
+
+// sweeping is what the apply loop notes while replaced blocks are being dropped.
+type sweeping struct {
+	taken    map[record.ID]bool // writes that came meanwhile, which the sweep does not see; nil: there is no sweep
+	outdated bool               // marks came meanwhile
+	shown    bool               // something that is replaced is still shown
+}
+
+// BeginSweep returns the chains of which replaced blocks may be here, with the number of the last one. swept says up to
+// where earlier sweeps left nothing. Unless there are none, DropBlock and EndSweep follow.
+func (t *Turn) BeginSweep(swept map[chain.ID]uint64) map[chain.ID]uint64 {
+	chains := make(map[chain.ID]uint64)
+	for id := range t.chains.Ends {
+		if m := t.chains.Marks[id]; m.Seq > swept[id] {
+			chains[id] = m.Seq
+		}
+	}
+	t.loop.sweeping = sweeping{} // the last one may have been cut off
+	if len(chains) > 0 {
+		t.loop.sweeping.taken = make(map[record.ID]bool)
+	} else {
+		t.loop.doubtful.Store(false)
+	}
+	return chains
+}
+
+// EndSweep ends what BeginSweep began.
+func (t *Turn) EndSweep() {
+	t.loop.doubtful.Store(t.loop.sweeping.shown || t.loop.sweeping.outdated)
+	t.loop.sweeping = sweeping{}
+}
+
+// DropChain forgets a chain of which nothing is left.
+func (t *Turn) DropChain(id chain.ID, replaced uint64) {
+	if t.chains.Ends[id].Seq <= replaced {
+		t.changeChains(func(s *chain.State) { delete(s.Ends, id) })
+	}
+}
+
+// DropBlock drops a replaced block with the writes that stand nowhere else, unless something of them must stay. caughtUp
+// is the agent time at which the last complete sync began.
+func (t *Turn) DropBlock(b *record.Block, elsewhere func(write record.ID) bool, caughtUp int64) (dropped bool, err error) {
+	var gone [][]*view.Slot // of each write
+	for _, w := range b.Writes {
+		id := w.ID()
+		if elsewhere(id) || t.loop.sweeping.taken[id] || w.Marks(t.loop.Network) != nil {
+			continue
+		}
+		slots, err := t.storedSlots(w, id)
+		if err != nil {
+			return false, err
+		}
+		if stays, err := t.stay(slots, t.chains.Marks[chain.Of(b)], caughtUp); err != nil || stays && !fault.Planted("drop-held") {
+			return false, err
+		}
+		gone = append(gone, slots)
+	}
+	for _, slots := range gone {
+		for _, s := range slots {
+			if err := t.dropSlot(s); err != nil {
+				return false, err
+			}
+		}
+	}
+	t.dropFromChain(b)
+	t.rows.Delete(schema.BlockKey(b.Digest))
+	t.loop.counters.Blocks--
+	return true, nil
+}
+
+// storedSlots reads the slots of a write as their rows say, without their paths.
+func (t *Turn) storedSlots(w *record.Write, id record.ID) (slots []*view.Slot, err error) {
+	for i := range w.Slots {
+		key, v := w.Slots[i].PathKey(), record.Version{HLC: w.HLC, Write: id, Index: uint16(i)}
+		if t.rows.Changes(schema.SlotKey(key, v)) { // dropped in this turn
+			continue
+		}
+		s, err := schema.ReadSlot(t.view, key, v)
+		if err != nil {
+			return nil, err
+		}
+		if s != nil {
+			slots = append(slots, s)
+		}
+	}
+	return slots, nil
+}
+
+// stay reports whether this agent still needs the slots of a write that its maker no longer publishes.
+func (t *Turn) stay(slots []*view.Slot, m chain.Mark, caughtUp int64) (bool, error) {
+	for _, stored := range slots {
+		if !stored.Has() {
+			continue
+		}
+		p, err := t.path(stored.PathKey(), true)
+		if err != nil {
+			return false, err
+		}
+		s := p.find(stored.Version)
+		if s == nil {
+			continue
+		}
+		if view.Highest(p.slots, t.rules()) != s {
+			return true, nil // kept for the history, or until the policy has been judged for long enough
+		}
+		if err := s.Load(t.read); err != nil {
+			return false, t.damaged(err)
+		}
+		if len(p.slots) == 1 && !s.Visible(t.now) {
+			continue // a delete that no longer hides anything
+		}
+		if t.now-m.Came < doubtfulFor.Milliseconds() || caughtUp < m.Came {
+			t.loop.sweeping.shown = true
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// dropSlot drops a slot. Only if something of it is held or wanted, the path has to be judged again: that is the costly part.
+func (t *Turn) dropSlot(s *view.Slot) error {
+	key := s.PathKey()
+	if u := t.loop.unready.Get(s.Version.Write); u != nil {
+		t.dropUnready(u)
+	}
+	if t.withheld(s) && t.counted(key) {
+		t.loop.counters.Withheld--
+	}
+	if s.State != view.Absent && s.State != view.Void || t.loop.Wants.Has(key, s.Version) {
+		p, err := t.path(key, true)
+		if err != nil {
+			return err
+		}
+		if held := p.find(s.Version); held != nil {
+			if _, err := t.nameOf(p); err != nil { // while something tells it
+				return err
+			}
+			if err := t.dropEntry(held); err != nil {
+				return err
+			}
+			t.countChunks(key, held)
+		}
+		p.dirty = true
+	}
+	if p := t.paths[key]; p != nil {
+		p.slots = slices.DeleteFunc(p.slots, func(o *view.Slot) bool { return o.Version == s.Version })
+	}
+	t.rows.Delete(schema.SlotKey(key, s.Version))
+	return nil
+}

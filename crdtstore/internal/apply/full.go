@@ -1,0 +1,77 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+
+	"syncagent/crdtstore/disk"
+	"syncagent/sync/pause"
+)
+
+// On a full disk the store refuses everything from outside: local writes, and the blocks and entries of others. It
+// continues to commit what follows from the rows it has, as long as there is room. Reading needs none.
+
+// errFull returns the answer to writes while the reserve of free disk is used up.
+func (l *Loop) errFull() error {
+	return fmt.Errorf("%w: less than %d MiB free; free some space or lower store.min_free", disk.ErrFull, l.MinFree>>20)
+}
+
+// CheckRoom fails if the reserve of free disk is used up.
+func (l *Loop) CheckRoom() error {
+	if free, ok := disk.Free(l.Dir); ok && free < l.MinFree {
+		return l.errFull()
+	}
+	return nil
+}
+
+// diskIsFull reports whether nothing may be taken in, and raises or ends the alarm about it.
+func (l *Loop) diskIsFull() bool {
+	free, ok := disk.Free(l.Dir)
+	full := l.DB.Room() != disk.Roomy || ok && free < l.MinFree
+	if full == l.full {
+		return full
+	}
+	l.full = full
+	if !full {
+		l.Alarm("disk-full", "")
+	} else {
+		l.Alarm("disk-full", fmt.Sprintf("%d MiB free, %d MiB are kept in reserve: writes and data from other agents are refused; "+
+			"free some space or lower store.min_free", free>>20, l.MinFree>>20))
+	}
+	return full
+}
+
+// refuse answers all requests while there is no room even for the store's own rows, and then waits a moment.
+func (l *Loop) refuse(ctx context.Context) {
+	l.diskIsFull()
+	chunks := l.queue.chunks // these chunks are stored, and nobody would report them again
+	l.queue.fail(l.errFull())
+	l.queue.chunks = chunks
+	pause.For(ctx, time.Second)
+}
+
+// commit stores rows of a turn. A turn with large values can reach the end of the disk when some of them are stored
+// already. They must not stay without the rest, so it waits for space. A restore, which is not a turn of Run, fails
+// instead.
+func (l *Loop) commit(r *disk.Rows) error {
+	return l.awaitRoom(func() error { return l.DB.Commit(r) })
+}
+
+func (l *Loop) awaitRoom(store func() error) error {
+	for {
+		err := store()
+		full := errors.Is(err, disk.ErrFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+		if !full || l.ending == nil {
+			return err
+		}
+		l.diskIsFull()
+		select {
+		case <-l.ending:
+			return err
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}

@@ -1,0 +1,149 @@
+package apply
+
+import (
+	"slices"
+	"time"
+
+	"syncagent/acl"
+	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/internal/view"
+	"syncagent/crdtstore/record"
+)
+
+// A host that came by an invitation is judged as if the policy named it (acl.Policy.WithHosts). What admits it are sightings:
+// signed writes of one slot each, which spread and are stored and renewed as all writes are. They stand in blocks of their own,
+// and a turn ends before the blocks of a host that they admit. So what such a host wrote is judged when it comes, and its
+// entries are kept, also where nobody can be asked for them again, as in a restore.
+
+const (
+	invitedEvery  = time.Hour     // how often is looked which hosts were away for too long; after a sleep they have as long to show up
+	firstBlockFor = 6 * time.Hour // after that a host shows another one: its heartbeat must be younger than any host may be away
+)
+
+// Judge returns the policy of a text with the hosts that came by its invitations.
+func (l *Loop) Judge(in *acl.Signed, texts []*acl.Signed) (*acl.Policy, error) {
+	v := l.DB.View()
+	defer v.Close()
+	seen, err := l.sightings(v)
+	return acl.Compile(l.Network, in, texts).WithHosts(l.Network, seen, acl.Observer{Self: l.Self, Now: l.Clock.Time(), Slept: l.Clock.SleptFor()}), err
+}
+
+func (l *Loop) sightings(v disk.View) (seen []record.Sighting, err error) {
+	err = schema.ScanSlots(v, record.SightingRange(), nil, false, func(_ []byte, sl *view.Slot) (bool, error) {
+		if one, ok := sl.Sighting(l.Network); ok {
+			seen = append(seen, one)
+		}
+		return true, nil
+	})
+	return seen, err
+}
+
+// judgeInvited puts a policy with the present hosts in force, if they changed.
+func (t *Turn) judgeInvited() error {
+	l := t.loop
+	l.invitedJudged = t.now
+	if t.policy == nil || len(t.policy.File().Invitations()) == 0 {
+		return nil
+	}
+	p, err := l.Judge(l.effective(l.texts), l.texts)
+	if err != nil {
+		return err
+	}
+	if p.Judge() == t.policy.Judge() {
+		l.enforce(p) // it knows later heartbeats
+		return nil
+	}
+	stay, err := l.judgesNoRow(p)
+	if err != nil {
+		return err
+	}
+	t.putInForce(p, l.texts, stay)
+	return nil
+}
+
+// judgesNoRow reports whether a policy adds hosts to the one in force and nothing else, and no writes of them are held. Then there
+// is nothing to judge again: a host that joins costs the same, however much is stored.
+func (l *Loop) judgesNoRow(p *acl.Policy) (bool, error) {
+	hosts, only := p.HostsSince(l.Policy())
+	if !only || slices.Contains(hosts, l.Self) {
+		return false, nil
+	}
+	v := l.DB.View()
+	defer v.Close()
+	_, complete, err := v.Get(schema.UnknownAuthorKey(nil))
+	if err != nil || !complete {
+		return false, err
+	}
+	for _, k := range hosts {
+		if _, wrote, err := v.Get(schema.UnknownAuthorKey(k[:])); err != nil || wrote {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// noteUnknownAuthor notes that a write is held whose author the policy does not know.
+func (t *Turn) noteUnknownAuthor(author record.PublicKey, tags []record.Tag) {
+	if !t.policy.Known(author) && !record.IsSighting(tags) && !fault.Planted("forget-strangers") {
+		t.rows.Set(schema.UnknownAuthorKey(author[:]), nil)
+	}
+}
+
+// waitsForAdmission reports whether a block is of a host that a sighting in this turn may admit.
+func (t *Turn) waitsForAdmission(b *record.Block) bool {
+	return t.loop.invitedJudged == 0 && b.Bundle != nil && !t.policy.Known(b.Origin)
+}
+
+// FirstBlock returns a block that shows the invitation of this host and that it lives. It makes one unless the last is recent.
+func (t *Turn) FirstBlock() ([]byte, error) {
+	l := t.loop
+	if age := t.now - l.firstBlockAt; l.firstBlock != nil && age >= 0 && age < firstBlockFor.Milliseconds() {
+		return l.firstBlock, nil
+	}
+	seen, err := l.sightings(t.view)
+	if err != nil {
+		return nil, err
+	}
+	admission := record.Sighting{By: record.KeyOf(l.Invitation), Host: l.Self, At: record.HLCFromMilli(t.now)}
+	if i := slices.IndexFunc(seen, func(o record.Sighting) bool {
+		return o.By == admission.By && o.Host == l.Self && o.At < admission.At // else the clock was ahead
+	}); i >= 0 {
+		admission = seen[i] // the invitation may have ended since
+	}
+	w := admission.Write(l.Network)
+	w.Sign(l.Invitation, l.Network)
+	if err := t.EndChain(); err != nil {
+		return nil, err
+	}
+	l.firstBlock, err = t.publishSightings(w, l.heartbeat(t.now))
+	l.firstBlockAt = t.now
+	return l.firstBlock, err
+}
+
+// PublishHeartbeat publishes that this host lives.
+func (t *Turn) PublishHeartbeat() error {
+	_, err := t.publishSightings(t.loop.heartbeat(t.now))
+	return err
+}
+
+func (l *Loop) heartbeat(now int64) *record.Write {
+	sign := record.Sighting{By: l.Self, Host: l.Self, Name: l.Name, At: record.HLCFromMilli(now)}
+	return sign.Write(l.Network)
+}
+
+// publishSightings makes a block of sightings.
+func (t *Turn) publishSightings(writes ...*record.Write) ([]byte, error) {
+	b, err := t.MakeBlock(writes)
+	if err != nil {
+		return nil, err
+	}
+	t.out = append(t.out, record.Outgoing{Block: b.Raw})
+	for _, w := range writes {
+		if err := t.write(w, false, nil); err != nil {
+			return nil, err
+		}
+	}
+	return b.Raw, nil
+}

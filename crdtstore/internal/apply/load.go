@@ -1,0 +1,249 @@
+package apply
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"syncagent/acl"
+	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/internal/chain"
+	"syncagent/crdtstore/internal/contents"
+	"syncagent/crdtstore/internal/missing"
+	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/record"
+)
+
+// load reads what the apply loop keeps in memory, or makes a new store.
+func (l *Loop) load() error {
+	if err := schema.Upgrade(l.DB, l.Network, l.Clock.Milli()); err != nil {
+		return err
+	}
+	v := l.DB.View()
+	defer v.Close()
+	id, found, err := schema.ReadIdentity(v, l.Network)
+	if err != nil {
+		return err
+	}
+	if found {
+		err = l.loadRows(v, id)
+	} else {
+		l.publish(chain.New())
+	}
+	if err != nil {
+		return err
+	}
+	var random [8]byte
+	if _, err := l.Rand.Read(random[:]); err != nil {
+		return fmt.Errorf("open store: %w", err)
+	}
+	l.run = binary.BigEndian.Uint64(random[:])
+	if !found {
+		if err := l.create(); err != nil {
+			return err
+		}
+	}
+	return l.start()
+}
+
+// create makes a new store: its identity row and the genesis block, in one commit.
+func (l *Loop) create() error {
+	l.Created = true
+	t := l.newTurn()
+	defer t.view.Close()
+	if err := l.newIncarnation(t.rows); err != nil {
+		return err
+	}
+	genesis, err := l.genesis()
+	if err != nil {
+		return err
+	}
+	t.accept(genesis)
+	l.counters.FeedFirst = 1
+	t.rows.Set(schema.CountersKey, l.counters.Encode())
+	fault.Point("create.before-commit")
+	if err := l.DB.Commit(t.rows); err != nil {
+		return err
+	}
+	fault.Point("create.after-commit")
+	l.publish(t.chains)
+	return nil
+}
+
+// genesis returns the genesis block of the network.
+func (l *Loop) genesis() (*record.Block, error) {
+	b, err := record.ParseGenesisBlock(record.GenesisBlock(l.Network, 0), l.Network, 0)
+	if err != nil {
+		return nil, fmt.Errorf("make genesis block: %w", err)
+	}
+	return b, nil
+}
+
+// publish sets the state of the DAG for the apply loop and for all readers.
+func (l *Loop) publish(d *chain.State) {
+	l.last = d
+	l.Chains.Store(d)
+}
+
+// newIncarnation gives the store a new number, and notes the time.
+func (l *Loop) newIncarnation(r *disk.Rows) error {
+	var b [8]byte
+	if _, err := l.Rand.Read(b[:]); err != nil {
+		return fmt.Errorf("make incarnation: %w", err)
+	}
+	l.incarnation, l.born = binary.BigEndian.Uint64(b[:]), l.Clock.Milli()
+	r.Set(schema.IdentityKey, schema.Identity{Version: schema.Version, Network: l.Network, Key: l.Self, Incarnation: l.incarnation}.Encode())
+	r.Set(schema.BornKey, schema.U64(uint64(l.born)))
+	return nil
+}
+
+// start adds a row for the new run to the change feed, so that each of its cursors names a row. It makes everything
+// durable before anything leaves the host.
+func (l *Loop) start() error {
+	l.Opened = l.Clock.Milli()
+	l.invitedJudged = l.Opened
+	l.counters.AgentTime = l.Opened
+	r := disk.NewRows()
+	if l.replaced {
+		if err := l.newIncarnation(r); err != nil {
+			return err
+		}
+	}
+	l.counters.AddFeed(r, l.run, nil)
+	mark := fingerprint(l.texts, l.Policy())
+	r.Set(schema.PolicyMarkKey, mark[:])
+	r.Set(schema.CountersKey, l.counters.Encode())
+	fault.Point("start.before-commit")
+	if err := l.DB.Commit(r); err != nil {
+		return err
+	}
+	fault.Point("start.after-commit")
+	if err := l.DB.Sync(); err != nil {
+		return err
+	}
+	fault.Point("start.after-sync")
+	l.reported.Store(l.counters.Feed)
+	l.stats.Store(l.newStats())
+	return nil
+}
+
+// loadRows reads an existing store.
+func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
+	l.incarnation, l.replaced = id.Incarnation, id.Key != l.Self
+	born, err := schema.Get(v, schema.BornKey)
+	if err != nil {
+		return err
+	}
+	l.born = int64(binary.BigEndian.Uint64(born))
+	l.counters, err = schema.ReadCounters(v)
+	if err != nil {
+		return err
+	}
+	if !fault.Planted("agent-time-back") {
+		l.Clock.Set(l.counters.AgentTime)
+	}
+	if err := l.loadPolicies(v); err != nil {
+		return err
+	}
+	if err := l.loadDAG(v); err != nil {
+		return err
+	}
+	if err := l.loadMissing(v); err != nil {
+		return err
+	}
+	if err := l.loadSegments(v); err != nil {
+		return err
+	}
+	return v.Scan([]byte{'t'}, nil, false, func(k, _ []byte) (bool, error) {
+		if len(k) == 25 {
+			l.wake = int64(binary.BigEndian.Uint64(k[1:]))
+		}
+		return false, nil
+	})
+}
+
+func (l *Loop) loadPolicies(v disk.View) error {
+	err := v.Scan([]byte{'p'}, nil, false, func(_, value []byte) (bool, error) {
+		p, err := acl.ParseSigned(append([]byte(nil), value...))
+		if err != nil {
+			return false, fmt.Errorf("%w: stored policy: %w", disk.ErrCorrupt, err)
+		}
+		// The policies of an admin that is no longer pinned do not count.
+		if _, ok := p.SignedBy(l.Network, l.Admins); ok {
+			l.texts = append(l.texts, p)
+		}
+		return true, nil
+	})
+	if err != nil {
+		return err
+	}
+	judged, _, err := v.Get(schema.PolicyMarkKey)
+	if err != nil {
+		return err
+	}
+	p, err := l.Judge(l.effective(l.texts), l.texts)
+	if err != nil {
+		return err
+	}
+	if mark := fingerprint(l.texts, p); !bytes.Equal(judged, mark[:]) {
+		// The pins in the config changed since the rows were judged, or a host came or went by an invitation.
+		l.counters.JudgeAnew()
+	}
+	if p != nil {
+		l.enforce(p)
+	}
+	return nil
+}
+
+// loadDAG reads the state of the chains.
+func (l *Loop) loadDAG(v disk.View) error {
+	d, err := schema.LoadChains(v)
+	if err != nil {
+		return err
+	}
+	for id := range d.Ends {
+		if d.Marks[id].Seq > 0 {
+			l.doubtful.Store(true)
+		}
+	}
+	l.publish(d)
+	return nil
+}
+
+// loadMissing reads what is missing: rows n name the slots, rows u the writes.
+func (l *Loop) loadMissing(v disk.View) error {
+	lacks := make(map[record.ID]int)
+	var slots []missing.Slot
+	err := v.Scan([]byte{'n'}, nil, true, func(k, _ []byte) (bool, error) { // descending: highest version first
+		sl, err := contents.NamedSlot(l.Chunks, v, k)
+		if err != nil {
+			return false, err
+		}
+		slots = append(slots, missingSlot(sl))
+		lacks[sl.Version.Write] = int(sl.Version.Index)
+		return true, nil
+	})
+	if err != nil {
+		return err
+	}
+	l.Wants.Load(slots)
+	return v.Scan([]byte{'u'}, nil, false, func(k, value []byte) (bool, error) {
+		if len(k) != 33 {
+			return false, fmt.Errorf("%w: row of an unready write", disk.ErrCorrupt)
+		}
+		u, err := missing.DecodeWrite(record.ID(k[1:]), value)
+		if err != nil {
+			return false, err
+		}
+		var lacking bool
+		u.WaitsFor, lacking = lacks[u.ID]
+		if !lacking { // when the agent stopped, the write was ready but postponed, or its wants were
+			l.unready.Postpone(u)
+		}
+		if !fault.Planted("forget-unready") {
+			l.unready.Add(u)
+		}
+		return true, nil
+	})
+}

@@ -1,0 +1,174 @@
+package apply
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"syncagent/acl"
+	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/record"
+)
+
+// policiesKept is how many policy texts are kept in addition to the one in force and those that revoke keys.
+const policiesKept = 10
+
+// PolicyTask takes a signed text.
+func PolicyTask(p *acl.Signed) *Task {
+	return NewTask(func(t *Turn) error { return t.takePolicy(p) })
+}
+
+// effective returns the text in force, or nil if there is none: the highest one that is not older than the floor. Older
+// texts are kept for their revoke lines.
+func (l *Loop) effective(texts []*acl.Signed) *acl.Signed {
+	in := acl.Effective(append(slices.Clone(texts), l.Floor))
+	if in == l.Floor { // no text is newer, but one may be the floor itself
+		for _, p := range texts {
+			if p.Serial == l.Floor.Serial && p.Hash == l.Floor.Hash {
+				return p
+			}
+		}
+		return nil
+	}
+	return in
+}
+
+// fingerprint returns a hash of a set of policy texts, and of the hosts that came by invitations, if there are any.
+func fingerprint(texts []*acl.Signed, in *acl.Policy) [32]byte {
+	var hashes [][]byte
+	for _, p := range texts {
+		hashes = append(hashes, p.Hash[:])
+	}
+	slices.SortFunc(hashes, bytes.Compare)
+	if judge := in.Judge(); judge != in.Hash() {
+		hashes = append(hashes, judge[:])
+	}
+	return sha256.Sum256(bytes.Join(hashes, nil))
+}
+
+// takePolicy keeps a text if it is new. With this turn the highest text comes into force: every read judges by it, and later turns
+// update the rows.
+func (t *Turn) takePolicy(p *acl.Signed) error {
+	l := t.loop
+	if i := slices.IndexFunc(l.texts, func(o *acl.Signed) bool { return o.Hash == p.Hash }); i >= 0 {
+		t.addSignatures(i, p)
+		return nil
+	}
+	before := l.effective(l.texts)
+	texts := append(slices.Clone(l.texts), p)
+	in := l.effective(texts)
+	kept := l.pruneTexts(texts, in, t.rows)
+	if !slices.Contains(kept, p) { // an old text, from a peer that does not know ours yet
+		return nil
+	}
+	if before != nil && before.Serial == p.Serial {
+		l.Alarm("policy-twins", fmt.Sprintf("two policies with serial %d exist; the one with the higher hash is in force; "+
+			"apply one with a higher serial", before.Serial))
+	} else if before != nil && in.Serial > before.Serial {
+		l.Alarm("policy-twins", "")
+	}
+	t.rows.Set(schema.PolicyKey(p.Serial, p.Hash), p.Encode())
+	t.rows.Set(schema.TakenKey(p.Hash), schema.U64(uint64(t.now)))
+	all := kept
+	if fault.Planted("forget-revocations") {
+		all = []*acl.Signed{in}
+	}
+	policy, err := l.Judge(in, all)
+	if err != nil {
+		return err
+	}
+	t.putInForce(policy, kept, false)
+	if in == nil {
+		t.refusal = fmt.Errorf("%w: serial %d is not above %d, which was in force when this host joined; put a higher `serial` line into the text", ErrPolicy,
+			p.Serial, l.Floor.Serial)
+	}
+	return nil
+}
+
+// putInForce puts a policy of these texts in force with this turn. The rows are judged by it later, unless they stay as they are.
+func (t *Turn) putInForce(p *acl.Policy, texts []*acl.Signed, stay bool) {
+	l, mark := t.loop, fingerprint(texts, p)
+	t.rows.Set(schema.PolicyMarkKey, mark[:])
+	if !stay {
+		l.rowsBy = l.judgesOfRows()
+		l.counters.Voided = t.now
+		l.counters.JudgeAnew()
+		t.rows.Set(schema.UnknownAuthorKey(nil), nil)
+	}
+	l.texts = texts
+	t.feed = append(t.feed, schema.FeedItem{Kind: schema.FeedPolicy})
+	t.then = func() {
+		l.enforce(p)
+		l.newPolicy()
+	}
+}
+
+// newPolicy reports that another policy is in force, or that there are new texts for others.
+func (l *Loop) newPolicy() {
+	if l.Callbacks.OnPolicy != nil {
+		l.Callbacks.OnPolicy()
+	}
+}
+
+// enforce puts a policy in force for readers and writers. If it asks for a newer format than this program knows, the
+// agent stops writing: others could read its writes, but it could not read theirs.
+func (l *Loop) enforce(p *acl.Policy) {
+	before := l.Policy().Format()
+	l.force.Store(&InForce{p, l.counters.Generation})
+	switch f := p.Format(); {
+	case f > record.LastFormat:
+		l.Alarm("old-version", fmt.Sprintf("the policy requires format %d; this agent supports up to %d, and writes nothing", f, record.LastFormat))
+	case before > record.LastFormat:
+		l.Alarm("old-version", "")
+	}
+}
+
+// addSignatures adds the signatures of other admins to a text that is kept already. If the first admin is unpinned, the
+// text remains valid by the second.
+func (t *Turn) addSignatures(i int, p *acl.Signed) {
+	l := t.loop
+	merged := *l.texts[i]
+	merged.Signatures = slices.Clone(merged.Signatures)
+	for _, sig := range p.Signatures {
+		one := merged
+		one.Signatures = []acl.Signature{sig}
+		_, good := one.SignedBy(l.Network, l.Admins)
+		if good && !slices.ContainsFunc(merged.Signatures, func(o acl.Signature) bool { return o.Admin == sig.Admin }) {
+			merged.Signatures = append(merged.Signatures, sig)
+		}
+	}
+	if len(merged.Signatures) == len(l.texts[i].Signatures) {
+		return
+	}
+	slices.SortFunc(merged.Signatures, func(a, b acl.Signature) int { return record.CompareKeys(a.Admin, b.Admin) })
+	t.rows.Set(schema.PolicyKey(merged.Serial, merged.Hash), merged.Encode())
+	l.texts = slices.Clone(l.texts)
+	l.texts[i] = &merged
+	t.then = l.newPolicy
+}
+
+// pruneTexts keeps the text in force, the last ten, and all that revoke a key, since a revocation is permanent.
+func (l *Loop) pruneTexts(texts []*acl.Signed, in *acl.Signed, r *disk.Rows) []*acl.Signed {
+	slices.SortFunc(texts, func(a, b *acl.Signed) int {
+		if a.Serial != b.Serial {
+			if a.Serial > b.Serial {
+				return -1
+			}
+			return 1
+		}
+		return bytes.Compare(b.Hash[:], a.Hash[:])
+	})
+	var kept []*acl.Signed
+	for i, p := range texts {
+		if p == in || i <= policiesKept || p.File.Revokes() {
+			kept = append(kept, p)
+			continue
+		}
+		r.Delete(schema.PolicyKey(p.Serial, p.Hash))
+		r.Delete(schema.TakenKey(p.Hash))
+	}
+	return kept
+}

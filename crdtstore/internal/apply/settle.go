@@ -1,0 +1,394 @@
+package apply
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/internal/missing"
+	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/internal/view"
+	"syncagent/crdtstore/record"
+)
+
+// settle finds the verdict on every touched path, and the writes that become ready by it, until nothing changes. A
+// write that becomes ready can raise what its paths show, which can settle slots of other writes below. Only writes
+// that wait at one of the paths are looked at: a path may have slots of thousands of writes, and each of those may have
+// a thousand paths.
+func (t *Turn) settle() error {
+	rules := t.rules()
+	var touched []record.Tag
+	for key, p := range t.paths {
+		if p.dirty {
+			touched = append(touched, key)
+		}
+	}
+	for len(touched) > 0 {
+		waiting := map[record.ID]*missing.Write{} // those that need no longer wait at their path
+		for _, key := range touched {
+			if err := t.judge(t.paths[key], rules); err != nil {
+				return err
+			}
+			for u := range t.loop.unready.At(key) {
+				if ok, err := t.slotSettled(u, rules); err != nil {
+					return err
+				} else if ok {
+					waiting[u.ID] = u
+				}
+			}
+		}
+		touched = touched[:0]
+		for _, id := range slices.SortedFunc(maps.Keys(waiting), compareIDs) {
+			u := waiting[id]
+			ready, err := t.settled(u, rules)
+			if err != nil {
+				return err
+			}
+			if !ready {
+				continue
+			}
+			cost, err := t.showCost(u)
+			if err != nil {
+				return err
+			}
+			if t.size > 0 && t.size+cost > txnBytes {
+				t.loop.unready.Postpone(u) // it does not fit into this turn
+				continue
+			}
+			t.size += cost
+			t.dropUnready(u)
+			for _, key := range u.Paths {
+				p, err := t.path(key, false)
+				if err != nil {
+					return err
+				}
+				if !p.dirty {
+					p.dirty = true
+					touched = append(touched, key)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// missingSlot returns a slot as one that lacks its entry, or chunks of its value.
+func missingSlot(s *view.Slot) missing.Slot {
+	m := missing.Slot{Want: record.Want{PathKey: s.PathKey(), Version: s.Version, Entry: s.Entry}, Tags: s.Tags, Author: s.Author}
+	if s.Chunked {
+		m.Chunks = s.Chunks
+	}
+	return m
+}
+
+// addUnready notes that something of a write is missing.
+func (t *Turn) addUnready(u *missing.Write) {
+	t.loop.unready.Add(u)
+	t.rows.Set(schema.UnreadyKey(u.ID), u.Encode())
+}
+
+// dropUnready notes that nothing of a write is missing, or that it is gone.
+func (t *Turn) dropUnready(u *missing.Write) {
+	t.loop.unready.Remove(u)
+	t.loop.Wants.Ready(u.ID)
+	t.rows.Delete(schema.UnreadyKey(u.ID))
+}
+
+func compareIDs(a, b record.ID) int { return bytes.Compare(a[:], b[:]) }
+
+// showCost estimates the bytes of rows that showing a whole write makes: view, feed, slots.
+func (t *Turn) showCost(u *missing.Write) (int, error) {
+	n := 0
+	for _, key := range u.Paths {
+		p, err := t.path(key, false)
+		if err != nil {
+			return 0, err
+		}
+		n += 500 + len(p.name())
+	}
+	return n, nil
+}
+
+// settled reports whether a write no longer waits for anything. It continues where the last call ended, and has to see
+// every slot before it returns true.
+func (t *Turn) settled(u *missing.Write, r *view.Rules) (bool, error) {
+	for range u.Paths {
+		ok, err := t.slotSettled(u, r)
+		if err != nil || !ok {
+			return false, err
+		}
+		t.loop.unready.WaitFor(u, (u.WaitsFor+1)%len(u.Paths))
+	}
+	return true, nil
+}
+
+// slotSettled reports whether the slot that a write waits for is settled.
+func (t *Turn) slotSettled(u *missing.Write, r *view.Rules) (bool, error) {
+	key, v := u.Path(), record.Version{HLC: u.HLC, Write: u.ID, Index: uint16(u.WaitsFor)}
+	p, s, err := t.slot(key, v)
+	if err != nil {
+		return false, err
+	}
+	if s == nil {
+		return false, fmt.Errorf("%w: slot %s of an unready write is missing", disk.ErrCorrupt, v)
+	}
+	if !p.judged { // a verdict from before the last write became ready is found again in the next round
+		if err := t.judge(p, r); err != nil {
+			return false, err
+		}
+	}
+	switch {
+	case r.Holds(s) || s.State == view.Void, !r.Reads(s), !r.Allowed(s):
+		return true, nil
+	case p.result.Shown != nil && p.result.Shown.Version.Compare(v) > 0:
+		return true, nil
+	}
+	if t.now-u.HLC.Milli() <= view.Horizon.Milliseconds() || t.now-u.Arrived <= 60_000 || !t.loop.Wants.Hopeless(key, v, t.now) {
+		return false, nil // its entry may still come
+	}
+	t.loop.Alarm("entry-lost", fmt.Sprintf("an entry of write %s-%s is lost on all agents; "+
+		"the rest of the write is shown without it", u.HLC, u.ID))
+	return true, nil
+}
+
+// finish turns the verdicts into rows: slots, view, wants, timers, feed, counters.
+func (t *Turn) finish() error {
+	if err := t.settle(); err != nil {
+		return err
+	}
+	touched := slices.SortedFunc(maps.Keys(t.paths), func(a, b record.Tag) int { return bytes.Compare(a[:], b[:]) })
+	for _, k := range touched {
+		if p := t.paths[k]; p.judged {
+			if err := t.finishPath(p); err != nil {
+				return err
+			}
+			if len(t.foreign) > 0 {
+				t.yield()
+			}
+		}
+	}
+	if err := t.writeFeed(); err != nil {
+		return err
+	}
+	t.loop.counters.AgentTime = t.now
+	t.rows.Set(schema.CountersKey, t.loop.counters.Encode())
+	return nil
+}
+
+func (t *Turn) finishPath(p *pathState) error {
+	shown := p.result.Shown
+	if shown != nil {
+		if err := shown.Load(t.read); err != nil {
+			return t.damaged(err)
+		}
+	}
+	path, err := t.nameOf(p)
+	if err != nil {
+		return err
+	}
+	for _, s := range p.result.Drops {
+		if err := t.dropEntry(s); err != nil {
+			return err
+		}
+	}
+	if shown != nil && shown.Expires != 0 && int64(shown.Expires) <= t.now && shown.State != view.Stub {
+		if err := t.expire(p, shown); err != nil {
+			return err
+		}
+	}
+	for _, s := range p.slots {
+		if !s.Changed {
+			continue
+		}
+		if s.Data == nil && (s.State == view.Held || s.State == view.Stub) {
+			return fmt.Errorf("%w: changed slot without its data", disk.ErrCorrupt) // only a bug leads here
+		}
+		t.rows.Set(schema.SlotKey(p.key, s.Version), s.Encode())
+		t.countChunks(p.key, s)
+		s.Changed = false
+	}
+	if t.want(p) {
+		t.lookAgain(t.now+1, p.key)
+	}
+	t.schedule(p)
+	if path == "" {
+		return nil
+	}
+	return t.show(p, path, shown)
+}
+
+// want updates the wants of a path to its verdict, as far as the transaction has room for their rows, and reports
+// whether some are left. It changes at least one, so that every path comes to an end.
+func (t *Turn) want(p *pathState) (left bool) {
+	const row = 100 // bytes
+	rows := t.rows.Len()
+	wanted := make([]missing.Slot, len(p.result.Wants))
+	for i, s := range p.result.Wants {
+		wanted[i] = missingSlot(s)
+	}
+	left = t.loop.Wants.Update(p.key, wanted, max(min(t.loop.Sizes.TurnRows-rows, (txnBytes-t.size)/row), 1), func(v record.Version, missing bool) {
+		if missing {
+			t.rows.Set(schema.WantKey(p.key, v), nil)
+		} else {
+			t.rows.Delete(schema.WantKey(p.key, v))
+		}
+	})
+	t.size += row * (t.rows.Len() - rows)
+	return left
+}
+
+// nameOf returns the path's name, or an empty string if no entry of it is held.
+func (t *Turn) nameOf(p *pathState) (string, error) {
+	if name := p.name(); name != "" {
+		return name, nil
+	}
+	for _, s := range p.slots {
+		if s.Has() {
+			if err := s.Load(t.read); err != nil {
+				return "", t.damaged(err)
+			}
+			return p.name(), nil
+		}
+	}
+	return "", nil
+}
+
+// damaged raises an alarm for an entry that cannot be read back. Unlike a read, a turn cannot continue without it.
+func (t *Turn) damaged(err error) error {
+	if errors.Is(err, disk.ErrCorrupt) {
+		t.loop.Alarm("corrupt", "a stored entry is damaged: "+err.Error())
+	}
+	return err
+}
+
+// expire replaces an expired entry by its stub.
+func (t *Turn) expire(p *pathState, s *view.Slot) error {
+	data, err := t.data(p, s)
+	if err != nil {
+		return err
+	}
+	e, _, _, err := view.ParseHeld(s.Entry, data)
+	if err != nil {
+		return fmt.Errorf("%w: %w", disk.ErrCorrupt, err)
+	}
+	if err := t.free(s, false); err != nil {
+		return err
+	}
+	s.State, s.Data, s.Changed = view.Stub, e.Stub(), true
+	s.Unchunk()
+	return nil
+}
+
+// data returns the bytes of a held entry.
+func (t *Turn) data(p *pathState, s *view.Slot) ([]byte, error) {
+	switch {
+	case s.Data != nil:
+		return s.Data, nil
+	case s.State == view.Elsewhere:
+		return t.read(s)
+	}
+	stored, err := schema.NeedSlot(t.view, p.key, s.Version)
+	if err != nil {
+		return nil, err
+	}
+	return stored.Data, nil
+}
+
+// schedule sets timers for the times at which the path must be judged again. What falls due or expires is exact to the
+// millisecond. What may be dropped is rounded to the hour, so that a busy path needs few rows.
+func (t *Turn) schedule(p *pathState) {
+	soonest := int64(0)
+	if s := p.result.Shown; s != nil && s.Expires != 0 && int64(s.Expires) > t.now {
+		soonest = int64(s.Expires)
+	}
+	sooner := func(ms int64) {
+		if soonest == 0 || ms < soonest {
+			soonest = ms
+		}
+	}
+	for _, ms := range p.result.Changes {
+		sooner(ms)
+	}
+	for _, ms := range p.result.Release {
+		if ms-t.now <= hour {
+			sooner(ms)
+			continue
+		}
+		t.lookAgain((ms/hour+1)*hour, p.key)
+	}
+	if soonest != 0 {
+		t.lookAgain(max(soonest, t.now+1), p.key)
+	}
+}
+
+// lookAgain makes a later turn judge a path again.
+func (t *Turn) lookAgain(ms int64, path record.Tag) {
+	t.rows.Set(schema.TimerKey(ms, path), nil)
+	t.loop.wakeAt(ms)
+}
+
+// shownBefore reads the view row of a path, as it was before the turn.
+func (t *Turn) shownBefore(p *pathState, path string) (r schema.Shown, there bool, err error) {
+	if p.isNew {
+		return r, false, nil
+	}
+	value, there, err := t.view.Get(schema.ShownKey(path))
+	if err != nil || !there {
+		return r, false, err
+	}
+	r, err = schema.DecodeShown(value)
+	return r, true, err
+}
+
+// show updates the view row of a path to what is shown, and with it digest, count and feed.
+func (t *Turn) show(p *pathState, path string, shown *view.Slot) error {
+	old, had, err := t.shownBefore(p, path)
+	if err != nil {
+		return err
+	}
+	var now schema.Shown
+	if shown != nil {
+		now = schema.Shown{Version: shown.Version, Visible: shown.Visible(t.now)}
+	}
+	if now == old || fault.Planted("hlc-only") && had && now.Version.HLC == old.Version.HLC {
+		return nil
+	}
+	c := &t.loop.counters
+	if old.Visible {
+		entry, err := t.entryOf(p, old.Version)
+		if err != nil {
+			return err
+		}
+		if !fault.Planted("digest-drift") {
+			c.ViewDigest = schema.SubDigest(c.ViewDigest, schema.DigestTerm(path, old.Version, entry))
+		}
+		c.Entries--
+	}
+	if now.Visible {
+		c.ViewDigest = schema.AddDigest(c.ViewDigest, schema.DigestTerm(path, now.Version, shown.Entry))
+		c.Entries++
+	}
+	if shown == nil {
+		t.rows.Delete(schema.ShownKey(path))
+		t.feed = append(t.feed, schema.FeedItem{Kind: schema.FeedGone, Path: path}) // after a delete, too: a slow watch may not have read it
+		return nil
+	}
+	t.rows.Set(schema.ShownKey(path), now.Encode())
+	t.feed = append(t.feed, schema.FeedItem{Kind: schema.FeedShown, Key: p.key, Version: now.Version, Path: path})
+	return nil
+}
+
+func (t *Turn) entryOf(p *pathState, v record.Version) (record.ID, error) {
+	if s := p.find(v); s != nil {
+		return s.Entry, nil
+	}
+	s, err := schema.NeedSlot(t.view, p.key, v)
+	if err != nil {
+		return record.ID{}, err
+	}
+	return s.Entry, nil
+}

@@ -1,0 +1,178 @@
+// Package compact compacts the log. An agent publishes the writes that are still needed in a new chain and marks the old chains as
+// replaced (renew.go). Every agent that receives the marks drops those chains (sweep.go). compact.go says when.
+//
+// The long reads happen in the caller's goroutine. The apply loop makes the changes, in short turns with pauses between them, so a
+// compaction may take minutes and delays no write for long.
+package compact
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/chain"
+	"syncagent/crdtstore/record"
+	"syncagent/sync/pause"
+)
+
+const (
+	// weighEvery is how often it reads all its chains for that, unless it wrote much.
+	weighEvery = 24 * time.Hour
+	// historyKept is how many bytes of writes that no longer count all members together may keep.
+	historyKept = 32 << 20
+	// chainsKept is how many own chains there may be: each run of an agent begins one.
+	chainsKept = 8
+	// paceOf is the share of its time that the apply loop spends on history at most: one part in so many.
+	paceOf = 4
+)
+
+// ErrStays is the reason why nothing can be replaced now. What it wraps says more.
+var ErrStays = errors.New("history stays for now")
+
+// History is what this agent's own writes weigh on every host.
+type History struct {
+	Weighed time.Time // by agent time; zero: not yet
+	Bytes   int64     // of its blocks, as they were weighed
+	Needed  int64     // of the writes in them that still count
+	Stays   string    // why the others cannot go; empty: they go as soon as they are too many
+}
+
+// Compactor compacts the chains of one store. Needed, Renew and Sweep are the steps of Compact; all other methods are safe for
+// concurrent use.
+type Compactor struct {
+	loop     *apply.Loop
+	peers    peers
+	caughtUp atomic.Int64            // agent time at which the last complete sync began, Unix milliseconds
+	weight   atomic.Pointer[History] // of the own chains
+
+	compacting sync.Mutex
+	swept      map[chain.ID]uint64 // the last replaced block of chains of which no such block is here; compacting guards it
+}
+
+// New returns the compactor of a loop's store.
+func New(loop *apply.Loop) (*Compactor, error) {
+	c := &Compactor{loop: loop, swept: make(map[chain.ID]uint64)}
+	v := loop.DB.View()
+	defer v.Close()
+	return c, c.peers.load(v)
+}
+
+// Last returns what was found last.
+func (c *Compactor) Last() History {
+	if h := c.weight.Load(); h != nil {
+		return *h
+	}
+	return History{}
+}
+
+// Weigh looks through the own chains, until ctx ends.
+func (c *Compactor) Weigh(ctx context.Context) (History, error) {
+	c.compacting.Lock()
+	defer c.compacting.Unlock()
+	needed, err := c.Needed(ctx)
+	if err != nil {
+		return History{}, err
+	}
+	return c.weigh(ctx, needed)
+}
+
+// Compact replaces the own chains if that frees enough or, with now set, anything. Then it drops all that is replaced, and returns
+// the bytes of blocks that went. If only the own chains must stay, the error wraps ErrStays.
+func (c *Compactor) Compact(ctx context.Context, now bool) (dropped int64, err error) {
+	c.compacting.Lock()
+	defer c.compacting.Unlock()
+	do := c.paced(ctx)
+	if err := do(c.peers.store); err != nil {
+		return 0, err
+	}
+	var stays error
+	if now || c.weighAgain() {
+		stays = c.replace(ctx, do, now)
+		if stays != nil && !errors.Is(stays, ErrStays) {
+			return 0, stays
+		}
+	}
+	dropped, err = c.Sweep(do)
+	if err != nil {
+		return dropped, err
+	}
+	if dropped > historyKept/4 || now && dropped > 0 {
+		err = c.loop.DB.Reclaim(ctx)
+	}
+	return dropped, cmp.Or(err, stays)
+}
+
+// replace replaces the own chains, if that frees enough or, with now set, anything.
+func (c *Compactor) replace(ctx context.Context, do Run, now bool) error {
+	needed, err := c.Needed(ctx)
+	if err != nil {
+		return err
+	}
+	h, err := c.weigh(ctx, needed)
+	if err != nil || now && h.Bytes == h.Needed || !now && !c.weighsTooMuch(h) {
+		return err
+	}
+	if err := c.Renew(do, needed); err != nil {
+		h.Stays = err.Error()
+		c.weight.Store(&h)
+		return err
+	}
+	c.weight.Store(&History{Weighed: h.Weighed, Bytes: h.Needed, Needed: h.Needed})
+	return nil
+}
+
+// weighAgain reports whether to look through the own chains, which takes a while.
+func (c *Compactor) weighAgain() bool {
+	return c.loop.Clock.Time().Sub(c.Last().Weighed) > weighEvery || c.loop.Made.Load() > c.historyShare()
+}
+
+// historyShare is how many bytes of writes that no longer count this agent may keep.
+func (c *Compactor) historyShare() int64 {
+	return historyKept / int64(max(1, len(c.loop.Policy().Members())))
+}
+
+// weigh adds up the own chains. It ends with ctx.
+func (c *Compactor) weigh(ctx context.Context, needed *Needed) (History, error) {
+	h := History{Weighed: c.loop.Clock.Time()}
+	c.loop.Made.Store(0)
+	v := c.loop.DB.View()
+	defer v.Close()
+	err := c.eachOwn(v, c.ownChains(c.loop.Chains.Load()), func(w *record.Write) error {
+		h.Bytes += int64(w.Size())
+		if needed.has(shortID(w.ID())) {
+			h.Needed += int64(w.Size())
+		}
+		return ctx.Err()
+	})
+	if err == nil {
+		c.weight.Store(&h)
+	}
+	return h, err
+}
+
+// weighsTooMuch reports whether to replace the own chains: that frees more than half of what stays, and more than this
+// agent's share; or there are many chains.
+func (c *Compactor) weighsTooMuch(h History) bool {
+	free := h.Bytes - h.Needed
+	return free > h.Needed/2 && free > c.historyShare() || len(c.ownChains(c.loop.Chains.Load())) > chainsKept
+}
+
+// paced returns a Run that leaves the apply loop most of its time.
+func (c *Compactor) paced(ctx context.Context) Run {
+	return func(do func(*apply.Turn) error) error {
+		var took time.Duration
+		err := c.loop.RunTask(ctx, func(t *apply.Turn) error {
+			began := time.Now()
+			defer func() { took = time.Since(began) }()
+			return do(t)
+		})
+		if err == nil && !pause.For(ctx, (paceOf-1)*took) {
+			err = ctx.Err()
+		}
+		return err
+	}
+}

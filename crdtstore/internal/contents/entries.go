@@ -1,0 +1,78 @@
+// Package contents reads the entry of a slot wherever it lies: in the slot's row, or in a segment. A segment is a file with the
+// entries of large writes, and never changes:
+//
+//	segment = (size(u32) entry)*
+//
+// All reads wait for the disk. Unless a function says otherwise, the caller checks the bytes against the ID of the entry.
+package contents
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"syscall"
+
+	"syncagent/crdtstore/chunks"
+	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/internal/view"
+	"syncagent/crdtstore/record"
+)
+
+// SegmentRef names the file of a segment. No chunk has such a path key, which is a hash.
+func SegmentRef(number uint64) (ref chunks.Ref) {
+	binary.BigEndian.PutUint64(ref.ID[:], number)
+	return ref
+}
+
+// Entry returns the bytes that are held for a slot, or nil. Those from a segment are unchecked.
+func Entry(files *chunks.Store, v disk.View, sl *view.Slot) ([]byte, error) {
+	switch {
+	case sl.State == view.Elsewhere && sl.At.Segment == 0:
+		return schema.Get(v, schema.EntryKey(sl.Entry))
+	case sl.State == view.Elsewhere:
+		return ReadAt(files, sl.At)
+	case sl.Has():
+		return sl.Data, nil
+	}
+	return nil, nil
+}
+
+// ReadAt returns the bytes at a place, unchecked.
+func ReadAt(files *chunks.Store, at view.Place) ([]byte, error) {
+	data := make([]byte, at.Size)
+	_, err := files.ReadAt(SegmentRef(at.Segment), data, int64(at.At))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.EOF) || errors.Is(err, syscall.EIO) {
+		return nil, fmt.Errorf("%w: segment %s in data_dir/chunks: %w", disk.ErrCorrupt, SegmentRef(at.Segment).ID, err)
+	}
+	return data, err
+}
+
+// Reader returns Entry for a view.
+func Reader(files *chunks.Store, v disk.View) view.Reader {
+	return func(sl *view.Slot) ([]byte, error) { return Entry(files, v, sl) }
+}
+
+// NamedSlot reads the slot that a row k or n names.
+func NamedSlot(files *chunks.Store, v disk.View, k []byte) (*view.Slot, error) {
+	path, version, ok := schema.ParseSlotKey(k)
+	if !ok {
+		return nil, fmt.Errorf("%w: row %q that names a slot", disk.ErrCorrupt, k[:1])
+	}
+	return LoadSlot(files, v, path, version)
+}
+
+// LoadSlot reads a slot that has its entry.
+func LoadSlot(files *chunks.Store, v disk.View, key record.Tag, version record.Version) (*view.Slot, error) {
+	value, err := schema.Get(v, schema.SlotKey(key, version))
+	if err != nil {
+		return nil, err
+	}
+	sl, err := view.Decode(key, version, value)
+	if err != nil {
+		return nil, err
+	}
+	return sl, sl.Load(Reader(files, v))
+}

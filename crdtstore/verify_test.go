@@ -1,0 +1,77 @@
+package crdtstore
+
+import (
+	"bytes"
+	"context"
+	"testing"
+
+	"syncagent/crdtstore/record"
+)
+
+func (nd *node) verified(lost int) {
+	nd.t.Helper()
+	if got, err := nd.verifyChunks(context.Background()); got != lost || err != nil {
+		nd.t.Errorf("%s: it finds %d lost chunks, want %d: %v", nd.name, got, lost, err)
+	}
+	nd.tended()
+}
+
+// TestVerifyFindsDamagedChunks holds that a chunk which rots unread is found and fetched again, and that a value which
+// nobody can give back is an alarm until it is put anew.
+func TestVerifyFindsDamagedChunks(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	value := largeValue(7, 3*record.ChunkSize)
+	a.putLarge("/p/x", value)
+	meet(a, b)
+	b.fetchChunks(a)
+	b.verified(0)
+	if b.alarmed("corrupt") || b.alarmed("value-lost") {
+		t.Error("alarms, and nothing is wrong")
+	}
+	ref := b.disk.chunks.refs()[1]
+	b.disk.chunks.files[ref][7] ^= 1
+	b.verified(1)
+	if !b.alarmed("corrupt") || b.alarmed("value-lost") {
+		t.Errorf("alarms of one damaged chunk: %v", b.alarms)
+	}
+	if got := b.fetchChunks(a); got != 1 || b.get("/p/x") != value {
+		t.Errorf("%d chunks were fetched again", got)
+	}
+	b.verified(0)
+	// Now both lose it.
+	good := bytes.Clone(a.disk.chunks.files[ref])
+	a.disk.chunks.files[ref][7] ^= 1
+	b.disk.chunks.files[ref][7] ^= 1
+	a.verified(1)
+	b.verified(1)
+	if got := b.fetchChunks(a); got != 0 {
+		t.Errorf("%d chunks were fetched from who lost them, too", got)
+	}
+	b.verified(1)
+	if !b.alarmed("value-lost") {
+		t.Error("nobody has it, and there is no alarm")
+	}
+	b.stop()
+	b = n.start("b", b.disk)
+	if !b.alarmed("value-lost") {
+		t.Error("no alarm after a restart")
+	}
+	a.disk.chunks.files[ref] = good
+	b.fetchChunks(a)
+	if b.alarmed("value-lost") || b.get("/p/x") != value {
+		t.Error("a gave it back, and the alarm stays, or the value is not read")
+	}
+	a.disk.chunks.files[ref][7] ^= 1
+	b.disk.chunks.files[ref][7] ^= 1
+	a.verified(1)
+	b.verified(1)
+	b.verified(1)
+	a.putLarge("/p/x", value)
+	meet(a, b)
+	b.fetchChunks(a)
+	b.verified(0)
+	if b.alarmed("value-lost") || b.get("/p/x") != value {
+		t.Error("it was put anew, and the alarm stays, or the value is not read")
+	}
+}
