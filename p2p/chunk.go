@@ -15,12 +15,11 @@ import (
 
 const chunkPeers = 4 // asked at the same time
 
-// chunkFetches asks one peer for chunks whenever its bell rings.
+// chunkFetches asks one peer for chunks whenever its signal is notified.
 func (n *Node) chunkFetches(ctx context.Context, s *session) {
-	for rung(ctx, s.chunkBell) {
+	for s.chunkSignal.wait(ctx) {
 		err := n.chunkPeers.Do(ctx, func() error { return n.fetchChunks(ctx, s) })
 		if err != nil && ctx.Err() == nil {
-			n.blame(s, err)
 			n.log.Debug("chunks not fetched", "peer", s.id, "err", err)
 		}
 	}
@@ -89,7 +88,7 @@ func (n *Node) takeChunk(ctx context.Context, s *session, want record.ChunkWant,
 	}
 	for _, other := range n.members() { // the replica asks this one again only after a while
 		if other != s {
-			ring(other.chunkBell)
+			other.chunkSignal.notify()
 		}
 	}
 	return nil

@@ -46,14 +46,14 @@ func TestFetchOfChunksGoesOn(t *testing.T) {
 // TestChunkThatAPeerLacksIsAskedOfOthers: if the first peer does not have a chunk yet, the others are asked at once, and not
 // only at the next look at all wants.
 func TestChunkThatAPeerLacksIsAskedOfOthers(t *testing.T) {
-	asked, other := &session{id: "asked", role: member, chunkBell: make(chan struct{}, 1)},
-		&session{id: "other", role: member, chunkBell: make(chan struct{}, 1)}
+	asked, other := &session{id: "asked", role: member, chunkSignal: newSignal()},
+		&session{id: "other", role: member, chunkSignal: newSignal()}
 	n := &Node{replica: newFake(testKey(t), nil), sessions: map[peer.ID]*session{asked.id: asked, other.id: other}}
 	if err := n.takeChunk(t.Context(), asked, record.ChunkWant{}, record.Answer{Status: record.NotHere}); err != nil {
 		t.Fatal(err)
 	}
-	if len(other.chunkBell) != 1 || len(asked.chunkBell) != 0 {
-		t.Errorf("bells rung: %d of the other, %d of who lacks it", len(other.chunkBell), len(asked.chunkBell))
+	if len(other.chunkSignal) != 1 || len(asked.chunkSignal) != 0 {
+		t.Errorf("notifications: %d of the other, %d of who lacks it", len(other.chunkSignal), len(asked.chunkSignal))
 	}
 }
 

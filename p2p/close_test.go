@@ -123,7 +123,7 @@ func TestMemberRemovedWhileConnected(t *testing.T) {
 // swapping reports whether a policy is on its way, or will be soon.
 func swapping(h *agent) bool {
 	for _, s := range h.node.members() {
-		if len(s.policyBell) > 0 {
+		if len(s.policySignal) > 0 {
 			return true
 		}
 	}

@@ -197,7 +197,6 @@ func (n *Node) Compare(ctx context.Context, peer record.PublicKey) (c Comparison
 		return c, err
 	}
 	defer func() { done(err) }()
-	defer func() { n.blame(s, err) }()
 	if err := f.write(frameCompare, nil); err != nil {
 		return c, err
 	}

@@ -94,7 +94,7 @@ func (n *Node) dialLoop(ctx context.Context) error {
 			return ctx.Err()
 		case r := <-results:
 			n.noteDial(d, r)
-		case <-n.dialBell:
+		case <-n.dialSignal:
 		case <-timer.C:
 		}
 		soonest := time.Now().Add(dialLookEach)
@@ -358,11 +358,11 @@ func (n *Node) recordsFor(to peer.ID) [][]byte {
 
 // forwardRecord sends an address record that is new to us to the connected members.
 func (n *Node) forwardRecord(signed []byte, from peer.ID) {
-	ring(n.bookBell)
-	ring(n.dialBell)
+	n.bookSignal.notify()
+	n.dialSignal.notify()
 	for _, s := range n.members() {
 		if s.id != from {
-			s.addRecord(signed)
+			s.records.put(signed, len(signed))
 		}
 	}
 }
@@ -383,8 +383,8 @@ func (n *Node) noteRecords(from peer.ID, payload []byte) error {
 			case isNew && id == from:
 				n.forwardRecord(signed, from)
 			case isNew:
-				ring(n.bookBell)
-				ring(n.dialBell)
+				n.bookSignal.notify()
+				n.dialSignal.notify()
 			}
 		}
 	}

@@ -47,25 +47,25 @@ func (n *Node) noteView(s *session, payload []byte) error {
 	}
 	differs := ours.Policy == theirs.Policy && ours.View != theirs.View && rights.SameReads(n.self, s.key)
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	switch {
 	case !differs:
 		s.differsSince = time.Time{}
 	case s.differsSince.IsZero():
 		s.differsSince = time.Now()
 	}
-	s.mu.Unlock()
-	n.reportDiverged()
+	s.viewDiverged = differs && time.Since(s.differsSince) >= viewLasts+2*n.skew(s).Abs()
 	return nil
 }
 
-// reportDiverged raises or ends the alarm about members that have diverged from this one.
-func (n *Node) reportDiverged() {
+// divergence returns the message of the alarm about members that have diverged from this one, or "" if none has.
+func (n *Node) divergence() string {
 	rights := n.replica.Rights()
 	var found []string
 	for _, s := range n.members() {
 		s.mu.Lock()
 		blocks := s.sameRounds >= sameRounds && !fault.Planted("diverge-silently")
-		view := !s.differsSince.IsZero() && time.Since(s.differsSince) >= viewLasts+2*n.skew(s).Abs()
+		view := s.viewDiverged
 		s.mu.Unlock()
 		switch {
 		case blocks:
@@ -74,20 +74,8 @@ func (n *Node) reportDiverged() {
 			found = append(found, nameOf(rights, s.key)+" shows other values, although blocks, policy and rights are the same")
 		}
 	}
-	n.mu.Lock()
-	known := n.diverged
-	n.diverged = len(found)
-	n.mu.Unlock()
-	if len(found) > 0 || known > 0 {
-		n.o.Alarm(AlarmDiverged, strings.Join(found, "; "))
-	}
-}
-
-// hasDiverged reports whether the alarm is raised.
-func (n *Node) hasDiverged() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.diverged > 0
+	slices.Sort(found)
+	return strings.Join(found, "; ")
 }
 
 // nameOf returns the alias of a member, or else its key.

@@ -65,7 +65,7 @@ func TestDivergenceIsReported(t *testing.T) {
 				s.differsSince = s.differsSince.Add(-viewLasts)
 			}
 			s.mu.Unlock()
-			ring(s.hintBell)
+			s.hintSignal.notify()
 		}
 	}
 	both := func(raised bool) func() bool {

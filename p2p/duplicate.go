@@ -4,8 +4,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"syncagent/crdtstore/record"
 )
 
 // A gossip message whose blocks everybody has is a duplicate. It costs each agent that receives it a hash and a parse, and as
@@ -28,13 +26,4 @@ func (n *Node) duplicate(g *gossip, from peer.ID) (duplicate, blame bool) {
 	}
 	lacks, err := n.replica.Unknown(seen.unknown)
 	return len(lacks) == 0 && err == nil, seen.repeated+len(seen.unknown) == len(g.blocks)
-}
-
-// noteDelivered notes blocks that a push or a sync brought.
-func (n *Node) noteDelivered(parcels []record.Parcel) {
-	for _, p := range parcels {
-		if p.Block != nil {
-			n.seen.delivered(record.DigestOf(p.Block))
-		}
-	}
 }

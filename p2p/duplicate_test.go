@@ -59,16 +59,19 @@ func TestDuplicate(t *testing.T) {
 	seen := a.node.seen
 	old := block(a.put([]byte("v"), "/old").Block)
 	pushed := a.put([]byte("v"), "/pushed")
-	a.node.noteDelivered([]record.Parcel{{Block: pushed.Block}})
+	push := compress(appendParcel(nil, record.Parcel{Block: pushed.Block}))
+	if _, err := a.node.readParcels(t.Context(), a.node.members()[0], push); err != nil {
+		t.Fatal(err)
+	}
 	own := a.put([]byte("v"), "/own")
 	a.node.Publish(own)
 	unknown := block(newFake(a.key, &fakePolicy{}).put([]byte("v"), "/unknown").Block)
 	relayed := block(a.put([]byte("v"), "/relayed").Block)
-	seen.gossiped(relayed.Digest, "b")
+	seen.add(relayed.Digest, "b")
 	first := block(a.put([]byte("v"), "/first").Block)
-	seen.gossiped(first.Digest, "b")
+	seen.add(first.Digest, "b")
 	both := block(a.put([]byte("v"), "/both").Block)
-	seen.gossiped(both.Digest, "b")
+	seen.add(both.Digest, "b")
 	for _, c := range []struct {
 		name             string
 		from             peer.ID
@@ -92,7 +95,7 @@ func TestDuplicate(t *testing.T) {
 		}
 	}
 	for i := range maxSeen { // so many that those of the last seconds are not all remembered
-		seen.delivered(record.DigestOf([]byte{byte(i), byte(i >> 8)}))
+		seen.add(record.DigestOf([]byte{byte(i), byte(i >> 8)}), "")
 	}
 	if duplicate, _ := a.node.duplicate(&gossip{blocks: []*record.Block{old}}, "b"); duplicate {
 		t.Error("a block that may have come a moment ago is not relayed")

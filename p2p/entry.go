@@ -14,7 +14,7 @@ import (
 
 const (
 	gossipGrace   = 200 * time.Millisecond // for entries that come unasked: pushed, or in the message
-	fetchEvery    = time.Second            // look for wants again, whether or not a bell rang
+	fetchEvery    = time.Second            // look for wants again, also without a notification
 	fetchRetryMin = time.Second            // back-off after a peer had none of the entries
 	fetchRetryMax = 5 * time.Second
 	wantsAtOnce   = 128
@@ -36,23 +36,23 @@ func (n *Node) wantsLoop(ctx context.Context) error {
 			if _, settled := n.replica.View(); settled {
 				continue
 			}
-		case <-n.wantsBell:
+		case <-n.wantsSignal:
 			for _, s := range n.publishers() {
-				ring(s.chunkBell) // chunks never come unasked
+				s.chunkSignal.notify() // chunks never come unasked
 			}
 			if !pause.For(ctx, gossipGrace) {
 				return ctx.Err()
 			}
 			for _, s := range n.publishers() {
-				ring(s.fetchBell)
+				s.fetchSignal.notify()
 			}
 			if !pause.For(ctx, originHeadway) {
 				return ctx.Err()
 			}
 		}
 		for _, s := range n.members() {
-			ring(s.fetchBell)
-			ring(s.chunkBell)
+			s.fetchSignal.notify()
+			s.chunkSignal.notify()
 		}
 	}
 }
@@ -66,13 +66,13 @@ func (n *Node) publishers() []*session {
 	})
 }
 
-// fetches asks one peer for entries whenever its bell rings.
+// fetches asks one peer for entries whenever its signal is notified.
 func (n *Node) fetches(ctx context.Context, s *session) {
-	for rung(ctx, s.fetchBell) {
+	for s.fetchSignal.wait(ctx) {
 		s.mu.Lock()
 		early := time.Until(s.fetchRetry.after)
 		s.mu.Unlock()
-		if early > 0 && !pause.For(ctx, early) { // not skipped: the bell may have rung for wants that came since
+		if early > 0 && !pause.For(ctx, early) { // not skipped: the notification may be for wants that came since
 			return
 		}
 		found, asked, err := n.fetch(ctx, s)
@@ -80,7 +80,6 @@ func (n *Node) fetches(ctx context.Context, s *session) {
 			return
 		}
 		if err != nil {
-			n.blame(s, err)
 			n.log.Debug("entries not fetched", "peer", s.id, "err", err)
 		}
 		s.mu.Lock()
@@ -192,18 +191,13 @@ func (n *Node) answer(ctx context.Context, s *session, f *frames, payload []byte
 
 // takePush hands a fresh block and its entries, or entries alone, to the replica.
 func (n *Node) takePush(ctx context.Context, s *session, payload []byte) error {
-	raw, err := n.unpack(ctx, s, payload)
-	if err != nil {
-		return err
-	}
-	parcels, err := parseParcels(raw)
+	parcels, err := n.readParcels(ctx, s, payload)
 	if err != nil {
 		return err
 	}
 	s.mu.Lock()
 	s.lastFresh = time.Now()
 	s.mu.Unlock()
-	n.noteDelivered(parcels)
 	return n.ingestFresh(ctx, s, s, false, parcels)
 }
 

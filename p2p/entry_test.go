@@ -92,12 +92,12 @@ func (r askedReplica) Wants(peer record.PublicKey, limit int) []record.Want {
 	return r.fakeReplica.Wants(peer, limit)
 }
 
-func TestBellDuringBackOffIsNotLost(t *testing.T) {
+func TestNotificationDuringBackOffIsNotLost(t *testing.T) {
 	r := askedReplica{newFake(testKey(t), nil), make(chan struct{}, 1)}
 	n := &Node{replica: r}
-	s := &session{fetchBell: make(chan struct{}, 1)}
+	s := &session{fetchSignal: newSignal()}
 	s.fetchRetry.after = time.Now().Add(50 * time.Millisecond)
-	ring(s.fetchBell)
+	s.fetchSignal.notify()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	go n.fetches(ctx, s)

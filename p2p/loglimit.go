@@ -10,31 +10,23 @@ import (
 
 const maxLogLimited = 1024 // peers and subjects that are remembered
 
-// logSubject is what a log line about a peer says.
-type logSubject int
+// logSubject is what a log line about a peer says, and how often it is logged for one peer.
+type logSubject struct {
+	about string
+	every time.Duration
+}
 
-const (
-	aboutAdmission logSubject = iota // why it is not connected
-	aboutHangUp                      // that it closes connections at once
-	aboutOrigins                     // that blocks from it are left out
-	aboutPolicy                      // that a policy from it is refused
+var (
+	aboutAdmission = logSubject{"why it is not connected", 10 * time.Minute}
+	aboutHangUp    = logSubject{"it closes connections at once", time.Hour} // there is an alarm, too
+	aboutOrigins   = logSubject{"blocks from it are left out", time.Minute}
+	aboutPolicy    = logSubject{"a policy from it is refused", time.Minute}
 )
 
 // logLimiter keeps what peers do from filling the log. It is safe for concurrent use.
 type logLimiter struct {
 	mu   sync.Mutex
 	last map[logLine]time.Time
-}
-
-// every is how often a line is logged for a peer.
-func (s logSubject) every() time.Duration {
-	switch s {
-	case aboutHangUp:
-		return time.Hour // there is an alarm, too
-	case aboutAdmission:
-		return 10 * time.Minute
-	}
-	return time.Minute
 }
 
 type logLine struct {
@@ -50,10 +42,10 @@ func (l *logLimiter) allow(about logSubject, p peer.ID) bool {
 	line := logLine{about, p}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if last, known := l.last[line]; known && now.Sub(last) < about.every() {
+	if last, known := l.last[line]; known && now.Sub(last) < about.every {
 		return false
 	}
-	maps.DeleteFunc(l.last, func(l logLine, t time.Time) bool { return now.Sub(t) >= l.about.every() })
+	maps.DeleteFunc(l.last, func(l logLine, t time.Time) bool { return now.Sub(t) >= l.about.every })
 	if len(l.last) >= maxLogLimited {
 		return false
 	}

@@ -4,7 +4,7 @@ import "sync"
 
 // mailbox is a bounded queue whose reader takes all items at once. A full one refuses items: a sync brings what is lost.
 type mailbox[T any] struct {
-	bell     chan struct{} // rings when an item was added
+	ready    signal // notified when an item was added
 	maxItems int
 	maxBytes int
 
@@ -14,7 +14,7 @@ type mailbox[T any] struct {
 }
 
 func newMailbox[T any](maxItems, maxBytes int) *mailbox[T] {
-	return &mailbox[T]{bell: make(chan struct{}, 1), maxItems: maxItems, maxBytes: maxBytes}
+	return &mailbox[T]{ready: newSignal(), maxItems: maxItems, maxBytes: maxBytes}
 }
 
 // put adds an item of so many bytes. It returns false if the mailbox is full.
@@ -26,7 +26,7 @@ func (m *mailbox[T]) put(item T, bytes int) bool {
 	}
 	m.items = append(m.items, item)
 	m.bytes += bytes
-	ring(m.bell)
+	m.ready.notify()
 	return true
 }
 

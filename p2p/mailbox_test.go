@@ -14,7 +14,7 @@ func TestMailbox(t *testing.T) {
 			t.Errorf("item %d: %v", i, ok)
 		}
 	}
-	<-m.bell
+	<-m.ready
 	if got := m.take(); len(got) != 3 || got[0] != 0 || got[1] != 2 || got[2] != 4 {
 		t.Errorf("took %v", got)
 	}

@@ -103,18 +103,18 @@ type Node struct {
 	relayed  *noise.Transport   // secures questions that go over others
 	searches singleflight.Group // for far: one at a time
 
-	dialBell    chan struct{}    // a peer may have to be dialled
-	bookBell    chan struct{}    // an address is new
-	policyBell  chan struct{}    // roles and policies have to be looked at
-	reconciling sync.Mutex       // held while that is done
-	swapping    limits.Semaphore // held while policies are swapped with a member that has others
-	syncBell    chan struct{}    // a session may need a sync
-	comparing   chan struct{}    // holds a token while one goroutine goes over all entries for a comparison
-	wantsBell   chan struct{}    // the replica wants entries or chunks
-	chunkPeers  limits.Semaphore // held for each peer that is asked for chunks
-	received    atomic.Int64     // bytes of frames and messages
-	changed     atomic.Int64     // uptime when the replica got its last block
-	past        pastDigests
+	dialSignal   signal           // a peer may have to be dialled
+	bookSignal   signal           // an address is new
+	policySignal signal           // roles and policies have to be looked at
+	reconciling  sync.Mutex       // held while that is done
+	swapping     limits.Semaphore // held while policies are swapped with a member that has others
+	syncSignal   signal           // a session may need a sync
+	comparing    chan struct{}    // holds a token while one goroutine goes over all entries for a comparison
+	wantsSignal  signal           // the replica wants entries or chunks
+	chunkPeers   limits.Semaphore // held for each peer that is asked for chunks
+	received     atomic.Int64     // bytes of frames and messages
+	changed      atomic.Int64     // uptime when the replica got its last block
+	past         pastDigests
 
 	policyChanges atomic.Int64
 	textsNow      atomic.Pointer[textsDigest]
@@ -125,7 +125,6 @@ type Node struct {
 	far      map[record.PublicKey]*session // members that are reached over others, each with a session for questions
 	searched time.Time                     // when they were looked for
 	removing map[peer.ID]bool              // they are being sent why they are no members any more
-	diverged int                           // members that differ without a reason
 	needed   map[record.PublicKey]int      // peers that callers wait for, and how many do
 	running  bool
 	closed   bool
@@ -166,8 +165,8 @@ func New(o Options) (*Node, error) {
 	n := &Node{
 		o: o, log: o.Log, self: record.KeyOf(o.Key), lines: newLogLimiter(),
 		outbox: newMailbox[Outgoing](maxOutbox, maxOutboxBytes), seen: newSeenBlocks(), waiting: newWaitingHosts(),
-		dialBell: make(chan struct{}, 1), bookBell: make(chan struct{}, 1), policyBell: make(chan struct{}, 1), syncBell: make(chan struct{}, 1),
-		wantsBell: make(chan struct{}, 1), swapping: make(limits.Semaphore, 1), comparing: make(chan struct{}, 1), chunkPeers: make(limits.Semaphore, chunkPeers),
+		dialSignal: newSignal(), bookSignal: newSignal(), policySignal: newSignal(), syncSignal: newSignal(),
+		wantsSignal: newSignal(), swapping: make(limits.Semaphore, 1), comparing: make(chan struct{}, 1), chunkPeers: make(limits.Semaphore, chunkPeers),
 		sessions: map[peer.ID]*session{}, removing: map[peer.ID]bool{}, needed: map[record.PublicKey]int{}, dialErrors: map[peer.ID]string{},
 	}
 	n.limits = limits.New(o.PeerBytes, func(name string) { n.stats.limited.WithLabelValues(name).Inc() })
@@ -234,8 +233,8 @@ func (n *Node) SetBootstrap(addrs []string) error {
 	n.mu.Lock()
 	n.targets = targets
 	n.mu.Unlock()
-	ring(n.dialBell)
-	ring(n.policyBell)
+	n.dialSignal.notify()
+	n.policySignal.notify()
 	return nil
 }
 
@@ -413,7 +412,7 @@ func (n *Node) Pause() {
 // Resume ends Pause.
 func (n *Node) Resume() {
 	n.gate.paused.Store(false)
-	ring(n.dialBell)
+	n.dialSignal.notify()
 	n.log.Info("peers resumed")
 }
 
@@ -424,26 +423,8 @@ func (n *Node) Paused() bool { return n.gate.paused.Load() }
 // connections of peers that lost their membership, and notifies the others.
 func (n *Node) PolicyChanged() {
 	n.policyChanges.Add(1)
-	ring(n.policyBell)
+	n.policySignal.notify()
 }
 
 // WantsChanged notifies the node that the replica wants entries or chunks.
-func (n *Node) WantsChanged() { ring(n.wantsBell) }
-
-// ring wakes the goroutine that waits for the bell. A bell that has not been heard yet is not rung twice.
-func ring(bell chan struct{}) {
-	select {
-	case bell <- struct{}{}:
-	default:
-	}
-}
-
-// rung waits for a bell. It returns false if ctx ends before.
-func rung(ctx context.Context, bell <-chan struct{}) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-bell:
-		return true
-	}
-}
+func (n *Node) WantsChanged() { n.wantsSignal.notify() }

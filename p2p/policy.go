@@ -64,7 +64,7 @@ func (s *session) noteTexts(payload []byte) error {
 	s.mu.Lock()
 	s.texts = [32]byte(payload)
 	s.mu.Unlock()
-	ring(s.policyBell)
+	s.policySignal.notify()
 	return nil
 }
 
@@ -77,17 +77,17 @@ func (s *session) tells() (texts [32]byte, does bool) {
 
 // policyLoop applies a change of the policy, the bootstrap list or the pause to the connections.
 func (n *Node) policyLoop(ctx context.Context) error {
-	for rung(ctx, n.policyBell) {
+	for n.policySignal.wait(ctx) {
 		n.reconcile(ctx)
 		n.mu.Lock()
 		for _, s := range n.sessions {
 			if _, tells := s.tells(); !tells {
-				ring(s.policyBell)
+				s.policySignal.notify()
 			}
-			ring(s.hintBell) // a hint has the serial of our policy, and the digest of the texts
+			s.hintSignal.notify() // a hint has the serial of our policy, and the digest of the texts
 		}
 		n.mu.Unlock()
-		ring(n.dialBell)
+		n.dialSignal.notify()
 	}
 	return ctx.Err()
 }
@@ -134,33 +134,18 @@ func (n *Node) reconcile(ctx context.Context) {
 func (n *Node) policySwaps(ctx context.Context, s *session) {
 	var last swap
 	var periodic <-chan time.Time
-	if s.role != member {
-		t := time.NewTicker(policyEvery)
-		defer t.Stop()
-		periodic = t.C
+	if s.role == member {
+		s.policySignal.waitOr(ctx, time.After(policyTurn)) // most have the same texts, and say so at once
+	} else {
+		periodic = time.Tick(policyEvery)
 	}
-	if s.role == member { // most have the same texts, and say so at once
-		select {
-		case <-s.policyBell:
-		case <-time.After(policyTurn):
-		case <-ctx.Done():
-			return
-		}
-	}
-	for {
+	for ctx.Err() == nil {
 		if err := n.swapDue(ctx, s, &last); err != nil && ctx.Err() == nil {
 			n.log.Debug("policies not swapped", "peer", s.id, "err", err)
-			if !pause.For(ctx, policyRetry+rand.N(policyRetry)) {
-				return
-			}
+			pause.For(ctx, policyRetry+rand.N(policyRetry))
 			continue
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.policyBell:
-		case <-periodic:
-		}
+		s.policySignal.waitOr(ctx, periodic)
 	}
 }
 
@@ -209,7 +194,6 @@ func (n *Node) swapOn(ctx context.Context, s *session, f *frames) error {
 	}
 	theirs, err := n.readPolicies(ctx, s, f)
 	if err != nil {
-		n.blame(s, err)
 		return err
 	}
 	return n.sendPolicies(f, theirs)

@@ -115,9 +115,9 @@ func (n *Node) whyNot(peer record.PublicKey) error {
 	return fmt.Errorf("%w: %s", errNotConnected, cause)
 }
 
-// askProgress asks one question, as soon as the peer may be asked another one.
+// askProgress asks one question about count versions.
 func (n *Node) askProgress(ctx context.Context, s *session, question []byte, count int) (p Progress, err error) {
-	answer, err := n.askSoon(ctx, s, frameProgress, question)
+	answer, err := n.ask(ctx, s, protoSync, frameProgress, question)
 	if err != nil {
 		return Progress{}, err
 	}
@@ -126,18 +126,17 @@ func (n *Node) askProgress(ctx context.Context, s *session, question []byte, cou
 	return p, err
 }
 
-// askSoon is ask, as soon as the peer may be asked another question.
-func (n *Node) askSoon(ctx context.Context, s *session, kind byte, question []byte) (answer []byte, err error) {
-	err = errNoAnswer // if ctx ends before
-	_ = n.limits.Of(s.id).Questions.Do(ctx, func() error {
-		answer, err = n.ask(ctx, s, protoSync, kind, question)
-		return nil
-	})
-	return answer, err
-}
-
-// ask sends one frame and returns the payload of the answer, which has the same type.
+// ask sends one frame as soon as the peer may be asked another question, and returns the payload of the answer, which has the same
+// type.
 func (n *Node) ask(ctx context.Context, s *session, proto protocol.ID, question byte, payload []byte) (answer []byte, err error) {
+	underWay := n.limits.Of(s.id).Questions
+	if proto == protoRelay {
+		underWay = n.limits.Of(s.id).Relayed
+	}
+	if underWay.Enter(ctx) != nil {
+		return nil, errNoAnswer
+	}
+	defer underWay.Leave()
 	f, done, err := n.openStream(ctx, s, proto)
 	if err != nil {
 		return nil, err
@@ -150,9 +149,7 @@ func (n *Node) ask(ctx context.Context, s *session, proto protocol.ID, question 
 	if err := f.write(framePing, make([]byte, 8)); err != nil {
 		return nil, err
 	}
-	answer, err = f.await(question, limits.Hello)
-	n.blame(s, err)
-	return answer, err
+	return f.await(question, limits.Hello)
 }
 
 // await waits for a frame of the answer to a question, and up to idle for each frame before it. It returns nil at the end of an
@@ -199,7 +196,7 @@ func (n *Node) need(peer record.PublicKey) (release func()) {
 	n.mu.Lock()
 	n.needed[peer]++
 	n.mu.Unlock()
-	ring(n.dialBell)
+	n.dialSignal.notify()
 	return func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()

@@ -60,13 +60,13 @@ func TestPaceWidensWithPublishers(t *testing.T) {
 func TestSeenBlocksAreBounded(t *testing.T) {
 	r := newSeenBlocks()
 	for i := range 19 {
-		r.gossiped(record.Digest{byte(i)}, "a")
+		r.add(record.Digest{byte(i)}, "a")
 	}
 	if got := r.notGossiped([]record.Digest{{1}, {200}}); len(got) != 1 || got[0] != (record.Digest{200}) {
 		t.Errorf("not gossiped %v", got)
 	}
 	for i := range 2 * maxSeen {
-		r.gossiped(record.DigestOf([]byte{byte(i), byte(i >> 8)}), "a")
+		r.add(record.DigestOf([]byte{byte(i), byte(i >> 8)}), "a")
 	}
 	if len(r.by) != maxSeen || len(r.order) != maxSeen {
 		t.Errorf("%d blocks remembered, want %d", len(r.by), maxSeen)

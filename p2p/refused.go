@@ -54,7 +54,7 @@ func (n *Node) joinLoop(ctx context.Context) error {
 			err := n.meet(ctx, t.id, t.addr)
 			if n.replica.Rights().Member(n.self) {
 				delay, refusal = joinRetry, ""
-				ring(n.dialBell)
+				n.dialSignal.notify()
 				break
 			}
 			n.log.Debug("still no member", "addr", t.text, "err", err)
@@ -114,7 +114,7 @@ func (n *Node) showLoop(ctx context.Context) error {
 			untaken = ""
 			// It may let this host in now, or has done so meanwhile.
 			n.gate.setHangUps(p, func(count int) int { return min(count, hangUpsToLog-1) })
-			ring(n.dialBell)
+			n.dialSignal.notify()
 		}
 		slices.Sort(refuse)
 		now := map[string]string{}

@@ -124,11 +124,7 @@ func (n *Node) lost(s *session) {
 func (n *Node) askNear(s *session, of []record.PublicKey) ([]record.PublicKey, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), searchWait)
 	defer cancel()
-	var answer []byte
-	err := n.limits.Of(s.id).Relayed.Do(ctx, func() (err error) {
-		answer, err = n.ask(ctx, s, protoRelay, frameNear, encodeKeys(of))
-		return err
-	})
+	answer, err := n.ask(ctx, s, protoRelay, frameNear, encodeKeys(of))
 	if err != nil {
 		return nil, err
 	}

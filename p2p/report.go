@@ -16,7 +16,7 @@ func (n *Node) Report(ctx context.Context, member record.PublicKey) (report []by
 	if err != nil {
 		return nil, err
 	}
-	report, err = n.askSoon(ctx, s, frameReport, nil)
+	report, err = n.ask(ctx, s, protoSync, frameReport, nil)
 	if errors.Is(err, errUnknown) {
 		return nil, ErrNoReport
 	}

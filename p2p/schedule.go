@@ -70,14 +70,11 @@ func (n *Node) noteDigest(s *session, payload []byte) (ask bool, err error) {
 	s.mu.Unlock()
 	if lacksNothing {
 		n.replica.CaughtUp(n.replica.AgentTime())
-		if n.hasDiverged() {
-			n.reportDiverged()
-		}
 	} else {
-		ring(n.syncBell)
+		n.syncSignal.notify()
 	}
 	if d.Serial > serial {
-		ring(s.policyBell)
+		s.policySignal.notify()
 	}
 	return d.Ask, nil
 }
@@ -98,32 +95,24 @@ func (n *Node) noteGap(s *session, missing []record.Digest) {
 	}
 	s.gaps = append(s.gaps, missing[:min(len(missing), limits.Gaps-min(len(s.gaps), limits.Gaps))]...)
 	s.mu.Unlock()
-	ring(n.syncBell)
+	n.syncSignal.notify()
 }
 
 // syncLoop fetches what we lack, from one peer at a time, since most of what several peers have is the same. They take turns,
 // so that a slow one does not hold up what the others have.
 func (n *Node) syncLoop(ctx context.Context) error {
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
-	for {
+	for ctx.Err() == nil {
 		s, gaps, next := n.nextSync(time.Now())
 		if s == nil {
-			timer.Reset(next)
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-n.syncBell:
-			case <-timer.C:
-			}
+			n.syncSignal.waitOr(ctx, time.After(next))
 			continue
 		}
 		r, err := n.sync(ctx, s, gaps)
-		if ctx.Err() != nil {
-			return ctx.Err()
+		if ctx.Err() == nil {
+			n.noteSync(s, r, err)
 		}
-		n.noteSync(s, r, err)
 	}
+	return ctx.Err()
 }
 
 // nextSync returns the next session to sync with and the blocks to ask it for, or how long to wait before looking again.
@@ -224,8 +213,8 @@ func (n *Node) noteSync(s *session, r synced, err error) {
 	}
 	n.stats.syncs.WithLabelValues("done").Inc()
 	s.syncRetry, s.lastSync = retry{}, now
-	ring(s.fetchBell)
-	ring(s.chunkBell)
+	s.fetchSignal.notify()
+	s.chunkSignal.notify()
 	if s.sameRounds > 0 && s.sameRounds < sameRounds { // make sure of it
 		s.syncRetry.after = now.Add(roundPause)
 		s.requestSync(false)

@@ -78,7 +78,7 @@ func TestEqualDigestsAreAllThatIsSaid(t *testing.T) {
 		s.mu.Lock()
 		s.askDigest = true // as every ten seconds
 		s.mu.Unlock()
-		ring(s.hintBell)
+		s.hintSignal.notify()
 		eventually(t, told(serial.Load()), "round %d", i)
 	}
 	if due, _, _ := a.node.nextSync(time.Now().Add(time.Hour)); due != nil {
@@ -139,14 +139,14 @@ func TestG11_SlowMemberHoldsUpNobody(t *testing.T) {
 func TestWriteCostsTheSameInALargeNetwork(t *testing.T) {
 	n := &Node{sessions: map[peer.ID]*session{}}
 	for i := range 300 {
-		n.sessions[peer.ID(rune(i))] = &session{role: member, hintBell: make(chan struct{}, 1)}
+		n.sessions[peer.ID(rune(i))] = &session{role: member, hintSignal: newSignal()}
 	}
 	n.hintSome()
-	rung := 0
+	notified := 0
 	for _, s := range n.sessions {
-		rung += len(s.hintBell)
+		notified += len(s.hintSignal)
 	}
-	if rung != hintPeers {
-		t.Errorf("%d members get a hint", rung)
+	if notified != hintPeers {
+		t.Errorf("%d members get a hint", notified)
 	}
 }

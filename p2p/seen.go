@@ -29,21 +29,10 @@ func newSeenBlocks() *seenBlocks {
 	return &seenBlocks{by: map[record.Digest]peer.ID{}, forgotten: -time.Hour}
 }
 
-// delivered notes a block that did not come by gossip.
-func (r *seenBlocks) delivered(d record.Digest) {
+// add notes a block that a peer gossiped. From is empty for a block that did not come by gossip.
+func (r *seenBlocks) add(d record.Digest, from peer.ID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.note(d, "")
-}
-
-// gossiped notes a block that a peer gossiped.
-func (r *seenBlocks) gossiped(d record.Digest, from peer.ID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.note(d, from)
-}
-
-func (r *seenBlocks) note(d record.Digest, from peer.ID) {
 	if _, known := r.by[d]; !known {
 		if len(r.order) >= maxSeen {
 			delete(r.by, r.order[0].block)

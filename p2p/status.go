@@ -30,17 +30,16 @@ type PeerStatus struct {
 
 // Peers returns all other members and all connected peers, ordered by alias.
 func (n *Node) Peers() []PeerStatus {
+	if !n.isRunning() {
+		return nil
+	}
 	n.mu.Lock()
-	running := n.running
 	sessions := make(map[record.PublicKey]*session, len(n.sessions))
 	for _, s := range n.sessions {
 		sessions[s.key] = s
 	}
 	dialErrors, far := maps.Clone(n.dialErrors), maps.Clone(n.far)
 	n.mu.Unlock()
-	if !running {
-		return nil
-	}
 	rights := n.replica.Rights()
 	digest, vector := n.replica.BlockDigest(), n.replica.Vector(n.self)
 	var out []PeerStatus

@@ -74,7 +74,7 @@ type stream interface {
 // openStream opens a stream to a peer and says hello. The peer's hello is read only before the first
 // frame that is read: a request does not wait for it, which saves a round trip. Call done when the stream is no longer
 // needed, with the error if the peer's answer was not read to its end: the peer is then told to stop, as otherwise it waits
-// until it may send on, and has no time for the next request. Done may be called twice.
+// until it may send on, and has no time for the next request. If the error is the peer's fault, done counts a violation.
 func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f *frames, done func(error), err error) {
 	openCtx, cancel := context.WithTimeout(ctx, limits.Hello)
 	defer cancel()
@@ -92,6 +92,7 @@ func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f
 		stop()
 		if err != nil {
 			_ = st.Reset()
+			n.blame(s, err)
 		}
 		_ = st.Close() // what was written is still sent
 	}

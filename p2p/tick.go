@@ -15,22 +15,27 @@ const saveRest = 200 * time.Millisecond // between two times that the address bo
 
 // saveLoop saves the address book when it changed, at once: if all agents are killed now, they still find each other.
 func (n *Node) saveLoop(ctx context.Context) error {
-	for rung(ctx, n.bookBell) {
+	for n.bookSignal.wait(ctx) {
 		n.saveBook()
 		pause.For(ctx, saveRest)
 	}
 	return ctx.Err()
 }
 
-// tickLoop does what is due from time to time: it closes dead connections, tells members what we have and show, and listens on
-// addresses that came up.
+// tickLoop does what is due from time to time: it closes dead connections, reports divergence, tells members what we have and show,
+// and listens on addresses that came up.
 func (n *Node) tickLoop(ctx context.Context) error {
 	sent := n.replica.BlockDigest()
 	nextView := time.Now().Add(jittered(syncEvery))
 	nextLook := time.Now()
+	diverged := "" // the message of the alarm
 	for pause.For(ctx, hintEvery) {
 		n.reconcile(ctx)
 		n.closeSilent()
+		if message := n.divergence(); message != diverged {
+			diverged = message
+			n.o.Alarm(AlarmDiverged, message)
+		}
 		now := time.Now()
 		if d := n.replica.BlockDigest(); d != sent {
 			sent = d
@@ -42,7 +47,7 @@ func (n *Node) tickLoop(ctx context.Context) error {
 				s.mu.Lock()
 				s.sendView, s.askDigest = true, s.askDigest || i == 0
 				s.mu.Unlock()
-				ring(s.hintBell)
+				s.hintSignal.notify()
 			}
 		}
 		if now.After(nextLook) {
@@ -52,7 +57,7 @@ func (n *Node) tickLoop(ctx context.Context) error {
 			n.book.forget(func(id peer.ID) bool {
 				return id == n.self.PeerID() || n.gate.role(id) != stranger || n.Paused() || slices.Contains(n.gone(), id)
 			})
-			ring(n.bookBell)
+			n.bookSignal.notify()
 		}
 	}
 	return ctx.Err()
@@ -62,7 +67,7 @@ func (n *Node) tickLoop(ctx context.Context) error {
 func (n *Node) hintSome() {
 	all := n.members()
 	for _, s := range all[:min(len(all), hintPeers)] {
-		ring(s.hintBell)
+		s.hintSignal.notify()
 	}
 }
 

@@ -193,7 +193,7 @@ func (n *Node) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubs
 	}
 	if s != nil && s.inbox.put(g, len(m.Data)) {
 		for _, b := range g.blocks {
-			n.seen.gossiped(b.Digest, from)
+			n.seen.add(b.Digest, from)
 		}
 	} else {
 		n.stats.dropped.Inc()
@@ -230,7 +230,7 @@ func (n *Node) byMembers(g *gossip) bool {
 
 // gossipLoop hands one peer's gossiped blocks to the replica. All that came during a commit are handed over together.
 func (n *Node) gossipLoop(ctx context.Context, s *session) {
-	for rung(ctx, s.inbox.bell) {
+	for s.inbox.ready.wait(ctx) {
 		ask := s
 		var parcels []record.Parcel
 		relayed := false

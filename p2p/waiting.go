@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -56,11 +57,7 @@ func (w *waitingHosts) add(key record.PublicKey, name, addr string) (since time.
 }
 
 func (w *waitingHosts) expire(now time.Time) {
-	for key, one := range w.all {
-		if now.Sub(one.last) > waitingFor {
-			delete(w.all, key)
-		}
-	}
+	maps.DeleteFunc(w.all, func(_ record.PublicKey, one *note) bool { return now.Sub(one.last) > waitingFor })
 }
 
 // makeRoom forgets a host of the address that has the most, so that nobody can push out the hosts of others.
@@ -80,10 +77,7 @@ func (w *waitingHosts) makeRoom() {
 
 // Waiting returns the hosts that tried to connect within the last minutes and are no members, the first one first.
 func (n *Node) Waiting() (hosts []Waiting) {
-	n.mu.Lock()
-	running := n.running
-	n.mu.Unlock()
-	if !running {
+	if !n.isRunning() {
 		return nil
 	}
 	rights, w := n.replica.Rights(), n.waiting
