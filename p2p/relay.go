@@ -171,7 +171,7 @@ func (n *Node) serveRelay(ctx context.Context, s *session, f *frames, payload []
 		}
 		err = out.greeted()
 		if err != nil {
-			return err
+			return ofAnotherPeer(err)
 		}
 		asker, asked := &rawConn{f}, &rawConn{out}
 		_ = errors.Join(asker.SetDeadline(time.Time{}), asked.SetDeadline(time.Time{})) // ctx ends both
@@ -223,8 +223,13 @@ func (n *Node) serveGuest(ctx context.Context, f *frames) error {
 	s.guest = true
 	err = n.accept(ctx, s, newFrames(c, n.chargeFrame(ctx, s)), protoRelay, member, n.serveMember)
 	n.blame(s, err)
+	return ofAnotherPeer(err)
+}
+
+// ofAnotherPeer returns err so that it does not count as a violation by the peer whose stream it ends.
+func ofAnotherPeer(err error) error {
 	if errors.Is(err, errFrame) {
-		return errors.New(err.Error()) // the relay is not to blame
+		return errors.New(err.Error())
 	}
 	return err
 }

@@ -3,10 +3,16 @@ package p2p
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/limits"
 )
 
 // chain starts members each of which is connected only to the one before and the one after it: nobody can dial the addresses that
@@ -93,5 +99,30 @@ func TestGuestsOnlyAsk(t *testing.T) {
 	eventually(t, func() bool { return connectedPeers(c) == 1 }, "it is connected again")
 	if got, err := a.node.Report(t.Context(), c.self); err == nil {
 		t.Errorf("a host without membership was told %q", got)
+	}
+}
+
+// TestAskerIsNotBannedForTheMemberThatItAsks: a relay charges an invalid hello to the member that sent it.
+func TestAskerIsNotBannedForTheMemberThatItAsks(t *testing.T) {
+	kx := testKey(t)
+	relay, asker := pair(t, func(p *fakePolicy, _, _ record.PublicKey) { p.Keys = append(p.Keys, record.KeyOf(kx)) })
+	x, broken := rawPeer(t, kx), record.KeyOf(kx)
+	x.SetStreamHandler(protoRelay, func(s network.Stream) {
+		_ = newFrames(s, nil).write(frameHello, []byte("garbage"))
+		_, _ = io.Copy(io.Discard, s)
+	})
+	joinRaw(t, relay, x)
+	s := asker.node.members()[0]
+	banned := func(p peer.ID) bool { return relay.node.limits.Of(p).Banned() }
+	eventually(t, func() bool {
+		if f, done, err := asker.node.openStream(t.Context(), s, protoRelay); err == nil {
+			_ = f.write(frameRelay, broken[:])
+			_, _, err = f.read(time.Minute) // until the relay gives up
+			done(err)
+		}
+		return banned(x.ID()) || banned(asker.self.PeerID())
+	}, "one of them is banned")
+	if got := count(t, relay.node.stats.garbage); got > limits.Violations || banned(asker.self.PeerID()) {
+		t.Errorf("%d violations were counted, and the asker is banned: %v", got, banned(asker.self.PeerID()))
 	}
 }
