@@ -24,7 +24,7 @@ func (n *Node) chargeFrame(ctx context.Context, s *session) func(kind byte, byte
 	return func(kind byte, bytes int) {
 		s.touch()
 		n.received.Add(int64(bytes))
-		if (kind == frameHello || kind >= frameDigest && kind <= frameView) && bytes <= fewBytes && n.limits.Of(s.id).AllowSign() {
+		if (kind == frameHello || kind >= frameDigest && kind <= frameView) && bytes <= smallPayload && n.limits.Of(s.id).AllowSign() {
 			return
 		}
 		n.charge(ctx, s, bytes)
@@ -40,8 +40,8 @@ func (n *Node) unpack(ctx context.Context, s *session, payload []byte) ([]byte, 
 	return raw, err
 }
 
-// blame counts a violation by the peer if err says that it sent something invalid.
-func (n *Node) blame(s *session, err error) {
+// penalize counts a violation by the peer if err says that it sent something invalid.
+func (n *Node) penalize(s *session, err error) {
 	if errors.Is(err, errFrame) {
 		n.stats.garbage.Inc()
 		n.violation(s.id)

@@ -13,15 +13,15 @@ func (n *Node) agentMilli() int64 { return max(n.replica.AgentTime().UnixMilli()
 func (n *Node) noteTime(s *session, milli int64) {
 	theirs := time.UnixMilli(min(max(milli, 0), 1<<48))
 	s.mu.Lock()
-	s.zero = theirs.Add(s.rtt/2 - uptime())
+	s.clockBase = theirs.Add(s.rtt/2 - uptime())
 	s.mu.Unlock()
 }
 
 // skew returns a peer's agent time minus ours at this moment: ours may have been set since the peer sent its own. The caller
 // holds s.mu.
 func (n *Node) skew(s *session) time.Duration {
-	if s.zero.IsZero() {
+	if s.clockBase.IsZero() {
 		return 0
 	}
-	return s.zero.Add(uptime()).Sub(n.replica.AgentTime())
+	return s.clockBase.Add(uptime()).Sub(n.replica.AgentTime())
 }

@@ -21,9 +21,9 @@ const (
 	listedTarget  = 256 << 10 // bytes in a frame, before compression
 	comparedBytes = 64        // that a peer is charged for each entry
 
-	// aliveEvery is after how many entries the asker hears that its answer is still being made. It waits for limits.Compare, and a
+	// keepAliveEvery is after how many entries the asker hears that its answer is still being made. It waits for limits.Compare, and a
 	// look at a million entries may take longer.
-	aliveEvery = 10_000
+	keepAliveEvery = 10_000
 )
 
 // Difference is a path at which two agents show different versions. A zero version means that the agent shows nothing there.
@@ -60,13 +60,13 @@ func (n *Node) bucketOf(path string) (i int, k record.Tag) {
 	return int(binary.BigEndian.Uint16(k[:]) >> 4), k
 }
 
-// sumUp calls alive after every aliveEvery entries, and ends with its error.
+// sumUp calls alive after every keepAliveEvery entries, and ends with its error.
 func (n *Node) sumUp(reader record.PublicKey, alive func() error) (b *shownBuckets, err error) {
 	b = &shownBuckets{note: n.viewNote()}
 	seen := 0
 	b.withheld, err = n.o.Listing(reader, func(e Placed) error {
 		seen++
-		if seen%aliveEvery == 0 {
+		if seen%keepAliveEvery == 0 {
 			if err := alive(); err != nil {
 				return err
 			}
@@ -158,7 +158,7 @@ func (n *Node) answerCompare(s *session, f *frames, payload []byte) (seen int, e
 		if i, _ := n.bucketOf(e.Path); payload[i/8]&(1<<(i%8)) != 0 {
 			part = appendPlaced(part, e)
 		}
-		if len(part) < listedTarget && seen%aliveEvery != 0 {
+		if len(part) < listedTarget && seen%keepAliveEvery != 0 {
 			return nil
 		}
 		return flush()

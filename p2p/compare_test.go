@@ -101,7 +101,7 @@ func TestComparisonSpeaksWhileItLooks(t *testing.T) {
 	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kx)}}
 	received := make(chan struct{}, 1)
 	listing := func(_ record.PublicKey, fn func(Placed) error) (int64, error) {
-		for range aliveEvery {
+		for range keepAliveEvery {
 			if err := fn(Placed{"/a", record.Version{HLC: 1}}); err != nil {
 				return 0, err
 			}

@@ -132,8 +132,8 @@ func (g *gater) setHangUps(p peer.ID, change func(count int) int) (count int) {
 	return count
 }
 
-// greeted ends the count of hungUp.
-func (g *gater) greeted(p peer.ID) { g.setHangUps(p, func(int) int { return 0 }) }
+// resetHangUps ends the count of hungUp.
+func (g *gater) resetHangUps(p peer.ID) { g.setHangUps(p, func(int) int { return 0 }) }
 
 // refusing returns the peers that keep hanging up.
 func (g *gater) refusing() (peers []peer.ID) {

@@ -169,7 +169,7 @@ func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionG
 	if err != nil {
 		return err
 	}
-	strangers, err := newHandshake(key, n.takeStranger)
+	strangers, err := newHandshake(key, n.handshakeAsMember)
 	if err != nil {
 		return err
 	}

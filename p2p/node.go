@@ -101,7 +101,7 @@ type Node struct {
 
 	waiting  *waitingHosts
 	relayed  *noise.Transport   // secures questions that go over others
-	searches singleflight.Group // for far: one at a time
+	searches singleflight.Group // for indirect members: one at a time
 
 	dialSignal   signal           // a peer may have to be dialled
 	bookSignal   signal           // an address is new
@@ -122,7 +122,7 @@ type Node struct {
 	mu       sync.Mutex
 	targets  []target
 	sessions map[peer.ID]*session
-	far      map[record.PublicKey]*session // members that are reached over others, each with a session for questions
+	indirect map[record.PublicKey]*session // members that are reached over others, each with a session for questions
 	searched time.Time                     // when they were looked for
 	removing map[peer.ID]bool              // they are being sent why they are no members any more
 	needed   map[record.PublicKey]int      // peers that callers wait for, and how many do
@@ -273,7 +273,7 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	n.gate.open(r.Rights)
 
 	for _, loop := range []func(context.Context) error{
-		n.dialLoop, n.joinLoop, n.showLoop, n.seekLoop, n.policyLoop, n.syncLoop, n.wantsLoop, n.tickLoop, n.saveLoop,
+		n.dialLoop, n.joinLoop, n.offerLoop, n.absentLoop, n.policyLoop, n.syncLoop, n.wantsLoop, n.tickLoop, n.saveLoop,
 		func(ctx context.Context) error { return n.publishLoop(ctx, t) },
 	} {
 		g.Go(func() error { return loop(gctx) })

@@ -43,12 +43,12 @@ func (n *Node) texts() [32]byte {
 	return sum
 }
 
-// tellTexts sends the digest of our policy texts, if it changed since the peer was told, or anyway.
-func (n *Node) tellTexts(s *session, f *frames, anyway bool) error {
+// sendTexts sends the digest of our policy texts, if it changed since the peer was told, or anyway.
+func (n *Node) sendTexts(s *session, f *frames, anyway bool) error {
 	ours := n.texts()
 	s.mu.Lock()
-	known := s.told == ours
-	s.told = ours
+	known := s.textsSent == ours
+	s.textsSent = ours
 	s.mu.Unlock()
 	if known && !anyway {
 		return nil
@@ -68,8 +68,8 @@ func (s *session) noteTexts(payload []byte) error {
 	return nil
 }
 
-// tells reports whether a peer says which policy texts it has.
-func (s *session) tells() (texts [32]byte, does bool) {
+// peerTexts returns the digest of a peer's policy texts, and whether the peer has sent one.
+func (s *session) peerTexts() (texts [32]byte, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.texts, s.texts != [32]byte{}
@@ -81,7 +81,7 @@ func (n *Node) policyLoop(ctx context.Context) error {
 		n.reconcile(ctx)
 		n.mu.Lock()
 		for _, s := range n.sessions {
-			if _, tells := s.tells(); !tells {
+			if _, known := s.peerTexts(); !known {
 				s.policySignal.notify()
 			}
 			s.hintSignal.notify() // a hint has the serial of our policy, and the digest of the texts
@@ -158,7 +158,7 @@ type swap struct {
 
 // swapDue swaps policies with a peer unless both have the same. It waits for its turn, as another peer may bring what this one has.
 func (n *Node) swapDue(ctx context.Context, s *session, last *swap) error {
-	if _, tells := s.tells(); !tells {
+	if _, known := s.peerTexts(); !known {
 		return n.swapPolicies(ctx, s)
 	}
 	turn, cancel := context.WithTimeout(ctx, policyTurn)
@@ -166,7 +166,7 @@ func (n *Node) swapDue(ctx context.Context, s *session, last *swap) error {
 	if n.swapping.Enter(turn) == nil {
 		defer n.swapping.Leave()
 	}
-	theirs, _ := s.tells()
+	theirs, _ := s.peerTexts()
 	ours := n.texts()
 	if theirs == ours || last.ours == ours && last.theirs == theirs && time.Since(last.ended) < policyEvery {
 		return nil

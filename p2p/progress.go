@@ -104,8 +104,8 @@ func (n *Node) Follow(ctx context.Context, peer record.PublicKey, of []Placed, w
 	}
 }
 
-// whyNot returns the error of a peer that cannot be reached, with that of the last attempt to dial it.
-func (n *Node) whyNot(peer record.PublicKey) error {
+// unreachableError returns the error of a peer that cannot be reached, with that of the last attempt to dial it.
+func (n *Node) unreachableError(peer record.PublicKey) error {
 	n.mu.Lock()
 	cause := n.dialErrors[peer.PeerID()]
 	n.mu.Unlock()
@@ -122,7 +122,7 @@ func (n *Node) askProgress(ctx context.Context, s *session, question []byte, cou
 		return Progress{}, err
 	}
 	p, err = parseAnswer(answer, count)
-	n.blame(s, err)
+	n.penalize(s, err)
 	return p, err
 }
 

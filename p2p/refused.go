@@ -17,17 +17,17 @@ import (
 	"syncagent/sync/pause"
 )
 
-// A host that members take for a stranger meets them (meet.go): while it is none itself, when members keep refusing it, and when it
-// may have been away for too long.
+// A host makes the handshake of strangers (handshake.go) with members in three cases: while it is no member itself, when members keep
+// refusing it, and when it may have been away for too long.
 
 const (
-	joinRetry = 3 * time.Second  // how often a host that is no member looks for members, until one has its name
-	joinAgain = time.Minute      // and then
-	joinMeets = 8                // so many are to have it: others at the bootstrap addresses may be no members either
-	showRetry = time.Minute      // how often a peer that still refuses is asked again
-	showEvery = time.Second      // how often hosts that refuse are looked for
-	seekEvery = 10 * time.Second // how often one host is tried that was away for too long
-	maxAbsent = 256              // such hosts whose addresses are kept
+	joinRetry      = 3 * time.Second  // how often a host that is no member looks for members, until one has its name
+	joinAgain      = time.Minute      // and then
+	joinHandshakes = 8                // so many are to have it: others at the bootstrap addresses may be no members either
+	offerRetry     = time.Minute      // how often a peer that still refuses is asked again
+	offerEvery     = time.Second      // how often hosts that refuse are looked for
+	absentEvery    = 10 * time.Second // how often one host is tried that was away for too long
+	maxAbsent      = 256              // such hosts whose addresses are kept
 )
 
 const (
@@ -37,7 +37,7 @@ const (
 	AlarmInvitation = "invitation"
 )
 
-// joinLoop meets members for as long as this host is none. They learn its name, and take its invitation if it has one.
+// joinLoop makes handshakes with members for as long as this host is none. They learn its name, and take its invitation if it has one.
 func (n *Node) joinLoop(ctx context.Context) error {
 	refused := false
 	for delay := joinRetry / 3; pause.For(ctx, delay); {
@@ -51,7 +51,7 @@ func (n *Node) joinLoop(ctx context.Context) error {
 		rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
 		refusal, met := "", 0
 		for _, t := range targets {
-			err := n.meet(ctx, t.id, t.addr)
+			err := n.handshakeWith(ctx, t.id, t.addr)
 			if n.replica.Rights().Member(n.self) {
 				delay, refusal = joinRetry, ""
 				n.dialSignal.notify()
@@ -62,13 +62,13 @@ func (n *Node) joinLoop(ctx context.Context) error {
 			if errors.As(err, &why) {
 				refusal = t.text + ": " + why.Error()
 			}
-			if err == nil || errors.Is(err, errOlder) || refusal != "" {
+			if err == nil || errors.Is(err, errOlderPeer) || refusal != "" {
 				delay = joinAgain
 			}
 			if err == nil {
 				met++
 			}
-			if met == joinMeets {
+			if met == joinHandshakes {
 				break
 			}
 		}
@@ -80,16 +80,16 @@ func (n *Node) joinLoop(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// showLoop shows the policy in force to members that keep refusing this host, and raises an alarm about those that still do.
-func (n *Node) showLoop(ctx context.Context) error {
+// offerLoop shows the policy in force to members that keep refusing this host, and raises an alarm about those that still do.
+func (n *Node) offerLoop(ctx context.Context) error {
 	shown := map[peer.ID]time.Time{}
 	closed := map[peer.ID]bool{}  // peers that talk to nobody now: they are paused, or stop
 	alarms := map[string]string{} // by code
 	var untaken notTakenError     // why they do not take the invitation of this host, which takes itself for a member
-	for pause.For(ctx, showEvery) {
+	for pause.For(ctx, offerEvery) {
 		var refuse []string
 		for _, p := range n.gate.refusing() {
-			isGone := n.gate.role(p) != member && slices.Contains(n.gone(), p)
+			isGone := n.gate.role(p) != member && slices.Contains(n.absentPeers(), p)
 			if n.gate.role(p) != member && !isGone || n.session(p) != nil {
 				continue
 			}
@@ -97,17 +97,17 @@ func (n *Node) showLoop(ctx context.Context) error {
 				if !closed[p] {
 					refuse = append(refuse, p.String())
 				}
-				if time.Since(last) < showRetry {
+				if time.Since(last) < offerRetry {
 					continue
 				}
 			}
 			shown[p] = time.Now()
-			err := n.show(ctx, p)
+			err := n.offerPolicy(ctx, p)
 			closed[p] = errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 			if err != nil {
 				n.log.Debug("policy not shown", "peer", p, "err", err)
 				if !errors.As(err, &untaken) && isGone {
-					n.gate.greeted(p) // it is off
+					n.gate.resetHangUps(p) // it is off
 				}
 				continue
 			}
@@ -135,11 +135,11 @@ func (n *Node) showLoop(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// seekLoop shows this host to those that were away for too long. After a long cut each side takes the hosts of the other one for gone,
+// absentLoop shows this host to those that were away for too long. After a long cut each side takes the hosts of the other one for gone,
 // and dials none of them.
-func (n *Node) seekLoop(ctx context.Context) error {
-	for pause.For(ctx, jittered(seekEvery)) {
-		absent := slices.DeleteFunc(n.gone(), func(p peer.ID) bool {
+func (n *Node) absentLoop(ctx context.Context) error {
+	for pause.For(ctx, jittered(absentEvery)) {
+		absent := slices.DeleteFunc(n.absentPeers(), func(p peer.ID) bool {
 			r, known := n.book.get(p)
 			return !known || len(r.addrs) == 0
 		})
@@ -147,7 +147,7 @@ func (n *Node) seekLoop(ctx context.Context) error {
 			continue
 		}
 		p := absent[rand.IntN(len(absent))]
-		err := n.show(ctx, p)
+		err := n.offerPolicy(ctx, p)
 		if errors.As(err, new(notTakenError)) {
 			n.gate.setHangUps(p, func(count int) int { return max(count, hangUpsToLog) })
 		}
@@ -156,8 +156,8 @@ func (n *Node) seekLoop(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// gone returns the hosts that may come back after they were away for too long.
-func (n *Node) gone() (peers []peer.ID) {
+// absentPeers returns the hosts that may come back after they were away for too long.
+func (n *Node) absentPeers() (peers []peer.ID) {
 	rights, ok := n.replica.Rights().(interface{ Absent() []record.PublicKey }) // no part of record.Rights, which others implement, too
 	if !ok {
 		return nil
@@ -169,8 +169,8 @@ func (n *Node) gone() (peers []peer.ID) {
 	return peers
 }
 
-// show swaps policies with a peer that refuses this host.
-func (n *Node) show(ctx context.Context, p peer.ID) error {
+// offerPolicy swaps policies with a peer that refuses this host.
+func (n *Node) offerPolicy(ctx context.Context, p peer.ID) error {
 	known, _ := n.book.get(p)
 	addrs := slices.Clip(known.addrs)
 	n.mu.Lock()
@@ -185,7 +185,7 @@ func (n *Node) show(ctx context.Context, p peer.ID) error {
 		if transportOf(a) != "tcp" {
 			continue
 		}
-		err = n.meet(ctx, p, a)
+		err = n.handshakeWith(ctx, p, a)
 		if err == nil {
 			return nil
 		}

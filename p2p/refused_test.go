@@ -54,7 +54,7 @@ func TestG10_PoliciesOfStrangers(t *testing.T) {
 		if _, err := io.WriteString(s, "\x04web2"+said); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.SetReadDeadline(time.Now().Add(2 * meetTime)); err != nil {
+		if err := s.SetReadDeadline(time.Now().Add(2 * handshakeTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		if len(said) < 4 {

@@ -42,7 +42,7 @@ func (n *Node) reach(ctx context.Context, member record.PublicKey) (*session, er
 	known := func() (s *session, old bool) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		return n.far[member], time.Since(n.searched) > searchAgain
+		return n.indirect[member], time.Since(n.searched) > searchAgain
 	}
 	if s := n.memberSession(member); s != nil {
 		return s, nil
@@ -57,7 +57,7 @@ func (n *Node) reach(ctx context.Context, member record.PublicKey) (*session, er
 		s, _ = known()
 	}
 	if s == nil {
-		return nil, n.whyNot(member)
+		return nil, n.unreachableError(member)
 	}
 	return s, nil
 }
@@ -106,16 +106,16 @@ func (n *Node) search() {
 		relays = next
 	}
 	n.mu.Lock()
-	n.far, n.searched = found, time.Now()
+	n.indirect, n.searched = found, time.Now()
 	n.mu.Unlock()
 }
 
-// lost forgets how a member was reached that cannot be reached any more, so that the next question looks for another way.
-func (n *Node) lost(s *session) {
+// forgetRoute forgets how a member was reached that cannot be reached any more, so that the next question looks for another way.
+func (n *Node) forgetRoute(s *session) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.far[s.key] == s {
-		delete(n.far, s.key)
+	if n.indirect[s.key] == s {
+		delete(n.indirect, s.key)
 		n.searched = time.Time{}
 	}
 }
@@ -129,7 +129,7 @@ func (n *Node) askNear(s *session, of []record.PublicKey) ([]record.PublicKey, e
 		return nil, err
 	}
 	near, err := parseKeys(answer)
-	n.blame(s, err)
+	n.penalize(s, err)
 	return near, err
 }
 
@@ -169,7 +169,7 @@ func (n *Node) serveRelay(ctx context.Context, s *session, f *frames, payload []
 		if err != nil {
 			return err
 		}
-		err = out.greeted()
+		err = out.awaitHello()
 		if err != nil {
 			return ofAnotherPeer(err)
 		}
@@ -222,7 +222,7 @@ func (n *Node) serveGuest(ctx context.Context, f *frames) error {
 	s := newSession(key, member)
 	s.guest = true
 	err = n.accept(ctx, s, newFrames(c, n.chargeFrame(ctx, s)), protoRelay, member, n.serveMember)
-	n.blame(s, err)
+	n.penalize(s, err)
 	return ofAnotherPeer(err)
 }
 
@@ -244,7 +244,7 @@ func (n *Node) openRelayed(ctx, opening context.Context, s *session) (stream, er
 	f, done, err := n.openStream(ctx, s.over, protoRelay)
 	if err != nil {
 		over.Leave()
-		n.lost(s)
+		n.forgetRoute(s)
 		return nil, err
 	}
 	once := sync.OnceFunc(over.Leave)
@@ -258,7 +258,7 @@ func (n *Node) openRelayed(ctx, opening context.Context, s *session) (stream, er
 		}
 	}
 	end(err)
-	n.lost(s)
+	n.forgetRoute(s)
 	return nil, err
 }
 
@@ -275,7 +275,7 @@ func (s *relayedStream) Close() error { s.end(nil); return nil }
 type rawConn struct{ *frames }
 
 func (p *rawConn) Read(b []byte) (int, error) {
-	if err := p.greeted(); err != nil {
+	if err := p.awaitHello(); err != nil {
 		return 0, err
 	}
 	return p.r.Read(b)

@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	syncEvery    = 10 * time.Second             // all members are sent our digest and what we show, and one is asked for its digest; jittered
-	hintEvery    = time.Second                  // our digest to some peers, if it changed
-	hintPeers    = 4                            // so many: writes must not cost more in a larger network. All get it with the next view
-	quietEnough  = 250 * time.Millisecond       // without a new block: gossip has settled, and a digest that differs means something
-	maxQuietWait = 3 * time.Second              // for that
-	hadFor       = maxQuietWait + 2*time.Second // a peer that is behind for longer is synced with
-	syncRetryMin = 2 * time.Second
-	syncRetryMax = 30 * time.Second
-	gapDelay     = 20 * time.Millisecond // missing blocks may be on their way
-	syncTurn     = 2 * time.Second       // a sync that has brought blocks ends after that if other peers wait for theirs
+	syncEvery     = 10 * time.Second             // all members are sent our digest and what we show, and one is asked for its digest; jittered
+	hintEvery     = time.Second                  // our digest to some peers, if it changed
+	hintPeers     = 4                            // so many: writes must not cost more in a larger network. All get it with the next view
+	quietEnough   = 250 * time.Millisecond       // without a new block: gossip has settled, and a digest that differs means something
+	maxQuietWait  = 3 * time.Second              // for that
+	pastDigestTTL = maxQuietWait + 2*time.Second // a peer that is behind for longer is synced with
+	syncRetryMin  = 2 * time.Second
+	syncRetryMax  = 30 * time.Second
+	gapDelay      = 20 * time.Millisecond // missing blocks may be on their way
+	syncTurn      = 2 * time.Second       // a sync that has brought blocks ends after that if other peers wait for theirs
 )
 
 // errTurnOver ends a sync in favour of another peer. What came is stored, and the rest comes with the next turn.
@@ -57,7 +57,7 @@ func (n *Node) noteDigest(s *session, payload []byte) (ask bool, err error) {
 	if fault.Planted("no-sync") {
 		return d.Ask, nil
 	}
-	lacksNothing := n.had(d.Digest)
+	lacksNothing := n.holdsAllOf(d.Digest)
 	serial := n.replica.Rights().Serial()
 	s.mu.Lock()
 	first := !s.hasDigest
@@ -141,7 +141,7 @@ func (n *Node) waitsLongest(now time.Time, other *session) (pick *session, next 
 			continue
 		}
 		s.mu.Lock()
-		ready, due := s.readyAt(now, n.had, n.quietFor())
+		ready, due := s.readyAt(now, n.holdsAllOf, n.quietFor())
 		last := s.lastTurn
 		s.mu.Unlock()
 		switch {
@@ -237,9 +237,9 @@ func (n *Node) noteBlocks() {
 // quietFor returns how long the replica has got no block.
 func (n *Node) quietFor() time.Duration { return uptime() - time.Duration(n.changed.Load()) }
 
-// had reports whether we hold all that a peer with this digest has: it is ours, or was a moment ago. While writes go on, some are
+// holdsAllOf reports whether we hold all that a peer with this digest has: it is ours, or was a moment ago. While writes go on, some are
 // always on their way, so the digests of two members differ. A sync would find nothing then, and costs bytes for each chain.
-func (n *Node) had(digest [32]byte) bool {
+func (n *Node) holdsAllOf(digest [32]byte) bool {
 	return digest == n.replica.BlockDigest() || n.past.has(digest)
 }
 
@@ -267,6 +267,6 @@ func (p *pastDigests) add(digest [32]byte) {
 func (p *pastDigests) has(digest [32]byte) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	since := uptime() - hadFor
+	since := uptime() - pastDigestTTL
 	return slices.ContainsFunc(p.before[:], func(d pastDigest) bool { return d.digest == digest && d.until > since })
 }

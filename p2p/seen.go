@@ -52,8 +52,8 @@ func (r *seenBlocks) notGossiped(ds []record.Digest) []record.Digest {
 	return slices.DeleteFunc(ds, func(d record.Digest) bool { return r.by[d] != "" })
 }
 
-// sighting says how the blocks of a gossip message reached this agent before.
-type sighting struct {
+// seenBefore says how the blocks of a gossip message reached this agent before.
+type seenBefore struct {
 	repeated int             // gossiped by the same peer
 	spread   int             // delivered otherwise, or of the peer itself: others may still lack them
 	unknown  []record.Digest // not remembered
@@ -62,7 +62,7 @@ type sighting struct {
 
 // look returns how blocks that a peer gossips reached this agent before. Those that another peer gossiped are counted nowhere,
 // and count as gossiped by this one from now on.
-func (r *seenBlocks) look(blocks []*record.Block, from peer.ID) (s sighting) {
+func (r *seenBlocks) look(blocks []*record.Block, from peer.ID) (s seenBefore) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, b := range blocks {

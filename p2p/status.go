@@ -38,7 +38,7 @@ func (n *Node) Peers() []PeerStatus {
 	for _, s := range n.sessions {
 		sessions[s.key] = s
 	}
-	dialErrors, far := maps.Clone(n.dialErrors), maps.Clone(n.far)
+	dialErrors, indirect := maps.Clone(n.dialErrors), maps.Clone(n.indirect)
 	n.mu.Unlock()
 	rights := n.replica.Rights()
 	digest, vector := n.replica.BlockDigest(), n.replica.Vector(n.self)
@@ -51,7 +51,7 @@ func (n *Node) Peers() []PeerStatus {
 		if r, ok := n.book.get(k.PeerID()); ok && len(r.addrs) > 0 {
 			p.Addr = r.addrs[0].String()
 		}
-		if s := far[k]; s != nil { // it was asked something over others
+		if s := indirect[k]; s != nil { // it was asked something over others
 			s.mu.Lock()
 			if s.hello != nil {
 				p.Name, p.Version = s.hello.Name, s.hello.Version

@@ -47,7 +47,7 @@ func (n *Node) handle(ctx context.Context, proto protocol.ID, least role, serve 
 		}
 		_ = st.Reset()
 		n.log.Debug("stream ended", "peer", p, "protocol", proto, "err", err)
-		n.blame(s, err)
+		n.penalize(s, err)
 	})
 }
 
@@ -92,7 +92,7 @@ func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f
 		stop()
 		if err != nil {
 			_ = st.Reset()
-			n.blame(s, err)
+			n.penalize(s, err)
 		}
 		_ = st.Close() // what was written is still sent
 	}
@@ -102,7 +102,7 @@ func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f
 		done(err)
 		return nil, nil, fmt.Errorf("say hello on %s: %w", proto, err)
 	}
-	f.greet = func() error {
+	f.pendingHello = func() error {
 		if err := n.readHello(s, f); err != nil {
 			return fmt.Errorf("wait for hello on %s: %w", proto, err)
 		}
@@ -183,7 +183,7 @@ func (n *Node) noteHello(s *session, h *hello) {
 	if s.role == member && n.gate.refusals(s.id).count > 0 { // the log did not say so when it connected
 		n.log.Info("peer connected", "peer", s.id, "member", true)
 	}
-	n.gate.greeted(s.id)
+	n.gate.resetHangUps(s.id)
 	signed := h.Record
 	h.Record = nil
 	s.mu.Lock()

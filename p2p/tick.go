@@ -55,7 +55,7 @@ func (n *Node) tickLoop(ctx context.Context) error {
 			n.listenAgain()
 			n.announceAddrs()
 			n.book.forget(func(id peer.ID) bool {
-				return id == n.self.PeerID() || n.gate.role(id) != stranger || n.Paused() || slices.Contains(n.gone(), id)
+				return id == n.self.PeerID() || n.gate.role(id) != stranger || n.Paused() || slices.Contains(n.absentPeers(), id)
 			})
 			n.bookSignal.notify()
 		}

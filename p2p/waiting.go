@@ -23,19 +23,19 @@ type Waiting struct {
 	Since time.Time
 }
 
-// waitingHosts keeps notes in memory. It is safe for concurrent use.
+// waitingHosts keeps them in memory. It is safe for concurrent use.
 type waitingHosts struct {
 	mu  sync.Mutex
-	all map[record.PublicKey]*note
+	all map[record.PublicKey]*waitingHost
 }
 
-type note struct {
+type waitingHost struct {
 	Waiting
 	last time.Time
 }
 
 func newWaitingHosts() *waitingHosts {
-	return &waitingHosts{all: map[record.PublicKey]*note{}}
+	return &waitingHosts{all: map[record.PublicKey]*waitingHost{}}
 }
 
 // add notes a host, or that it still waits, and returns since when it does. An empty name does not replace another one.
@@ -49,7 +49,7 @@ func (w *waitingHosts) add(key record.PublicKey, name, addr string) (since time.
 		if len(w.all) >= maxWaiting {
 			w.makeRoom()
 		}
-		one = &note{Waiting: Waiting{Key: key, Since: now}}
+		one = &waitingHost{Waiting: Waiting{Key: key, Since: now}}
 		w.all[key] = one
 	}
 	one.Name, one.Addr, one.last = cmp.Or(name, one.Name), addr, now
@@ -57,7 +57,7 @@ func (w *waitingHosts) add(key record.PublicKey, name, addr string) (since time.
 }
 
 func (w *waitingHosts) expire(now time.Time) {
-	maps.DeleteFunc(w.all, func(_ record.PublicKey, one *note) bool { return now.Sub(one.last) > waitingFor })
+	maps.DeleteFunc(w.all, func(_ record.PublicKey, one *waitingHost) bool { return now.Sub(one.last) > waitingFor })
 }
 
 // makeRoom forgets a host of the address that has the most, so that nobody can push out the hosts of others.
@@ -66,7 +66,7 @@ func (w *waitingHosts) makeRoom() {
 	for _, one := range w.all {
 		count[one.Addr]++
 	}
-	var victim *note
+	var victim *waitingHost
 	for _, one := range w.all {
 		if victim == nil || cmp.Or(count[one.Addr]-count[victim.Addr], victim.last.Compare(one.last)) > 0 {
 			victim = one

@@ -52,9 +52,9 @@ func TestG10_NamesOfStrangers(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), meetTime)
+		ctx, cancel := context.WithTimeout(t.Context(), handshakeTimeout)
 		defer cancel()
-		s, err := secured(ctx, testKey(t), place, protoMeet)
+		s, err := secured(ctx, testKey(t), place, protoHandshake)
 		if err == nil {
 			_ = s.Close()
 		}
@@ -94,7 +94,7 @@ func TestMemberThatSaysLittleToStrangers(t *testing.T) {
 	b := start(t, "web2", newFake(testKey(t), &fakePolicy{}), Options{})
 	eventually(t, b.node.isRunning, "it runs")
 	at, said := memberThatAnswers(t, "\x01")
-	if err := b.node.meet(t.Context(), "", at); !errors.Is(err, errOlder) {
+	if err := b.node.handshakeWith(t.Context(), "", at); !errors.Is(err, errOlderPeer) {
 		t.Errorf("after the name: %v", err)
 	}
 	if got := <-said; got != "\x04web2" {
@@ -103,7 +103,7 @@ func TestMemberThatSaysLittleToStrangers(t *testing.T) {
 	at, _ = memberThatAnswers(t, "")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if err := b.node.meet(ctx, "", at); !timedOut(err) {
+	if err := b.node.handshakeWith(ctx, "", at); !timedOut(err) {
 		t.Errorf("without an answer: %v", err)
 	}
 }
@@ -111,7 +111,7 @@ func TestMemberThatSaysLittleToStrangers(t *testing.T) {
 // TestSomeMembersLearnTheNameOfAHostThatWaits: in a large network there are many members, and perhaps many hosts that wait.
 func TestSomeMembersLearnTheNameOfAHostThatWaits(t *testing.T) {
 	t.Parallel()
-	keys, policy := testMembers(t, joinMeets+2)
+	keys, policy := testMembers(t, joinHandshakes+2)
 	var addrs []string
 	var members []*agent
 	for _, key := range keys {
@@ -130,9 +130,9 @@ func TestSomeMembersLearnTheNameOfAHostThatWaits(t *testing.T) {
 		}
 		return n
 	}
-	eventually(t, func() bool { return named() >= joinMeets }, "they have the name")
+	eventually(t, func() bool { return named() >= joinHandshakes }, "they have the name")
 	time.Sleep(time.Second) // nothing must happen, so there is no condition to wait for
-	if n := named(); n > joinMeets {
+	if n := named(); n > joinHandshakes {
 		t.Errorf("%d members have the name", n)
 	}
 }
@@ -144,7 +144,7 @@ func memberThatAnswers(t *testing.T, answer string) (at ma.Multiaddr, said <-cha
 	if err != nil {
 		t.Fatal(err)
 	}
-	secure, err := noise.New(protoMeet, key, nil)
+	secure, err := noise.New(protoHandshake, key, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +162,7 @@ func memberThatAnswers(t *testing.T, answer string) (at ma.Multiaddr, said <-cha
 		}
 		defer c.Close() //nolint:errcheck // all was said
 		muxer := mss.NewMultistreamMuxer[protocol.ID]()
-		muxer.AddHandler(protoMeet, nil)
+		muxer.AddHandler(protoHandshake, nil)
 		if _, _, err := muxer.Negotiate(c); err != nil {
 			return
 		}
@@ -189,7 +189,7 @@ func secureConn(t *testing.T, key ed25519.PrivateKey, to ma.Multiaddr) net.Conn 
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := secured(ctx, key, place, protoMeet)
+	s, err := secured(ctx, key, place, protoHandshake)
 	if err != nil {
 		t.Fatal(err)
 	}

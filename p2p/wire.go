@@ -62,7 +62,7 @@ func compress(b []byte) []byte { return appendCompressed(nil, b) }
 // appendCompressed adds a zstd frame of b. Values that do not shrink are stored in it as they are: to find that out anew for each of
 // them takes a tenth of the time of a large sync.
 func appendCompressed(to, b []byte) []byte {
-	if len(b) >= fewBytes && !shrinks(b) {
+	if len(b) >= smallPayload && !shrinks(b) {
 		return appendStored(to, b)
 	}
 	return zEncoder().EncodeAll(b, to)

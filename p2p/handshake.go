@@ -34,19 +34,19 @@ import (
 //	member    1: it takes no more than the name, as agents of December 2026; 2: it also wants what follows
 //	both      size(u32) policy size(u32) more         more: the block; in the answer, why the block was not taken
 const (
-	protoMeet = "/syncagent/waits/1"
+	protoHandshake = "/syncagent/waits/1"
 
 	onlyName, nameAndPolicy = 1, 2
 
-	meetTime        = 10 * time.Second // for all of it
-	strangersInWork = 4
-	strangersAtOnce = 20
-	strangersEvery  = 200 * time.Millisecond // after that
-	maxMore         = 2 << 10
+	handshakeTimeout  = 10 * time.Second // for all of it
+	strangersInFlight = 4
+	strangersAtOnce   = 20
+	strangersEvery    = 200 * time.Millisecond // after that
+	maxMore           = 2 << 10
 )
 
-// errOlder says that a member has taken the name of this host, and is of a version that takes no more.
-var errOlder = errors.New("its version swaps no policies with strangers")
+// errOlderPeer says that a member has taken the name of this host, and is of a version that takes no more.
+var errOlderPeer = errors.New("its version swaps no policies with strangers")
 
 // notTakenError says why a member does not take the invitation of this host.
 type notTakenError string
@@ -56,17 +56,17 @@ func (e notTakenError) Error() string { return string(e) }
 // handshake is the side of the member, which is dialled.
 type handshake struct {
 	*noise.Transport
-	rate *rate.Limiter
-	work chan struct{}
-	talk func(context.Context, sec.SecureConn) error
+	rate     *rate.Limiter
+	work     chan struct{}
+	exchange func(context.Context, sec.SecureConn) error
 }
 
-func newHandshake(key crypto.PrivKey, talk func(context.Context, sec.SecureConn) error) (*handshake, error) {
-	t, err := noise.New(protoMeet, key, nil)
-	return &handshake{t, rate.NewLimiter(rate.Every(strangersEvery), strangersAtOnce), make(chan struct{}, strangersInWork), talk}, err
+func newHandshake(key crypto.PrivKey, exchange func(context.Context, sec.SecureConn) error) (*handshake, error) {
+	t, err := noise.New(protoHandshake, key, nil)
+	return &handshake{t, rate.NewLimiter(rate.Every(strangersEvery), strangersAtOnce), make(chan struct{}, strangersInFlight), exchange}, err
 }
 
-var errAllSaid = errors.New("all was said, which ends the connection")
+var errHandshakeDone = errors.New("all was said, which ends the connection")
 
 // SecureInbound always returns an error.
 func (h *handshake) SecureInbound(ctx context.Context, c net.Conn, _ peer.ID) (sec.SecureConn, error) {
@@ -79,7 +79,7 @@ func (h *handshake) SecureInbound(ctx context.Context, c net.Conn, _ peer.ID) (s
 	default:
 		return nil, errors.New("too many strangers at once")
 	}
-	ctx, cancel := context.WithTimeout(ctx, meetTime)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	s, err := h.Transport.SecureInbound(ctx, c, "")
 	if err == nil {
@@ -88,7 +88,7 @@ func (h *handshake) SecureInbound(ctx context.Context, c net.Conn, _ peer.ID) (s
 	if err != nil {
 		return nil, err
 	}
-	return nil, errors.Join(errAllSaid, h.talk(ctx, s))
+	return nil, errors.Join(errHandshakeDone, h.exchange(ctx, s))
 }
 
 // SecureOutbound returns an error: members are not dialled by this protocol.
@@ -96,8 +96,8 @@ func (h *handshake) SecureOutbound(context.Context, net.Conn, peer.ID) (sec.Secu
 	return nil, errors.New("the peer secures no connections")
 }
 
-// takeStranger is what the member says and takes.
-func (n *Node) takeStranger(ctx context.Context, s sec.SecureConn) error {
+// handshakeAsMember is what the member says and takes.
+func (n *Node) handshakeAsMember(ctx context.Context, s sec.SecureConn) error {
 	if !n.isRunning() || n.Paused() {
 		return errors.New("no strangers are met now")
 	}
@@ -117,20 +117,20 @@ func (n *Node) takeStranger(ctx context.Context, s sec.SecureConn) error {
 	if _, err := s.Write([]byte{nameAndPolicy}); err != nil {
 		return err
 	}
-	block, err := n.takePolicy(ctx, s)
+	block, err := n.readPolicy(ctx, s)
 	refusal := ""
 	if len(block) > 0 {
 		if err := n.replica.Admit(ctx, key, block); err != nil {
 			refusal = err.Error()
 		}
 	}
-	return errors.Join(err, n.showPolicy(s, []byte(refusal)))
+	return errors.Join(err, n.writePolicy(s, []byte(refusal)))
 }
 
-// meet says who this host is to a member that takes it for a stranger, and swaps policies with it. If p is empty, any peer at the
+// handshakeWith says who this host is to a member that takes it for a stranger, and swaps policies with it. If p is empty, any peer at the
 // address will do.
-func (n *Node) meet(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
-	ctx, cancel := context.WithTimeout(ctx, meetTime)
+func (n *Node) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	places, err := n.resolve(ctx, a)
 	if err != nil {
@@ -138,7 +138,7 @@ func (n *Node) meet(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
 	}
 	err = fmt.Errorf("%s has no address", a)
 	for _, place := range places {
-		s, dialErr := secured(ctx, n.o.Key, place, protoMeet)
+		s, dialErr := secured(ctx, n.o.Key, place, protoHandshake)
 		if dialErr != nil {
 			err = dialErr
 			continue
@@ -148,13 +148,13 @@ func (n *Node) meet(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
 			err = fmt.Errorf("%s answers there", s.RemotePeer())
 			continue
 		}
-		return n.introduce(ctx, s)
+		return n.handshakeAsStranger(ctx, s)
 	}
 	return err
 }
 
-// introduce is what the stranger says and takes.
-func (n *Node) introduce(ctx context.Context, s sec.SecureConn) error {
+// handshakeAsStranger is what the stranger says and takes.
+func (n *Node) handshakeAsStranger(ctx context.Context, s sec.SecureConn) error {
 	block, err := n.replica.FirstBlock(ctx)
 	if err != nil {
 		return err
@@ -167,12 +167,12 @@ func (n *Node) introduce(ctx context.Context, s sec.SecureConn) error {
 		return err
 	}
 	if answer[0] == onlyName {
-		return errOlder
+		return errOlderPeer
 	}
-	if err := n.showPolicy(s, block); err != nil {
+	if err := n.writePolicy(s, block); err != nil {
 		return err
 	}
-	refusal, err := n.takePolicy(ctx, s)
+	refusal, err := n.readPolicy(ctx, s)
 	if len(refusal) > 0 {
 		return notTakenError(visible(refusal))
 	}
@@ -198,9 +198,9 @@ func readName(r io.Reader) (string, error) {
 	return string(name), nil
 }
 
-// showPolicy sends the policy in force and something more. The policy is left out if it does not name the peer: then the peer may
+// writePolicy sends the policy in force and something more. The policy is left out if it does not name the peer: then the peer may
 // not know what is in it. The text names a host also after it was retired or revoked.
-func (n *Node) showPolicy(s sec.SecureConn, more []byte) error {
+func (n *Node) writePolicy(s sec.SecureConn, more []byte) error {
 	var text []byte
 	to := s.RemotePeer()
 	if all := n.replica.Policies(); len(all) > 0 && len(all[0]) <= maxPolicyText && (n.gate.role(to) == member || bytes.Contains(all[0], []byte(to.String()))) {
@@ -212,8 +212,8 @@ func (n *Node) showPolicy(s sec.SecureConn, more []byte) error {
 	return err
 }
 
-// takePolicy takes the peer's policy and returns what else it says.
-func (n *Node) takePolicy(ctx context.Context, s sec.SecureConn) (more []byte, err error) {
+// readPolicy takes the peer's policy and returns what else it says.
+func (n *Node) readPolicy(ctx context.Context, s sec.SecureConn) (more []byte, err error) {
 	text, err := readPayload(s, maxPolicyText)
 	if err == nil {
 		more, err = readPayload(s, maxMore)
