@@ -109,8 +109,8 @@ func (c *cli) copyBackup(stream *connect.ServerStreamForClient[apiv1.BackupRespo
 		}
 		out = encrypted
 	}
-	bar := c.newProgress("blocks", func() int { return int(stream.Msg().GetBlocks()) })
-	defer bar.clear()
+	bar := c.newProgress("backing up", "blocks")
+	defer bar.end()
 	var last *apiv1.BackupResponse
 	for more := true; more; more = stream.Receive() {
 		last = stream.Msg()

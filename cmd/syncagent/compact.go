@@ -26,11 +26,11 @@ much it frees; with --dry-run it only prints that.`
 })
 
 func (c *cli) runCompact(ctx context.Context, _ []string, o compactOptions) error {
-	compact := func(dryRun bool) (*apiv1.CompactResponse, error) {
-		defer c.busy("compacting")()
+	compact := func(doing string, dryRun bool) (*apiv1.CompactResponse, error) {
+		defer c.busy(doing)()
 		return askWithin(ctx, c.timeout, c.agent().Storage.Compact, &apiv1.CompactRequest{DryRun: dryRun})
 	}
-	r, err := compact(true)
+	r, err := compact("measuring", true)
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (c *cli) runCompact(ctx context.Context, _ []string, o compactOptions) erro
 		fmt.Fprintf(c.stdout, "%s of the writes made here count no more, %s do\n", byteCount(h.GetBytes()-h.GetNeededBytes()), byteCount(h.GetNeededBytes()))
 	}
 	if !o.dryRun {
-		r, err = compact(false)
+		r, err = compact("compacting", false)
 		if err != nil {
 			return err
 		}

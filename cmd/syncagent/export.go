@@ -138,7 +138,8 @@ func (c *cli) runExport(ctx context.Context, words []string, o exportOptions) er
 	}
 	var bar *progress
 	if dest != "-" {
-		bar = c.newProgress("entries", func() int { return total })
+		bar = c.newProgress("exporting", "paths")
+		bar.at(0, total)
 	}
 	written, left := 0, 0
 	var faulty error // of the destination, not of the agent
@@ -164,7 +165,7 @@ func (c *cli) runExport(ctx context.Context, words []string, o exportOptions) er
 		left++
 		return nil
 	})
-	bar.clear()
+	bar.end()
 	if err != nil && faulty == nil {
 		_ = finish(err) // the agent's error is the one that counts
 		return err

@@ -71,12 +71,12 @@ func (c *cli) runHistory(ctx context.Context, words []string, o historyOptions) 
 	return nil
 }
 
-// below lists the last change of each path at and below a prefix, the latest first. It returns none if there are none.
+// historyBelow lists the last change of each path at and below a prefix, the latest first. It returns none if there are none.
 func (c *cli) historyBelow(ctx context.Context, prefix string, none error, o historyOptions) error {
 	ctx, cancel := c.streaming(ctx)
 	defer cancel()
-	done := c.busy("reading")
-	defer done()
+	bar := c.newProgress("reading", "paths")
+	defer bar.end()
 	var changes []*apiv1.Entry // the latest, and at most as many older ones
 	total := 0
 	latest := func() {
@@ -86,6 +86,7 @@ func (c *cli) historyBelow(ctx context.Context, prefix string, none error, o his
 	for _, deleted := range []bool{false, true} {
 		_, err := c.agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: deleted}, func(e *apiv1.Entry) error {
 			total++
+			bar.step()
 			changes = append(changes, e)
 			if len(changes) >= 2*o.limit+1000 {
 				latest()
@@ -100,7 +101,7 @@ func (c *cli) historyBelow(ctx context.Context, prefix string, none error, o his
 		return none
 	}
 	latest()
-	done()
+	bar.end()
 	showTable(c, changes, func(e *apiv1.Entry) any {
 		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), ""}
 	}, []string{"WRITTEN", "AUTHOR", "BYTES", "PATH"}, func(e *apiv1.Entry) []string {

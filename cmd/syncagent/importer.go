@@ -77,8 +77,10 @@ func newImporter(w *writer, prefix string, o importOptions, source string) (*imp
 
 // copy imports an input.
 func (i *importer) copy(ctx context.Context, in importInput) error {
-	if !i.dryRun && !i.cli.verbose { // both print a line per path
-		i.bar = i.cli.newProgress("files", in.count)
+	i.bar = i.writer.newProgress("importing", "files")
+	defer i.bar.end()
+	if i.bar != nil && !i.stream { // counting reads all directories
+		i.bar.at(0, in.count())
 	}
 	var err error
 	if i.remove {
@@ -414,7 +416,6 @@ func (i *importer) skip(path, name string, err error) error {
 // finish prints the result and returns the error for the exit code.
 func (i *importer) finish(err error) error {
 	r := i.report
-	i.bar.clear()
 	if err != nil {
 		return i.writer.failure(err, "wrote")
 	}

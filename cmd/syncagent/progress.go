@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"syncagent/sync/pause"
@@ -12,44 +13,67 @@ import (
 
 const progressEvery = 200 * time.Millisecond
 
-// progress shows the progress of a long command on a terminal. A nil progress does nothing.
+// progress shows on a terminal how far a long command is, until end is called. A nil progress does nothing.
 type progress struct {
 	w           io.Writer
-	what        string // the noun for what is counted
-	total       int    // 0: unknown
-	start, last time.Time
-	done        int
+	doing, unit string       // such as "restoring" and "paths"
+	done, total atomic.Int64 // a total of 0 is unknown
+	stop        func()       // returns when nothing is printed any more
 }
 
-// newProgress returns nil with --quiet, and if stderr is no terminal; then it does not call total. A nil total is unknown.
-func (c *cli) newProgress(what string, total func() int) *progress {
+// newProgress returns nil with --quiet, and if stderr is no terminal.
+func (c *cli) newProgress(doing, unit string) *progress {
 	if c.quiet || !isTerminal(c.stderr) {
 		return nil
 	}
-	n := 0
-	if total != nil {
-		n = total()
+	return startProgress(c.stderr, doing, unit)
+}
+
+// busy is newProgress for a request in which nothing can be counted.
+func (c *cli) busy(doing string) (end func()) { return c.newProgress(doing, "").end }
+
+// startProgress prints by the clock, so that the line also changes while the agent looks for the next thing to count.
+func startProgress(w io.Writer, doing, unit string) *progress {
+	ctx, cancel := context.WithCancel(context.Background())
+	var ticks sync.WaitGroup
+	p := &progress{w: w, doing: doing, unit: unit}
+	p.stop = sync.OnceFunc(func() {
+		cancel()
+		ticks.Wait()
+		p.clear()
+	})
+	start := time.Now()
+	ticks.Go(func() {
+		for pause.For(ctx, progressEvery) {
+			p.print(time.Since(start))
+		}
+	})
+	return p
+}
+
+// print shows the count. Until there is one, it shows the time, from the second second on.
+func (p *progress) print(took time.Duration) {
+	done := int(p.done.Load())
+	switch {
+	case done > 0:
+		fmt.Fprintf(p.w, "\r\033[K%s: %s", p.doing, progressText(p.unit, done, int(p.total.Load()), took))
+	case took >= time.Second:
+		fmt.Fprintf(p.w, "\r\033[K%s, %s", p.doing, took.Truncate(time.Second))
 	}
-	now := time.Now()
-	return &progress{w: c.stderr, what: what, total: n, start: now, last: now}
 }
 
 // step counts one more.
 func (p *progress) step() {
 	if p != nil {
-		p.at(p.done+1, p.total)
+		p.done.Add(1)
 	}
 }
 
 // at sets how many are done and how many there are.
 func (p *progress) at(done, total int) {
-	if p == nil {
-		return
-	}
-	p.done, p.total = done, total
-	if now := time.Now(); now.Sub(p.last) >= progressEvery {
-		p.last = now
-		fmt.Fprintf(p.w, "\r\033[K%s", progressText(p.what, p.done, p.total, now.Sub(p.start)))
+	if p != nil {
+		p.done.Store(int64(done))
+		p.total.Store(int64(total))
 	}
 }
 
@@ -60,23 +84,10 @@ func (p *progress) clear() {
 	}
 }
 
-// busy shows on a terminal, from the second second on, that a request of unknown length still runs. Done ends that.
-func (c *cli) busy(what string) (done func()) {
-	p := c.newProgress(what, nil)
-	if p == nil {
-		return func() {}
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var ticks sync.WaitGroup
-	ticks.Go(func() {
-		for pause.For(ctx, time.Second) {
-			fmt.Fprintf(p.w, "\r\033[K%s, %s", p.what, time.Since(p.start).Round(time.Second))
-		}
-		p.clear()
-	})
-	return func() {
-		cancel()
-		ticks.Wait()
+// end removes the line for good. It may be called more than once.
+func (p *progress) end() {
+	if p != nil {
+		p.stop()
 	}
 }
 

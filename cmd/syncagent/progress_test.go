@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -24,11 +25,25 @@ func TestProgress(t *testing.T) {
 	var none *progress
 	none.step()
 	none.clear()
-	var out strings.Builder
-	p := &progress{w: &out, start: time.Now().Add(-time.Minute)}
-	p.step()
-	p.step() // too soon to print again
-	if got := strings.Count(out.String(), "\r"); got != 1 {
-		t.Errorf("printed %d times: %q", got, out.String())
-	}
+	none.end()
+}
+
+// The line changes with the clock: also before anything is counted, and not for every step.
+func TestProgressPrintsByTheClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		p := startProgress(&out, "restoring", "paths")
+		time.Sleep(time.Second + progressEvery/2)
+		p.at(10, 24)
+		p.step()
+		p.step()
+		time.Sleep(progressEvery)
+		p.end()
+		p.end()
+		time.Sleep(time.Minute)
+		got := strings.ReplaceAll(out.String(), "\r\033[K", "|")
+		if want := "|restoring, 1s|restoring: 12 of 24 paths, 10/s, 1s left|"; got != want {
+			t.Errorf("printed %q, want %q", got, want)
+		}
+	})
 }

@@ -150,45 +150,52 @@ func (c *cli) restoreTree(ctx context.Context, w *writer, prefix string, o resto
 // restorer writes entries as they were.
 type restorer struct {
 	*writer
+	bar                     *progress
 	restored, deleted, lost int
 }
 
 // restoreSince restores what has changed since a time. It asks before it deletes what is newer.
 func (r *restorer) restoreSince(ctx context.Context, prefix string, at time.Time, yes bool) error {
+	changed := 0 // unknown
 	if !yes && !r.dryRun {
-		if err := r.confirmDeletes(ctx, prefix, at); err != nil {
+		var err error
+		changed, err = r.confirmDeletes(ctx, prefix, at)
+		if err != nil {
 			return err
 		}
 	}
-	if !r.dryRun {
-		defer r.cli.busy("restoring")()
-	}
+	r.bar = r.newProgress("restoring", "paths")
+	defer r.bar.end()
+	r.bar.at(0, changed)
 	_, err := r.agent.Entries(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: at.UnixMilli(), Values: true}, func(e *apiv1.Entry) error {
 		return r.restoreEntry(ctx, e) // the list is of one state: what is written meanwhile does not change it
 	})
 	return err
 }
 
-// confirmDeletes asks before a restore that would delete what is newer.
-func (r *restorer) confirmDeletes(ctx context.Context, prefix string, at time.Time) error {
+// confirmDeletes asks before a restore that would delete what is newer. It returns how many paths have changed.
+func (r *restorer) confirmDeletes(ctx context.Context, prefix string, at time.Time) (changed int, err error) {
 	newer := 0
-	done := r.cli.busy("comparing")
-	_, err := r.agent.Entries(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: at.UnixMilli()}, func(e *apiv1.Entry) error {
+	bar := r.cli.newProgress("comparing", "changed paths")
+	_, err = r.agent.Entries(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: at.UnixMilli()}, func(e *apiv1.Entry) error {
+		changed++
+		bar.step()
 		if e.GetDeleted() {
 			newer++
 		}
 		return nil
 	})
-	done()
+	bar.end()
 	if err != nil || newer == 0 {
-		return err
+		return changed, err
 	}
-	return r.cli.confirm(false, fmt.Sprintf("delete %d paths at and below %s that were not there at %s", newer, prefix, at.UTC().Format(time.RFC3339)))
+	return changed, r.cli.confirm(false, fmt.Sprintf("delete %d paths at and below %s that were not there at %s", newer, prefix, at.UTC().Format(time.RFC3339)))
 }
 
 // restoreDeleted restores what was deleted. What has expired stays away.
 func (r *restorer) restoreDeleted(ctx context.Context, prefix string) error {
-	defer r.cli.busy("restoring")()
+	r.bar = r.newProgress("restoring", "paths")
+	defer r.bar.end()
 	_, err := r.agent.Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: true}, func(e *apiv1.Entry) error {
 		if e.GetExpires() != nil {
 			return nil
@@ -211,10 +218,12 @@ func (r *restorer) restoreDeleted(ctx context.Context, prefix string) error {
 }
 
 func (r *restorer) restoreEntry(ctx context.Context, e *apiv1.Entry) error {
+	r.bar.step()
 	path := e.GetPath()
 	switch {
 	case e.GetDropped():
 		r.lost++
+		r.bar.clear()
 		fmt.Fprintf(r.cli.stderr, "syncagent: %s stays as it is\n", path)
 		return nil
 	case e.GetDeleted():

@@ -59,7 +59,8 @@ func (c *cli) runRestoreBackup(ctx context.Context, words []string, o restoreBac
 	}
 	defer b.Close()
 	total := int(b.Head.Blocks)
-	bar := c.newProgress("blocks", func() int { return total })
+	bar := c.newProgress("reading the backup", "blocks")
+	defer bar.end()
 	b.OnProgress(func(blocks int64) { bar.at(int(blocks), total) })
 	if o.dryRun {
 		return c.checkBackup(ctx, b, o, bar)
@@ -122,7 +123,7 @@ func decrypted(file io.Reader, identityFile string) (io.Reader, error) {
 // checkBackup verifies a backup and prints what it holds.
 func (c *cli) checkBackup(ctx context.Context, b *backup.Backup, o restoreBackupOptions, bar *progress) error {
 	blocks, entries, err := b.Check(ctx)
-	bar.clear()
+	bar.end()
 	if err != nil {
 		return err
 	}
@@ -190,7 +191,7 @@ func (c *cli) fillFrom(ctx context.Context, b *backup.Backup, o restoreBackupOpt
 		policies = append(policies, admission)
 	}
 	got, err := b.Restore(ctx, cfg, policies...)
-	bar.clear()
+	bar.end()
 	if err != nil {
 		return err
 	}

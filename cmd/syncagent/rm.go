@@ -102,13 +102,13 @@ func (c *cli) removeTree(ctx context.Context, w *writer, prefix string, o rmOpti
 	}
 	var paths spool // those that the user confirms: a path that is added in the meantime stays
 	defer paths.close()
-	bar := c.newProgress("paths listed", nil)
+	bar := c.newProgress("listing", "paths")
 	_, err = c.agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Names: true}, func(e *apiv1.Entry) error {
 		bar.step()
 		paths.add(e.GetPath())
 		return nil
 	})
-	bar.clear()
+	bar.end()
 	switch {
 	case err != nil:
 		return err
@@ -137,9 +137,9 @@ const (
 func (c *cli) removeAll(ctx context.Context, w *writer, paths *spool) error {
 	var bar *progress
 	if !c.stdout.terminal() { // there each write prints a line
-		bar = c.newProgress("paths deleted", func() int { return paths.count })
+		bar = c.newProgress("deleting", "paths")
 	}
-	defer bar.clear()
+	defer bar.end()
 	w.sent = func(r *apiv1.WriteResponse) {
 		c.printWrite(r, fmt.Sprintf("%d of %d paths deleted", w.written, paths.count))
 		bar.at(w.written, paths.count)

@@ -123,6 +123,14 @@ func (w *writer) change(ctx context.Context, verb, path string, size int, op *ap
 	return w.add(ctx, path, size, op)
 }
 
+// newProgress returns nil if change prints a line for each path.
+func (w *writer) newProgress(doing, unit string) *progress {
+	if w.dryRun || w.cli.verbose {
+		return nil
+	}
+	return w.cli.newProgress(doing, unit)
+}
+
 func (w *writer) say(verb, path string) {
 	if w.hold {
 		return
