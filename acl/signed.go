@@ -44,13 +44,11 @@ func split(b []byte) (text []byte, signatures []string) {
 	for rest := b; len(rest) > 0; {
 		start := bytes.LastIndexByte(rest[:len(rest)-1], '\n') + 1
 		line := string(rest[start:])
-		switch {
-		case isSignatureLine(line):
+		if isSignatureLine(line) {
 			signatures = append(signatures, line)
 			end = start
-		case !isBlank(line) || len(signatures) > 0:
-			slices.Reverse(signatures)
-			return b[:end], signatures
+		} else if !isBlank(line) || len(signatures) > 0 {
+			break
 		}
 		rest = rest[:start]
 	}

@@ -87,7 +87,7 @@ func (c *cli) runACLAdmit(ctx context.Context, words []string, o admitOptions) e
 	return c.editPolicy(ctx, o.adminKey, check, func(p *change) ([]byte, error) { return c.admitText(p.now, hosts, o) })
 }
 
-// choose returns the hosts that the lines or names mean, or all that wait, without those that are admitted already.
+// chooseHosts returns the hosts that the lines or names mean, or all that wait, without those that are admitted already.
 func (c *cli) chooseHosts(ctx context.Context, words []string, o admitOptions) ([]acl.Identity, error) {
 	names := strings.Fields(unquoted(strings.Join(words, " ")))
 	if len(names) == 2 && acl.CheckAlias(names[0]) == nil && acl.LooksLikeKey(names[1]) { // the word identity is missing
@@ -127,7 +127,7 @@ func (c *cli) chooseHosts(ctx context.Context, words []string, o admitOptions) (
 	return hosts, nil
 }
 
-// await returns the list when it has all that the names mean, or, without names, when each host has said its name. It waits for
+// awaitHosts returns the list when it has all that the names mean, or, without names, when each host has said its name. It waits for
 // those that may come yet.
 func (c *cli) awaitHosts(ctx context.Context, names []string, o admitOptions) (waitingList, error) {
 	end := time.Now().Add(cmp.Or(c.timeout, admitWait))
@@ -321,7 +321,7 @@ func unquoted(text string) string {
 	}, text)
 }
 
-// edit adds hosts to the text in force. It returns nil if the text has them already.
+// admitText adds hosts to the text in force. It returns nil if the text has them already.
 func (c *cli) admitText(now *policyNow, hosts []acl.Identity, o admitOptions) (text []byte, err error) {
 	group := o.group
 	if !o.groupGiven && !now.File.HasGroup(group) {

@@ -3,8 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io/fs"
 	"net/http"
 	"strings"
 	"time"
@@ -60,10 +58,7 @@ func (c *cli) dialAgent() (*client.Client, error) {
 	if c.socket != "" {
 		return client.Dial(c.socket)
 	}
-	cfg, err := c.loadConfig(nil)
-	if errors.Is(err, fs.ErrNotExist) && c.configFile == "" {
-		return client.Dial(config.Default().API.Socket) // a host without an agent's config may still see its socket
-	}
+	cfg, err := c.optionalConfig()
 	if err != nil {
 		socket := config.Socket(config.Find(c.configFile))
 		if socket == "" {
@@ -80,7 +75,7 @@ func (c *cli) dialAgent() (*client.Client, error) {
 // the agent's own, where they must not write.
 func (c *cli) dialForFiles() (*client.Client, error) {
 	if c.server.Address == "" && c.socket == "" {
-		if _, err := c.loadConfig(nil); err != nil && (!errors.Is(err, fs.ErrNotExist) || c.configFile != "") {
+		if _, err := c.optionalConfig(); err != nil {
 			return nil, err
 		}
 	}

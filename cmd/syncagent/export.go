@@ -145,7 +145,7 @@ func (c *cli) runExport(ctx context.Context, words []string, o exportOptions) er
 	var faulty error // of the destination, not of the agent
 	err = list(ctx, prefix, true, func(e *apiv1.Entry, value io.Reader) error {
 		bar.step()
-		name := strings.TrimPrefix(strings.TrimPrefix(e.GetPath(), strings.TrimSuffix(prefix, "/")), "/")
+		name := nameBelow(prefix, e.GetPath())
 		switch {
 		case name == "":
 			bar.clear()

@@ -22,11 +22,11 @@ const keepMode fs.FileMode = 0
 // writeFile replaces a file as a whole and durably: a crash leaves the old content or the new one.
 func writeFile(name string, content []byte, mode fs.FileMode) error {
 	f, err := createFile(name, mode)
-	if err != nil {
-		return fmt.Errorf("write %s: %w", name, convert.Reason(err))
+	if err == nil {
+		_, err = f.Write(content)
+		err = f.finish(err)
 	}
-	_, err = f.Write(content)
-	if err := f.finish(err); err != nil {
+	if err != nil {
 		return fmt.Errorf("write %s: %w", name, convert.Reason(err))
 	}
 	return nil

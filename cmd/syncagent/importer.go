@@ -33,7 +33,6 @@ type importer struct {
 	prefix string
 	filter *mirror.Filter
 	stream bool // the input is no directory
-	whole  bool // nothing may be left out
 	writer *writer
 	bar    *progress
 	report importReport
@@ -243,7 +242,7 @@ func (i *importer) settle(ctx context.Context) error {
 // have the same content, the file is compared first. A stream can be read only once: it is compared while it is sent, and the upload is
 // cancelled at its end.
 func (i *importer) putLarge(ctx context.Context, path string, v *convert.Value, value io.Reader) error {
-	if i.whole {
+	if i.writer.hold {
 		return api.Errorf(api.CodeTooLarge, "%s: files of a rollout have at most %d bytes", v.Name, record.MaxInlineValue).
 			WithHint("`syncagent put` writes larger ones, for all hosts at once")
 	}
@@ -360,7 +359,7 @@ func (i *importer) unreadable(path string, v *convert.Value, err error) error {
 // below calls fn for the paths of the store that an import can replace. What stands at the prefix itself is no file below DIR.
 func (i *importer) below(ctx context.Context, fn func(path string)) error {
 	_, err := i.cli.agent().Entries(ctx, &apiv1.ListRequest{Prefix: i.prefix, Names: true}, func(e *apiv1.Entry) error {
-		name := strings.TrimPrefix(strings.TrimPrefix(e.GetPath(), strings.TrimSuffix(i.prefix, "/")), "/")
+		name := nameBelow(i.prefix, e.GetPath())
 		if name != "" && i.filter.Takes(name) {
 			fn(e.GetPath())
 		}
@@ -398,9 +397,9 @@ func (i *importer) deleteRest(ctx context.Context) error {
 	return nil
 }
 
-// skip reports a file that is left out. --delete keeps its path and everything below it.
+// skip reports a file that is left out. --delete keeps its path and everything below it. A rollout may leave nothing out.
 func (i *importer) skip(path, name string, err error) error {
-	if i.whole {
+	if i.writer.hold {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	i.report.Skipped++
@@ -465,9 +464,9 @@ func oneOf(words []string) string {
 	return strings.Join(words[:last], ", ") + " or " + words[last]
 }
 
-func pathBelow(prefix, name string) string {
-	if prefix == "/" {
-		return "/" + name
-	}
-	return prefix + "/" + name
+func pathBelow(prefix, name string) string { return strings.TrimSuffix(prefix, "/") + "/" + name }
+
+// nameBelow is the reverse of pathBelow. The name of the prefix itself is empty.
+func nameBelow(prefix, path string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(path, prefix), "/")
 }

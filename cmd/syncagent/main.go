@@ -5,8 +5,8 @@
 // struct cli: input, output, global flags, and the client of the agent. How many arguments a command takes, and how they are completed,
 // follows from its usage line. The formats of import and export are in internal/convert.
 //
-// Results are printed by show, showEach and showTable, which know the forms of --output. Errors are an api.Error. The table in failure.go
-// maps its code to an exit code.
+// A command that writes values embeds writeOptions, and makes a writer of them. Results are printed by show, showEach and showTable,
+// which know the forms of --output. Errors are an api.Error. The table in failure.go maps its code to an exit code.
 //
 // Commands, flags, exit codes and JSON keys are released: users have scripts that depend on them.
 package main

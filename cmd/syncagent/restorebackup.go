@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"strings"
 	"time"
 
@@ -231,7 +230,7 @@ func (c *cli) admission(cfg config.Config, b *backup.Backup, self record.PublicK
 	}
 	host := acl.Identity{Alias: cfg.AgentName(), Key: self}
 	admin, err := policyKey(cfg, o.adminKey)
-	if o.adminKey == "" && isNoKey(err) {
+	if o.adminKey == "" && api.CodeOf(err) == api.CodeNoKeyFile {
 		return nil, api.Errorf(api.CodeDenied, "the backup's policy does not admit this host, %s", host).
 			WithHint("admit it with --admin-key FILE, or restore the identity.key of an admitted host")
 	}
@@ -239,11 +238,6 @@ func (c *cli) admission(cfg config.Config, b *backup.Backup, self record.PublicK
 		return nil, err
 	}
 	return c.signAdmission(cfg, now, network, admin, host, o.group)
-}
-
-func isNoKey(err error) bool {
-	f, ok := errors.AsType[*api.Error](err)
-	return ok && f.Code == api.CodeNoKeyFile || errors.Is(err, fs.ErrNotExist)
 }
 
 // signAdmission adds a host to a text and signs it. The serial is also above that of the join token, because this host

@@ -138,7 +138,6 @@ func (c *cli) changesFrom(ctx context.Context, prefix, from string, remove bool)
 	if err != nil {
 		return "", nil, err
 	}
-	i.whole = true
 	have := map[string]bool{}
 	if err := i.below(ctx, func(path string) { have[path] = true }); err != nil {
 		return "", nil, err

@@ -46,7 +46,7 @@ type writer struct {
 	written int                        // changes sent
 	sent    func(*apiv1.WriteResponse) // called after every write; may be nil
 	dryRun  bool                       // change prints what it would do, and does nothing
-	hold    bool                       // nothing is sent: the caller takes ops
+	hold    bool                       // nothing is sent: a rollout takes ops
 
 	ops              []*apiv1.Op // collected, and not sent yet
 	bytes, slotBytes int         // of ops
@@ -79,13 +79,11 @@ func (c *cli) signingAgent(keyFile string) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	network := "" // without a configuration the agent names it
-	if cfg, err := c.loadConfig(nil); err == nil {
-		network = cfg.Network
-	} else if !errors.Is(err, fs.ErrNotExist) || c.configFile != "" {
+	cfg, err := c.optionalConfig()
+	if err != nil {
 		return nil, err
 	}
-	return c.agent().WithKey(key, network), nil
+	return c.agent().WithKey(key, cfg.Network), nil // without a configuration the agent names the network
 }
 
 // write is Write of the client with the time limit for its kind: none for a large value without --timeout.
