@@ -152,7 +152,7 @@ func ReadLosses(before, after *Policy, live map[string]Live) []ReadLoss {
 			l.add(live[path])
 		}
 	}
-	return together(each)
+	return mergeLosses(each)
 }
 
 // readsFrom returns the highest prefix of a path that who may read, below "/": of everything the parts say more than the sum.
@@ -180,8 +180,8 @@ func (p *Policy) selfRule(alias, path string) string {
 	return path
 }
 
-// together makes one loss of those of many who lose the same.
-func together(each []*ReadLoss) []ReadLoss {
+// mergeLosses makes one loss of those of many who lose the same.
+func mergeLosses(each []*ReadLoss) []ReadLoss {
 	type same struct {
 		prefix string
 		live   Live // zero with {self}, where each has other paths

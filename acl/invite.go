@@ -25,8 +25,8 @@ const (
 	MaxAwayDays = 3650
 	MaxInvited  = 10_000 // hosts
 
-	// seenAhead is how far the clock of a host may be ahead. What it signed while it was further ahead does not say that it lives.
-	seenAhead = 10 * time.Minute
+	// maxClockSkew is how far the clock of a host may be ahead. What it signed while it was further ahead does not say that it lives.
+	maxClockSkew = 10 * time.Minute
 )
 
 // Invitation is what a text says about the key of one.
@@ -245,7 +245,7 @@ func (f *File) guests(seen []record.Sighting, revoked map[record.PublicKey]bool,
 			default:
 				continue
 			}
-			if at := time.UnixMilli(s.At.Milli()); g.Seen.IsZero() || at.Before(o.Now.Add(seenAhead)) {
+			if at := time.UnixMilli(s.At.Milli()); g.Seen.IsZero() || at.Before(o.Now.Add(maxClockSkew)) {
 				g.Seen = at
 			}
 		}

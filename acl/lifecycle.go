@@ -37,7 +37,7 @@ func Revoke(text []byte, key record.PublicKey, keeps []Keep) ([]byte, error) {
 // revoke makes the edits of Revoke but for the kept versions, and returns the number of the revoke line.
 func (d *document) revoke(f *File, key record.PublicKey) int {
 	alias := f.AliasOf(key)
-	line := "revoke   " + key.String() + wasNamed(alias)
+	line := "revoke   " + key.String() + formerNameComment(alias)
 	at := d.replace("identity", 2, key.String(), line)
 	d.remove("former", key.String())
 	d.remove("retired", key.String())
@@ -54,8 +54,8 @@ func (d *document) revoke(f *File, key record.PublicKey) int {
 	return d.append(line)
 }
 
-// wasNamed returns the comment of a key that had a name.
-func wasNamed(alias string) string {
+// formerNameComment returns the comment of a key that had a name.
+func formerNameComment(alias string) string {
 	if alias == "" {
 		return ""
 	}
@@ -177,7 +177,7 @@ func KeepFormer(text []byte, before *File) ([]byte, error) {
 		for _, id := range gone {
 			if !known[id.Key] {
 				known[id.Key] = true
-				d.append("former   " + id.Key.String() + wasNamed(id.Alias))
+				d.append("former   " + id.Key.String() + formerNameComment(id.Alias))
 			}
 		}
 		return nil

@@ -306,7 +306,7 @@ func (c *Config) checkTriggers(k *check) {
 			k.add(key+".path", "missing")
 		} else if err != nil {
 			k.add(key+".path", "%v", err)
-		} else if !slices.ContainsFunc(c.Mirrors, func(m MirrorConfig) bool { return meets(m.Prefix, prefix) }) {
+		} else if !slices.ContainsFunc(c.Mirrors, func(m MirrorConfig) bool { return prefixesOverlap(m.Prefix, prefix) }) {
 			k.add(key+".path", "no mirror covers %s: triggers run after files changed", prefix)
 		}
 		if len(t.Command) == 0 {
@@ -327,8 +327,8 @@ func (c *Config) checkTriggers(k *check) {
 	}
 }
 
-// meets reports whether one of two prefixes covers the other.
-func meets(a, b string) bool {
+// prefixesOverlap reports whether one of two prefixes covers the other.
+func prefixesOverlap(a, b string) bool {
 	a, err := record.CleanPrefix(a)
 	return err == nil && (record.Covers(a, b) || record.Covers(b, a))
 }
@@ -372,7 +372,7 @@ func (c *Config) loadTriggers(dir string) ([]trigger.Spec, error) {
 	errs := []error{err}
 	specs = slices.DeleteFunc(specs, func(s trigger.Spec) bool {
 		for i := range c.Mirrors {
-			if m := &c.Mirrors[i]; m.TriggersDir == dir && meets(m.Prefix, s.Path) {
+			if m := &c.Mirrors[i]; m.TriggersDir == dir && prefixesOverlap(m.Prefix, s.Path) {
 				return false
 			}
 		}

@@ -18,15 +18,15 @@ import (
 	"syncagent/sync/template"
 )
 
-// peerSetting is a setting of consul-template or confd for a template.
-type peerSetting struct {
+// foreignSetting is a setting of consul-template or confd for a template.
+type foreignSetting struct {
 	name  string
 	field string // of TemplateConfig that has its value; empty: none
 	note  string // what differs
 }
 
-// peerSettings are in the order in which they are written.
-var peerSettings = []peerSetting{
+// foreignSettings are in the order in which they are written.
+var foreignSettings = []foreignSetting{
 	{"source", "source", ""},
 	{"src", "source", ""},
 	{"contents", "", "save the text as a file and name it as source, or keep it in the store with from_store"},
@@ -61,16 +61,16 @@ var peerSettings = []peerSetting{
 
 // instead returns what to write for an unknown field; empty: nothing is known about it.
 func (*TemplateConfig) instead(name string) string {
-	i := slices.IndexFunc(peerSettings, func(s peerSetting) bool { return s.name == name })
+	i := slices.IndexFunc(foreignSettings, func(s foreignSetting) bool { return s.name == name })
 	switch {
 	case i < 0:
 		return ""
-	case peerSettings[i].field == "":
-		return "leave it out: " + peerSettings[i].note
-	case peerSettings[i].note == "":
-		return "write " + peerSettings[i].field
+	case foreignSettings[i].field == "":
+		return "leave it out: " + foreignSettings[i].note
+	case foreignSettings[i].note == "":
+		return "write " + foreignSettings[i].field
 	}
-	return "write " + peerSettings[i].field + ": " + peerSettings[i].note
+	return "write " + foreignSettings[i].field + ": " + foreignSettings[i].note
 }
 
 // PeerTemplates returns the setting templates for a configuration of consul-template or a template resource of confd, with remarks
@@ -105,7 +105,7 @@ func PeerTemplates(file string) (string, error) {
 			return "", fmt.Errorf("%s: %w", name, err)
 		}
 		for _, e := range entries {
-			out += peerEntry(e)
+			out += templateEntry(e)
 		}
 	}
 	return out, nil
@@ -177,8 +177,8 @@ func confdTemplate(file, text string) ([]map[string]any, error) {
 	return []map[string]any{t}, nil
 }
 
-// peerEntry returns one entry of templates. What is in quotation marks is written as in JSON, which is also YAML.
-func peerEntry(t map[string]any) string {
+// templateEntry returns one entry of templates. What is in quotation marks is written as in JSON, which is also YAML.
+func templateEntry(t map[string]any) string {
 	var lines, notes []string
 	add := func(field string, v any) {
 		b, err := json.Marshal(v)
@@ -190,14 +190,14 @@ func peerEntry(t map[string]any) string {
 	if !ok {
 		destination, _ = t["dest"].(string)
 	}
-	for _, s := range peerSettings {
+	for _, s := range foreignSettings {
 		v, there := t[s.name]
 		switch {
 		case !there:
 		case s.field == "":
 			notes = append(notes, fmt.Sprintf("# %s: %s", s.name, s.note))
 		default:
-			add(s.field, peerValue(s.field, v, destination))
+			add(s.field, convertValue(s.field, v, destination))
 		}
 		delete(t, s.name)
 	}
@@ -211,8 +211,8 @@ func peerEntry(t map[string]any) string {
 	return "  - " + strings.Join(append(lines, notes...), "\n    ") + "\n"
 }
 
-// peerValue returns a value of a peer's setting as a field of TemplateConfig has it.
-func peerValue(field string, v any, destination string) any {
+// convertValue returns a value of a foreign setting as a field of TemplateConfig has it.
+func convertValue(field string, v any, destination string) any {
 	if blocks, ok := v.([]map[string]any); ok && len(blocks) > 0 {
 		v = blocks[0]
 	}
@@ -235,13 +235,13 @@ func peerValue(field string, v any, destination string) any {
 			return strings.NewReplacer("{{.src}}", staged, "{{ .src }}", staged, "{{.dest}}", destination, "{{ .dest }}", destination).Replace(s)
 		}
 	case "debounce":
-		return peerWait(v)
+		return convertWait(v)
 	}
 	return v
 }
 
-// peerWait reads "1s", "1s:4s" or a block with min and max. Without the latter it is four times the first.
-func peerWait(v any) any {
+// convertWait reads "1s", "1s:4s" or a block with min and max. Without the latter it is four times the first.
+func convertWait(v any) any {
 	block, ok := v.(map[string]any)
 	if !ok {
 		low, high, _ := strings.Cut(fmt.Sprint(v), ":")

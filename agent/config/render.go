@@ -57,8 +57,8 @@ func (c Config) Render() []byte {
 	return out.Bytes()
 }
 
-// decided matches the lines of the settings that `syncagent init` and `syncagent join` decide.
-var decided = regexp.MustCompile(`(?m)^(name|network|admins|listen|bootstrap):.*$`)
+// setupLines matches the lines of the settings that `syncagent init` and `syncagent join` decide.
+var setupLines = regexp.MustCompile(`(?m)^(name|network|admins|listen|bootstrap):.*$`)
 
 // Change returns the text of a file from which old was read, with these settings in place of its own where `syncagent init` and `syncagent
 // join` decide them. All else in it stays. The text is nil if nothing changes. If the result would not read as expected, the error says
@@ -68,7 +68,7 @@ func (c Config) Change(old Config) (text []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	before, after := decided.FindAll(old.Render(), -1), decided.FindAll(c.Render(), -1)
+	before, after := setupLines.FindAll(old.Render(), -1), setupLines.FindAll(c.Render(), -1)
 	var lines, keys []string
 	for i, line := range after {
 		if old.Network != "" && bytes.Equal(line, before[i]) { // on a host without a network, old may have them from the environment
@@ -86,7 +86,7 @@ func (c Config) Change(old Config) (text []byte, err error) {
 		return nil, nil
 	}
 	got := read(c.File, text, os.LookupEnv, nil)
-	if len(got.faults.Errors()) > 0 || !slices.EqualFunc(decided.FindAll(got.config.Render(), -1), after, bytes.Equal) {
+	if len(got.faults.Errors()) > 0 || !slices.EqualFunc(setupLines.FindAll(got.config.Render(), -1), after, bytes.Equal) {
 		return nil, api.Errorf(api.CodeBadConfig, "cannot change %s in %s", strings.Join(keys, ", "), c.File).
 			WithHint("edit the file so that it has these lines, then run this command again:\n%s", strings.Join(lines, "\n"))
 	}

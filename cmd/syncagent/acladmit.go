@@ -24,7 +24,7 @@ const (
 	admitWait  = 10 * time.Second // a host is listed, and says its name, some seconds after its start
 	admitRetry = 300 * time.Millisecond
 
-	lineHint = "give the line that `syncagent join` printed there: syncagent acl admit 'identity NAME PEERID'"
+	identityLineHint = "give the line that `syncagent join` printed there: syncagent acl admit 'identity NAME PEERID'"
 )
 
 type admitOptions struct {
@@ -139,9 +139,9 @@ func (c *cli) awaitHosts(ctx context.Context, names []string, o admitOptions) (w
 		if err != nil {
 			return l, err
 		}
-		complete := len(l.hosts) > 0 && !slices.ContainsFunc(l.hosts, func(h *apiv1.WaitingHost) bool { return l.objection(h) != "" && h.GetName() == "" })
+		complete := len(l.hosts) > 0 && !slices.ContainsFunc(l.hosts, func(h *apiv1.WaitingHost) bool { return l.whyNotAutomatic(h) != "" && h.GetName() == "" })
 		if o.replace {
-			l.replaceable = c.awayHosts(ctx)
+			l.replaceable = c.disconnectedKeys(ctx)
 		}
 		if !o.all {
 			missing := slices.IndexFunc(names, func(name string) bool { return len(l.named(name, false)) == 0 && !l.admitted(name) })
@@ -156,8 +156,8 @@ func (c *cli) awaitHosts(ctx context.Context, names []string, o admitOptions) (w
 	}
 }
 
-// awayHosts reports of which keys no host runs: neither this agent nor one that is connected to it.
-func (c *cli) awayHosts(ctx context.Context) func(record.PublicKey) bool {
+// disconnectedKeys reports of which keys no host runs: neither this agent nor one that is connected to it.
+func (c *cli) disconnectedKeys(ctx context.Context) func(record.PublicKey) bool {
 	running := map[string]bool{}
 	if s, err := ask(ctx, c, c.agent().Agent.Status, &apiv1.StatusRequest{}); err == nil { // else the next call says why
 		running[s.GetPeerId()] = true
@@ -191,7 +191,7 @@ func (l waitingList) admitted(name string) bool {
 // chooseAll returns the hosts that can be admitted without being named.
 func (c *cli) chooseAll(l waitingList) (chosen []*apiv1.WaitingHost, err error) {
 	for _, h := range l.hosts {
-		if why := l.objection(h); why != "" {
+		if why := l.whyNotAutomatic(h); why != "" {
 			c.warn("left out %s from %s: %s", h.GetPeerId(), h.GetAddr(), why)
 			continue
 		}
@@ -200,11 +200,11 @@ func (c *cli) chooseAll(l waitingList) (chosen []*apiv1.WaitingHost, err error) 
 	switch {
 	case len(l.hosts) == 0:
 		return nil, api.Errorf(api.CodeNotFound, "no host waits for admission").
-			WithHint("`syncagent acl pending` lists those that do, once their agents run; or %s", lineHint)
+			WithHint("`syncagent acl pending` lists those that do, once their agents run; or %s", identityLineHint)
 	case len(chosen) == 0:
-		return nil, api.Errorf("partly", "nobody was admitted: all waiting hosts were left out").WithHint("to admit a host anyway, name it; or %s", lineHint)
+		return nil, api.Errorf("partly", "nobody was admitted: all waiting hosts were left out").WithHint("to admit a host anyway, name it; or %s", identityLineHint)
 	case len(chosen) < len(l.hosts):
-		c.hint("to admit a host anyway, name it; or %s", lineHint)
+		c.hint("to admit a host anyway, name it; or %s", identityLineHint)
 	}
 	return chosen, nil
 }
@@ -246,7 +246,7 @@ func (l waitingList) one(name string) (*apiv1.WaitingHost, error) {
 		return nil, usagef("%s is a file", name).WithHint("to admit the hosts in its lines: syncagent acl admit @%s", name)
 	case len(found) == 0:
 		return nil, api.Errorf(api.CodeNotFound, "no host %s waits for admission", name).
-			WithHint("`syncagent acl pending` lists those that do, once their agents run; or %s", lineHint)
+			WithHint("`syncagent acl pending` lists those that do, once their agents run; or %s", identityLineHint)
 	case len(found) > 1:
 		return nil, api.Errorf(api.CodePrecondition, "%d hosts that call themselves %s wait for admission", len(found), name).
 			WithHint("choose one by its key: `syncagent acl pending` lists them")
@@ -254,7 +254,7 @@ func (l waitingList) one(name string) (*apiv1.WaitingHost, error) {
 	own := found[0].GetName()
 	switch {
 	case acl.CheckAlias(own) != nil:
-		return nil, api.Errorf(api.CodePrecondition, "the host has no valid name").WithHint("%s", lineHint)
+		return nil, api.Errorf(api.CodePrecondition, "the host has no valid name").WithHint("%s", identityLineHint)
 	case name != own && l.policy.File.Names(own): // it was named by its key
 		return nil, api.Errorf(api.CodePrecondition, "the policy has rights for the name %s, by which this host calls itself", own).
 			WithHint("if it is that host: syncagent acl admit 'identity %s %s'", own, found[0].GetPeerId())

@@ -34,13 +34,13 @@ func (c *cli) runACLPending(ctx context.Context, _ []string, _ none) error {
 	c.listWaiting(l, l.hosts)
 	left := 0
 	for _, h := range l.hosts {
-		if why := l.objection(h); why != "" {
+		if why := l.whyNotAutomatic(h); why != "" {
 			left++
 			c.warn("%s: %s; --all leaves it out", h.GetPeerId(), why)
 		}
 	}
 	if left == len(l.hosts) {
-		c.hint("to admit a host anyway, name it; or %s", lineHint)
+		c.hint("to admit a host anyway, name it; or %s", identityLineHint)
 		return nil
 	}
 	c.note("`syncagent acl admit NAME...` or `--all` admits them")
@@ -76,16 +76,16 @@ func (c *cli) waiting(ctx context.Context) (l waitingList, err error) {
 func (c *cli) listWaiting(l waitingList, hosts []*apiv1.WaitingHost) {
 	showTable(c, hosts, func(h *apiv1.WaitingHost) any {
 		return map[string]any{
-			"name": h.GetName(), "peer_id": h.GetPeerId(), "addr": h.GetAddr(), "since": h.GetSince().AsTime().Format(time.RFC3339), "note": l.objection(h),
+			"name": h.GetName(), "peer_id": h.GetPeerId(), "addr": h.GetAddr(), "since": h.GetSince().AsTime().Format(time.RFC3339), "note": l.whyNotAutomatic(h),
 		}
 	}, []string{"NAME", "ADDRESS", "WAITING", "KEY"}, func(h *apiv1.WaitingHost) []string {
 		return []string{orDash(h.GetName()), h.GetAddr(), time.Since(h.GetSince().AsTime()).Round(time.Second).String(), h.GetPeerId()}
 	})
 }
 
-// objection says why a host is admitted only if an admin names it. Anybody who reaches a member can wait with any name, and must not get
-// by that what the policy gives to somebody else.
-func (l waitingList) objection(h *apiv1.WaitingHost) string {
+// whyNotAutomatic says why a host is admitted only if an admin names it. Anybody who reaches a member can wait with any name, and
+// must not get by that what the policy gives to somebody else.
+func (l waitingList) whyNotAutomatic(h *apiv1.WaitingHost) string {
 	name, f := h.GetName(), l.policy.File
 	is := func(key record.PublicKey) bool { return key.String() == h.GetPeerId() }
 	switch {

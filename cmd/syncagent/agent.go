@@ -40,7 +40,7 @@ func (c *cli) runAgent(ctx context.Context, _ []string, o agentOptions) error {
 	if err != nil {
 		return err
 	}
-	for _, stray := range strayVariables() {
+	for _, stray := range ineffectiveVariables() {
 		log.Warn(stray)
 	}
 	ready, err := readyFile(o.readyFD)

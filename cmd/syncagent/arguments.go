@@ -224,8 +224,8 @@ func noEffect(name, near string) (text string, onlyFile bool) {
 	return text, false
 }
 
-// strayVariables describes environment variables that were meant for this program and have no effect.
-func strayVariables() (stray []string) {
+// ineffectiveVariables describes environment variables that were meant for this program and have no effect.
+func ineffectiveVariables() (stray []string) {
 	unknown, known := unknownVariables()
 	for _, name := range unknown {
 		near := usertext.Nearest(name, known)

@@ -26,16 +26,16 @@ func (c *cli) agent() *client.Client {
 	c.client, err = c.dial()
 	if err != nil {
 		c.client, _ = client.Dial("/") // never connected to
-		c.client.HTTP().Transport = unusable{classify(context.Background(), err)}
+		c.client.HTTP().Transport = failingTransport{classify(context.Background(), err)}
 	}
 	return c.client
 }
 
-// unusable is the transport of a client that could not be made.
-type unusable struct{ reason error }
+// failingTransport is the transport of a client that could not be made.
+type failingTransport struct{ reason error }
 
 // RoundTrip implements http.RoundTripper.
-func (u unusable) RoundTrip(r *http.Request) (*http.Response, error) {
+func (u failingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Body != nil {
 		_ = r.Body.Close()
 	}

@@ -37,7 +37,7 @@ func (c *cli) runConfigCheck(_ context.Context, _ []string, _ none) error {
 		if cfg.Network == "" {
 			c.note("it names no network: an agent cannot start with it")
 		}
-		for _, stray := range strayVariables() {
+		for _, stray := range ineffectiveVariables() {
 			c.note("%s", stray)
 		}
 		for _, part := range cfg.MissingParts() {

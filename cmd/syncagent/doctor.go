@@ -75,7 +75,7 @@ func (c *cli) runDoctor(ctx context.Context, words []string, o doctorOptions) er
 		return c.writeBundle(limited, o.bundle, cfg)
 	}
 	findings := doctor.Diagnose(limited, cfg, c.agent(), readBuildInfo().Version)
-	for _, stray := range strayVariables() {
+	for _, stray := range ineffectiveVariables() {
 		findings = append(findings, doctor.Finding{Check: "variables", Severity: doctor.SeverityWarn, Message: stray})
 	}
 	if ctx.Err() != nil {

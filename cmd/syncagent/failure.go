@@ -67,10 +67,10 @@ func exitCode(e *api.Error) int {
 	return exitError
 }
 
-// unfinished is the progress of each host, for programs. The error of --wait wraps it.
-type unfinished []message
+// hostProgressError is the progress of each host, for programs. The error of --wait wraps it.
+type hostProgressError []message
 
-func (unfinished) Error() string { return "some hosts are not done" }
+func (hostProgressError) Error() string { return "some hosts are not done" }
 
 // classify returns err as the user sees it. Only an error that the end of ctx caused counts as interrupted.
 func classify(ctx context.Context, err error) *api.Error {
@@ -101,7 +101,7 @@ func classify(ctx context.Context, err error) *api.Error {
 }
 
 // printError writes an error as text, followed with json by one line of JSON.
-func printError(w io.Writer, e *api.Error, hosts unfinished, json bool) {
+func printError(w io.Writer, e *api.Error, hosts hostProgressError, json bool) {
 	fmt.Fprintf(w, "syncagent: error: %s\n", e.Message)
 	for line := range strings.Lines(e.Hint) {
 		fmt.Fprintf(w, "hint: %s\n", strings.TrimRight(line, "\n"))

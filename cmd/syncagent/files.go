@@ -121,7 +121,7 @@ func loadOrCreateKey(file string) (ed25519.PrivateKey, error) {
 	}
 	key, err = keys.Create(file)
 	if err != nil {
-		return nil, notMade("key file", file, err)
+		return nil, setupFailure("key file", file, err)
 	}
 	return key, nil
 }

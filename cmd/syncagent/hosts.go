@@ -53,17 +53,17 @@ and clock skew.
 	cmd.Flags().BoolVar(&o.connections, "connections", false, "list the connections of this agent")
 })
 
-// forHosts is how long the agent may wait for other hosts; nil: it chooses.
-func (c *cli) forHosts() *durationpb.Duration {
+// hostsTimeout is how long the agent may wait for other hosts; nil: it chooses.
+func (c *cli) hostsTimeout() *durationpb.Duration {
 	if c.timeout == 0 {
 		return nil
 	}
 	return durationpb.New(c.timeout)
 }
 
-// forAnswer is the limit of an answer that needs those of other hosts. For them --timeout counts, and the agent has its usual time in
-// addition.
-func (c *cli) forAnswer() time.Duration { return c.timeout + shortTime }
+// answerTimeout is the limit of an answer that needs those of other hosts. For them --timeout counts, and the agent has its usual
+// time in addition.
+func (c *cli) answerTimeout() time.Duration { return c.timeout + shortTime }
 
 func (c *cli) runHosts(ctx context.Context, words []string, o hostsOptions) error {
 	switch {
@@ -74,7 +74,7 @@ func (c *cli) runHosts(ctx context.Context, words []string, o hostsOptions) erro
 	case len(words) > 0:
 		return c.hostsWith(ctx, words[0])
 	}
-	answer, err := askWithin(ctx, c.forAnswer(), c.agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: c.forHosts()})
+	answer, err := askWithin(ctx, c.answerTimeout(), c.agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: c.hostsTimeout()})
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (c *cli) hostsWith(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	r, err := askWithin(ctx, c.forAnswer(), c.agent().KV.Rollout, &apiv1.RolloutRequest{Path: prefix, Timeout: c.forHosts()})
+	r, err := askWithin(ctx, c.answerTimeout(), c.agent().KV.Rollout, &apiv1.RolloutRequest{Path: prefix, Timeout: c.hostsTimeout()})
 	if err != nil {
 		return err
 	}

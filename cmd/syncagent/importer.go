@@ -89,7 +89,7 @@ func (i *importer) copy(ctx context.Context, in importInput) error {
 		err = in.read(func(v *convert.Value) error { return i.take(ctx, v) })
 	}
 	if err == nil {
-		err = i.settle(ctx)
+		err = i.compareBatch(ctx)
 	}
 	if err == nil && i.remove {
 		err = i.deleteRest(ctx)
@@ -206,13 +206,13 @@ func (i *importer) put(ctx context.Context, path string, v *convert.Value) error
 	i.waits[path] = incoming{v, small}
 	i.bytes += len(small)
 	if len(i.waits) == maxBatchPaths || i.bytes > maxBatchBytes {
-		return i.settle(ctx)
+		return i.compareBatch(ctx)
 	}
 	return nil
 }
 
-// settle compares the values that wait, and collects those that differ for the next write.
-func (i *importer) settle(ctx context.Context) error {
+// compareBatch compares the values that wait, and collects those that differ for the next write.
+func (i *importer) compareBatch(ctx context.Context) error {
 	if len(i.waits) == 0 {
 		return nil
 	}
@@ -246,7 +246,7 @@ func (i *importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 		return api.Errorf(api.CodeTooLarge, "%s: files of a rollout have at most %d bytes", v.Name, record.MaxInlineValue).
 			WithHint("`syncagent put` writes larger ones, for all hosts at once")
 	}
-	if err := i.settle(ctx); err != nil {
+	if err := i.compareBatch(ctx); err != nil {
 		return err
 	}
 	have, err := i.ask(ctx, []string{path})
@@ -321,7 +321,7 @@ func (u *unlessSame) Read(p []byte) (int, error) {
 // link imports a file of an archive whose content came before under another name. The store has it by now.
 func (i *importer) link(ctx context.Context, path string, v *convert.Value) error {
 	target := pathBelow(i.prefix, v.Link)
-	err := i.settle(ctx)
+	err := i.compareBatch(ctx)
 	if err == nil {
 		err = i.writer.flush(ctx)
 	}

@@ -53,7 +53,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	if file := c.configFile; file != "" && c.socket == "" && c.server.Address == "" {
 		e.Hint = strings.Replace(e.Hint, "syncagent agent (systemctl start syncagent)", "syncagent agent --config "+file, 1)
 	}
-	hosts, _ := errors.AsType[unfinished](err)
+	hosts, _ := errors.AsType[hostProgressError](err)
 	printError(stderr, e, hosts, c.wantsJSON(args))
 	return exitCode(e)
 }

@@ -137,8 +137,8 @@ func (c *columns) print(w io.Writer, rows [][]string) {
 }
 
 const (
-	tableWidth = 100
-	leastText  = 30 // columns for wrapped text, however wide the others are
+	tableWidth   = 100
+	minTextWidth = 30 // columns for wrapped text, however wide the others are
 )
 
 // wrappedTable is a table whose last column is text for people: it is wrapped to keep lines within tableWidth.
@@ -151,7 +151,7 @@ func wrappedTable(w io.Writer, head []string, rows [][]string) {
 	}
 	var out [][]string
 	for _, r := range rows {
-		for i, line := range wrap(r[last], max(leastText, left)) {
+		for i, line := range wrap(r[last], max(minTextWidth, left)) {
 			if i > 0 {
 				r = make([]string, len(head))
 			}

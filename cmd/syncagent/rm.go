@@ -70,7 +70,7 @@ func (c *cli) removeOne(ctx context.Context, w *writer, path string, o rmOptions
 			fmt.Fprintln(c.stdout, path)
 		}
 		if o.dryRun || err != nil && api.CodeOf(err) != api.CodeDenied {
-			return c.explainMissing(ctx, path, o.forgive(err), "syncagent rm -r")
+			return c.explainMissing(ctx, path, o.ignoreNotFound(err), "syncagent rm -r")
 		}
 		r.AllowMissing = true
 	}
@@ -81,14 +81,14 @@ func (c *cli) removeOne(ctx context.Context, w *writer, path string, o rmOptions
 		done, err = w.write(ctx, ops, nil)
 	}
 	if err != nil {
-		return c.explainMissing(ctx, path, o.forgive(err), "syncagent rm -r")
+		return c.explainMissing(ctx, path, o.ignoreNotFound(err), "syncagent rm -r")
 	}
 	c.printWrite(done, path+" deleted")
 	return nil
 }
 
-// forgive drops a "not found" error with --force.
-func (o rmOptions) forgive(err error) error {
+// ignoreNotFound drops a "not found" error with --force.
+func (o rmOptions) ignoreNotFound(err error) error {
 	if o.force && api.CodeOf(err) == api.CodeNotFound {
 		return nil
 	}

@@ -158,7 +158,7 @@ func (c *cli) changesFrom(ctx context.Context, prefix, from string, remove bool)
 		})
 	}
 	if err == nil {
-		err = i.settle(ctx)
+		err = i.compareBatch(ctx)
 	}
 	if err != nil {
 		return "", nil, err

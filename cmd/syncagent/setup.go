@@ -194,17 +194,17 @@ func (s *setup) newConfig(o setupOptions) (config.Config, error) {
 // makeFiles makes the folders that are missing, and returns the identity of the host.
 func (s *setup) makeFiles() (ed25519.PrivateKey, error) {
 	if err := os.MkdirAll(filepath.Dir(s.file), 0o755); err != nil {
-		return nil, notMade("directory", filepath.Dir(s.file), err)
+		return nil, setupFailure("directory", filepath.Dir(s.file), err)
 	}
 	data := s.dataFolder(s.cfg.DataDir)
 	if err := os.MkdirAll(data, 0o700); err != nil {
-		return nil, notMade("directory", data, err)
+		return nil, setupFailure("directory", data, err)
 	}
 	return loadOrCreateKey(s.cfg.IdentityFile())
 }
 
-// notMade is makeFailure for what init and join create.
-func notMade(what, name string, err error) *api.Error {
+// setupFailure is makeFailure for what init and join create.
+func setupFailure(what, name string, err error) *api.Error {
 	f := makeFailure(what, name, err)
 	if errors.Is(err, fs.ErrPermission) {
 		return f.WithHint("run this as root, or choose a directory that you may write to with --dir")

@@ -20,7 +20,7 @@ import (
 const (
 	waitTime  = 10 * time.Second // without --timeout
 	waitSlack = 5 * time.Second  // in addition, for the agent's response, which names the hosts that lack the write
-	waitMost  = 10 * time.Minute // as long as an agent waits
+	maxWait   = 10 * time.Minute // as long as an agent waits
 )
 
 const waitHelp = `
@@ -156,7 +156,7 @@ func (w *writer) askWait(ctx context.Context, one write, timeout time.Duration) 
 	if timeout > 0 {
 		question.Timeout = durationpb.New(timeout)
 	}
-	r, err := askWithin(ctx, cmp.Or(timeout, waitMost)+waitSlack, w.agent.KV.Wait, question)
+	r, err := askWithin(ctx, cmp.Or(timeout, maxWait)+waitSlack, w.agent.KV.Wait, question)
 	if e := api.ErrorOf(err); e != nil {
 		if ctx.Err() != nil {
 			return nil, err // interrupted
@@ -201,6 +201,6 @@ func (w *writer) waitFailure(r *apiv1.WaitResponse, what string) error {
 		f.Message += ": no agent has a mirror for it"
 		f.Hint = "no host has had a mirror for it: `syncagent mirror` and the setting `mirrors` make one"
 	}
-	f.Err = unfinished(messages(r.GetHosts()))
+	f.Err = hostProgressError(messages(r.GetHosts()))
 	return f
 }
