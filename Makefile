@@ -28,8 +28,8 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z ]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 demo: ## three agents on this machine, a cut and its healing; leaves nothing behind
-	$(GO) build ./cmd/syncagent
-	@test/demo.sh ./syncagent
+	$(GO) build -ldflags '-X main.version=$(version)' -o bin/syncagent ./cmd/syncagent
+	@test/demo.sh bin/syncagent
 
 test: ## the tests of all packages; race=-race adds the race detector; `go test -short ./crdtstore/...` takes 10 s
 	$(gotest) $$($(GO) list ./... | grep -v /test/)
