@@ -35,7 +35,7 @@ func (k *kv) Compare(ctx context.Context, r *connect.Request[apiv1.CompareReques
 		return nil, &api.Error{Code: api.CodeUnreachable, Err: err, Message: "compare with " + names.name(peer) + ": " + err.Error(), Hint: "syncagent hosts lists the connected hosts"}
 	}
 	out := &apiv1.CompareResponse{SameBlocks: c.SameBlocks, SamePolicy: c.SamePolicy, Settled: c.Settled, Here: c.Here, There: c.There,
-		Withheld: c.Withheld, Differences: int64(len(c.Paths))}
+		Withheld: c.Withheld, Differences: int64(len(c.Paths)), More: c.More}
 	list := c.Paths[:min(limit, len(c.Paths))]
 	reasons, err := k.explain(ctx, peer, list)
 	if err != nil {

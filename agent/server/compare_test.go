@@ -22,6 +22,7 @@ type otherNetwork struct {
 	fakeNetwork
 	found   []p2p.Difference
 	reached map[string]p2p.Reached
+	more    bool
 	away    bool
 }
 
@@ -29,7 +30,7 @@ func (n *otherNetwork) Compare(context.Context, record.PublicKey) (p2p.Compariso
 	if n.away {
 		return p2p.Comparison{}, errors.New("not connected")
 	}
-	return p2p.Comparison{SameBlocks: true, Settled: true, Here: 7, There: 8, Withheld: 2, Paths: n.found}, nil
+	return p2p.Comparison{SameBlocks: true, Settled: true, Here: 7, There: 8, Withheld: 2, Paths: n.found, More: n.more}, nil
 }
 
 func (n *otherNetwork) Follow(_ context.Context, _ record.PublicKey, of []p2p.Placed, _ p2p.Stage) (p p2p.Progress, err error) {
@@ -72,8 +73,12 @@ func TestCompareSaysWhy(t *testing.T) {
 	if !slices.Equal(got, want) || r.GetDifferences() != 5 || r.GetHere() != 7 || r.GetWithheld() != 2 {
 		t.Errorf("%v\n%v", got, r)
 	}
-	if r, err := compare(2); err != nil || len(r.GetPaths()) != 2 || r.GetDifferences() != 5 {
+	if r, err := compare(2); err != nil || len(r.GetPaths()) != 2 || r.GetDifferences() != 5 || r.GetMore() {
 		t.Errorf("cut: %v, %v", r, err)
+	}
+	n.more = true
+	if r, err := compare(0); err != nil || !r.GetMore() {
+		t.Errorf("not all were counted: %v, %v", r, err)
 	}
 	if _, err := compare(-1); ErrorOf(err).Code != api.CodeBadRequest {
 		t.Errorf("a bad limit: %v", err)

@@ -113,7 +113,8 @@ func (c *cli) showDiff(s *apiv1.StatusResponse, p *apiv1.Peer, reasons []diffRea
 	c.show(map[string]any{
 		"peer_id": p.GetPeerId(), "alias": p.GetAlias(), "equal": equal, "reasons": append([]diffReason{}, reasons...),
 		// What both may read, if the peer could be asked; withheld is shown here, and not for the peer.
-		"here": r.GetHere(), "there": r.GetThere(), "withheld": r.GetWithheld(), "differences": r.GetDifferences(), "paths": messages(r.GetPaths()),
+		"here": r.GetHere(), "there": r.GetThere(), "withheld": r.GetWithheld(), "differences": r.GetDifferences(), "more": r.GetMore(),
+		"paths": messages(r.GetPaths()),
 	}, func() {
 		for _, reason := range reasons {
 			fmt.Fprintf(c.stdout, "%-8s %s\n", reason.Code, reason.Message)
@@ -121,7 +122,10 @@ func (c *cli) showDiff(s *apiv1.StatusResponse, p *apiv1.Peer, reasons []diffRea
 		showTable(c, r.GetPaths(), nil, []string{"PATH", "DIFFERENCE", "WHY"}, func(d *apiv1.PathDifference) []string {
 			return []string{d.GetPath(), strings.ReplaceAll(api.EnumWord(d.GetKind().Descriptor(), d.GetKind().Number()), "_", " "), why(d)}
 		})
-		if more := r.GetDifferences() - int64(len(r.GetPaths())); more > 0 {
+		switch more := r.GetDifferences() - int64(len(r.GetPaths())); {
+		case r.GetMore():
+			c.note("more than %d other paths differ; the comparison stopped counting there", more)
+		case more > 0:
 			c.note("%d more paths differ", more)
 		}
 		if equal {

@@ -5550,8 +5550,10 @@ type CompareResponse struct {
 	Withheld int64 `protobuf:"varint,6,opt,name=withheld,proto3" json:"withheld,omitempty"`
 	// In order.
 	Paths []*PathDifference `protobuf:"bytes,7,rep,name=paths,proto3" json:"paths,omitempty"`
-	// Paths that differ, all of them; at least so many.
-	Differences   int64 `protobuf:"varint,8,opt,name=differences,proto3" json:"differences,omitempty"`
+	// The number of paths that differ.
+	Differences int64 `protobuf:"varint,8,opt,name=differences,proto3" json:"differences,omitempty"`
+	// So much differs that not all paths were compared one by one: differences is a lower bound.
+	More          bool `protobuf:"varint,9,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5640,6 +5642,13 @@ func (x *CompareResponse) GetDifferences() int64 {
 		return x.Differences
 	}
 	return 0
+}
+
+func (x *CompareResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
 }
 
 // PathDifference is a path at which two agents show different versions; an empty version: nothing is shown.
@@ -7658,7 +7667,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04hint\x18\x03 \x01(\tR\x04hint\"?\n" +
 	"\x0eCompareRequest\x12\x17\n" +
 	"\apeer_id\x18\x01 \x01(\tR\x06peerId\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\x89\x02\n" +
+	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\x9d\x02\n" +
 	"\x0fCompareResponse\x12\x1f\n" +
 	"\vsame_blocks\x18\x01 \x01(\bR\n" +
 	"sameBlocks\x12\x1f\n" +
@@ -7669,7 +7678,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05there\x18\x05 \x01(\x03R\x05there\x12\x1a\n" +
 	"\bwithheld\x18\x06 \x01(\x03R\bwithheld\x122\n" +
 	"\x05paths\x18\a \x03(\v2\x1c.syncagent.v1.PathDifferenceR\x05paths\x12 \n" +
-	"\vdifferences\x18\b \x01(\x03R\vdifferences\"\xb8\x01\n" +
+	"\vdifferences\x18\b \x01(\x03R\vdifferences\x12\x12\n" +
+	"\x04more\x18\t \x01(\bR\x04more\"\xb8\x01\n" +
 	"\x0ePathDifference\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04here\x18\x02 \x01(\tR\x04here\x12\x14\n" +
