@@ -52,7 +52,7 @@ var below = map[string][]string{
 	"sync/mirror":         {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault", "sync/pause"},
 	"sync/pause":          {},
 	"sync/template":       {"sync/template", "sync/mirror", "crdtstore/record", "sync/pause"},
-	"sync/trigger":        {"sync/trigger", "crdtstore/record", "crdtstore/fault", "configs/usertext"},
+	"sync/trigger":        {"sync/trigger", "crdtstore/record", "crdtstore/fault", "configs/usertext", "sync/pause"},
 	"sync/wave":           {},
 	"acl":                 {"acl", "crdtstore/record", "configs/usertext"},
 	"configs":             {},

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"syncagent/agent/rollout"
 	"syncagent/agent/server"
@@ -170,7 +169,7 @@ func (s *Set) removedBy(path string) (removed []string) {
 	}
 	for _, c := range plan.Changes {
 		if c.Remove {
-			removed = append(removed, strings.TrimSuffix(prefix, "/")+"/"+c.Path)
+			removed = append(removed, record.Join(prefix, c.Path))
 		}
 	}
 	return removed

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -24,6 +23,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
+	"syncagent/sync/pause"
 )
 
 const (
@@ -180,11 +180,9 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	if turn.GetTake() {
 		held = 0
 	}
-	late := time.NewTimer(held)
-	defer late.Stop()
 	select {
 	case <-one.wake:
-	case <-late.C:
+	case <-time.After(held):
 	case <-ctx.Done(): // the mirror has ended
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -355,8 +353,7 @@ func (one *service) takes(path string) bool {
 		return slices.ContainsFunc(one.Uses, func(used string) bool { return record.Covers(used, path) })
 	}
 	f, err := mirror.NewFilter(one.Include, one.Exclude, one.Prefix, one.status.GetDir())
-	below := strings.TrimPrefix(path[min(len(path), len(strings.TrimSuffix(one.Prefix, "/"))):], "/")
-	return record.Covers(one.Prefix, path) && (err != nil || f.Takes(below))
+	return record.Covers(one.Prefix, path) && (err != nil || f.Takes(record.Relative(one.Prefix, path)))
 }
 
 // ask has the mirrors say how far they are with versions of paths, and returns when they have. A mirror that is slower has
@@ -369,7 +366,7 @@ func (s *services) ask(list []p2p.Placed) {
 			if one.gone.IsZero() && record.Covers(one.Prefix, p.Path) && len(one.questions) < maxQuestions {
 				one.questions[p.Path] = &apiv1.MirrorQuestion{Path: p.Path, Version: p.Version.String()}
 				asked = true
-				signal(one.wake)
+				pause.Wake(one.wake)
 			}
 		}
 	}
@@ -464,7 +461,7 @@ func (r remote) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorRe
 	if busy {
 		return nil, &api.Error{Code: api.CodeBusy, Message: "the mirror has another command to finish", Hint: "try again"}
 	}
-	signal(r.wake)
+	pause.Wake(r.wake)
 	defer func() {
 		r.of.mu.Lock()
 		defer r.of.mu.Unlock()
@@ -472,25 +469,15 @@ func (r remote) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorRe
 			r.order = nil
 		}
 	}()
-	late := time.NewTimer(commandWait)
-	defer late.Stop()
 	select {
 	case result := <-o.done:
 		if e := result.GetError(); e != nil {
 			return nil, &api.Error{Code: api.Code(e.GetCode()), Message: e.GetMessage(), Hint: e.GetHint()}
 		}
 		return result, nil
-	case <-late.C:
+	case <-time.After(commandWait):
 		return nil, &api.Error{Code: api.CodeTimeout, Message: "the mirror has not answered in time", Hint: "its log shows what it is doing"}
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	}
-}
-
-// signal wakes the receiver, now or later.
-func signal(bell chan struct{}) {
-	select {
-	case bell <- struct{}{}:
-	default:
 	}
 }

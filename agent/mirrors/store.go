@@ -100,7 +100,7 @@ func (s Store) Fetch(ctx context.Context, versions map[string]record.Version, fn
 			case !v.IsZero() && (code == api.CodeBadRequest || code == api.CodeDenied):
 				return nil // it has expired, or the caller may read no history
 			case code == api.CodeCorrupt:
-				return fn(mirror.File{Path: path}, failedReader{err}) // the other paths can be read
+				return fn(mirror.File{Path: path}, mirror.Unreadable{Err: err}) // the other paths can be read
 			case err != nil:
 				return err
 			}
@@ -113,11 +113,6 @@ func (s Store) Fetch(ctx context.Context, versions map[string]record.Version, fn
 	}
 	return g.Wait()
 }
-
-// failedReader is the content of a path that cannot be read.
-type failedReader struct{ err error }
-
-func (r failedReader) Read([]byte) (int, error) { return 0, r.err }
 
 // Absences implements mirror.Source.
 func (s Store) Absences(ctx context.Context, versions map[string]record.Version) (map[string]mirror.Absence, error) {

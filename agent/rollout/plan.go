@@ -93,7 +93,7 @@ func Target(path string) (target string, ok bool) {
 	if !ok {
 		return "", false
 	}
-	return strings.TrimSuffix(prefix, "/") + "/" + name, true
+	return record.Join(prefix, name), true
 }
 
 // Steers reports whether a path of a rollout decides what files show. The others are its values, which change nothing by

@@ -167,7 +167,7 @@ func Begin(ctx context.Context, c *client.Client, prefix, who string, plan Plan,
 	}
 	var ops []client.Op
 	for _, change := range changes {
-		r := Replacement{Path: strings.TrimPrefix(change.Path[len(strings.TrimSuffix(prefix, "/")):], "/"), Remove: change.Remove}
+		r := Replacement{Path: record.Relative(prefix, change.Path), Remove: change.Remove}
 		old := shown[change.Path]
 		if old != nil {
 			r.Replaces = old.Version

@@ -1,7 +1,6 @@
 package staging
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -64,7 +63,7 @@ func (n *View) load(prefix string) error {
 	}
 	rights, staged := n.store.Policy(), map[string]stagedChange{}
 	for _, c := range plan.Changes {
-		path, s := strings.TrimSuffix(prefix, "/")+"/"+c.Path, stagedChange{}
+		path, s := record.Join(prefix, c.Path), stagedChange{}
 		s.replaces, _, err = record.ParseVersion(c.Replaces)
 		if err != nil && c.Replaces != "" {
 			return nil
@@ -215,7 +214,10 @@ func (n *View) List(prefix string, values bool, fn func(crdtstore.Item) error) e
 		if errors.Is(err, crdtstore.ErrNotFound) {
 			return nil
 		}
-		return cmp.Or(err, fn(item))
+		if err != nil {
+			return err
+		}
+		return fn(item)
 	}
 	err = n.snapshot.List(prefix, values, func(i crdtstore.Item) error {
 		for len(changed) > 0 && changed[0] < i.Path {
@@ -267,7 +269,7 @@ func (n *View) repeats(path string, v record.Version) bool {
 func stagedPaths(path string) (staged []string) {
 	for _, prefix := range prefixesOf(path) {
 		if prefix != path {
-			staged = append(staged, rollout.FilePath(prefix, strings.TrimPrefix(path[len(strings.TrimSuffix(prefix, "/")):], "/")))
+			staged = append(staged, rollout.FilePath(prefix, record.Relative(prefix, path)))
 		}
 	}
 	return staged

@@ -81,6 +81,14 @@ func Covers(prefix, path string) bool {
 	return strings.HasPrefix(path, prefix) && (len(path) == len(prefix) || path[len(prefix)] == '/')
 }
 
+// Relative returns the part of a path below a prefix that covers it, without a leading slash; empty for the prefix itself.
+func Relative(prefix, path string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(path, strings.TrimSuffix(prefix, "/")), "/")
+}
+
+// Join undoes Relative. Unlike path.Join it cleans nothing, so that a bad name stays bad for CheckPath.
+func Join(prefix, rel string) string { return strings.TrimSuffix(prefix, "/") + "/" + rel }
+
 // Reserved reports whether path lies in the subtree /.sys, which the product keeps for itself.
 func Reserved(path string) bool { return Covers("/.sys", path) }
 

@@ -65,8 +65,7 @@ func (i *item) keepUnexplained(a action) action {
 // noteKept records the files that stay though the source does not show them.
 func (s *session) noteKept(p *plan) {
 	for _, i := range p.behind {
-		delete(s.dirty, i.path)
-		s.failing[i.path] = whyLate
+		s.setFailing(i.path, whyLate)
 	}
 	for _, i := range p.retain {
 		delete(s.dirty, i.path)

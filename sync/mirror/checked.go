@@ -202,11 +202,8 @@ func (s *session) linkNext(from string, paths []string) error {
 
 // reject records why nothing in the plan is carried out.
 func (s *session) reject(p plan, why error) {
-	for _, list := range [][]item{p.clear, p.write, p.remove, p.forget} {
-		for _, i := range list {
-			delete(s.dirty, i.path)
-			s.failing[i.path] = why.Error()
-		}
+	for _, i := range append(p.changes(), p.forget...) {
+		s.setFailing(i.path, why.Error())
 	}
 }
 
@@ -258,7 +255,7 @@ func (i *item) write() record.ID {
 // anything was left out.
 func (s *session) withoutFailedWrites(p plan) (rest plan, dropped bool) {
 	why, last := map[record.ID]string{}, ""
-	for _, i := range slices.Concat(p.clear, p.write, p.remove) {
+	for _, i := range p.changes() {
 		if reason, failed := s.failing[i.path]; failed {
 			last = "it waits for " + s.want.absolute(i.path) + ", which cannot be written: " + reason
 			why[i.write()] = last
@@ -268,16 +265,12 @@ func (s *session) withoutFailedWrites(p plan) (rest plan, dropped bool) {
 		return p, false
 	}
 	why[record.ID{}] = last
-	waits := func(i item) bool {
+	p.dropChanges(func(i item) bool {
 		reason, yes := why[i.write()]
 		if _, failed := s.failing[i.path]; yes && !failed {
-			delete(s.dirty, i.path)
-			s.failing[i.path] = reason
+			s.setFailing(i.path, reason)
 		}
 		return yes
-	}
-	for _, list := range []*[]item{&p.clear, &p.write, &p.remove} {
-		*list = slices.DeleteFunc(*list, waits)
-	}
+	})
 	return p, true
 }

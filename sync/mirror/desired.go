@@ -49,12 +49,10 @@ func newDesired(prefix string, mode fs.FileMode, f *Filter) *desired {
 }
 
 // relative returns the path below the prefix, empty for the prefix itself.
-func (w *desired) relative(path string) string {
-	return strings.TrimPrefix(path[min(len(path), len(strings.TrimSuffix(w.prefix, "/"))):], "/")
-}
+func (w *desired) relative(path string) string { return record.Relative(w.prefix, path) }
 
 // absolute undoes relative.
-func (w *desired) absolute(rel string) string { return strings.TrimSuffix(w.prefix, "/") + "/" + rel }
+func (w *desired) absolute(rel string) string { return record.Join(w.prefix, rel) }
 
 // put adds a file that the source shows. It ignores paths outside the prefix and in the reserved subtree.
 func (w *desired) put(f File, dirty func(string)) {
@@ -197,11 +195,6 @@ func join(dir, name string) string {
 func first(rel string) string {
 	name, _, _ := strings.Cut(rel, "/")
 	return name
-}
-
-// contains reports whether a path is the directory or lies in it.
-func contains(dir, path string) bool {
-	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }
 
 // Reasons why a path cannot be reached or written. They are reported with the path.

@@ -222,7 +222,7 @@ func (b *inbox) put(c Change) error {
 	if fault.Planted("mirror-bell-lost") {
 		return nil
 	}
-	signal(b.wake)
+	pause.Wake(b.wake)
 	return nil
 }
 

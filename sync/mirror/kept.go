@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -233,10 +232,7 @@ func modified(e fs.DirEntry) (at time.Time) {
 
 // stampOf returns the time in the name of a directory of replaced files; zero: it is none.
 func stampOf(stamp string) time.Time {
-	at, err := time.Parse(replacedStamp, stamp)
-	if err != nil {
-		return time.Time{}
-	}
+	at, _ := time.Parse(replacedStamp, stamp) // zero after an error
 	return at
 }
 
@@ -360,8 +356,4 @@ func (s *generations) dropRetired() {
 	}
 }
 
-func isGeneration(entry string) bool {
-	digits, ok := strings.CutPrefix(entry, generationStart)
-	_, err := hex.DecodeString(digits)
-	return ok && err == nil && len(digits) == 16
-}
+func isGeneration(entry string) bool { return isRandomName(entry, generationStart) }

@@ -13,6 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/pause"
 )
 
 // localWatch collects which paths changed on disk. It may miss some, which the periodic check finds.
@@ -129,15 +132,11 @@ func (w *localWatch) add(dir string) error {
 			return nil
 		case err != nil:
 			return err
-		case p != w.m.o.Dir && !w.concerns(w.relative(p), true):
+		case p != w.m.o.Dir && !w.concerns(record.Relative(w.m.o.Dir, p), true):
 			return fs.SkipDir
 		}
 		return w.watch.add(p)
 	})
-}
-
-func (w *localWatch) relative(path string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(path, w.m.o.Dir), "/")
 }
 
 // concerns reports whether a change of the path may matter to the mirror. What the source has under a name that LeftOut names
@@ -165,7 +164,7 @@ func (w *localWatch) overflow() {
 
 // note records events of an entry of a directory.
 func (w *localWatch) note(path string, events uint32) {
-	rel := w.relative(path)
+	rel := record.Relative(w.m.o.Dir, path)
 	is := func(some uint32) bool { return events&some != 0 }
 	dir, went := is(unix.IN_ISDIR), is(unix.IN_DELETE|unix.IN_MOVED_FROM)
 	if !w.concerns(rel, dir) {
@@ -217,7 +216,7 @@ func (w *localWatch) wakeLater() {
 		w.mu.Lock()
 		w.waking = false
 		w.mu.Unlock()
-		signal(w.wake)
+		pause.Wake(w.wake)
 	})
 }
 
@@ -231,7 +230,7 @@ func (w *localWatch) openSince(rel string) time.Time {
 	return w.writing[rel]
 }
 
-// news reports whether something changed since takeLocal.
+// changed reports whether something changed since takeLocal.
 func (w *localWatch) changed() bool {
 	if w == nil {
 		return false

@@ -57,6 +57,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/pause"
 	"syncagent/sync/trigger"
 )
 
@@ -185,7 +186,7 @@ func (m *Mirror) Confirm() int {
 		m.confirmed = set{}
 	}
 	maps.Copy(m.confirmed, m.held)
-	signal(m.wake)
+	pause.Wake(m.wake)
 	return len(m.held)
 }
 
@@ -193,9 +194,8 @@ func (m *Mirror) Confirm() int {
 func (m *Mirror) Held() (paths []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	w := desired{prefix: m.o.Prefix}
 	for p := range m.held {
-		paths = append(paths, w.absolute(p))
+		paths = append(paths, record.Join(m.o.Prefix, p))
 	}
 	return paths
 }
@@ -277,12 +277,11 @@ func (m *Mirror) begin(j *journal) {
 	if m.o.Triggers.Empty() {
 		return // the marks stay until there are triggers again
 	}
-	w := desired{prefix: m.o.Prefix}
 	for name, marks := range j.due() {
 		var changes []trigger.Change
 		var last uint64
 		for path, k := range marks {
-			changes = append(changes, trigger.Change{Path: w.absolute(path), Write: k.write})
+			changes = append(changes, trigger.Change{Path: record.Join(m.o.Prefix, path), Write: k.write})
 			last = max(last, k.seq)
 		}
 		switch {
@@ -335,12 +334,10 @@ func (m *Mirror) pause(ctx context.Context, failures int) bool {
 		return ctx.Err() == nil
 	}
 	most := min(200*time.Millisecond<<min(failures-1, 10), 30*time.Second)
-	t := time.NewTimer(rand.N(most) + time.Millisecond)
-	defer t.Stop()
 	select {
 	case <-ctx.Done():
 		return false
-	case <-t.C:
+	case <-time.After(rand.N(most) + time.Millisecond):
 	case <-m.wake:
 	}
 	return true

@@ -83,6 +83,14 @@ type plan struct {
 	none     []string // neither wanted nor ours: directories that were made for them may be idle
 }
 
+// changes returns the items whose files the plan writes or removes.
+func (p *plan) changes() []item { return slices.Concat(p.clear, p.write, p.remove) }
+
+// dropChanges takes those of them out of the plan for which drop returns true.
+func (p *plan) dropChanges(drop func(item) bool) {
+	p.clear, p.write, p.remove = slices.DeleteFunc(p.clear, drop), slices.DeleteFunc(p.write, drop), slices.DeleteFunc(p.remove, drop)
+}
+
 // minHeld is how many files may always be removed at once.
 const minHeld = 20
 

@@ -149,7 +149,7 @@ func (s *session) returnRemoved() error {
 // removedName is the temporary name of a file that is about to be removed.
 func removedName(path string) string {
 	sum := sha256.Sum256([]byte(path))
-	return tempPrefix + hex.EncodeToString(sum[:8]) + tempSuffix
+	return tempPrefix + hex.EncodeToString(sum[:nameBytes]) + tempSuffix
 }
 
 // recover finishes what was staged when the process ended. Everything was written and synced, so the missing renames happen
@@ -190,19 +190,16 @@ func (s *session) recover() error {
 		}
 		switch {
 		case gone:
-			_ = s.tree.discard(f.temp()) // the sweep will find it
-			o.Failed = append(o.Failed, f.Path)
-			continue
 		case err == nil: // renamed now, or before
+			files = append(files, inPlaceAs(f.Path, b))
+			continue
 		case isGeneral(err):
 			return fmt.Errorf("recover: %w", err)
 		default:
 			s.m.o.Log.Warn("a file could not be put in place after a crash", "dir", s.m.o.Dir, "path", f.Path, "error", err)
-			_ = s.tree.discard(f.temp()) // the sweep will find it
-			o.Failed = append(o.Failed, f.Path)
-			continue
 		}
-		files = append(files, inPlaceAs(f.Path, b))
+		_ = s.tree.discard(f.temp()) // the sweep will find it
+		o.Failed = append(o.Failed, f.Path)
 	}
 	if err := s.tree.sync(); err != nil {
 		return fmt.Errorf("recover: %w", err)

@@ -188,8 +188,7 @@ type flaw struct {
 // Progress returns how far the mirror is with a path of the source; false if it does not mirror the path. Fault names no
 // other path and repeats no output of commands, because the asking host may not be allowed to read them.
 func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
-	w := desired{prefix: m.o.Prefix}
-	rel := w.relative(path)
+	rel := record.Relative(m.o.Prefix, path)
 	if !record.Covers(m.o.Prefix, path) || record.Reserved(path) || rel == "" || !m.filter.Takes(rel) {
 		return p, false
 	}

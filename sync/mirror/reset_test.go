@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"syncagent/sync/trigger"
+
+	"syncagent/crdtstore/record"
 )
 
 // mountDisk is a disk on which one place is a mount point, or not any more.
@@ -20,7 +22,7 @@ type mountDisk struct {
 }
 
 func (d *mountDisk) MountPoint(path string) string {
-	if !d.missing && contains(d.at, path) {
+	if !d.missing && record.Covers(d.at, path) {
 		return d.at
 	}
 	return "/"

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +15,7 @@ import (
 	"syscall"
 
 	"syncagent/crdtstore/fault"
+	"syncagent/sync/pause"
 )
 
 // markerName is the file that guards the root of a mirror. Its one line is a comment for programs that read every file of a
@@ -257,9 +256,7 @@ func readMarker(f file, before fs.FileInfo, prefix string) (m marker, old bool, 
 
 // makeMarker puts a marker in place, with a new ID if none is given.
 func (r *root) makeMarker(id string) error {
-	var random [16]byte
-	rand.Read(random[:])
-	text, err := json.Marshal(marker{cmp.Or(id, hex.EncodeToString(random[:])), r.prefix})
+	text, err := json.Marshal(marker{cmp.Or(id, randomHex(16)), r.prefix})
 	if err != nil {
 		return err
 	}
@@ -466,6 +463,6 @@ func (m *Mirror) Reset() bool {
 		return false
 	}
 	m.reset = true
-	signal(m.wake)
+	pause.Wake(m.wake)
 	return true
 }

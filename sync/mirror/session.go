@@ -279,8 +279,7 @@ func (s *session) plan(ctx context.Context, confirmed set) (plan, error) {
 			delete(s.publisher.settling, path)
 			s.forget(path)
 			if why, no := s.rejected[path]; no {
-				delete(s.dirty, path)
-				s.failing[path] = why
+				s.setFailing(path, why)
 				continue
 			}
 			i.ignored = !s.m.filter.Takes(path) || !i.based && s.m.sink != nil && s.leavesOut(path, false)
@@ -319,9 +318,14 @@ func (s *session) fail(path string, err error) error {
 	if isGeneral(err) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("mirror %s: %w", s.want.absolute(path), err)
 	}
-	delete(s.dirty, path)
-	s.failing[path] = cause(err)
+	s.setFailing(path, cause(err))
 	return nil
+}
+
+// setFailing ends the work on a path until its next retry.
+func (s *session) setFailing(path, why string) {
+	delete(s.dirty, path)
+	s.failing[path] = why
 }
 
 // notify notifies the triggers of what is in place.
@@ -351,7 +355,7 @@ func (s *session) markBelow(dir string) error {
 	if dir != "." && (s.m.filter.skipsDir(dir) || s.leavesOut(dir, true)) {
 		return nil
 	}
-	d, err := s.tree.open(dir)
+	entries, err := s.tree.below(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, errFileInWay): // no directory
 		return nil
@@ -361,12 +365,8 @@ func (s *session) markBelow(dir string) error {
 	case err != nil:
 		return s.fail(dir, err)
 	}
-	entries, err := d.Entries()
-	if err != nil {
-		return s.fail(dir, err)
-	}
 	for _, e := range entries {
-		rel := strings.TrimPrefix(dir+"/"+e.Name(), "./")
+		rel := join(dir, e.Name())
 		switch {
 		case strings.HasPrefix(e.Name(), ours):
 		case e.IsDir():

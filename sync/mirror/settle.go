@@ -136,8 +136,7 @@ func (s *publisher) pauseFeedback(p *plan) {
 			if s.m.o.Mode != ModeBoth || i.have.kind != regular || !s.m.countFeedback(i, time.Now()) {
 				return false
 			}
-			delete(s.dirty, i.path)
-			s.failing[i.path] = whyFeedback
+			s.setFailing(i.path, whyFeedback)
 			return true
 		})
 	}

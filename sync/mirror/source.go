@@ -61,6 +61,11 @@ type Source interface {
 	Watch(ctx context.Context, prefix, cursor string, fn func(Change) error) error
 }
 
+// Unreadable is the content of a path that Source.Fetch cannot read.
+type Unreadable struct{ Err error }
+
+func (u Unreadable) Read([]byte) (int, error) { return 0, u.Err }
+
 // Mode is the direction of a mirror.
 type Mode string
 

@@ -2,14 +2,14 @@ package mirror
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"slices"
 	"time"
+
+	"syncagent/crdtstore/record"
 )
 
 // With SwapDirectory all files lie in a generation, a directory with one state of the prefix. One link in the root leads to
@@ -152,9 +152,7 @@ func (s *generations) promote() (dir string, err error) {
 		return "", err
 	}
 	s.top.closeDirs()
-	var random [8]byte
-	rand.Read(random[:])
-	dir = generationStart + hex.EncodeToString(random[:])
+	dir = generationStart + randomHex(nameBytes)
 	if err := s.root.r.Rename(nextDir, s.root.r, dir); err != nil {
 		return "", err
 	}
@@ -338,7 +336,7 @@ func (s *generations) replaceDir(name string) error {
 		return nil //nolint:nilerr // whatever it is, it stays, and is in the way of the files
 	}
 	for d := range s.j.dirs() {
-		if contains(name, d) {
+		if record.Covers(name, d) {
 			below = append(below, d)
 		}
 	}

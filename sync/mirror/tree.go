@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"strings"
 	"syscall"
 	"time"
 
@@ -222,7 +221,7 @@ func (t *tree) same(path string, now fingerprint, h hash) (bool, error) {
 func (t *tree) walk(dir string, fn func(path string) error) error {
 	entries, err := t.below(dir)
 	for _, e := range entries {
-		path := strings.TrimPrefix(dir+"/"+e.Name(), "./")
+		path := join(dir, e.Name())
 		switch {
 		case err != nil:
 			return err

@@ -15,6 +15,7 @@ import (
 	"syscall"
 
 	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/record"
 )
 
 // What a mirror changes in a tree. Every entry is named in its open directory: no link is followed.
@@ -22,23 +23,28 @@ import (
 const (
 	tempPrefix = ours + "-"
 	tempSuffix = ".tmp"
+	nameBytes  = 8 // in the random part of the name of a temporary file or a generation
 )
 
 // tempName returns a temporary name. What a crash leaves under such a name is swept.
-func tempName() string {
-	var random [8]byte
-	rand.Read(random[:])
-	return tempPrefix + hex.EncodeToString(random[:]) + tempSuffix
-}
+func tempName() string { return tempPrefix + randomHex(nameBytes) + tempSuffix }
 
 func isTemp(entry string) bool {
-	middle, ok := strings.CutPrefix(entry, tempPrefix)
-	if !ok {
-		return false
-	}
-	middle, ok = strings.CutSuffix(middle, tempSuffix)
-	_, err := hex.DecodeString(middle)
-	return ok && err == nil && len(middle) == 16
+	entry, ok := strings.CutSuffix(entry, tempSuffix)
+	return ok && isRandomName(entry, tempPrefix)
+}
+
+func randomHex(bytes int) string {
+	random := make([]byte, bytes)
+	rand.Read(random)
+	return hex.EncodeToString(random)
+}
+
+// isRandomName reports whether a name consists of start and the digits of nameBytes.
+func isRandomName(entry, start string) bool {
+	digits, ok := strings.CutPrefix(entry, start)
+	random, err := hex.DecodeString(digits)
+	return ok && err == nil && len(random) == nameBytes
 }
 
 // stage writes a new file with its mode, owner and time, the same on every host, under a temporary path. The caller syncs and closes
@@ -139,25 +145,18 @@ func (t *tree) both(from, to string) (a, b folder, err error) {
 }
 
 // move renames a file from one directory to another.
-func (t *tree) move(from, to string) error {
-	a, b, err := t.both(from, to)
-	if err != nil {
-		return err
-	}
-	if err := a.Rename(name(from), b, name(to)); err != nil {
-		return err
-	}
-	t.touched[parent(to)] = true
-	return nil
-}
+func (t *tree) move(from, to string) error { return t.addName(folder.Rename, from, to) }
 
 // link makes a hard link.
-func (t *tree) link(from, to string) error {
+func (t *tree) link(from, to string) error { return t.addName(folder.Link, from, to) }
+
+// addName gives a file a new name, which the next sync makes durable.
+func (t *tree) addName(by func(folder, string, folder, string) error, from, to string) error {
 	a, b, err := t.both(from, to)
 	if err != nil {
 		return err
 	}
-	if err := a.Link(name(from), b, name(to)); err != nil {
+	if err := by(a, name(from), b, name(to)); err != nil {
 		return err
 	}
 	t.touched[parent(to)] = true
@@ -254,7 +253,7 @@ func (t *tree) removeEmptyDirs(dir string) error {
 func (t *tree) clearDir(dir string) error {
 	t.closeDirs()
 	for d := range t.touched {
-		if d == dir || contains(dir, d) {
+		if record.Covers(dir, d) {
 			delete(t.touched, d)
 		}
 	}

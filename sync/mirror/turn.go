@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/pause"
 )
 
 // Turn says what to do about the change that waits, see Options.Waves.
@@ -45,7 +46,7 @@ func (m *Mirror) Waves() (steps []string, hold time.Duration) { return m.o.Waves
 // WaitNoMore has changes go live at once from now on, as nobody can decide about them.
 func (m *Mirror) WaitNoMore() {
 	m.waitsForNobody.Store(true)
-	signal(m.wake)
+	pause.Wake(m.wake)
 }
 
 // Decide says what to do about a change that Waiting returned. It does nothing if another one waits by now, or if this one may be
@@ -53,13 +54,12 @@ func (m *Mirror) WaitNoMore() {
 func (m *Mirror) Decide(change []Planned, t Turn) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	w := desired{prefix: m.o.Prefix}
 	same := len(change) == len(m.waits.files) && !slices.ContainsFunc(change, func(p Planned) bool {
-		return m.waits.files[w.relative(p.Path)] != p
+		return m.waits.files[record.Relative(m.o.Prefix, p.Path)] != p
 	})
 	if same && len(change) > 0 && !m.waits.turn.Take && m.waits.turn != t {
 		m.waits.turn = t
-		signal(m.wake)
+		pause.Wake(m.wake)
 	}
 }
 
@@ -72,7 +72,7 @@ func (s *session) awaitTurn(ctx context.Context, p *plan, confirmed set) {
 	}
 	maps.DeleteFunc(s.m.hadTurn, func(path string, _ record.Version) bool { return !s.undone(path) })
 	change := map[string]Planned{}
-	for _, i := range slices.Concat(p.clear, p.write, p.remove) {
+	for _, i := range p.changes() {
 		next := Planned{Path: s.want.absolute(i.path), Had: i.base.version}
 		if i.wanted {
 			next.Version = i.want.version
@@ -86,9 +86,7 @@ func (s *session) awaitTurn(ctx context.Context, p *plan, confirmed set) {
 	s.waits = s.m.turnOf(change, s.first)
 	s.first = false
 	if len(s.waits.files) > 0 {
-		for _, list := range []*[]item{&p.clear, &p.write, &p.remove} {
-			*list = slices.DeleteFunc(*list, func(i item) bool { _, waits := change[i.path]; return waits })
-		}
+		p.dropChanges(func(i item) bool { _, waits := change[i.path]; return waits })
 	} else if len(change) > 0 {
 		for path, next := range change {
 			s.m.hadTurn[path] = next.Version
@@ -110,18 +108,10 @@ func (m *Mirror) turnOf(change map[string]Planned, first bool) waits {
 	defer m.mu.Unlock()
 	if !maps.Equal(m.waits.files, change) {
 		m.waits = waits{change, Turn{Why: "it has just come"}}
-		signal(m.waitsChanged)
+		pause.Wake(m.waitsChanged)
 	}
 	if first || m.waits.turn.Take {
 		m.waits = waits{}
 	}
 	return m.waits
-}
-
-// signal wakes the receiver, now or later.
-func signal(bell chan struct{}) {
-	select {
-	case bell <- struct{}{}:
-	default:
-	}
 }

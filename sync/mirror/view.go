@@ -37,7 +37,7 @@ type view struct {
 // runCheck runs Options.Check, which sees the staged files under their real names, unless it compares both.
 func (s *session) runCheck(ctx context.Context, p plan, files []staged) trigger.Result {
 	c := trigger.Command{Args: s.m.o.Check, Timeout: s.m.o.Timeout}
-	changed := slices.Concat(p.clear, p.write, p.remove)
+	changed := p.changes()
 	var paths []string // as the store names them
 	for _, i := range changed {
 		paths = append(paths, s.want.absolute(i.path)+"\n")

@@ -1,4 +1,4 @@
-// Package pause waits for a while, or until a context ends.
+// Package pause waits for a while or until a context ends, and wakes goroutines that wait.
 package pause
 
 import (
@@ -15,5 +15,13 @@ func For(ctx context.Context, d time.Duration) bool {
 		return false
 	case <-t.C:
 		return true
+	}
+}
+
+// Wake wakes the receiver of a channel of size one, now or later. It never blocks.
+func Wake(waiting chan<- struct{}) {
+	select {
+	case waiting <- struct{}{}:
+	default:
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/huandu/xstrings"
+
+	"syncagent/crdtstore/record"
 )
 
 // KV is a value as templates of confd see it.
@@ -139,7 +141,7 @@ func (r *run) names(key string, dirs bool) ([]string, error) {
 	}
 	prefix, values, err := r.list(key, false)
 	for _, v := range values {
-		name, _, more := strings.Cut(relative(prefix, v.Path), "/")
+		name, _, more := strings.Cut(record.Relative(prefix, v.Path), "/")
 		if name == "" && !strings.HasSuffix(key, "/") {
 			name = path.Base(key)
 		}

@@ -3,10 +3,11 @@ package template
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"text/template"
 	"time"
+
+	"syncagent/crdtstore/record"
 )
 
 // sharedFunctions are those of both programs. Some stand in place of those of text/template, to be bounded.
@@ -106,12 +107,12 @@ func (r *run) pairs(key string, all, some bool) ([]*Pair, error) {
 	prefix, values, err := r.list(key, true)
 	pairs := []*Pair{}
 	for _, v := range values {
-		if below := relative(prefix, v.Path); below != "" && (all || !strings.Contains(below, "/")) {
+		if below := record.Relative(prefix, v.Path); below != "" && (all || !strings.Contains(below, "/")) {
 			pairs = append(pairs, &Pair{Path: r.keyOf(v.Path), Key: below, Value: v.Text, Exists: true})
 		}
 	}
 	if some && key != "" && len(pairs) == 0 && err == nil {
-		r.addMissing(strings.TrimSuffix(prefix, "/") + "/")
+		r.addMissing(record.Join(prefix, ""))
 	}
 	return pairs, err
 }
@@ -185,11 +186,7 @@ func (s scratch) MapSetX(name, key string, v any) (string, error) {
 // MapValues returns the values of a map in the order of their keys.
 func (s scratch) MapValues(name string) []any {
 	m, _ := s[name].(map[string]any)
-	list := []any{}
-	for _, key := range slices.Sorted(maps.Keys(m)) {
-		list = append(list, m[key])
-	}
-	return list
+	return valuesOf(m)
 }
 
 func (s scratch) in(name string) (map[string]any, error) {

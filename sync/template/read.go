@@ -24,16 +24,11 @@ type Pair struct {
 
 // pathOf returns the path of the store for a key of the template, which may begin with a slash or not.
 func (r *run) pathOf(key string) (string, error) {
-	return record.CleanPrefix(strings.TrimSuffix(r.root, "/") + "/" + strings.Trim(key, "/"))
+	return record.CleanPrefix(record.Join(r.root, strings.Trim(key, "/")))
 }
 
 // keyOf undoes pathOf, without a leading slash.
-func (r *run) keyOf(path string) string { return relative(r.root, path) }
-
-// relative returns a path below a prefix without a leading slash, empty for the prefix itself.
-func relative(prefix, path string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(path, strings.TrimSuffix(prefix, "/")), "/")
-}
+func (r *run) keyOf(path string) string { return record.Relative(r.root, path) }
 
 // get reads a value. It returns false if there is none.
 func (r *run) get(key string) (Value, bool, error) {

@@ -241,22 +241,17 @@ func (s *Source) List(ctx context.Context, _ string, fn func(mirror.File) error)
 	return r.cursor, fn(r.file)
 }
 
-// Fetch implements mirror.Source. Small values that are shown come many at a time.
+// Fetch implements mirror.Source.
 func (s *Source) Fetch(_ context.Context, versions map[string]record.Version, fn func(mirror.File, io.Reader) error) error {
 	last := s.latest()
 	if _, asked := versions[s.o.Path]; !asked || last.at.IsZero() {
 		return nil
 	}
 	if last.err != nil {
-		return fn(last.file, failed{last.err})
+		return fn(last.file, mirror.Unreadable{Err: last.err})
 	}
 	return fn(last.file, bytes.NewReader(last.Text))
 }
-
-// failed is the content of a file that cannot be rendered.
-type failed struct{ err error }
-
-func (f failed) Read([]byte) (int, error) { return 0, f.err }
 
 // Absences implements mirror.Source: an old text is never better than the present one.
 func (s *Source) Absences(context.Context, map[string]record.Version) (map[string]mirror.Absence, error) {

@@ -253,6 +253,12 @@ func (r *run) sprigs() template.FuncMap {
 	texts := functions["toStrings"].(func(any) []string)                       //nolint:forcetypeassert // it is part of sprig's interface
 	wrap := functions["wrapWith"].(func(int, string, string) string)           //nolint:forcetypeassert // see above
 	split := functions["splitn"].(func(string, int, string) map[string]string) //nolint:forcetypeassert // see above
+	splitn := func(sep string, n int, s string) (map[string]string, error) {
+		if _, err := splitAll(s, sep); err != nil {
+			return nil, err
+		}
+		return split(sep, n, s), nil
+	}
 	for name, fn := range functions {
 		functions[name] = checked(fn, nil)
 	}
@@ -269,20 +275,8 @@ func (r *run) sprigs() template.FuncMap {
 			return wrap(width, sep, s), nil
 		},
 		"splitList": func(sep, s string) ([]string, error) { return splitAll(s, sep) },
-		"splitn": func(sep string, n int, s string) (map[string]string, error) {
-			_, err := splitAll(s, sep)
-			if err != nil {
-				return nil, err
-			}
-			return split(sep, n, s), nil
-		},
-		"split": func(sep, s string) (map[string]string, error) {
-			_, err := splitAll(s, sep)
-			if err != nil {
-				return nil, err
-			}
-			return split(sep, -1, s), nil
-		},
+		"splitn":    splitn,
+		"split":     func(sep, s string) (map[string]string, error) { return splitn(sep, -1, s) },
 		"until":     checked(functions["until"], func(args []any) error { return countable(append(args, 1)...) }),
 		"untilStep": checked(functions["untilStep"], func(args []any) error { return countable(args...) }),
 		"seq": checked(functions["seq"], func(args []any) error {

@@ -15,6 +15,7 @@ import (
 
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
+	"syncagent/sync/pause"
 )
 
 // Change is one path that changed on disk.
@@ -234,11 +235,19 @@ func (r *Runner) loop(ctx context.Context, t *state) {
 	for ctx.Err() == nil {
 		runs := t.runs()
 		at, ok := t.due(t.spec.DebounceMin, t.spec.DebounceMax)
-		if wait := time.Until(at); !ok || wait > 0 {
-			t.sleep(ctx, ok, wait)
-			continue // what came meanwhile may have moved the time
+		wait := forever
+		if ok {
+			wait = time.Until(at)
 		}
-		_ = r.runOnce(ctx, t, runs, true) // the status has the error
+		if wait <= 0 {
+			_ = r.runOnce(ctx, t, runs, true) // the status has the error
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-t.wake: // what came may have moved the time
+		case <-time.After(wait):
+		}
 	}
 }
 
@@ -359,15 +368,7 @@ func (t *state) add(now time.Time, seq uint64, changes []Change) {
 	}
 	t.last = now
 	t.waiting.seq = max(t.waiting.seq, seq)
-	t.wakeUp()
-}
-
-// wakeUp has the trigger's loop look at what waits.
-func (t *state) wakeUp() {
-	select {
-	case t.wake <- struct{}{}:
-	default:
-	}
+	pause.Wake(t.wake)
 }
 
 func (t *state) pending() bool {
@@ -393,21 +394,6 @@ func (t *state) due(minimum, maximum time.Duration) (time.Time, bool) {
 	return at, len(t.waiting.paths) > 0
 }
 
-// sleep waits for new changes or the end of ctx, and if timed for at most wait.
-func (t *state) sleep(ctx context.Context, timed bool, wait time.Duration) {
-	var alarm <-chan time.Time
-	if timed {
-		timer := time.NewTimer(wait)
-		defer timer.Stop()
-		alarm = timer.C
-	}
-	select {
-	case <-ctx.Done():
-	case <-t.wake:
-	case <-alarm:
-	}
-}
-
 func (t *state) take() batch {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -421,7 +407,7 @@ func (t *state) take() batch {
 // together with those that came meanwhile. A run that was stopped is no attempt.
 func (t *state) finish(b batch, res Result, stopped, givesUp bool) {
 	if !t.record(b, res, stopped, givesUp) {
-		t.wakeUp()
+		pause.Wake(t.wake)
 		return
 	}
 	t.noting.Lock()

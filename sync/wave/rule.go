@@ -9,6 +9,7 @@ package wave
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"time"
 )
@@ -77,11 +78,11 @@ func decide(steps Steps, hold time.Duration, self ID, others []state, waited tim
 		case Waits:
 			if before && !h.idle {
 				ahead++
-				next = first(next, h)
+				next = cmp.Or(next, h)
 			}
 			continue
 		case Refused:
-			refused, refuser = refused+1, first(refuser, h)
+			refused, refuser = refused+1, cmp.Or(refuser, h)
 			continue
 		case gone:
 			absent = h
@@ -91,7 +92,7 @@ func decide(steps Steps, hold time.Duration, self ID, others []state, waited tim
 			if h.since >= hold {
 				well++
 			} else {
-				trying = first(trying, h)
+				trying = cmp.Or(trying, h)
 			}
 		}
 		have++
@@ -114,11 +115,4 @@ func decide(steps Steps, hold time.Duration, self ID, others []state, waited tim
 		return Verdict{Again: 2 * time.Second, Who: next.id, Why: "is to take it before"}
 	}
 	return Verdict{Again: 5 * time.Second, Why: "others are to take it before"}
-}
-
-func first(a, b *state) *state {
-	if a != nil {
-		return a
-	}
-	return b
 }
