@@ -23,14 +23,14 @@ var plantable = []struct{ fault, dir, test string }{
 	{"drop-held", "crdtstore", "TestReplacedValueStaysAsLongAsItIsShown"},
 	{"forget-marks", "sync/mirror", "TestG9_TriggerMarkSurvivesAStopBetweenFileAndRun"},
 	{"keep-connections", "p2p", "TestRemovedMemberHearsNoGossip"},
-	{"mirror-bell-lost", "sync/mirror", "TestRunFollowsChanges"},
+	{"mirror-wake-lost", "sync/mirror", "TestRunFollowsChanges"},
+	{"mode-not-set", "sync/mirror", "TestModes"},
 	{"no-redial", "p2p", "TestRedialAfterRestart"},
 	{"no-retry", "sync/trigger", "TestFailureIsRepeatedWithWhatCameMeanwhile"},
 	{"no-sync", "p2p", "TestConvergeBySync"},
 	{"rename-before-journal", "sync/mirror", "TestG8_G9_CrashAtEveryOperation"},
 	{"repeat-unsynced", "crdtstore", "TestG1_RepeatedRelayIsOnDisk"},
 	{"trust-root", "sync/mirror", "TestG8_RootSwappedWhileRunning"},
-	{"undressed", "sync/mirror", "TestModes"},
 }
 
 // TestPlantedFaultsAreFound builds the tests of each package once with the seam for faults, and runs the named test

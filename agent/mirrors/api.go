@@ -96,7 +96,7 @@ func (s *Set) named(title string) (controlled, error) {
 	}
 	one, others := s.services.find(title, true)
 	if one != nil {
-		return remote{s.services, one}, nil
+		return runningService{s.services, one}, nil
 	}
 	hint := "it has none at present"
 	titles = append(titles, others...)
@@ -186,8 +186,8 @@ func (t alarmTexts) addState(name string, state mirror.State, why string, before
 	}
 }
 
-// look raises and clears the alarms of all mirrors.
-func (s *Set) look() {
+// updateAlarms raises and clears the alarms of all mirrors.
+func (s *Set) updateAlarms() {
 	now := alarmTexts{}
 	for _, one := range s.current().list {
 		one.addAlarms(now, s.raised)
@@ -208,7 +208,7 @@ func (s *Set) look() {
 func (one *Mirror) addAlarms(now, before alarmTexts) {
 	status := one.Status()
 	now.addState(one.title, status.State, status.LastError, before)
-	now.add(alarmTriggerFiles, one.title, one.faulty)
+	now.add(alarmTriggerFiles, one.title, one.triggerErr)
 	triggers := one.triggers.Status()
 	if i := slices.IndexFunc(triggers, func(t trigger.Status) bool { return t.LastError != "" }); i >= 0 {
 		now.add(alarmTriggerFailed, one.title, "the command after a change of "+triggers[i].Path+": "+triggers[i].LastError)

@@ -13,8 +13,8 @@ import (
 
 const (
 	catchUpAtMost = 5 * time.Second
-	catchUpLook   = 20 * time.Millisecond
-	syncedLook    = time.Second
+	catchUpPoll   = 20 * time.Millisecond
+	syncedPoll    = time.Second
 )
 
 // CatchUp finds out whether this agent has received what others wrote while it was down.
@@ -30,7 +30,7 @@ func NewCatchUp() *CatchUp { return &CatchUp{done: make(chan struct{})} }
 func (c *CatchUp) Run(ctx context.Context, members func() []record.PublicKey, peers func() []p2p.PeerStatus) {
 	c.synced.Store(catchUp(ctx, members, peers, catchUpAtMost))
 	close(c.done)
-	for !c.synced.Load() && pause.For(ctx, syncedLook) {
+	for !c.synced.Load() && pause.For(ctx, syncedPoll) {
 		c.synced.Store(catchUp(ctx, members, peers, 0))
 	}
 }
@@ -48,7 +48,7 @@ func catchUp(ctx context.Context, members func() []record.PublicKey, peers func(
 		case time.Since(since) >= atMost:
 			return false
 		}
-		if !pause.For(ctx, catchUpLook) {
+		if !pause.For(ctx, catchUpPoll) {
 			return false
 		}
 	}

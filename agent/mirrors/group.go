@@ -21,12 +21,12 @@ import (
 
 // group are the mirrors and templates of one configuration. They start and end together.
 type group struct {
-	list []*Mirror
-	made madeOf
+	list     []*Mirror
+	settings groupSettings
 }
 
-// madeOf is what a group is made of, beside settings that need a restart of the agent.
-type madeOf struct {
+// groupSettings is what a group is made of, beside settings that need a restart of the agent.
+type groupSettings struct {
 	mirrors   []config.MirrorConfig
 	templates []config.TemplateConfig
 	triggers  []config.TriggerConfig
@@ -37,11 +37,11 @@ type madeOf struct {
 // stays closed. An invalid trigger file holds up neither the other triggers nor the files.
 func (s *Set) build(c *config.Config) (*group, error) {
 	files := c.TriggerFiles()
-	g := &group{made: madeOf{c.Mirrors, c.Templates, c.Triggers, map[string][]trigger.Spec{}}}
+	g := &group{settings: groupSettings{c.Mirrors, c.Templates, c.Triggers, map[string][]trigger.Spec{}}}
 	roots, taken := []string{}, c.OwnFiles()
 	for dir, read := range files {
 		taken = append(taken, dir)
-		g.made.files[dir] = read.Specs
+		g.settings.files[dir] = read.Specs
 	}
 	var configured []trigger.Spec
 	for i := range c.Triggers {
@@ -56,7 +56,7 @@ func (s *Set) build(c *config.Config) (*group, error) {
 		mc := &c.Mirrors[i]
 		setup := s.setup(c, round, "mirror", mc.Title())
 		setup.Exclude = c.RenderedBelow(mc.Dir)
-		setup.Triggers = slices.Concat(meeting(mc.Prefix, configured), files[mc.TriggersDir].Specs)
+		setup.Triggers = slices.Concat(overlapping(mc.Prefix, configured), files[mc.TriggersDir].Specs)
 		if err := files[mc.TriggersDir].Err; err != nil {
 			setup.Unread = err.Error()
 		}
@@ -144,8 +144,8 @@ func triggerSpec(t *config.TriggerConfig) (trigger.Spec, error) {
 	return s, err
 }
 
-// meeting returns the triggers for paths below a prefix, or above it.
-func meeting(prefix string, specs []trigger.Spec) (some []trigger.Spec) {
+// overlapping returns the triggers for paths below a prefix, or above it.
+func overlapping(prefix string, specs []trigger.Spec) (some []trigger.Spec) {
 	prefix, err := record.CleanPrefix(prefix)
 	for _, s := range specs {
 		if err == nil && (record.Covers(prefix, s.Path) || record.Covers(s.Path, prefix)) {
@@ -156,16 +156,16 @@ func meeting(prefix string, specs []trigger.Spec) (some []trigger.Spec) {
 }
 
 // run keeps all files until ctx ends.
-func (g *group) run(ctx context.Context, caught <-chan struct{}) error {
+func (g *group) run(ctx context.Context, caughtUp <-chan struct{}) error {
 	all, ctx := errgroup.WithContext(ctx)
 	for _, one := range g.list {
 		if one.paused || one.closed != "" {
 			continue
 		}
 		one.triggers.Changing(ctx) // no command of another one starts before its files are in place
-		all.Go(func() error { return one.run(ctx, caught) })
+		all.Go(func() error { return one.run(ctx, caughtUp) })
 		if one.turn != nil {
-			all.Go(func() error { one.turn.keep(ctx, one); return nil })
+			all.Go(func() error { one.turn.run(ctx, one); return nil })
 		}
 	}
 	return all.Wait()
@@ -175,7 +175,7 @@ func (g *group) run(ctx context.Context, caught <-chan struct{}) error {
 func (g *group) missing() string {
 	var all strings.Builder
 	for _, one := range g.list {
-		all.WriteString(one.closed + one.faulty)
+		all.WriteString(one.closed + one.triggerErr)
 	}
 	return all.String()
 }

@@ -26,7 +26,7 @@ type Mirror struct {
 	template    *template.Source       // nil: it mirrors a prefix
 	rendered    *config.TemplateConfig // of the template
 	triggers    *trigger.Runner        // nil: none
-	faulty      string                 // why files in triggers_dir cannot be used; empty: all can
+	triggerErr  string                 // why files in triggers_dir cannot be used; empty: all can
 	paused      bool                   // it does not run
 	closed      string                 // why it cannot run on this host at present; empty: it can
 	rollouts    func() []string        // returns the prefixes whose rollout its files show; nil: not known
@@ -120,7 +120,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (one *Mirror, o mirror
 		Specs: specs, Unread: s.Unread != "", Prefix: prefix, Dir: mc.Dir, Round: s.Round, Log: s.Log,
 		DebounceMin: time.Duration(mc.Debounce.Min), DebounceMax: time.Duration(mc.Debounce.Max), Splay: time.Duration(mc.Splay),
 	})
-	return &Mirror{title: mc.Title(), mode: mc.Mode, triggers: o.Triggers, faulty: s.Unread, paused: mc.Paused, log: s.Log}, o, nil
+	return &Mirror{title: mc.Title(), mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log}, o, nil
 }
 
 func shell(line string) []string { return []string{"/bin/sh", "-c", line} }
@@ -159,13 +159,13 @@ func (one *Mirror) Status() mirror.Status {
 	return s
 }
 
-// run keeps the files until ctx ends. Caught is closed when this agent has what others wrote while it was down.
-func (one *Mirror) run(ctx context.Context, caught <-chan struct{}) error {
+// run keeps the files until ctx ends. CaughtUp is closed when this agent has what others wrote while it was down.
+func (one *Mirror) run(ctx context.Context, caughtUp <-chan struct{}) error {
 	// An edit from before may be older than what others wrote, and a template must not be rendered from half a store. Nor must the first
 	// fill of a directory, which waits for no other host, be a part of the store.
 	if one.mode == string(mirror.ModeBoth) || one.template != nil || one.turn != nil {
 		select {
-		case <-caught:
+		case <-caughtUp:
 		case <-ctx.Done():
 		}
 	}

@@ -38,14 +38,14 @@ func (s *Set) progress(q question) server.MirrorProgress {
 	all := s.services.progress(q)
 	for _, one := range s.current().list {
 		if !q.rollouts || takesRollouts(one.mode) {
-			all = last(all, one.progress(q))
+			all = slowest(all, one.progress(q))
 		}
 	}
 	return all
 }
 
-// last returns the lower of two stages, with the first reason for it. What holds no file of the path does not count.
-func last(a, b server.MirrorProgress) server.MirrorProgress {
+// slowest returns the lower of two stages, with the first reason for it. What holds no file of the path does not count.
+func slowest(a, b server.MirrorProgress) server.MirrorProgress {
 	switch {
 	case !a.Mirrored:
 		return b
@@ -143,7 +143,7 @@ func (s *Set) rolloutProgress(placed p2p.Placed) server.MirrorProgress {
 	}
 	all := server.MirrorProgress{}
 	for _, path := range s.removedBy(placed.Path) {
-		all = last(all, s.progress(question{Placed: p2p.Placed{Path: path}, rollouts: true}))
+		all = slowest(all, s.progress(question{Placed: p2p.Placed{Path: path}, rollouts: true}))
 	}
 	return all
 }

@@ -47,13 +47,13 @@ type services struct {
 	file   string // empty: nothing is kept
 
 	mu       sync.Mutex
-	list     map[string]*service // by the ID of the process
-	kept     map[string]about    // by directory, as they are in the file
-	answered chan struct{}       // closed and replaced when one has answered
+	list     map[string]*service    // by the ID of the process
+	kept     map[string]serviceInfo // by directory, as they are in the file
+	answered chan struct{}          // closed and replaced when one has answered
 }
 
-// about is what is kept of a service.
-type about struct {
+// serviceInfo is what is kept of a service.
+type serviceInfo struct {
 	Prefix   string   `json:"prefix"`
 	Mode     string   `json:"mode"`
 	Rollouts bool     `json:"rollouts,omitempty"`
@@ -64,7 +64,7 @@ type about struct {
 
 // service is one of them, as its last report described it.
 type service struct {
-	about
+	serviceInfo
 	status    *apiv1.Mirror
 	triggers  []*apiv1.Trigger
 	seen      time.Time                        // the last report
@@ -72,8 +72,8 @@ type service struct {
 	questions map[string]*apiv1.MirrorQuestion // by path; it has not got them yet
 	answers   map[string]mirrorAnswer          // by path
 	wake      chan struct{}                    // there are questions
-	order     *order                           // nil: nobody wants anything
-	orders    uint64                           // how many there were
+	command   *pendingCommand                  // nil: nobody wants anything
+	commands  uint64                           // how many there were
 	turn      *turn                            // nil: its changes do not wait for other hosts
 	waiting   []mirror.Planned                 // for them
 }
@@ -97,7 +97,7 @@ func newServices(others *otherHosts, file string) (*services, error) {
 		s.kept = nil
 	}
 	for dir, known := range s.kept {
-		s.list[dir] = &service{about: known, status: &apiv1.Mirror{Dir: dir}}
+		s.list[dir] = &service{serviceInfo: known, status: &apiv1.Mirror{Dir: dir}}
 		s.ended(dir)
 	}
 	return s, err
@@ -105,9 +105,9 @@ func newServices(others *otherHosts, file string) (*services, error) {
 
 // save writes the file anew if something has changed. What cannot be written is missing only after a restart of the agent.
 func (s *services) save() {
-	now := map[string]about{}
+	now := map[string]serviceInfo{}
 	for _, one := range s.list {
-		now[one.status.GetDir()] = one.about
+		now[one.status.GetDir()] = one.serviceInfo
 	}
 	text, err := json.Marshal(now)
 	if err != nil || s.file == "" || reflect.DeepEqual(now, s.kept) {
@@ -193,9 +193,9 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	defer s.mu.Unlock()
 	next := &apiv1.ReportMirrorResponse{Questions: slices.Collect(maps.Values(one.questions)), Turn: turn}
 	clear(one.questions)
-	if one.order != nil && !one.order.sent {
-		one.order.sent = true
-		next.Command = one.order.command
+	if one.command != nil && !one.command.sent {
+		one.command.sent = true
+		next.Command = one.command.command
 	}
 	return next, nil
 }
@@ -219,7 +219,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting []mirror.Planned) 
 		one.turn = s.others.newTurn(r.GetWaves(), time.Duration(r.GetHoldMs())*time.Millisecond)
 		s.list[r.GetId()] = one
 	}
-	one.about = about{m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses()}
+	one.serviceInfo = serviceInfo{m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses()}
 	one.status, one.triggers, one.seen, one.gone, one.waiting = m, r.GetTriggers(), time.Now(), time.Time{}, waiting
 	if one.turn != nil {
 		m.WavesMs = one.turn.duration().Milliseconds()
@@ -233,8 +233,8 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting []mirror.Planned) 
 		close(s.answered)
 		s.answered = make(chan struct{})
 	}
-	if o := one.order; r.GetResult() != nil && o != nil && o.command.GetId() == r.GetResult().GetId() { // else nobody waits for it any more
-		one.order = nil
+	if o := one.command; r.GetResult() != nil && o != nil && o.command.GetId() == r.GetResult().GetId() { // else nobody waits for it any more
+		one.command = nil
 		o.done <- r.GetResult()
 	}
 	return one, nil
@@ -374,13 +374,13 @@ func (s *services) ask(list []p2p.Placed) {
 	late := time.After(answerWait)
 	for asked {
 		s.mu.Lock()
-		news, answered := s.answered, s.allAnswered(list, since)
+		next, answered := s.answered, s.allAnswered(list, since)
 		s.mu.Unlock()
 		if answered {
 			return
 		}
 		select {
-		case <-news:
+		case <-next:
 		case <-late:
 			return
 		}
@@ -413,7 +413,7 @@ func (s *services) progress(q question) (all server.MirrorProgress) {
 			at = stageOf(name, progressOf(a.MirrorAnswer), a.GetTriggerFault(), q)
 		}
 		if holds && (!q.rollouts || one.Rollouts) {
-			all = last(all, at)
+			all = slowest(all, at)
 		}
 	}
 	return all
@@ -429,33 +429,33 @@ func progressOf(a *apiv1.MirrorAnswer) mirror.Progress {
 	}
 }
 
-// order is a command on its way to a process.
-type order struct {
+// pendingCommand is a command on its way to a process.
+type pendingCommand struct {
 	command *apiv1.MirrorCommand
 	sent    bool
 	done    chan *apiv1.MirrorResult
 }
 
-// remote is a service that runs and takes commands.
-type remote struct {
+// runningService is a service that runs and takes commands.
+type runningService struct {
 	of *services
 	*service
 }
 
-func (r remote) waiting() []mirror.Planned {
+func (r runningService) waiting() []mirror.Planned {
 	r.of.mu.Lock()
 	defer r.of.mu.Unlock()
 	return r.service.waiting
 }
 
 // do passes a command on with the answer to the mirror's report, and waits for the result in its next one.
-func (r remote) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error) {
-	o := &order{command: c, done: make(chan *apiv1.MirrorResult, 1)}
+func (r runningService) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error) {
+	o := &pendingCommand{command: c, done: make(chan *apiv1.MirrorResult, 1)}
 	r.of.mu.Lock()
-	busy := r.order != nil
+	busy := r.command != nil
 	if !busy {
-		r.orders++
-		c.Id, r.order = r.orders, o
+		r.commands++
+		c.Id, r.command = r.commands, o
 	}
 	r.of.mu.Unlock()
 	if busy {
@@ -465,8 +465,8 @@ func (r remote) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorRe
 	defer func() {
 		r.of.mu.Lock()
 		defer r.of.mu.Unlock()
-		if r.order == o { // nobody waits for it any more
-			r.order = nil
+		if r.command == o { // nobody waits for it any more
+			r.command = nil
 		}
 	}()
 	select {

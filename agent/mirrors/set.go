@@ -30,9 +30,9 @@ import (
 )
 
 const (
-	lookInterval  = time.Second      // between looks at the state of all mirrors, for alarms
+	alarmInterval = time.Second      // between looks at the state of all mirrors, for alarms
 	retryInterval = 10 * time.Second // between looks for what a mirror needs and this host lacked
-	tidyInterval  = time.Hour        // between looks at what mirrors have kept for a month
+	dropInterval  = time.Hour        // between looks at what mirrors have kept for a month
 )
 
 // Options are what the mirrors need of their agent.
@@ -88,7 +88,7 @@ func (s *Set) Replace(c *config.Config) error {
 	if err != nil {
 		return err
 	}
-	if last := s.last(); next.missing() == last.missing() && reflect.DeepEqual(next.made, last.made) {
+	if last := s.last(); next.missing() == last.missing() && reflect.DeepEqual(next.settings, last.settings) {
 		s.config = c
 		return nil
 	}
@@ -99,7 +99,7 @@ func (s *Set) Replace(c *config.Config) error {
 	if err := next.newlyClosed(before); err != nil {
 		return err
 	}
-	s.put(c, next)
+	s.schedule(c, next)
 	return nil
 }
 
@@ -112,11 +112,11 @@ func (s *Set) Retry() {
 		return
 	}
 	if next, err := s.build(s.config); err == nil && next.missing() != before {
-		s.put(s.config, next)
+		s.schedule(s.config, next)
 	}
 }
 
-func (s *Set) put(c *config.Config, next *group) {
+func (s *Set) schedule(c *config.Config, next *group) {
 	s.config = c
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -143,11 +143,11 @@ func (s *Set) current() *group {
 func (s *Set) Run(ctx context.Context) error {
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return s.runGroups(ctx) })
-	s.tidy()
+	s.dropReplaced()
 	for _, look := range []struct {
 		every time.Duration
 		do    func()
-	}{{lookInterval, s.look}, {retryInterval, s.Retry}, {tidyInterval, s.tidy}} {
+	}{{alarmInterval, s.updateAlarms}, {retryInterval, s.Retry}, {dropInterval, s.dropReplaced}} {
 		all.Go(func() error {
 			for pause.For(ctx, look.every) {
 				look.do()
@@ -178,8 +178,8 @@ func (s *Set) runGroups(ctx context.Context) error {
 	return nil
 }
 
-// tidy removes what mirrors kept for a month. Those that are not configured any more cannot do so themselves.
-func (s *Set) tidy() {
+// dropReplaced removes what mirrors kept for a month. Those that are not configured any more cannot do so themselves.
+func (s *Set) dropReplaced() {
 	if err := mirror.DropReplaced(s.stateDir); err != nil {
 		s.o.Log.Warn("files that mirrors have kept for a month cannot be removed", "error", err)
 	}

@@ -61,8 +61,8 @@ func (o *otherHosts) place(host record.PublicKey) wave.ID {
 	return sha256.Sum256(slices.Concat(o.Network[:], host[:]))
 }
 
-// keep decides about the changes of a mirror until ctx ends.
-func (t *turn) keep(ctx context.Context, one *Mirror) {
+// run decides about the changes of a mirror until ctx ends.
+func (t *turn) run(ctx context.Context, one *Mirror) {
 	for ctx.Err() == nil {
 		change := one.Waiting()
 		values := one.valuesOf(change)

@@ -67,28 +67,28 @@ func (d *Steps) Take(ctx context.Context, s *Status) error {
 	if why == nil {
 		why = s.Finish(ctx, d.Client)
 		if why == nil {
-			d.shown(ctx, s)
+			d.waitShown(ctx, s)
 		}
 	}
 	if errors.Is(why, client.ErrPrecondition) {
-		why = harm("somebody has written the same paths meanwhile: %w", why)
+		why = failure("somebody has written the same paths meanwhile: %w", why)
 	}
 	switch {
 	case why == nil || errors.Is(why, ErrOther):
 		return why
-	case !errors.As(why, new(*harmError)):
-		d.leave(ctx, s)
+	case !errors.As(why, new(*failureError)):
+		d.markWaiting(ctx, s)
 		return cmp.Or(ctx.Err(), why)
 	}
 	if err := s.TakeBack(ctx, d.Client, why.Error()); err != nil {
 		return fmt.Errorf("%w; and it could not be taken back: %w", why, err)
 	}
-	d.shown(ctx, s)
+	d.waitShown(ctx, s)
 	return fmt.Errorf("%w: %w", ErrTakenBack, why)
 }
 
-// shown waits a moment for the hosts to notice that their files are those of the store, so that the next look at the prefix shows it.
-func (d *Steps) shown(ctx context.Context, s *Status) {
+// waitShown waits a moment for the hosts to notice that their files are those of the store, so that the next look at the prefix shows it.
+func (d *Steps) waitShown(ctx context.Context, s *Status) {
 	without := d.without
 	defer func() { d.without = without }()
 	for end := time.Now().Add(readyWait); time.Now().Before(end); {
@@ -100,21 +100,21 @@ func (d *Steps) shown(ctx context.Context, s *Status) {
 	}
 }
 
-// harmError is a reason to take the change back.
-type harmError struct{ error }
+// failureError is a reason to take the change back.
+type failureError struct{ error }
 
-func harm(format string, args ...any) error { return &harmError{fmt.Errorf(format, args...)} }
+func failure(format string, args ...any) error { return &failureError{fmt.Errorf(format, args...)} }
 
 // next begins the next step.
 func (d *Steps) next(ctx context.Context, s *Status) error {
-	hosts, err := d.ready(ctx, s)
+	hosts, err := d.waitReady(ctx, s)
 	if err != nil {
 		return err
 	}
 	if s.Begun == 0 { // a mistake in a later step shows now
 		for _, step := range s.Steps {
 			if _, err := choose(step, hosts, nil); err != nil {
-				return harm("%w", err)
+				return failure("%w", err)
 			}
 		}
 	}
@@ -125,7 +125,7 @@ func (d *Steps) next(ctx context.Context, s *Status) error {
 	step := s.Steps[s.Begun]
 	more, err := choose(step, hosts, s.Hosts)
 	if err != nil {
-		return harm("%w", err)
+		return failure("%w", err)
 	}
 	var names []string
 	next := Reached{Hosts: slices.Clone(s.Hosts), Begun: s.Begun + 1}
@@ -139,7 +139,7 @@ func (d *Steps) next(ctx context.Context, s *Status) error {
 				why += "; " + h.Name + ": " + h.Why
 			}
 		}
-		return harm("%s", why)
+		return failure("%s", why)
 	}
 	v, err := d.Client.Put(ctx, ReachedPath(s.Prefix), toJSON(next), client.IfVersion(s.reached))
 	if errors.Is(err, client.ErrPrecondition) {
@@ -153,8 +153,8 @@ func (d *Steps) next(ctx context.Context, s *Status) error {
 	return nil
 }
 
-// ready returns all hosts once they have the values and are well, or after a time.
-func (d *Steps) ready(ctx context.Context, s *Status) ([]Host, error) {
+// waitReady returns all hosts once they have the values and are well, or after a time.
+func (d *Steps) waitReady(ctx context.Context, s *Status) ([]Host, error) {
 	for end := time.Now().Add(readyWait); ; {
 		hosts, ready, err := d.hosts(ctx, record.RolloutDir(s.Prefix))
 		if err != nil || ready || time.Now().After(end) {
@@ -171,7 +171,7 @@ func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 	var healthySince, failingSince time.Time // of the hosts, and of the probe; zero: not now
 	reported, reportedAt := "", time.Now()
 	for end := time.Now().Add(s.Timeout); ; {
-		names, waits, err := d.look(ctx, s)
+		names, waits, err := d.poll(ctx, s)
 		if err != nil {
 			return err
 		}
@@ -187,7 +187,7 @@ func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 			case failingSince.IsZero():
 				failingSince = now
 			case now.Sub(failingSince) >= s.Hold:
-				return harm("%s", waits)
+				return failure("%s", waits)
 			}
 		}
 		if waits != "" {
@@ -203,7 +203,7 @@ func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 			reported, reportedAt = waits, now
 		}
 		if now.After(end) {
-			return harm("the step took longer than %s: %s", s.Timeout, waits)
+			return failure("the step took longer than %s: %s", s.Timeout, waits)
 		}
 		if !pause.For(ctx, askEvery) {
 			return ctx.Err()
@@ -211,9 +211,9 @@ func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 	}
 }
 
-// look returns the hosts that are well with the change, and what has to be waited for; empty: nothing. Hosts that do not answer
+// poll returns the hosts that are well with the change, and what has to be waited for; empty: nothing. Hosts that do not answer
 // take the change when they are back, and hold up nobody.
-func (d *Steps) look(ctx context.Context, s *Status) (names []string, waits string, err error) {
+func (d *Steps) poll(ctx context.Context, s *Status) (names []string, waits string, err error) {
 	var hosts []Host
 	err = d.heartbeat(ctx, s)
 	if err == nil {
@@ -226,7 +226,7 @@ func (d *Steps) look(ctx context.Context, s *Status) (names []string, waits stri
 		switch {
 		case !slices.Contains(s.Hosts, h.ID) || !h.Known:
 		case h.Why != "":
-			return nil, "", harm("%s: %s", h.Name, h.Why)
+			return nil, "", failure("%s: %s", h.Name, h.Why)
 		case h.Done:
 			names = append(names, h.Name)
 		default:
@@ -275,10 +275,10 @@ func (d *Steps) heartbeat(ctx context.Context, s *Status) error {
 	case s.State == Running && s.Host == d.Who && time.Since(s.Seen) < heartbeatEvery:
 		return nil
 	}
-	return d.sign(ctx, s, Driver{Host: d.Who, State: Running})
+	return d.writeDriver(ctx, s, Driver{Host: d.Who, State: Running})
 }
 
-func (d *Steps) sign(ctx context.Context, s *Status, now Driver) error {
+func (d *Steps) writeDriver(ctx context.Context, s *Status, now Driver) error {
 	v, err := d.Client.Put(ctx, DriverPath(s.Prefix), toJSON(now), client.IfVersion(s.driver))
 	if errors.Is(err, client.ErrPrecondition) {
 		return ErrOther
@@ -289,9 +289,9 @@ func (d *Steps) sign(ctx context.Context, s *Status, now Driver) error {
 	return err
 }
 
-// leave says that nobody takes the steps any more.
-func (d *Steps) leave(ctx context.Context, s *Status) {
+// markWaiting says that nobody takes the steps any more.
+func (d *Steps) markWaiting(ctx context.Context, s *Status) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerWait)
 	defer cancel()
-	_ = d.sign(ctx, s, Driver{Host: d.Who, State: Waiting}) // else they notice it after some minutes
+	_ = d.writeDriver(ctx, s, Driver{Host: d.Who, State: Waiting}) // else they notice it after some minutes
 }

@@ -24,7 +24,7 @@ const (
 	DefaultTimeout = 10 * time.Minute
 
 	heartbeatEvery   = 30 * time.Second // between two writes of the command that takes the steps
-	heartbeatTimeout = 2 * time.Minute  // after that he counts as gone
+	heartbeatTimeout = 2 * time.Minute  // after that the command counts as gone
 	outcomeTTL       = 24 * time.Hour   // how long the outcome can be read
 )
 
@@ -64,7 +64,7 @@ func Get(ctx context.Context, c *client.Client, prefix string) (*Status, error) 
 	if err := json.Unmarshal(e.Value, &s.Driver); err != nil {
 		return nil, invalid(prefix, DriverPath(prefix))
 	}
-	s.Host = cmp.Or(e.Alias, s.Host) // who signed it; the text is his own word
+	s.Host = cmp.Or(e.Alias, s.Host) // who signed it; the text is only a claim
 	if s.Ended() {
 		return s, nil
 	}

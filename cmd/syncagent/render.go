@@ -227,13 +227,13 @@ func (c *cli) newTemplate(t *config.TemplateConfig, store mirrors.Store, f rende
 
 // renderFailure turns the reason why there is no text into one with an exit code.
 func renderFailure(err error, f renderOptions) error {
-	standard := "keyOrDefault KEY VALUE"
+	fallback := "keyOrDefault KEY VALUE"
 	if f.template.Functions == string(template.Confd) {
-		standard = "getv KEY VALUE"
+		fallback = "getv KEY VALUE"
 	}
 	if missing, ok := errors.AsType[*template.MissingError](err); ok {
 		return api.Errorf(api.CodeNotFound, "%w", err).
-			WithHint("put it there: syncagent put %s VALUE; or use %s in the template", missing.Paths[0], standard)
+			WithHint("put it there: syncagent put %s VALUE; or use %s in the template", missing.Paths[0], fallback)
 	}
 	if api.ErrorOf(err).Code != api.CodeInternal || errors.Is(err, context.Canceled) {
 		return err

@@ -115,7 +115,7 @@ func (s *session) begin() error {
 	}
 	n := line{Mirror: &h}
 	if s.root.known {
-		if err := s.find(&n); err != nil {
+		if err := s.adoptFiles(&n); err != nil {
 			return err
 		}
 		s.m.o.Log.Warn("the mirror has lost its journal and compares what is in the directory", "dir", s.m.o.Dir, "files", len(n.Base))
@@ -123,8 +123,8 @@ func (s *session) begin() error {
 	return s.j.append(n)
 }
 
-// find adds the files in the directory to the first line of the journal, and the live generation if the mirror swapped.
-func (s *session) find(n *line) error {
+// adoptFiles adds the files in the directory to the first line of the journal, and the live generation if the mirror swapped.
+func (s *session) adoptFiles(n *line) error {
 	if s.m.o.Mode == ModePush { // there, the directory decides
 		return nil
 	}
@@ -136,7 +136,7 @@ func (s *session) find(n *line) error {
 		if live != nil {
 			defer live.Close() //nolint:errcheck // opened for reading
 			n.Swap, n.Done = &swap{Dir: to}, &outcome{}
-			s.tree = newTree(live, s.m.owner, s.m.group, s.m.trust)
+			s.tree = newTree(live, s.m.owner, s.m.group, s.m.verified)
 			defer func() { s.tree.closeDirs(); s.tree = s.top }()
 		}
 	}

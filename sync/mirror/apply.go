@@ -29,7 +29,7 @@ func (s *session) apply(ctx context.Context, p plan) error {
 	if err := s.removeFiles(p.clear, nil); err != nil {
 		return err
 	}
-	if err := s.tidy(p.none); err != nil {
+	if err := s.removeIdleDirs(p.none); err != nil {
 		return err
 	}
 	for chunk := range chunks(p.write, chunkFiles) {
@@ -139,7 +139,7 @@ func (s *session) recordOutcome(n line, o outcome, files []staged) error {
 	}
 	for _, g := range o.Gone {
 		delete(s.dirty, g.Path)
-		delete(s.m.trust, g.Path)
+		delete(s.m.verified, g.Path)
 	}
 	s.changes = append(s.changes, changes...)
 	return nil
@@ -155,7 +155,7 @@ func (s *session) makeDirs(items []item) ([]item, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.able(items, func(i item) error {
+	return s.filterItems(items, func(i item) error {
 		err := s.blocked(i, nil)
 		if why := unmade[parent(i.path)]; err != nil && why != nil {
 			return why
@@ -223,8 +223,8 @@ func (s *session) blocked(i item, leaving set) error {
 	return nil
 }
 
-// able returns the items for which check finds nothing. The others fail.
-func (s *session) able(items []item, check func(item) error) (able []item, err error) {
+// filterItems returns the items for which check finds nothing. The others fail.
+func (s *session) filterItems(items []item, check func(item) error) (able []item, err error) {
 	for _, i := range items {
 		if err := check(i); err == nil {
 			able = append(able, i)
@@ -285,16 +285,16 @@ func (s *session) stageFiles(ctx context.Context, items []item) ([]staged, error
 		return nil
 	})
 	_ = pool.Wait() // the errors are those of files
-	files, syncErr := s.synced(files, pool.failed)
+	files, syncErr := s.dropUnsynced(files, pool.failed)
 	err = errors.Join(err, syncErr)
 	if err != nil {
 		return nil, errors.Join(err, s.discard(files))
 	}
-	return s.together(files, gone)
+	return s.dropIncompleteWrites(files, gone)
 }
 
-// synced returns the files that could be synced to disk.
-func (s *session) synced(files []staged, failed map[string]error) (whole []staged, err error) {
+// dropUnsynced returns the files that could be synced to disk.
+func (s *session) dropUnsynced(files []staged, failed map[string]error) (whole []staged, err error) {
 	for _, f := range files {
 		why := failed[f.item.path]
 		if why == nil || f.temp == "" {
@@ -307,8 +307,8 @@ func (s *session) synced(files []staged, failed map[string]error) (whole []stage
 	return whole, err
 }
 
-// together discards the files of writes of which something is gone: they wait for the watch, which is about to say so.
-func (s *session) together(files []staged, gone map[string]item) ([]staged, error) {
+// dropIncompleteWrites discards the files of writes of which something is gone: they wait for the watch, which is about to say so.
+func (s *session) dropIncompleteWrites(files []staged, gone map[string]item) ([]staged, error) {
 	incomplete := map[record.ID]bool{}
 	for _, i := range gone {
 		incomplete[i.want.version.Write] = true
@@ -360,7 +360,7 @@ func (s *session) stageFile(i item, r io.Reader, pool *syncPool) (staged, error)
 	}
 	if s.inPlace(i, b) {
 		_ = f.Close() // it is removed
-		s.date(i)
+		s.setModTime(i)
 		return staged{item: i, base: b}, s.top.discard(temp)
 	}
 	pool.sync(i.path, f)
@@ -390,9 +390,9 @@ func (s *session) inherit(i item, staged file) error {
 	return nil
 }
 
-// date gives a file that was found in place the time of its version, as it has on other hosts. In a mirror that publishes, the
+// setModTime gives a file that was found in place the time of its version, as it has on other hosts. In a mirror that publishes, the
 // time is that of an edit.
-func (s *session) date(i item) {
+func (s *session) setModTime(i item) {
 	at := i.want.version.HLC.Time()
 	if s.m.sink != nil || i.want.version.HLC == 0 || i.have.wrote.Equal(at) {
 		return

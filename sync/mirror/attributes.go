@@ -91,9 +91,9 @@ func setMode(acl []byte, mode fs.FileMode) {
 	})
 }
 
-// modeBehind returns the permission bits of a file with an access control list. Stat shows the most that the list gives
+// modeFromACL returns the permission bits of a file with an access control list. Stat shows the most that the list gives
 // anybody in place of the group's; false: it has no list.
-func modeBehind(f file) (mode fs.FileMode, ok bool) {
+func modeFromACL(f file) (mode fs.FileMode, ok bool) {
 	open, isFile := f.(*os.File)
 	if !isFile {
 		return 0, false
@@ -105,9 +105,9 @@ func modeBehind(f file) (mode fs.FileMode, ok bool) {
 	return mode, err == nil
 }
 
-// setModeByList sets the permission bits of a directory as a list, which the kernel stores as the mode alone. The setgid bit
+// setModeByACL sets the permission bits of a directory as a list, which the kernel stores as the mode alone. The setgid bit
 // stays. Where a service may not set that bit, as with RestrictSUIDSGID of systemd, chmod is refused though the bit is there.
-func setModeByList(dir *os.File, mode fs.FileMode) error {
+func setModeByACL(dir *os.File, mode fs.FileMode) error {
 	acl := binary.LittleEndian.AppendUint32(nil, 2)
 	for _, tag := range []uint16{aclUser, aclGroup, aclOther} {
 		acl = binary.LittleEndian.AppendUint16(acl, tag)
@@ -132,8 +132,8 @@ func ModeOf(file fs.FileMode, old uint16) uint16 {
 	return mode
 }
 
-// narrower reports whether a mode lets fewer others read, write or run a file than another one, and nobody more.
-func narrower(mode, than fs.FileMode) bool { return than&^mode&0o077 != 0 && mode&^than&0o077 == 0 }
+// stricter reports whether a mode lets fewer others read, write or run a file than another one, and nobody more.
+func stricter(mode, than fs.FileMode) bool { return than&^mode&0o077 != 0 && mode&^than&0o077 == 0 }
 
 // chmodded reports whether somebody changed only the mode of a file since it was last equal to the source.
 func (i *item) chmodded() bool {
@@ -152,7 +152,7 @@ func (i *item) newMode(preserve bool, usual fs.FileMode) uint16 {
 	switch {
 	case i.have.mode == old:
 		return 0
-	case preserve && chosen, !preserve && narrower(i.have.mode, old):
+	case preserve && chosen, !preserve && stricter(i.have.mode, old):
 		return uint16(i.have.mode)
 	case preserve:
 		return ModeOf(i.have.mode, i.want.given)

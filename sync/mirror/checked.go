@@ -29,7 +29,7 @@ func (s *session) applyWhole(ctx context.Context, p plan) error {
 	if s.m.swaps() {
 		err = s.generations.links(func(string) bool { return false })
 	} else {
-		err = s.tidy(p.none) // empty directories that a crash left would be in the way
+		err = s.removeIdleDirs(p.none) // empty directories that a crash left would be in the way
 	}
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func (s *session) applyWhole(ctx context.Context, p plan) error {
 		return err
 	}
 	defer s.clearNext()
-	p.write, err = s.possible(p)
+	p.write, err = s.writable(p)
 	if err != nil {
 		return err
 	}
@@ -86,13 +86,13 @@ func (s *session) applyWhole(ctx context.Context, p plan) error {
 	return s.trial.concludeTrial(ctx)
 }
 
-// possible returns the writes that can be done once p.clear is gone.
-func (s *session) possible(p plan) ([]item, error) {
+// writable returns the writes that can be done once p.clear is gone.
+func (s *session) writable(p plan) ([]item, error) {
 	leaving := make(set, len(p.clear))
 	for _, i := range p.clear {
 		leaving[i.path] = true
 	}
-	return s.able(p.write, func(i item) error {
+	return s.filterItems(p.write, func(i item) error {
 		err := s.blocked(i, leaving)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // else the directory will be made
 			return err
@@ -162,7 +162,7 @@ func (s *session) completeNext(p plan, files []staged) error {
 	case s.m.swaps():
 		var err error
 		from = s.j.now().shown + "/"
-		stay, err = s.generations.staying(p)
+		stay, err = s.generations.remainingFiles(p)
 		if err != nil {
 			return err
 		}

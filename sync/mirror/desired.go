@@ -60,7 +60,7 @@ func (w *desired) put(f File, dirty func(string)) {
 		return
 	}
 	rel := w.relative(f.Path)
-	if why := refuse(rel); why != "" {
+	if why := checkName(rel); why != "" {
 		w.refused[rel] = why
 		return
 	}
@@ -77,7 +77,7 @@ func (w *desired) put(f File, dirty func(string)) {
 	if !had {
 		w.count(rel, 1, dirty)
 	}
-	w.shade(rel)
+	w.updateShadowed(rel)
 }
 
 // remove removes a path that the source does not show any more.
@@ -111,12 +111,12 @@ func (w *desired) count(rel string, n int, dirty func(string)) {
 		}
 		if was == 0 || was+n == 0 {
 			dirty(dir)
-			w.shade(dir)
+			w.updateShadowed(dir)
 		}
 	}
 }
 
-func (w *desired) shade(rel string) {
+func (w *desired) updateShadowed(rel string) {
 	if _, file := w.files[rel]; file && w.below[rel] > 0 {
 		w.shadowed[rel] = true
 	} else {
@@ -139,8 +139,8 @@ func (w *desired) at(rel string) (want, bool) {
 // isDir reports whether files are wanted below the relative path.
 func (w *desired) isDir(rel string) bool { return w.below[rel] > 0 }
 
-// refuse returns why no file can have this relative path; empty: one can.
-func refuse(rel string) string {
+// checkName returns why no file can have this relative path; empty: one can.
+func checkName(rel string) string {
 	if rel == "" {
 		return "it is the prefix itself, which is the directory; mirror the prefix above it, and include only this name"
 	}

@@ -15,7 +15,7 @@ func TestNamesThatCannotBeFiles(t *testing.T) {
 		"a/" + strings.Repeat("x", 256): true, "a//b": true,
 		"a": false, "a/b": false, ".hidden": false, "..a": false, "x.syncagent": false, strings.Repeat("x", 255): false,
 	} {
-		if got := refuse(rel); (got != "") != bad {
+		if got := checkName(rel); (got != "") != bad {
 			t.Errorf("refuse(%.30q) = %q", rel, got)
 		}
 	}
@@ -70,9 +70,9 @@ func TestDirectoryWinsWhateverTheOrder(t *testing.T) {
 			}
 			after := effective(w, names)
 			for _, p := range names {
-				want := shown[p] && refuse(p) == ""
+				want := shown[p] && checkName(p) == ""
 				for q := range shown {
-					want = want && !(strings.HasPrefix(q, p+"/") && refuse(q) == "")
+					want = want && !(strings.HasPrefix(q, p+"/") && checkName(q) == "")
 				}
 				if after[p] != want {
 					t.Fatalf("seed %d: with %v: %s is a file: %v, want %v", seed, slices.Sorted(maps.Keys(shown)), p, after[p], want)
@@ -80,7 +80,7 @@ func TestDirectoryWinsWhateverTheOrder(t *testing.T) {
 				if after[p] != before[p] && !dirty[p] {
 					t.Fatalf("seed %d: %s changed and is not dirty", seed, p)
 				}
-				if _, s := w.shadowed[p]; s != (shown[p] && refuse(p) == "" && !want) {
+				if _, s := w.shadowed[p]; s != (shown[p] && checkName(p) == "" && !want) {
 					t.Fatalf("seed %d: shadowed[%s] = %v", seed, p, s)
 				}
 			}

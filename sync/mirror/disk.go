@@ -179,7 +179,7 @@ func (d osFolder) SetAttrs(owner, group int, mode fs.FileMode) error {
 		shared := info.Mode() & fs.ModeSetgid
 		err = setAttrs(f, owner, group, mode|shared)
 		if shared != 0 && errors.Is(err, fs.ErrPermission) {
-			err = setModeByList(f, mode)
+			err = setModeByACL(f, mode)
 		}
 		return err
 	})

@@ -16,8 +16,8 @@ import (
 const (
 	// watchWait is how long a pass waits for the watch if the source does not have all any more that it has shown.
 	watchWait = 200 * time.Millisecond
-	// rootLook is how often a mirror looks whether its directory was replaced, which no watch of it reports.
-	rootLook = 2 * time.Second
+	// rootCheckEvery is how often a mirror looks whether its directory was replaced, which no watch of it reports.
+	rootCheckEvery = 2 * time.Second
 	// maxPasses is how often a mirror looks again while the source moves on.
 	maxPasses = 50
 	// retryMin and retryMax bound the delay after which paths that failed are tried again.
@@ -53,7 +53,7 @@ func (m *Mirror) once(ctx context.Context, j *journal) (err error) {
 	for p := range s.publisher.settling {
 		s.failing[p] = "it changes all the time"
 	}
-	err = s.verdict()
+	err = s.result()
 	if output := s.output(); err != nil && output != "" {
 		err = fmt.Errorf("%w: %s", err, output)
 	}
@@ -87,7 +87,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 	defer s.local.close()
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
-	guard := time.NewTicker(rootLook)
+	guard := time.NewTicker(rootCheckEvery)
 	defer guard.Stop()
 	for waits, failures := 0, 0; ; {
 		if err := s.pass(ctx); err != nil {
@@ -143,7 +143,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			}
 		case <-recheck.C:
 			s.m.findReplaced()
-			s.local.look()
+			s.local.rescan()
 			s.takeLocal()
 			s.markAll()
 			recheck.Reset(jitter(s.m.o.Recheck))
@@ -219,7 +219,7 @@ func (b *inbox) put(c Change) error {
 		b.ready[c.Path] = c
 	}
 	b.open = nil
-	if fault.Planted("mirror-bell-lost") {
+	if fault.Planted("mirror-wake-lost") {
 		return nil
 	}
 	pause.Wake(b.wake)

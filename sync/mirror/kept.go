@@ -32,7 +32,7 @@ func (s *session) keepReplaced(files []staged) (rest []staged, err error) {
 	defer kept.close()
 	some := false
 	for _, f := range files {
-		replaces, err := s.keepOther(f, kept)
+		replaces, err := s.keepForeign(f, kept)
 		some = some || replaces
 		if err == nil {
 			rest = append(rest, f)
@@ -58,8 +58,8 @@ func (s *session) keepReplaced(files []staged) (rest []staged, err error) {
 	return rest, nil
 }
 
-// keepOther keeps the file that a staged one replaces, if that is a file of others with another content. It reports whether it did.
-func (s *session) keepOther(f staged, kept *tree) (bool, error) {
+// keepForeign keeps the file that a staged one replaces, if that is a file of others with another content. It reports whether it did.
+func (s *session) keepForeign(f staged, kept *tree) (bool, error) {
 	if f.temp == "" || f.item.based && !f.item.base.found() {
 		return false, nil
 	}
@@ -240,8 +240,8 @@ func stampOf(stamp string) time.Time {
 // directory. Programs that have it open go on reading there. It can only move within one mount: otherwise it stays where it is
 // if a rollback may need it, or if no command runs.
 
-// aside returns the name beside the journal of one of the mirror's own directories.
-func (m *Mirror) aside(dir string) string {
+// stateName returns the name beside the journal of one of the mirror's own directories.
+func (m *Mirror) stateName(dir string) string {
 	return strings.TrimSuffix(filepath.Base(m.journalPath), ".journal") + dir
 }
 
@@ -281,7 +281,7 @@ func (s *generations) retire(dir string) {
 	if err := s.unshare(dir); err != nil {
 		s.m.o.Log.Warn("files of a replaced generation are still shared with the live one", "dir", s.m.o.Dir, "generation", dir, "error", err)
 	}
-	moved := s.m.besideJournal(func(state folder) error { return s.root.r.Rename(dir, state, s.m.aside(dir)) })
+	moved := s.m.besideJournal(func(state folder) error { return s.root.r.Rename(dir, state, s.m.stateName(dir)) })
 	if moved != nil && !s.m.o.Triggers.Empty() && len(s.m.o.Trial) == 0 { // it goes before the commands run
 		if err := s.top.clearDir(dir); err != nil {
 			s.m.o.Log.Warn("an old generation cannot be removed", "dir", s.m.o.Dir, "generation", dir, "error", err)
@@ -314,9 +314,9 @@ func (s *generations) unshare(dir string) (err error) {
 	return errors.Join(err, walked)
 }
 
-// bringBack moves a generation to its place again, unless it is there.
-func (s *generations) bringBack(dir string) error {
-	err := s.m.besideJournal(func(state folder) error { return state.Rename(s.m.aside(dir), s.root.r, dir) })
+// restoreGeneration moves a generation to its place again, unless it is there.
+func (s *generations) restoreGeneration(dir string) error {
+	err := s.m.besideJournal(func(state folder) error { return state.Rename(s.m.stateName(dir), s.root.r, dir) })
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -350,7 +350,7 @@ func (s *generations) dropRetired() {
 			return at
 		})
 	}
-	err := errors.Join(drop(s.root.r, ""), s.m.besideJournal(func(state folder) error { return drop(state, s.m.aside("")) }))
+	err := errors.Join(drop(s.root.r, ""), s.m.besideJournal(func(state folder) error { return drop(state, s.m.stateName("")) }))
 	if err != nil {
 		s.m.o.Log.Warn("an old generation cannot be removed", "dir", s.m.o.Dir, "error", err)
 	}

@@ -68,15 +68,15 @@ func (s *session) watchLocal() *localWatch {
 	if err != nil {
 		w.missed(err)
 	} else {
-		w.look()
+		w.rescan()
 		w.run.Go(func() { w.watch.read(w.note, w.overflow) })
 	}
 	s.unwatched = w.unwatched
 	return w
 }
 
-// look watches the whole directory. It tries again where it failed before, since the limit may have been raised.
-func (w *localWatch) look() {
+// rescan watches the whole directory. It tries again where it failed before, since the limit may have been raised.
+func (w *localWatch) rescan() {
 	if w.watch == nil {
 		return
 	}
@@ -103,10 +103,10 @@ func (w *localWatch) missed(err error) {
 		why = "the kernel has no more inotify instances: raise the sysctl fs.inotify.max_user_instances"
 	}
 	w.mu.Lock()
-	news := w.unwatched != why
+	changed := w.unwatched != why
 	w.unwatched = why
 	w.mu.Unlock()
-	if news {
+	if changed {
 		w.m.o.Log.Warn("some local changes are found by the periodic check only", "dir", w.m.o.Dir, "reason", why)
 	}
 }
@@ -143,7 +143,7 @@ func (w *localWatch) add(dir string) error {
 // is left to the periodic check.
 func (w *localWatch) concerns(rel string, dir bool) bool {
 	switch {
-	case refuse(rel) != "":
+	case checkName(rel) != "":
 		return false
 	case w.m.o.File != "":
 		return rel == w.m.o.File

@@ -83,13 +83,13 @@ type Mirror struct {
 	grace        time.Duration                                                                           // how long a generation stays after another one has replaced it
 	run          func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result // of Options.Check and Options.Trial
 
-	memory
+	runState
 	shared
 }
 
-// memory is what Run and Once know from one session to the next. Nobody else may use it.
-type memory struct {
-	trust    map[string]fingerprint
+// runState is what Run and Once know from one session to the next. Nobody else may use it.
+type runState struct {
+	verified map[string]fingerprint
 	feedback map[string]feedback       // by path
 	tooLarge map[string]refusedFile    // by path
 	hadTurn  map[string]record.Version // by path, what had its turn and is not done
@@ -118,8 +118,8 @@ type shared struct {
 	unmarked       atomic.Uint64 // inode of a directory that the last session left because only the marker was gone
 
 	mu        sync.Mutex
-	journal   *journal        // nil until it is open
-	flaws     map[string]flaw // path -> why it is not as wanted, after the last pass
+	journal   *journal             // nil until it is open
+	faults    map[string]pathFault // path -> why it is not as wanted, after the last pass
 	status    Status
 	held      set  // paths whose removal is held at present
 	confirmed set  // paths whose removal somebody agreed to
@@ -220,7 +220,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 		j, err = openJournal(m.disk, m.journalPath, m.o.Log)
 		if err != nil {
 			m.failed(err)
-			if !m.pause(ctx, failures) {
+			if !m.backOff(ctx, failures) {
 				return nil
 			}
 		}
@@ -241,7 +241,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 			m.failed(err)
 		}
 		failures++
-		m.pause(ctx, failures)
+		m.backOff(ctx, failures)
 	}
 	wg.Wait()
 	if err := j.close(); err != nil {
@@ -255,14 +255,14 @@ func (m *Mirror) Run(ctx context.Context) error {
 func (m *Mirror) Once(ctx context.Context) (err error) {
 	j, err := openJournal(m.disk, m.journalPath, m.o.Log)
 	if err != nil {
-		m.note(err)
+		m.setError(err)
 		return err
 	}
 	defer func() { err = errors.Join(err, j.close()) }()
 	m.begin(j)
 	err = m.once(ctx, j)
 	if err != nil && !errors.Is(err, ErrIncomplete) && !errors.Is(err, ErrHeld) && !errors.Is(err, ErrRetained) {
-		m.note(err)
+		m.setError(err)
 		return err
 	}
 	m.o.Triggers.Ignore()
@@ -309,27 +309,27 @@ func (m *Mirror) ran(j *journal) trigger.Done {
 // failed logs err and makes it the mirror's state. No command waits for its files then.
 func (m *Mirror) failed(err error) {
 	m.o.Triggers.Ignore()
-	if state, news := m.note(err); news {
+	if state, changed := m.setError(err); changed {
 		m.o.Log.Warn("mirror cannot go on and tries again", "dir", m.o.Dir, "state", string(state), "error", err, "journal", m.journalPath)
 	}
 }
 
-// note makes err the mirror's state. News reports whether it was not before.
-func (m *Mirror) note(err error) (state State, news bool) {
+// setError makes err the mirror's state. Changed reports whether that is new.
+func (m *Mirror) setError(err error) (state State, changed bool) {
 	state = StateFailing
 	if errors.Is(err, ErrHalted) {
 		state = StateHalted
 	}
 	m.setStatus(func(s *Status) {
-		news = s.State != state || s.LastError != err.Error()
+		changed = s.State != state || s.LastError != err.Error()
 		s.State, s.LastError = state, err.Error()
 	})
-	return state, news
+	return state, changed
 }
 
-// pause waits before the next attempt: a random part of 0.2 s, which doubles with each failure in a row up to 30 s. Confirm
+// backOff waits before the next attempt: a random part of 0.2 s, which doubles with each failure in a row up to 30 s. Confirm
 // and Reset end the wait. It returns false if ctx has ended.
-func (m *Mirror) pause(ctx context.Context, failures int) bool {
+func (m *Mirror) backOff(ctx context.Context, failures int) bool {
 	if failures == 0 {
 		return ctx.Err() == nil
 	}
@@ -343,20 +343,20 @@ func (m *Mirror) pause(ctx context.Context, failures int) bool {
 	return true
 }
 
-// agreedRemovals returns the removals that somebody agreed to and that are not done yet.
-func (m *Mirror) agreedRemovals() set {
+// confirmedRemovals returns the removals that somebody agreed to and that are not done yet.
+func (m *Mirror) confirmedRemovals() set {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return maps.Clone(m.confirmed)
 }
 
-// endAgreements ends the agreement to those of the removals that are done, or are none any more. It lasts for paths that have
+// endConfirmations ends the agreement to those of the removals that are done, or are none any more. It lasts for paths that have
 // to be compared again: a check may have refused the change, or the source may have moved on.
-func (s *session) endAgreements(confirmed set) {
+func (s *session) endConfirmations(confirmed set) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	for p := range confirmed {
-		if !s.undone(p) {
+		if !s.pending(p) {
 			delete(s.m.confirmed, p)
 		}
 	}

@@ -92,8 +92,8 @@ func New(src Source, o Options) (*Mirror, error) {
 	}
 	m := &Mirror{
 		src: src, disk: osDisk{}, o: withDefaults(o), run: runCommand, settle: settleTime, grace: generationGrace,
-		memory: memory{
-			trust: map[string]fingerprint{}, feedback: map[string]feedback{}, tooLarge: map[string]refusedFile{}, hadTurn: map[string]record.Version{},
+		runState: runState{
+			verified: map[string]fingerprint{}, feedback: map[string]feedback{}, tooLarge: map[string]refusedFile{}, hadTurn: map[string]record.Version{},
 			refusals: refusals{rejected: map[string]string{}},
 		},
 		shared: shared{wake: make(chan struct{}, 1), waitsChanged: make(chan struct{}, 1)},
@@ -170,7 +170,7 @@ func (o *Options) check() error {
 		return fmt.Errorf("swap %q: want %s or %s", o.Swap, SwapFiles, SwapDirectory)
 	case !slices.Contains([]Drift{DriftRestore, DriftKeep, DriftReport}, o.Drift):
 		return fmt.Errorf("drift %q: want %s, %s or %s", o.Drift, DriftRestore, DriftKeep, DriftReport)
-	case o.File != "" && (o.Mode != ModePull || o.Swap != SwapFiles || refuse(o.File) != "" || filepath.Base(o.File) != o.File):
+	case o.File != "" && (o.Mode != ModePull || o.Swap != SwapFiles || checkName(o.File) != "" || filepath.Base(o.File) != o.File):
 		return fmt.Errorf("file %q: want a name, with mode %s and swap %s", o.File, ModePull, SwapFiles)
 	case o.Mode == ModePush && len(o.Check)+len(o.Trial) > 0:
 		return fmt.Errorf("mode %s: no file changes that could be checked", o.Mode)

@@ -65,7 +65,7 @@ func NewFilter(include, exclude []string, roots ...string) (f *Filter, err error
 
 // parsePattern returns the segments of a pattern, beginning at the root.
 func parsePattern(text string) ([]string, error) {
-	if why := foreign(text); why != "" {
+	if why := checkSyntax(text); why != "" {
 		return nil, fmt.Errorf("%w: %q: %s", ErrForeign, text, why)
 	}
 	text = strings.TrimSpace(text)
@@ -89,10 +89,10 @@ func parsePattern(text string) ([]string, error) {
 	return segments, nil
 }
 
-// forms are the syntax of other programs. They would match no file here, and a mirror that pushes would publish what they
+// foreignSyntaxes are the syntax of other programs. They would match no file here, and a mirror that pushes would publish what they
 // exclude there.
-var forms = sync.OnceValue(func() []form {
-	return []form{
+var foreignSyntaxes = sync.OnceValue(func() []foreignSyntax {
+	return []foreignSyntax{
 		{regexp.MustCompile(`^\s*!`), `nothing is taken back from exclude; write narrower patterns, and \! for a name that begins so`},
 		{regexp.MustCompile(`^\s*(//|#[^*?]*$|#.*\s)`), `it is a comment; leave it out, and write \# for a name that begins so`},
 		{regexp.MustCompile(`^\s*\(\?`), `flags such as (?i) and (?d) are not known; write [Bb][Aa][Kk] for any case`},
@@ -105,14 +105,14 @@ var forms = sync.OnceValue(func() []form {
 	}
 })
 
-type form struct {
+type foreignSyntax struct {
 	is  *regexp.Regexp
 	why string
 }
 
-// foreign returns what is wrong with a pattern in the syntax of other programs, and how to write it; empty: nothing.
-func foreign(text string) string {
-	for _, f := range forms() {
+// checkSyntax returns what is wrong with a pattern in the syntax of other programs, and how to write it; empty: nothing.
+func checkSyntax(text string) string {
+	for _, f := range foreignSyntaxes() {
 		if f.is.MatchString(text) {
 			return f.why
 		}

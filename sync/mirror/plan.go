@@ -47,19 +47,19 @@ type have struct {
 
 // item is a path with all that is known about it.
 type item struct {
-	path    string // relative
-	want    want
-	wanted  bool
-	have    have
-	base    base
-	based   bool
-	ignored bool           // the mirror's patterns leave it out
-	agreed  bool           // somebody agreed to it for all hosts
-	expires bool           // it was to end by itself
-	fresh   bool           // somebody may still be at work on it
-	waited  time.Duration  // for that, or for others
-	absence Absence        // of the base's version, if the source does not show it any more
-	changed record.Version // what made us look, zero if unknown
+	path      string // relative
+	want      want
+	wanted    bool
+	have      have
+	base      base
+	based     bool
+	ignored   bool           // the mirror's patterns leave it out
+	confirmed bool           // somebody agreed to it for all hosts
+	expires   bool           // it was to end by itself
+	fresh     bool           // somebody may still be at work on it
+	waited    time.Duration  // for that, or for others
+	absence   Absence        // of the base's version, if the source does not show it any more
+	changed   record.Version // what made us look, zero if unknown
 }
 
 // plan is what one pass has to do.
@@ -133,16 +133,16 @@ func makePlan(items iter.Seq[item], r rules) plan {
 	}
 	p.holdBack(r.open)
 	var heldDrops []item
-	p.drop, heldDrops = r.brake(p.drop)
+	p.drop, heldDrops = r.limitRemovals(p.drop)
 	if len(p.drop) > 1 && len(p.drop) == r.owned && r.share < 1 {
-		p.drop, p.emptied = r.agreed(p.drop)
+		p.drop, p.emptied = r.splitConfirmed(p.drop)
 	}
 	slices.SortFunc(p.write, byVersion)
-	removals, p.held = r.brake(removals)
+	removals, p.held = r.limitRemovals(removals)
 	p.held = append(p.held, heldDrops...)
 	if len(removals) > 0 && len(removals)+len(p.forget) >= r.owned && r.share < 1 { // nothing would be left
 		var last []item
-		removals, last = r.agreed(removals)
+		removals, last = r.splitConfirmed(removals)
 		p.emptied = append(p.emptied, last...)
 	}
 	files, dirs := set{}, set{}
@@ -185,12 +185,12 @@ func (r *rules) decide(i item) action {
 	return a
 }
 
-// brake returns the removals that may happen and those that are held: what was held before and, if the others are too many,
+// limitRemovals returns the removals that may happen and those that are held: what was held before and, if the others are too many,
 // all to which nobody agreed.
-func (r *rules) brake(removals []item) (free, held []item) {
+func (r *rules) limitRemovals(removals []item) (free, held []item) {
 	var more []item
 	for _, i := range removals {
-		if r.confirmed[i.path] || i.agreed {
+		if r.confirmed[i.path] || i.confirmed {
 			free = append(free, i)
 		} else if i.base.held && r.share < 1 {
 			held = append(held, i)
@@ -204,10 +204,10 @@ func (r *rules) brake(removals []item) (free, held []item) {
 	return append(free, more...), held
 }
 
-// agreed returns the removals to which somebody agreed, if only by a time when the value expires, and the others.
-func (r *rules) agreed(removals []item) (yes, no []item) {
+// splitConfirmed returns the removals to which somebody agreed, if only by a time when the value expires, and the others.
+func (r *rules) splitConfirmed(removals []item) (yes, no []item) {
 	for _, i := range removals {
-		if r.confirmed[i.path] || i.agreed || i.expires {
+		if r.confirmed[i.path] || i.confirmed || i.expires {
 			yes = append(yes, i)
 		} else {
 			no = append(no, i)

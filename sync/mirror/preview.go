@@ -50,15 +50,15 @@ func (m *Mirror) Preview(ctx context.Context) ([]Step, error) {
 	return m.preview(ctx, j, false, how == continues)
 }
 
-// preview returns what a mirror with this journal would do; take and renew are those of openRoot.
-func (m *Mirror) preview(ctx context.Context, j *journal, take, renew bool) ([]Step, error) {
+// preview returns what a mirror with this journal would do; takeOver and renew are those of rootOptions.
+func (m *Mirror) preview(ctx context.Context, j *journal, takeOver, renew bool) ([]Step, error) {
 	s := m.newSession(j)
 	s.publisher.settleFor = 0
 	if _, err := s.list(ctx); err != nil {
 		return nil, err
 	}
-	how := m.opening(j)
-	how.take, how.renew, how.look = take, renew, true
+	how := m.rootOptions(j)
+	how.takeOver, how.renew, how.readOnly = takeOver, renew, true
 	var err error
 	s.root, err = openRoot(how)
 	if err != nil {
@@ -76,7 +76,7 @@ func (m *Mirror) preview(ctx context.Context, j *journal, take, renew bool) ([]S
 		}
 		if s.root.known {
 			var found line // what the mirror would find, since it has lost its journal
-			if err := s.find(&found); err != nil {
+			if err := s.adoptFiles(&found); err != nil {
 				return nil, err
 			}
 			if err := errors.Join(j.ledger.apply(found), s.generations.openLive()); err != nil {
@@ -101,7 +101,7 @@ func (s *session) steps(ctx context.Context, p plan) ([]Step, error) {
 	if err != nil {
 		return nil, err
 	}
-	agreed, err := s.sameContent(ctx, slices.Concat(p.conflict, unknown(p.push)))
+	agreed, err := s.sameContent(ctx, slices.Concat(p.conflict, untracked(p.push)))
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (s *session) steps(ctx context.Context, p plan) ([]Step, error) {
 	for _, i := range slices.Concat(p.clear, p.remove) {
 		add(Remove, i.path, "")
 	}
-	able, err := s.possible(p)
+	able, err := s.writable(p)
 	if err != nil {
 		return nil, err
 	}

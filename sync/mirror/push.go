@@ -38,9 +38,9 @@ type edit struct {
 	base  base // without its version
 }
 
-// exchange writes local changes to the source: new files before deletes, so that a file which was only replaced or moved is
+// publish writes local changes to the source: new files before deletes, so that a file which was only replaced or moved is
 // never missing.
-func (s *publisher) exchange(ctx context.Context, p *plan) error {
+func (s *publisher) publish(ctx context.Context, p *plan) error {
 	if s.changedSincePlan(slices.Concat(p.push, p.conflict, p.drop)) {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (s *publisher) exchange(ctx context.Context, p *plan) error {
 			return err
 		}
 	}
-	adopted, err := s.sameContent(ctx, unknown(p.push))
+	adopted, err := s.sameContent(ctx, untracked(p.push))
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (s *publisher) exchange(ctx context.Context, p *plan) error {
 		}
 		if same && !i.modeChanged(s.m.o.PreserveMode) {
 			e.base.version = i.want.version
-			if err := s.agree([]edit{e}); err != nil {
+			if err := s.markInSync([]edit{e}); err != nil {
 				return err
 			}
 			continue
@@ -96,8 +96,8 @@ func (s *publisher) exchange(ctx context.Context, p *plan) error {
 	return flush()
 }
 
-// unknown returns the items that both sides have and that the journal does not know.
-func unknown(items []item) []item {
+// untracked returns the items that both sides have and that the journal does not know.
+func untracked(items []item) []item {
 	return slices.DeleteFunc(slices.Clone(items), func(i item) bool { return i.based || !i.wanted })
 }
 
@@ -114,7 +114,7 @@ func (s *publisher) edit(i item, hashed bool) (e edit, ok bool, err error) {
 	if record.Reserved(abs) {
 		return e, false, s.fail(i.path, errReserved)
 	}
-	if why := refuse(i.path); why != "" {
+	if why := checkName(i.path); why != "" {
 		return e, false, s.fail(i.path, errors.New(why))
 	}
 	if i.have.kind != regular {
@@ -161,10 +161,10 @@ func (s *publisher) write(ctx context.Context, batch []edit) error {
 	}
 	err := s.put(ctx, batch)
 	if err == nil {
-		return s.agree(batch)
+		return s.markInSync(batch)
 	}
 	if len(batch) == 1 || !errors.Is(err, ErrConflict) && !errors.Is(err, ErrRefused) {
-		return s.notWritten(ctx, batch[0], err)
+		return s.writeFailed(ctx, batch[0], err)
 	}
 	for _, e := range batch {
 		if err := s.write(ctx, []edit{e}); err != nil {
@@ -207,8 +207,8 @@ func (s *publisher) put(ctx context.Context, batch []edit) error {
 	return nil
 }
 
-// notWritten handles an error of put for a single edit. It returns errors that concern more than its path.
-func (s *publisher) notWritten(ctx context.Context, e edit, err error) error {
+// writeFailed handles an error of put for a single edit. It returns errors that concern more than its path.
+func (s *publisher) writeFailed(ctx context.Context, e edit, err error) error {
 	switch {
 	case errors.Is(err, errUnread):
 		return s.readFailed(e.item, err)
@@ -263,8 +263,8 @@ func (s *publisher) recordWritten(batch []edit) error {
 	return s.j.append(n)
 }
 
-// agree records that source and directory are equal now.
-func (s *publisher) agree(batch []edit) error {
+// markInSync records that source and directory are equal now.
+func (s *publisher) markInSync(batch []edit) error {
 	if err := s.recordWritten(batch); err != nil {
 		return err
 	}
@@ -301,7 +301,7 @@ func (s *publisher) resolve(ctx context.Context, i item, p *plan) error {
 		return nil
 	}
 	if s.m.o.ConflictCopy != "" {
-		return s.setAside(i, p)
+		return s.keepConflictCopy(i, p)
 	}
 	if time.Since(i.want.version.HLC.Time()) > recent {
 		i.based = false // so the local file is kept as one that the mirror did not write
@@ -315,7 +315,7 @@ func (s *publisher) resolve(ctx context.Context, i item, p *plan) error {
 	e.Past = true
 	batch := []edit{e}
 	if err := s.put(ctx, batch); err != nil {
-		return s.notWritten(ctx, e, err)
+		return s.writeFailed(ctx, e, err)
 	}
 	if err := s.recordWritten(batch); err != nil { // a file that cannot be replaced yet is no other edit in the next pass
 		return err
@@ -326,8 +326,8 @@ func (s *publisher) resolve(ctx context.Context, i item, p *plan) error {
 	return nil
 }
 
-// setAside links a local file that lost to a name of its own, under which it is put; that of the source takes its place.
-func (s *publisher) setAside(i item, p *plan) error {
+// keepConflictCopy links a local file that lost to a name of its own, under which it is put; that of the source takes its place.
+func (s *publisher) keepConflictCopy(i item, p *plan) error {
 	aside := copyName(i.path, s.m.o.ConflictCopy, i.have.wrote)
 	_, err := s.tree.lstat(aside)
 	if err == nil {

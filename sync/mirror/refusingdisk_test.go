@@ -165,7 +165,7 @@ func TestPreviewOpensNothingForWriting(t *testing.T) {
 func TestMarkerThatCannotBeReplaced(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "m")
-	o := opening{disk: osDisk{}, dir: dir, prefix: "/p", owner: -1, group: -1}
+	o := rootOptions{disk: osDisk{}, dir: dir, prefix: "/p", owner: -1, group: -1}
 	r, err := openRoot(o)
 	if err != nil {
 		t.Fatal(err)

@@ -22,7 +22,7 @@ func (s *session) removeFiles(remove, forget []item) error {
 		o.Gone = append(o.Gone, i.gone())
 	}
 	for _, i := range remove {
-		err := s.takeAway(i)
+		err := s.removeFile(i)
 		if err == nil || errors.Is(err, fs.ErrNotExist) {
 			gone(i)
 		} else if general := s.fail(i.path, err); general != nil {
@@ -48,9 +48,9 @@ func (i *item) gone() goneFile {
 	return g
 }
 
-// tidy removes empty directories: those that were made for files that never came and, in a full pass, those that could not be
+// removeIdleDirs removes empty directories: those that were made for files that never came and, in a full pass, those that could not be
 // removed before because of a crash or of files of others in them.
-func (s *session) tidy(never []string) error {
+func (s *session) removeIdleDirs(never []string) error {
 	idle := s.idleAbove(never)
 	if s.full {
 		idle = s.j.dirs()

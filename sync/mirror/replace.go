@@ -36,8 +36,8 @@ func (s *session) putInPlace(f staged) error {
 	return err
 }
 
-// takeAway removes a file that is not wanted any more.
-func (s *session) takeAway(i item) error {
+// removeFile removes a file that is not wanted any more.
+func (s *session) removeFile(i item) error {
 	if s.m.o.Mode != ModeBoth {
 		return s.tree.remove(i.path)
 	}
@@ -51,7 +51,7 @@ func (s *session) takeAway(i item) error {
 // replaceSeen puts a staged file in place of what was seen at the item's path. Errors: errSwapped if something else is there
 // by now; then both files are where they were.
 func (t *tree) replaceSeen(i item, temp string) error {
-	a, b, err := t.both(temp, i.path)
+	a, b, err := t.openParents(temp, i.path)
 	if err != nil {
 		return err
 	}
@@ -119,8 +119,8 @@ func (i *item) seen(d folder, entry string) (bool, error) {
 
 // If the process is killed before it has looked at what was at a path, that may be an edit which nobody has seen. Recovery puts it back.
 
-// returnReplaced puts back what a staged file has replaced, unless it is the file that the mirror knew. It reports whether it did.
-func (s *session) returnReplaced(f stagedFile) (bool, error) {
+// restoreReplaced puts back what a staged file has replaced, unless it is the file that the mirror knew. It reports whether it did.
+func (s *session) restoreReplaced(f stagedFile) (bool, error) {
 	i := item{path: f.temp()}
 	i.base, i.based = s.j.at(f.Path)
 	if err := s.tree.observe(&i); err != nil || !i.based || i.have.kind != regular || i.have.same {
@@ -129,8 +129,8 @@ func (s *session) returnReplaced(f stagedFile) (bool, error) {
 	return true, s.tree.move(i.path, f.Path)
 }
 
-// returnRemoved puts back the files that were taken away and not removed yet. The next pass decides about them again.
-func (s *session) returnRemoved() error {
+// restoreRemoved puts back the files that were taken away and not removed yet. The next pass decides about them again.
+func (s *session) restoreRemoved() error {
 	var paths []string
 	s.j.eachFile(func(path string) { paths = append(paths, path) })
 	for _, path := range paths {
@@ -163,7 +163,7 @@ func (s *session) recover() error {
 		return nil
 	}
 	if s.m.o.Mode == ModeBoth {
-		if err := s.returnRemoved(); err != nil {
+		if err := s.restoreRemoved(); err != nil {
 			return fmt.Errorf("recover: %w", err)
 		}
 	}
@@ -183,10 +183,10 @@ func (s *session) recover() error {
 		}
 		gone := errors.Is(err, fs.ErrNotExist) || s.m.o.Mode == ModeBoth
 		if gone {
-			gone, err = s.lost(f.Path, b)
+			gone, err = s.stagedIsMissing(f.Path, b)
 		}
 		if err == nil && !gone && f.Temp != "" && s.m.o.Mode == ModeBoth {
-			gone, err = s.returnReplaced(f)
+			gone, err = s.restoreReplaced(f)
 		}
 		switch {
 		case gone:
@@ -208,8 +208,8 @@ func (s *session) recover() error {
 	return s.recordOutcome(line{}, o, files)
 }
 
-// lost reports whether a staged file is not at its path. If it is not beside it either, a power cut undid the rename.
-func (s *session) lost(path string, b base) (bool, error) {
+// stagedIsMissing reports whether a staged file is not at its path. If it is not beside it either, a power cut undid the rename.
+func (s *session) stagedIsMissing(path string, b base) (bool, error) {
 	i := item{path: path, base: b, based: true}
 	err := s.tree.observe(&i)
 	return !i.have.same, err

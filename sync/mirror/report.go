@@ -15,8 +15,8 @@ import (
 // maxProblems is how many paths Status names.
 const maxProblems = 20
 
-// verdict is nil if the directory equals the prefix.
-func (s *session) verdict() error {
+// result is nil if the directory equals the prefix.
+func (s *session) result() error {
 	var err error
 	if len(s.held) > 0 {
 		err = fmt.Errorf("mirror %s: %w: %d", s.m.o.Dir, ErrHeld, len(s.held))
@@ -64,23 +64,23 @@ func (s *session) problems(reasons map[string]string, most int) (first []Problem
 // HeldBack begins the Fault of a path whose change waits because of another host.
 const HeldBack = "held back: "
 
-// flaws returns the reasons for Progress. It leaves out files that somebody changed after they had been put in place.
-func (s *session) flaws(reasons map[string]string) map[string]flaw {
-	faults := make(map[string]flaw, len(reasons)+len(s.held))
+// pathFaults returns the reasons for Progress. It leaves out files that somebody changed after they had been put in place.
+func (s *session) pathFaults(reasons map[string]string) map[string]pathFault {
+	faults := make(map[string]pathFault, len(reasons)+len(s.held))
 	for p, why := range reasons {
 		if _, drifted := s.drifted[p]; !drifted {
-			faults[p] = flaw{why, s.want.files[p].version}
+			faults[p] = pathFault{why, s.want.files[p].version}
 		}
 	}
 	for p, why := range s.retained {
-		faults[p] = flaw{reason: why}
+		faults[p] = pathFault{reason: why}
 	}
 	for p := range s.held {
-		faults[p] = flaw{reason: "its removal is held, with too many others"}
+		faults[p] = pathFault{reason: "its removal is held, with too many others"}
 	}
 	for p, next := range s.waits.files {
 		if s.waits.turn.Held {
-			faults[p] = flaw{HeldBack + s.waits.turn.Why, next.Version}
+			faults[p] = pathFault{HeldBack + s.waits.turn.Why, next.Version}
 		}
 	}
 	return faults
@@ -88,7 +88,7 @@ func (s *session) flaws(reasons map[string]string) map[string]flaw {
 
 // report brings the status up to date after a pass.
 func (s *session) report() {
-	verdict := s.verdict()
+	verdict := s.result()
 	state, why := StateOK, ""
 	if verdict != nil {
 		state, why = StateIncomplete, verdict.Error()
@@ -104,7 +104,7 @@ func (s *session) report() {
 		state = StateSyncing
 	}
 	reasons := s.reasons()
-	problems, faults := s.problems(reasons, maxProblems), s.flaws(reasons)
+	problems, faults := s.problems(reasons, maxProblems), s.pathFaults(reasons)
 	changed := len(s.changes) > 0
 	files, notes := s.j.files(), s.notes()
 	s.m.filled.Store(true)
@@ -118,7 +118,7 @@ func (s *session) report() {
 				s.m.o.Log.Warn("mirror", "dir", s.m.o.Dir, "note", n)
 			}
 		}
-		st.Notes, s.m.flaws = notes, faults
+		st.Notes, s.m.faults = notes, faults
 		s.m.held = maps.Clone(s.held)
 		for p := range s.retained {
 			s.m.held[p] = true
@@ -134,8 +134,8 @@ func (s *session) report() {
 	})
 }
 
-// leaveOut records a symbolic link or a device: a mirror that pushes publishes regular files only.
-func (s *session) leaveOut(path string) {
+// noteSpecial records a symbolic link or a device: a mirror that pushes publishes regular files only.
+func (s *session) noteSpecial(path string) {
 	if s.m.filter.Takes(path) && !s.leavesOut(path, false) {
 		s.publisher.special[path] = true
 	}
@@ -179,8 +179,8 @@ type Progress struct {
 	FaultOf record.Version
 }
 
-// flaw says why a path is not as wanted, and in which version.
-type flaw struct {
+// pathFault says why a path is not as wanted, and in which version.
+type pathFault struct {
 	reason  string
 	version record.Version
 }
@@ -193,13 +193,13 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		return p, false
 	}
 	m.mu.Lock()
-	j, known, state := m.journal, m.flaws[rel], m.status.State
+	j, known, state := m.journal, m.faults[rel], m.status.State
 	m.mu.Unlock()
 	p.Fault, p.FaultOf = known.reason, known.version
 	switch {
 	case p.Fault != "":
-	case refuse(rel) != "":
-		p.Fault = refuse(rel)
+	case checkName(rel) != "":
+		p.Fault = checkName(rel)
 	case state == StateHalted, state == StateFailing:
 		p.Fault = "the mirror is " + string(state)
 	}

@@ -9,9 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/sync/trigger"
-
 	"syncagent/crdtstore/record"
+	"syncagent/sync/trigger"
 )
 
 // mountDisk is a disk on which one place is a mount point, or not any more.

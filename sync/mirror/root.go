@@ -45,21 +45,21 @@ func (e *HaltError) Error() string { return fmt.Sprintf("mirror %s: halted: %s",
 // Is makes errors.Is(err, ErrHalted) true.
 func (e *HaltError) Is(target error) bool { return target == ErrHalted }
 
-// opening says how to open the root of a mirror.
-type opening struct {
+// rootOptions says how to open the root of a mirror.
+type rootOptions struct {
 	disk         disk
 	dir, prefix  string
 	owner, group int
 	head         header // of the journal; without an ID the directory is made, or what is there taken over
 	journal      string // its path, for messages
-	take         bool   // also the directory of another mirror that does not run
+	takeOver     bool   // also the directory of another mirror that does not run
 	renew        bool   // make the marker of the journal again
-	look         bool   // change nothing, and take no lock
+	readOnly     bool   // change nothing, and take no lock
 }
 
 // root is an open and locked root directory.
 type root struct {
-	opening
+	rootOptions
 	r        folder
 	marker   file // held open: the lock ends with it
 	id       string
@@ -75,14 +75,14 @@ func (r *root) close() (err error) {
 }
 
 // halt returns a HaltError.
-func (o *opening) halt(reason string, args ...any) error {
+func (o *rootOptions) halt(reason string, args ...any) error {
 	return &HaltError{Dir: o.dir, Reason: fmt.Sprintf(reason, args...), Journal: o.journal}
 }
 
 // openRoot opens the directory that the journal's header names. Without a header it makes the directory, or takes over what is there.
-// Errors that somebody has to act on are HaltErrors. ErrBusy: another process mirrors into it. If it only looks, there may be no root
+// Errors that somebody has to act on are HaltErrors. ErrBusy: another process mirrors into it. With readOnly there may be no root
 // yet, which is nil then.
-func openRoot(o opening) (*root, error) {
+func openRoot(o rootOptions) (*root, error) {
 	fresh := o.head.ID == ""
 	if !fresh && o.head.Prefix != o.prefix {
 		return nil, o.halt("it mirrors %s, not %s", o.head.Prefix, o.prefix)
@@ -93,7 +93,7 @@ func openRoot(o opening) (*root, error) {
 		}
 	}
 	if _, err := o.disk.Lstat(o.dir); fresh && errors.Is(err, fs.ErrNotExist) {
-		if o.look {
+		if o.readOnly {
 			return nil, nil
 		}
 		if err := makeTop(o.disk, o.dir, o.owner, o.group); err != nil {
@@ -104,12 +104,12 @@ func openRoot(o opening) (*root, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &root{opening: o, r: top}
+	r := &root{rootOptions: o, r: top}
 	err = r.openMarker()
-	if o.take && errors.Is(err, errForeign) || o.renew && (errors.Is(err, fs.ErrNotExist) || err == nil && r.id != o.head.ID) {
+	if o.takeOver && errors.Is(err, errForeign) || o.renew && (errors.Is(err, fs.ErrNotExist) || err == nil && r.id != o.head.ID) {
 		err = r.replaceMarker()
 	}
-	r.known = r.known && !o.take // after a reset the files that are there count as edits
+	r.known = r.known && !o.takeOver // after a reset the files that are there count as edits
 	switch {
 	case err == nil && !fresh && r.id != o.head.ID:
 		err = o.halt("its marker is of another mirror")
@@ -148,7 +148,7 @@ func makeTop(d disk, dir string, owner, group int) error {
 }
 
 // openTop opens the directory if it is one.
-func (o *opening) openTop() (folder, error) {
+func (o *rootOptions) openTop() (folder, error) {
 	before, err := o.disk.Lstat(o.dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -176,7 +176,7 @@ func (r *root) openMarker() (err error) {
 	info, err := r.r.Lstat(markerName)
 	r.known = fresh && err == nil
 	if fresh && errors.Is(err, fs.ErrNotExist) {
-		if r.look {
+		if r.readOnly {
 			return nil
 		}
 		err = r.makeMarker("")
@@ -191,7 +191,7 @@ func (r *root) openMarker() (err error) {
 		return fmt.Errorf("%w: no regular file", errForeign)
 	}
 	open, flag := r.r.OpenLocked, os.O_RDWR // NFS and SMB lock only what is open for writing
-	if r.look {
+	if r.readOnly {
 		open, flag = r.r.Open, os.O_RDONLY
 	}
 	f, err := open(markerName, flag, 0)
@@ -206,7 +206,7 @@ func (r *root) openMarker() (err error) {
 		_ = f.Close() // nothing was written
 		return err
 	}
-	if old && !r.look && r.makeMarker(m.ID) == nil { // where we may not write, it stays as it is
+	if old && !r.readOnly && r.makeMarker(m.ID) == nil { // where we may not write, it stays as it is
 		return errors.Join(f.Close(), r.openMarker())
 	}
 	r.marker, r.id = f, m.ID
@@ -215,7 +215,7 @@ func (r *root) openMarker() (err error) {
 
 // replaceMarker puts the marker of the journal in place of what is there.
 func (r *root) replaceMarker() error {
-	if r.look {
+	if r.readOnly {
 		r.id = r.head.ID
 		return nil
 	}
@@ -340,8 +340,8 @@ func (m *Mirror) continuation(j *journal) continuation {
 	if err != nil || len(entries) == 0 {
 		return empty
 	}
-	found := root{opening: m.opening(j), r: top}
-	found.look = true
+	found := root{rootOptions: m.rootOptions(j), r: top}
+	found.readOnly = true
 	err = found.openMarker()
 	if err == nil {
 		_ = found.marker.Close() // opened for reading
@@ -376,9 +376,9 @@ func (m *Mirror) shareThere(j *journal) float64 {
 
 func inode(info fs.FileInfo) uint64 { return fingerprintOf(info).inode }
 
-// opening returns how to open the mirror's directory as it was last.
-func (m *Mirror) opening(j *journal) opening {
-	return opening{
+// rootOptions returns how to open the mirror's directory as it was last.
+func (m *Mirror) rootOptions(j *journal) rootOptions {
+	return rootOptions{
 		disk: m.disk, dir: m.o.Dir, prefix: m.o.Prefix, owner: m.owner, group: m.group, head: j.now().header, journal: j.path,
 	}
 }
@@ -396,8 +396,8 @@ func (m *Mirror) openRoot(j *journal) (*root, error) {
 			return nil, err
 		}
 	}
-	o := m.opening(j)
-	o.take, o.renew = asked, how == continues
+	o := m.rootOptions(j)
+	o.takeOver, o.renew = asked, how == continues
 	r, err := openRoot(o)
 	var halt *HaltError
 	if mount := o.head.Mount; errors.As(err, &halt) && mount != "" && m.disk.MountPoint(mount) != mount {

@@ -341,7 +341,7 @@ func (f networkFolder) Rename(name string, _ folder, as string) error { // here 
 
 func TestDirectoryOnNetworkFileSystem(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "m")
-	r, err := openRoot(opening{disk: networkDisk{}, dir: dir, prefix: "/p", owner: -1, group: -1})
+	r, err := openRoot(rootOptions{disk: networkDisk{}, dir: dir, prefix: "/p", owner: -1, group: -1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -79,7 +79,7 @@ func (m *Mirror) open(ctx context.Context, j *journal) (s *session, cursor strin
 	if err != nil {
 		return nil, "", err
 	}
-	s.top = newTree(s.root.r, m.owner, m.group, m.trust)
+	s.top = newTree(s.root.r, m.owner, m.group, m.verified)
 	s.tree = s.top
 	if j.now().header.ID == "" {
 		s.first = true
@@ -207,7 +207,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 			st.State = StateSyncing
 		}
 	})
-	confirmed := s.m.agreedRemovals()
+	confirmed := s.m.confirmedRemovals()
 	p, err := s.plan(ctx, confirmed)
 	if err != nil {
 		return err
@@ -232,7 +232,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	}
 	if s.m.sink != nil {
 		s.publisher.pauseFeedback(&p)
-		if err := s.publisher.exchange(ctx, &p); err != nil {
+		if err := s.publisher.publish(ctx, &p); err != nil {
 			return err
 		}
 	}
@@ -240,7 +240,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	if err := s.apply(ctx, p); err != nil {
 		return err
 	}
-	s.endAgreements(confirmed)
+	s.endConfirmations(confirmed)
 	s.generations.dropRetired()
 	s.full = false
 	s.report()
@@ -273,7 +273,7 @@ func (s *session) plan(ctx context.Context, confirmed set) (plan, error) {
 			i.base, i.based = s.j.at(path)
 			i.absence = absences[s.want.absolute(path)]
 			if i.absence == Confirmed {
-				i.absence, i.agreed = Gone, true
+				i.absence, i.confirmed = Gone, true
 			}
 			i.waited = time.Since(s.publisher.waitingSince(path))
 			delete(s.publisher.settling, path)
@@ -299,14 +299,14 @@ func (s *session) plan(ctx context.Context, confirmed set) (plan, error) {
 				s.j.learnMode(path, i.have.mode)
 			}
 			i.expires = s.want.expired[path]
-			i.fresh = s.publisher.fresh(i, missing)
+			i.fresh = s.publisher.isRecent(i, missing)
 			if !yield(i) {
 				return
 			}
 		}
 	}, rules{
 		mode: s.m.o.Mode, preserve: s.m.o.PreserveMode, drift: s.m.o.Drift, owned: s.j.files(), share: s.m.o.MaxDelete, confirmed: confirmed,
-		open: s.publisher.open,
+		open: s.publisher.beingWritten,
 	})
 	p.none, s.publisher.missing = none, missing
 	s.noteKept(&p)
@@ -355,12 +355,12 @@ func (s *session) markBelow(dir string) error {
 	if dir != "." && (s.m.filter.skipsDir(dir) || s.leavesOut(dir, true)) {
 		return nil
 	}
-	entries, err := s.tree.below(dir)
+	entries, err := s.tree.entries(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, errFileInWay): // no directory
 		return nil
 	case errors.Is(err, errSymlink):
-		s.leaveOut(dir)
+		s.noteSpecial(dir)
 		return nil
 	case err != nil:
 		return s.fail(dir, err)
@@ -376,7 +376,7 @@ func (s *session) markBelow(dir string) error {
 		case e.Type().IsRegular():
 			s.mark(rel)
 		default:
-			s.leaveOut(rel)
+			s.noteSpecial(rel)
 		}
 	}
 	return nil

@@ -44,15 +44,15 @@ func TestWhatIsGoneIsForgotten(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if len(m.trust) != 2 {
-			t.Fatalf("%s: %d files are known", swap, len(m.trust))
+		if len(m.verified) != 2 {
+			t.Fatalf("%s: %d files are known", swap, len(m.verified))
 		}
 		src.write(del("/p/b"))
 		if _, err := once(m); err != nil {
 			t.Fatal(err)
 		}
-		if len(m.trust) != 1 {
-			t.Errorf("%s: %d files are known, there is 1", swap, len(m.trust))
+		if len(m.verified) != 1 {
+			t.Errorf("%s: %d files are known, there is 1", swap, len(m.verified))
 		}
 	}
 }

@@ -20,9 +20,9 @@ const (
 	maxOpen = 10 * time.Minute
 )
 
-// fresh reports whether somebody may still be changing a file of this host. It adds a file that is gone to missing, with the
+// isRecent reports whether somebody may still be changing a file of this host. It adds a file that is gone to missing, with the
 // time since when that is known. A removal that was held has settled long ago.
-func (s *publisher) fresh(i item, missing map[string]time.Time) bool {
+func (s *publisher) isRecent(i item, missing map[string]time.Time) bool {
 	switch {
 	case s.m.sink == nil:
 		return false
@@ -40,8 +40,8 @@ func (s *publisher) fresh(i item, missing map[string]time.Time) bool {
 	return time.Since(since) < s.settleFor
 }
 
-// open reports whether a program still has the item's file open for writing, and has not left it alone for long.
-func (s *publisher) open(i item) bool {
+// beingWritten reports whether a program still has the item's file open for writing, and has not left it alone for long.
+func (s *publisher) beingWritten(i item) bool {
 	if i.have.kind != regular || s.settleFor == 0 || i.waited >= s.openFor ||
 		time.Since(time.Unix(0, i.have.fingerprint.changed)) >= maxSettling {
 		return false

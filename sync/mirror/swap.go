@@ -57,7 +57,7 @@ func (s *generations) openLive() error {
 	}
 	var err error
 	s.live, err = openGeneration(s.root.r, dir)
-	s.tree = newTree(s.live, s.m.owner, s.m.group, s.m.trust)
+	s.tree = newTree(s.live, s.m.owner, s.m.group, s.m.verified)
 	return err
 }
 
@@ -131,8 +131,8 @@ func (s *generations) goLive(ctx context.Context, p plan, files []staged) error 
 	return s.trial.concludeTrial(ctx)
 }
 
-// staying returns the files in the live generation that the plan does not remove, also those that somebody else put there.
-func (s *generations) staying(p plan) (set, error) {
+// remainingFiles returns the files in the live generation that the plan does not remove, also those that somebody else put there.
+func (s *generations) remainingFiles(p plan) (set, error) {
 	stay := set{}
 	if err := s.tree.walk(".", func(path string) error { stay[path] = true; return nil }); err != nil {
 		return nil, fmt.Errorf("list the files shown: %w", err)
@@ -247,7 +247,7 @@ func (s *generations) rollBackSwap(trial []triedFile) error {
 		return err
 	}
 	before := s.j.now().before
-	if err := s.bringBack(before); err != nil {
+	if err := s.restoreGeneration(before); err != nil {
 		return err
 	}
 	return s.show(line{Tried: true, Swap: &swap{Dir: before}}, files, outcome{Gone: gone})

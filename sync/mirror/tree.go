@@ -17,10 +17,10 @@ import (
 // through the one above it, and every operation names one entry of an open directory. So no symbolic link is followed and
 // nothing outside the root is reached, whatever somebody does to the tree meanwhile. Not safe for concurrent use.
 type tree struct {
-	root  folder // nil: there is none, and nothing in it; only for looking
-	owner int    // -1: the user of this process
-	group int
-	trust map[string]fingerprint // files whose content is known to be base's, as long as they look like this
+	root     folder // nil: there is none, and nothing in it; only for looking
+	owner    int    // -1: the user of this process
+	group    int
+	verified map[string]fingerprint // files whose content is known to be base's, as long as they look like this
 
 	dirs    map[string]folder // open directories
 	touched set               // directories with new names, not yet synced
@@ -39,9 +39,9 @@ const (
 	unfinishedMode = 0o500
 )
 
-func newTree(root folder, owner, group int, trust map[string]fingerprint) *tree {
+func newTree(root folder, owner, group int, verified map[string]fingerprint) *tree {
 	return &tree{
-		root: root, owner: owner, group: group, trust: trust,
+		root: root, owner: owner, group: group, verified: verified,
 		dirs: map[string]folder{}, touched: set{},
 	}
 }
@@ -192,7 +192,7 @@ func (t *tree) hasAttrs(path string, info fs.FileInfo, mode fs.FileMode) bool {
 		return false
 	}
 	defer f.Close() //nolint:errcheck // read only
-	behind, listed := modeBehind(f)
+	behind, listed := modeFromACL(f)
 	return listed && behind == mode
 }
 
@@ -200,7 +200,7 @@ func (t *tree) hasAttrs(path string, info fs.FileInfo, mode fs.FileMode) bool {
 func (t *tree) same(path string, now fingerprint, h hash) (bool, error) {
 	known := now
 	known.hash = h
-	if t.trust[path] == known {
+	if t.verified[path] == known {
 		return true, nil
 	}
 	got, err := t.sum(path, now)
@@ -212,14 +212,14 @@ func (t *tree) same(path string, now fingerprint, h hash) (bool, error) {
 	}
 	// A change within one tick of the file system's clock would not show: such a young file is read again next time.
 	if now.conclusive(time.Now()) {
-		t.trust[path] = known
+		t.verified[path] = known
 	}
 	return true, nil
 }
 
 // walk calls fn for everything below a directory except directories, until it returns an error.
 func (t *tree) walk(dir string, fn func(path string) error) error {
-	entries, err := t.below(dir)
+	entries, err := t.entries(dir)
 	for _, e := range entries {
 		path := join(dir, e.Name())
 		switch {
@@ -234,7 +234,7 @@ func (t *tree) walk(dir string, fn func(path string) error) error {
 	return err
 }
 
-func (t *tree) below(dir string) ([]fs.DirEntry, error) {
+func (t *tree) entries(dir string) ([]fs.DirEntry, error) {
 	d, err := t.open(dir)
 	if err != nil {
 		return nil, err

@@ -60,7 +60,7 @@ func (t *tree) stage(temp string, w want, r io.Reader) (f file, b base, err erro
 	}
 	sum := sha256.New()
 	b.size, err = io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(f, sum)}, struct{ io.Reader }{r}, t.buffer())
-	if err == nil && !fault.Planted("undressed") {
+	if err == nil && !fault.Planted("mode-not-set") {
 		err = setAttrs(f, t.owner, t.group, w.mode)
 	}
 	if err == nil && w.version.HLC != 0 { // that of a template tells no time
@@ -130,8 +130,8 @@ func (t *tree) remove(path string) error {
 	return t.unlink(path)
 }
 
-// both opens the directories of two paths. They are valid until the next call.
-func (t *tree) both(from, to string) (a, b folder, err error) {
+// openParents opens the directories of two paths. They are valid until the next call.
+func (t *tree) openParents(from, to string) (a, b folder, err error) {
 	_, err = t.open(parent(from))
 	if err != nil {
 		return nil, nil, err
@@ -152,7 +152,7 @@ func (t *tree) link(from, to string) error { return t.addName(folder.Link, from,
 
 // addName gives a file a new name, which the next sync makes durable.
 func (t *tree) addName(by func(folder, string, folder, string) error, from, to string) error {
-	a, b, err := t.both(from, to)
+	a, b, err := t.openParents(from, to)
 	if err != nil {
 		return err
 	}
@@ -230,7 +230,7 @@ func (t *tree) removeDir(dir string) (gone bool, err error) {
 
 // removeEmptyDirs removes a directory and those in it. A file that has come meanwhile stays, and is an error.
 func (t *tree) removeEmptyDirs(dir string) error {
-	below, err := t.below(dir)
+	below, err := t.entries(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -29,7 +29,7 @@ func (s *trial) openKept() error {
 	dir, err := openDir(s.root.r, prevDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = s.m.besideJournal(func(state folder) error {
-			dir, err = state.Folder(s.m.aside(prevDir))
+			dir, err = state.Folder(s.m.stateName(prevDir))
 			return err
 		})
 	}
@@ -43,10 +43,10 @@ func (s *trial) openKept() error {
 // clearKept removes what a change on trial replaced.
 func (s *trial) clearKept() error {
 	return errors.Join(s.top.clearDir(prevDir), s.m.besideJournal(func(state folder) error {
-		if _, err := state.Lstat(s.m.aside(prevDir)); errors.Is(err, fs.ErrNotExist) {
+		if _, err := state.Lstat(s.m.stateName(prevDir)); errors.Is(err, fs.ErrNotExist) {
 			return nil // to remove it would be an error on a read-only disk
 		}
-		return state.RemoveAll(s.m.aside(prevDir))
+		return state.RemoveAll(s.m.stateName(prevDir))
 	}))
 }
 
@@ -59,7 +59,7 @@ func (s *trial) keepOld(p plan, files []staged) error {
 	if err := s.clearKept(); err != nil {
 		return err
 	}
-	dir, err := s.m.makeBeside(s.m.aside(prevDir))
+	dir, err := s.m.makeBeside(s.m.stateName(prevDir))
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (s *trial) concludeTrial(ctx context.Context) error {
 	}
 	defer s.closeDirs()
 	if !live {
-		_, err := s.takeBack(trial)
+		_, err := s.undo(trial)
 		return err
 	}
 	why, said := "", ""
@@ -140,7 +140,7 @@ func (s *trial) concludeTrial(ctx context.Context) error {
 	if err := s.j.append(line{Back: true}); err != nil {
 		return err
 	}
-	left, err := s.takeBack(trial)
+	left, err := s.undo(trial)
 	if err != nil {
 		return err
 	}
@@ -173,8 +173,8 @@ func (s *trial) try(ctx context.Context, trial []triedFile) trigger.Result {
 	return s.m.o.Triggers.Try(ctx, trigger.Command{Args: s.m.o.Trial, Timeout: s.m.o.Timeout}, s.m.run, changes)
 }
 
-// takeBack rolls a change back and ends its trial. It returns the paths that stay as they are.
-func (s *trial) takeBack(trial []triedFile) (left set, err error) {
+// undo rolls a change back and ends its trial. It returns the paths that stay as they are.
+func (s *trial) undo(trial []triedFile) (left set, err error) {
 	if s.j.now().shown != "" {
 		err = s.generations.rollBackSwap(trial)
 	} else {
@@ -198,7 +198,7 @@ func (s *trial) rollBack(trial []triedFile) (left set, err error) {
 		if t.Kept {
 			continue
 		}
-		if err := s.putBack(t, left); err != nil {
+		if err := s.restoreFile(t, left); err != nil {
 			return nil, err
 		}
 		for d := parent(t.Path); d != "." && s.j.madeDir(d); d = parent(d) {
@@ -229,7 +229,7 @@ func (s *trial) rollBack(trial []triedFile) (left set, err error) {
 		if !t.Kept {
 			continue
 		}
-		if err := s.putBack(t, left); err != nil {
+		if err := s.restoreFile(t, left); err != nil {
 			return nil, err
 		}
 	}
@@ -285,9 +285,9 @@ func (s *trial) makeOldDirs(kept []string) error {
 	return s.tree.sync() // a file must not move into a directory that a power cut takes away
 }
 
-// putBack makes one path what it was before the change. It adds to left what cannot be put back and, if edits count in this
+// restoreFile makes one path what it was before the change. It adds to left what cannot be put back and, if edits count in this
 // mirror, what somebody edited since.
-func (s *trial) putBack(t triedFile, left set) error {
+func (s *trial) restoreFile(t triedFile, left set) error {
 	i, old, kept := item{path: t.Path}, item{path: t.Path}, item{path: t.Path}
 	i.base, i.based = s.j.at(t.Path)
 	if t.Old != nil {
@@ -308,7 +308,7 @@ func (s *trial) putBack(t triedFile, left set) error {
 		err = errSwapped
 	case !t.Kept && !there:
 	case !t.Kept:
-		err = s.takeAway(i)
+		err = s.removeFile(i)
 	case i.have.kind == directory:
 		err = errDirInWay
 	default:

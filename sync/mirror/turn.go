@@ -70,7 +70,7 @@ func (s *session) awaitTurn(ctx context.Context, p *plan, confirmed set) {
 		s.waits = waits{}
 		return
 	}
-	maps.DeleteFunc(s.m.hadTurn, func(path string, _ record.Version) bool { return !s.undone(path) })
+	maps.DeleteFunc(s.m.hadTurn, func(path string, _ record.Version) bool { return !s.pending(path) })
 	change := map[string]Planned{}
 	for _, i := range p.changes() {
 		next := Planned{Path: s.want.absolute(i.path), Had: i.base.version}
@@ -95,8 +95,8 @@ func (s *session) awaitTurn(ctx context.Context, p *plan, confirmed set) {
 	}
 }
 
-// undone reports whether a path is not as wanted, as far as the session knows.
-func (s *session) undone(path string) bool {
+// pending reports whether a path is not as wanted, as far as the session knows.
+func (s *session) pending(path string) bool {
 	_, dirty := s.dirty[path]
 	_, failing := s.failing[path]
 	return dirty || failing

@@ -148,12 +148,12 @@ func init() {
 	}
 	v := readView(os.Stdin)
 	v.mount()
-	fmt.Fprintln(os.Stderr, become(os.Args[2:]))
+	fmt.Fprintln(os.Stderr, execCheck(os.Args[2:]))
 	os.Exit(127) // as a shell does
 }
 
-// become replaces this process by a program. That has no right to mount, unless root's.
-func become(args []string) error {
+// execCheck replaces this process by a program. That has no right to mount, unless root's.
+func execCheck(args []string) error {
 	path, err := exec.LookPath(args[0])
 	if err != nil {
 		return err
@@ -182,7 +182,7 @@ func must(err error) {
 	}
 }
 
-func got[T any](v T, err error) T {
+func mustValue[T any](v T, err error) T {
 	must(err)
 	return v
 }
@@ -190,20 +190,20 @@ func got[T any](v T, err error) T {
 // readView reads not a byte more than the view.
 func readView(r io.Reader) (v view) {
 	var size [4]byte
-	got(io.ReadFull(r, size[:]))
+	mustValue(io.ReadFull(r, size[:]))
 	text := make([]byte, binary.BigEndian.Uint32(size[:]))
-	got(io.ReadFull(r, text))
+	mustValue(io.ReadFull(r, text))
 	must(json.Unmarshal(text, &v))
 	return v
 }
 
 // mount makes the view. All names are those of entries below open directories, so that no link leads out of them.
 func (v *view) mount() {
-	dir := got(os.OpenRoot(v.Dir))
-	next := got(dir.OpenRoot(v.Next))
+	dir := mustValue(os.OpenRoot(v.Dir))
+	next := mustValue(dir.OpenRoot(v.Next))
 	if v.renames(dir) {
 		v.overlay(next)
-		dir = got(os.OpenRoot(v.Dir))
+		dir = mustValue(os.OpenRoot(v.Dir))
 	}
 	for _, path := range v.Gone {
 		must(dir.RemoveAll(path))
@@ -240,7 +240,7 @@ func showStaged(path string, next, dir *os.Root) {
 			top = d
 		}
 	}
-	staged := got(next.Lstat(top))
+	staged := mustValue(next.Lstat(top))
 	info, err := dir.Lstat(top)
 	if err == nil && os.SameFile(info, staged) { // its whole directory is shown
 		return
@@ -259,8 +259,8 @@ func showStaged(path string, next, dir *os.Root) {
 // overlay mounts an overlay over the mirror's directory, and what was mounted below that over it again. The changed names are
 // kept in a file system in memory, over the staged files, which stay open.
 func (v *view) overlay(next *os.Root) {
-	before, info, mounts := got(os.Getwd()), got(os.Stat(v.Dir)), mountsBelow(v.Dir)
-	staged := got(next.Open("."))
+	before, info, mounts := mustValue(os.Getwd()), mustValue(os.Stat(v.Dir)), mountsBelow(v.Dir)
+	staged := mustValue(next.Open("."))
 	// The paths in the options are relative, since a comma or colon there would count as the end of one.
 	must(staged.Chdir())
 	attach("memory", "tmpfs", fdPath(staged), "tmpfs", 0, "mode=0700")
@@ -285,8 +285,8 @@ func (v *view) overlay(next *os.Root) {
 // mountsBelow opens what is mounted below a directory, without what is mounted below that.
 func mountsBelow(dir string) map[string]*os.File {
 	found := map[string]*os.File{}
-	for row := range strings.Lines(string(got(os.ReadFile("/proc/self/mountinfo")))) {
-		at := got(strconv.Unquote(`"` + strings.ReplaceAll(strings.Fields(row)[4], `"`, `\"`) + `"`)) // it has \040 for a space
+	for row := range strings.Lines(string(mustValue(os.ReadFile("/proc/self/mountinfo")))) {
+		at := mustValue(strconv.Unquote(`"` + strings.ReplaceAll(strings.Fields(row)[4], `"`, `\"`) + `"`)) // it has \040 for a space
 		if !strings.HasPrefix(at, dir+"/") {
 			continue
 		}
@@ -295,14 +295,14 @@ func mountsBelow(dir string) map[string]*os.File {
 				at = up
 			}
 		}
-		found[at] = got(os.OpenFile(at, unix.O_PATH, 0))
+		found[at] = mustValue(os.OpenFile(at, unix.O_PATH, 0))
 	}
 	return found
 }
 
 // bind mounts one entry over another one.
 func bind(from *os.Root, source string, to *os.Root, target string) {
-	a, b := got(from.OpenFile(source, unix.O_PATH, 0)), got(to.OpenFile(target, unix.O_PATH, 0))
+	a, b := mustValue(from.OpenFile(source, unix.O_PATH, 0)), mustValue(to.OpenFile(target, unix.O_PATH, 0))
 	attach(target, fdPath(a), fdPath(b), "", unix.MS_BIND, "")
 	must(errors.Join(a.Close(), b.Close()))
 }

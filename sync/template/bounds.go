@@ -17,27 +17,27 @@ const (
 	MaxTemplate = 1 << 20  // bytes of its text
 	MaxText     = 16 << 20 // bytes of the result, and of each text that a function returns
 
-	maxRead   = 64 << 20  // bytes of all values and files that it reads, and of a list or map
-	maxMade   = 256 << 20 // bytes of all that functions return: variables may hold it until the end
-	maxValues = 100_000   // that it reads
-	maxItems  = 1_000_000 // of a list that functions make, and of a text that is read as JSON, where each takes a hundred bytes
-	maxSteps  = 300_000   // rounds of loops and calls of functions
-	maxDepth  = 100       // of templates that call each other
-	maxNested = 1000      // of lists and maps in each other: they are walked recursively
+	maxRead      = 64 << 20  // bytes of all values and files that it reads, and of a list or map
+	maxAllocated = 256 << 20 // bytes of all that functions return: variables may hold it until the end
+	maxValues    = 100_000   // that it reads
+	maxItems     = 1_000_000 // of a list that functions make, and of a text that is read as JSON, where each takes a hundred bytes
+	maxSteps     = 300_000   // rounds of loops and calls of functions
+	maxDepth     = 100       // of templates that call each other
+	maxNested    = 1000      // of lists and maps in each other: they are walked recursively
 )
 
 var (
-	errEndless = fmt.Errorf("more than %d steps: a loop in it does not end, or lists are too long", maxSteps)
-	errDeep    = fmt.Errorf("templates call each other more than %d deep: does one call itself?", maxDepth)
-	errNested  = fmt.Errorf("lists and maps lie more than %d deep in each other", maxNested)
-	errLong    = fmt.Errorf("a text in it has more than %d MiB", MaxText>>20)
-	errMuch    = fmt.Errorf("it reads more than %d MiB or %d values, or makes a list as large", maxRead>>20, maxValues)
-	errMade    = fmt.Errorf("its functions return more than %d MiB in all", maxMade>>20)
+	errSteps     = fmt.Errorf("more than %d steps: a loop in it does not end, or lists are too long", maxSteps)
+	errDeep      = fmt.Errorf("templates call each other more than %d deep: does one call itself?", maxDepth)
+	errNested    = fmt.Errorf("lists and maps lie more than %d deep in each other", maxNested)
+	errLong      = fmt.Errorf("a text in it has more than %d MiB", MaxText>>20)
+	errTooLarge  = fmt.Errorf("it reads more than %d MiB or %d values, or makes a list as large", maxRead>>20, maxValues)
+	errAllocated = fmt.Errorf("its functions return more than %d MiB in all", maxAllocated>>20)
 )
 
 // bounds counts what a rendering takes.
 type bounds struct {
-	steps, depth, read, values, made int
+	steps, depth, read, values, allocated int
 	// changed says that a function has changed a list or map. What refers to it may have grown since it was measured, or even
 	// hold itself, so from then on arguments are measured as well.
 	changed bool
@@ -46,7 +46,7 @@ type bounds struct {
 func (b *bounds) reads(size int) error {
 	b.read, b.values = b.read+size, b.values+1
 	if b.read > maxRead || b.values > maxValues {
-		return errMuch
+		return errTooLarge
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func (b *bounds) reads(size int) error {
 func (r *run) step() (string, error) {
 	r.steps++
 	if r.steps > maxSteps {
-		return "", errEndless
+		return "", errSteps
 	}
 	return "", r.ctx.Err()
 }
@@ -157,7 +157,7 @@ func (r *run) guarded(functions template.FuncMap) template.FuncMap {
 				panic(err) // text/template makes it the error of the call
 			}
 			results := call(f, args)
-			if err := r.makes(results[0]); err != nil {
+			if err := r.allocate(results[0]); err != nil {
 				panic(err)
 			}
 			return results
@@ -166,8 +166,8 @@ func (r *run) guarded(functions template.FuncMap) template.FuncMap {
 	return out
 }
 
-// makes bounds what a function returns: a text that is doubled forty times would fill any memory.
-func (r *run) makes(v reflect.Value) error {
+// allocate bounds what a function returns: a text that is doubled forty times would fill any memory.
+func (r *run) allocate(v reflect.Value) error {
 	if v.Kind() == reflect.Interface {
 		v = v.Elem()
 	}
@@ -176,12 +176,12 @@ func (r *run) makes(v reflect.Value) error {
 		if v.Len() > MaxText {
 			return errLong
 		}
-		r.made += v.Len()
+		r.allocated += v.Len()
 	case reflect.Slice, reflect.Map: // what they hold was made before, or read
-		r.made += v.Len() * overhead
+		r.allocated += v.Len() * overhead
 	}
-	if r.made > maxMade {
-		return errMade
+	if r.allocated > maxAllocated {
+		return errAllocated
 	}
 	return measure(v, maxRead)
 }
@@ -197,7 +197,7 @@ func measure(v reflect.Value, most int) error {
 	case s.deep:
 		return errNested
 	case s.left < 0:
-		return errMuch
+		return errTooLarge
 	}
 	return nil
 }

@@ -79,14 +79,14 @@ func (r *run) confdGet(key string) (KV, error) {
 	return KV{"/" + r.keyOf(v.Path), v.Text}, err
 }
 
-func (r *run) getv(key string, standard ...string) (string, error) {
-	if len(standard) == 0 {
+func (r *run) getv(key string, fallback ...string) (string, error) {
+	if len(fallback) == 0 {
 		v, err := r.need(key)
 		return v.Text, err
 	}
 	v, there, err := r.exactly(key)
 	if !there {
-		return standard[0], err
+		return fallback[0], err
 	}
 	return v.Text, err
 }
@@ -153,10 +153,10 @@ func (r *run) names(key string, dirs bool) ([]string, error) {
 	return slices.Compact(names), err
 }
 
-func (r *run) confdGetenv(name string, standard ...string) (string, error) {
+func (r *run) confdGetenv(name string, fallback ...string) (string, error) {
 	value, _, err := r.getenv(name)
-	if value == "" && len(standard) > 0 {
-		return standard[0], err
+	if value == "" && len(fallback) > 0 {
+		return fallback[0], err
 	}
 	return value, err
 }

@@ -89,10 +89,10 @@ func (r *run) key(key string) (string, error) {
 	return v.Text, err
 }
 
-func (r *run) keyOrDefault(key, standard string) (string, error) {
+func (r *run) keyOrDefault(key, fallback string) (string, error) {
 	v, _, err := r.get(key)
 	if v.Text == "" {
-		return standard, err
+		return fallback, err
 	}
 	return v.Text, err
 }
@@ -117,11 +117,11 @@ func (r *run) pairs(key string, all, some bool) ([]*Pair, error) {
 	return pairs, err
 }
 
-func (r *run) envOrDefault(name, standard string) (string, error) {
+func (r *run) envOrDefault(name, fallback string) (string, error) {
 	if value, set, err := r.getenv(name); set || err != nil {
 		return value, err
 	}
-	return standard, nil
+	return fallback, nil
 }
 
 func (r *run) mustEnv(name string) (string, error) {

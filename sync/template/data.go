@@ -343,7 +343,7 @@ func loop(bounds ...any) ([]int64, error) {
 // span returns the numbers from the first up to but without the last.
 func span[T int | int64](first, last T) ([]T, error) {
 	if first < last && uint64(last)-uint64(first) > maxSteps { //nolint:gosec // the difference of two int64 fits
-		return nil, errEndless
+		return nil, errSteps
 	}
 	list := []T{}
 	for n := first; n < last; n++ {

@@ -87,7 +87,7 @@ func (r *run) list(key string, texts bool) (prefix string, values []Value, err e
 		}
 		return r.take(v)
 	})
-	if err != nil && !errors.Is(err, errMuch) {
+	if err != nil && !errors.Is(err, errTooLarge) {
 		r.readErr = fmt.Errorf("read %s: %w", prefix, err)
 	}
 	slices.SortFunc(values, func(a, b Value) int { return strings.Compare(a.Path, b.Path) })

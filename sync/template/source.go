@@ -122,7 +122,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	}
 	next.cursor = cursor
 	if next.err == nil {
-		next.err = s.lost(ctx, &next.Used)
+		next.err = s.checkMissing(ctx, &next.Used)
 	}
 	next.file, next.at = s.fileOf(next), time.Now()
 	next.took = next.at.Sub(start)
@@ -332,9 +332,9 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 // errHeld is wrapped when a text would lack a value that nobody deleted.
 var errHeld = errors.New("the file stays as it is")
 
-// lost returns an error that wraps errHeld if a text lacks values that the last one had, though nobody deleted them. Otherwise it
+// checkMissing returns an error that wraps errHeld if a text lacks values that the last one had, though nobody deleted them. Otherwise it
 // remembers those that this one has.
-func (s *Source) lost(ctx context.Context, used *Used) error {
+func (s *Source) checkMissing(ctx context.Context, used *Used) error {
 	s.mu.Lock()
 	if s.known == nil {
 		s.known = remembered(s.o.Memory)

@@ -162,8 +162,8 @@ func (r *run) execute() ([]byte, error) {
 	return out.text.Bytes(), nil
 }
 
-// elsewhere says for functions of consul-template and confd that query anything but the store what to do instead.
-var elsewhere = []struct{ names, asks, instead string }{
+// unsupported says for functions of consul-template and confd that query anything but the store what to do instead.
+var unsupported = []struct{ names, asks, instead string }{
 	{
 		"service services node nodes connect caRoots caLeaf datacenters partitions peerings exportedServices importedServices nomadService nomadServices " +
 			"byTag byPort byMeta",
@@ -191,7 +191,7 @@ func (r *run) parseError(err error) error {
 	if name == nil {
 		return errors.New(text)
 	}
-	for _, e := range elsewhere {
+	for _, e := range unsupported {
 		if slices.Contains(strings.Fields(e.names), name[1]) {
 			return fmt.Errorf("%s: it reads something else than the store (%s): %s", text, e.asks, e.instead)
 		}
@@ -220,7 +220,7 @@ var (
 
 // runError returns an error of text/template without the values that it quotes.
 func runError(name string, err error) error {
-	for _, bound := range []error{errEndless, errDeep, errNested, errLong, errMuch, errMade} {
+	for _, bound := range []error{errSteps, errDeep, errNested, errLong, errTooLarge, errAllocated} {
 		if errors.Is(err, bound) {
 			return fmt.Errorf("%s: %w", name, bound)
 		}

@@ -204,10 +204,10 @@ func TestG10_TemplatesEnd(t *testing.T) {
 		return err
 	}
 	for _, tc := range []struct{ name, text, want string }{
-		{"a loop", `{{ range loop 1000000000 }}{{ end }}`, errEndless.Error()},
-		{"a loop of text/template", `{{ range 1000000000 }}{{ end }}`, errEndless.Error()},
-		{"loops in loops", `{{ range loop 10000 }}{{ range loop 10000 }}x{{ end }}{{ end }}`, errEndless.Error()},
-		{"a loop in a branch", `{{ if true }}{{ with 1 }}{{ range 1000000000 }}{{ end }}{{ end }}{{ end }}`, errEndless.Error()},
+		{"a loop", `{{ range loop 1000000000 }}{{ end }}`, errSteps.Error()},
+		{"a loop of text/template", `{{ range 1000000000 }}{{ end }}`, errSteps.Error()},
+		{"loops in loops", `{{ range loop 10000 }}{{ range loop 10000 }}x{{ end }}{{ end }}`, errSteps.Error()},
+		{"a loop in a branch", `{{ if true }}{{ with 1 }}{{ range 1000000000 }}{{ end }}{{ end }}{{ end }}`, errSteps.Error()},
 		{"itself", `{{ define "x" }}{{ template "x" }}{{ end }}{{ template "x" }}`, errDeep.Error()},
 		{"itself by a function", `{{ define "x" }}{{ executeTemplate "x" }}{{ end }}{{ template "x" }}`, errDeep.Error()},
 		{"a text that doubles", `{{ $x := key "big" }}{{ range loop 60 }}{{ $x = print $x $x }}{{ end }}`, errLong.Error()},
@@ -218,32 +218,32 @@ func TestG10_TemplatesEnd(t *testing.T) {
 		{"by a pattern", `{{ key "small" | regexReplaceAll "(a+)" "` + strings.Repeat("$1", 2000) + `" }}`, errLong.Error()},
 		{"a slow pattern", `{{ key "big" | regexMatch "(.{1000})b" }}`, "would take too long"},
 		{"by joining", `{{ key "small" | split "a" | join (key "big") }}`, errLong.Error()},
-		{"by splitting", `{{ key "big" | split "" }}`, errMuch.Error()},
+		{"by splitting", `{{ key "big" | split "" }}`, errTooLarge.Error()},
 		{"a long result", `{{ $x := key "big" }}{{ range loop 20 }}{{ $x }}{{ end }}`, errLong.Error()},
 		{"nested JSON", `{{ key "deep" | parseJSON }}`, "more than 1000000 elements"},
 		{"nested YAML", `{{ key "deep" | parseYAML }}`, "more than 500000 elements"},
 		{"nested YAML of dashes", `{{ key "deeper" | parseYAML }}`, "more than 500000 elements"},
 		{"lists in each other", `{{ key "nested" | parseJSON }}`, errNested.Error()},
-		{"a loop to the largest number", `{{ range loop -1 9223372036854775807 }}{{ end }}`, errEndless.Error()},
+		{"a loop to the largest number", `{{ range loop -1 9223372036854775807 }}{{ end }}`, errSteps.Error()},
 		{"indented JSON", `{{ key "wide" | parseJSON | toJSONPretty }}`, errLong.Error()},
 		{"indented JSON as it is", `{{ key "wide" | parseJSON | toUnescapedJSONPretty }}`, errLong.Error()},
 		{"indented YAML", `{{ key "wide" | parseJSON | toYAML }}`, errLong.Error()},
 		{"aliases of YAML", `{{ key "laughs" | parseYAML }}`, "not valid YAML"},
 		{"by escaping", `{{ $x := "\\" }}{{ range loop 60 }}{{ $x = js $x }}{{ end }}`, errLong.Error()},
 		{"by a width of another type", `{{ printf "%*d" (parseInt "1000000") 1 }}`, errWide.Error()},
-		{"many texts", `{{ $b := key "big" }}` + strings.Repeat(`{{ $x := printf "%s%s" $b $b }}`, 200), errMade.Error()},
+		{"many texts", `{{ $b := key "big" }}` + strings.Repeat(`{{ $x := printf "%s%s" $b $b }}`, 200), errAllocated.Error()},
 		{"repeated", `{{ sprig_repeat 9223372036854775807 "ab" }}`, errLong.Error()},
 		{"indented", `{{ key "small" | replaceAll "a" "\n" | sprig_indent 100000 }}`, errLong.Error()},
 		{"wrapped", `{{ sprig_wrapWith 1 (key "big") (key "small") }}`, errLong.Error()},
 		{"replaced", `{{ sprig_replace "a" (key "big") (key "small") }}`, errLong.Error()},
 		{"joined", `{{ sprig_join (key "big") (sprig_splitList "a" (key "small")) }}`, errLong.Error()},
-		{"numbers of sprig", `{{ sprig_until 9223372036854775807 }}`, errEndless.Error()},
-		{"numbers whose sum overflows", `{{ sprig_untilStep 0 9223372036854775807 4611686018427387904 }}`, errEndless.Error()},
-		{"a text of numbers", `{{ sprig_seq -9223372036854775808 3 9223372036854775807 }}`, errEndless.Error()},
+		{"numbers of sprig", `{{ sprig_until 9223372036854775807 }}`, errSteps.Error()},
+		{"numbers whose sum overflows", `{{ sprig_untilStep 0 9223372036854775807 4611686018427387904 }}`, errSteps.Error()},
+		{"a text of numbers", `{{ sprig_seq -9223372036854775808 3 9223372036854775807 }}`, errSteps.Error()},
 		{"each with each", `{{ sprig_uniq (sprig_splitList "a" (key "small")) }}`, "up to 10000 elements"},
 		{"a map that sprig puts into itself", `{{ $m := sprig_dict }}{{ $m = sprig_set $m "a" $m }}`, errNested.Error()},
 		{"a list that grows in a map", `{{ $a := sprig_dict }}{{ $m := $a }}` + strings.Repeat(`{{ $m = sprig_dict "a" $m "b" $m }}`, 20) +
-			`{{ $_ := sprig_set $a "x" (key "small") }}{{ $y := print $m }}`, errMuch.Error()},
+			`{{ $_ := sprig_set $a "x" (key "small") }}{{ $y := print $m }}`, errTooLarge.Error()},
 		{"a map of itself", `{{ $m := parseJSON "{}" }}{{ $x := mergeMap $m (explodeMap $m) }}{{ scratch.Set "m" $m }}{{ scratch.MapSet "m" "m" $m }}{{ scratch.Get "m" }}`, errNested.Error()},
 		{"long text", strings.Repeat("x", MaxTemplate+1), "the limit is"},
 	} {
@@ -256,7 +256,7 @@ func TestG10_TemplatesEnd(t *testing.T) {
 	}
 	t.Run("a map of itself", func(t *testing.T) {
 		text := `{{ $m := map "a" (getv "/big") }}{{ range seq 1 60 }}{{ $m = map "a" $m "b" $m }}{{ end }}`
-		if err := render(t.Context(), Template{Name: "t", Text: text, Functions: Confd}); !errors.Is(err, errMuch) {
+		if err := render(t.Context(), Template{Name: "t", Text: text, Functions: Confd}); !errors.Is(err, errTooLarge) {
 			t.Error(err)
 		}
 		var empty []any

@@ -49,7 +49,7 @@ func split(sep, s string) ([]string, error) {
 // splitAll is strings.Split for as many parts as a template may have.
 func splitAll(s, sep string) ([]string, error) {
 	if strings.Count(s, sep) > maxItems {
-		return nil, errMuch
+		return nil, errTooLarge
 	}
 	return strings.Split(s, sep), nil
 }
@@ -137,7 +137,7 @@ func bounded(most int, list func(most int) []string) ([]string, error) {
 	}
 	texts := list(most)
 	if len(texts) > maxItems {
-		return nil, errMuch
+		return nil, errTooLarge
 	}
 	return texts, nil
 }
@@ -149,7 +149,7 @@ func regexReplaceAll(pattern, to, s string) (string, error) {
 	}
 	matches := re.FindAllStringSubmatchIndex(s, maxSteps+1)
 	if len(matches) > maxSteps {
-		return "", errEndless
+		return "", errSteps
 	}
 	var out []byte
 	end := 0
@@ -314,7 +314,7 @@ func (r *run) sprigs() template.FuncMap {
 	return functions
 }
 
-var errUnfit = errors.New("it does not take these values")
+var errArguments = errors.New("it does not take these values")
 
 // checked returns a function whose errors do not quote its arguments, and which runs if check has no error for them.
 func checked(fn any, check func(args []any) error) any {
@@ -331,7 +331,7 @@ func checked(fn any, check func(args []any) error) any {
 		}
 		results := try(f, args)
 		if results == nil || len(results) == 2 && !results[1].IsNil() {
-			panic(errUnfit)
+			panic(errArguments)
 		}
 		return results
 	}).Interface()
@@ -360,7 +360,7 @@ func countable(args ...any) error {
 	}
 	first, last, step := n[0], n[1], max(1, math.Abs(n[2]))
 	if math.Abs(last-first)/step > maxSteps || max(math.Abs(first), math.Abs(last), step) > 1<<60 {
-		return errEndless
+		return errSteps
 	}
 	return nil
 }

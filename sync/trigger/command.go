@@ -71,7 +71,7 @@ func (c Command) Run(ctx context.Context, stdin []byte, env ...string) Result {
 	cmd.Stdin = bytes.NewReader(stdin)
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Env = slices.Concat(os.Environ(), c.Env, env)
-	if err := c.become(cmd); err != nil {
+	if err := c.setUser(cmd); err != nil {
 		return Result{Exit: -1, Err: fmt.Errorf("run command: %w", err), Took: time.Since(start)}
 	}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
@@ -135,8 +135,8 @@ func (c Command) Texts(most int64) []string {
 	return all
 }
 
-// asksForMirror reports whether the command, or a script that it names, reads the variables that differ between mirrors.
-func (c Command) asksForMirror() bool {
+// readsMirrorVariables reports whether the command, or a script that it names, reads the variables that differ between mirrors.
+func (c Command) readsMirrorVariables() bool {
 	return slices.ContainsFunc(c.Texts(maxScript), func(text string) bool {
 		return strings.Contains(text, "SYNCAGENT_PREFIX") || strings.Contains(text, "SYNCAGENT_DIR")
 	})
@@ -144,8 +144,8 @@ func (c Command) asksForMirror() bool {
 
 var errNoUser = errors.New("its user is not on this host")
 
-// become makes the command run as its user, with HOME, USER and LOGNAME to match.
-func (c Command) become(cmd *exec.Cmd) error {
+// setUser makes the command run as its user, with HOME, USER and LOGNAME to match.
+func (c Command) setUser(cmd *exec.Cmd) error {
 	if c.User == "" {
 		return nil
 	}

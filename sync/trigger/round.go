@@ -25,26 +25,26 @@ const (
 // mirror that fails, and for a slow one only for a while.
 type Round struct {
 	mu       sync.Mutex
-	news     chan struct{}     // closed and replaced when something below has changed
-	mirrors  map[*Runner]place // those that commands wait for
-	state    uint64            // the last one that changed files: commands wait until each mirror has it
-	triggers []*state          // of all mirrors that run
-	commands map[string]bool   // keys of those that are under way, and names of Spec.Alone; false: it waits for files
-	started  time.Time         // when the last of them did
+	changed  chan struct{}        // closed and replaced when something below has changed
+	mirrors  map[*Runner]progress // those that commands wait for
+	state    uint64               // the last one that changed files: commands wait until each mirror has it
+	triggers []*state             // of all mirrors that run
+	commands map[string]bool      // keys of those that are under way, and names of Spec.Alone; false: it waits for files
+	started  time.Time            // when the last of them did
 }
 
-// place is how far the files of a mirror are.
-type place struct {
+// progress is how far the files of a mirror are.
+type progress struct {
 	state    uint64 // they have everything up to this one; 0: everything so far, as nothing in the store changes them
 	changing bool   // they may have a part of a later one
 	changed  bool   // they did since state was known
 }
 
-var changing = place{changing: true, changed: true}
+var changing = progress{changing: true, changed: true}
 
 // NewRound returns a Round without mirrors.
 func NewRound() *Round {
-	return &Round{news: make(chan struct{}), mirrors: map[*Runner]place{}, commands: map[string]bool{}}
+	return &Round{changed: make(chan struct{}), mirrors: map[*Runner]progress{}, commands: map[string]bool{}}
 }
 
 // Changing says that the files of this mirror are about to change: no command starts before they are complete again. It waits
@@ -76,7 +76,7 @@ func (r *Runner) Complete(state uint64) {
 		if changed && state > 0 {
 			round.state, changed = max(round.state, state), false
 		}
-		round.mirrors[r] = place{state: state, changed: changed}
+		round.mirrors[r] = progress{state: state, changed: changed}
 	})
 }
 
@@ -116,7 +116,7 @@ func (r *Round) start(ctx context.Context, t *state, runs int) (all []*state, en
 		end()
 		return nil, nil
 	}
-	behind := func(_ *Runner, p place) bool { return p.changing || p.state > 0 && p.state < r.state }
+	behind := func(_ *Runner, p progress) bool { return p.changing || p.state > 0 && p.state < r.state }
 	begin := func() bool {
 		for mirror, p := range r.mirrors {
 			if behind(mirror, p) {
@@ -154,13 +154,13 @@ func (r *Round) await(ctx context.Context, atMost time.Duration, try func() bool
 	defer late.Stop()
 	for {
 		r.mu.Lock()
-		ok, news := try(), r.news
+		ok, changed := try(), r.changed
 		r.mu.Unlock()
 		if ok {
 			return true
 		}
 		select {
-		case <-news:
+		case <-changed:
 		case <-late.C:
 			return false
 		case <-ctx.Done():
@@ -174,6 +174,6 @@ func (r *Round) change(fn func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	fn()
-	close(r.news)
-	r.news = make(chan struct{})
+	close(r.changed)
+	r.changed = make(chan struct{})
 }

@@ -97,7 +97,7 @@ func (r *Runner) newState(s Spec) *state {
 	s.DebounceMax = max(s.DebounceMin, cmp.Or(s.DebounceMax, r.o.DebounceMax))
 	s.Splay = cmp.Or(s.Splay, r.o.Splay)
 	return &state{
-		of: r, spec: s, run: s.command().Run, wake: make(chan struct{}, 1), waiting: batch{paths: map[string]string{}},
+		runner: r, spec: s, run: s.command().Run, wake: make(chan struct{}, 1), waiting: batch{paths: map[string]string{}},
 		status: Status{Name: s.Name, Path: s.Path, Command: s.title(), Splay: s.Splay},
 	}
 }
@@ -192,7 +192,7 @@ func (r *Runner) RunPending(ctx context.Context, done Done) error {
 // Try runs a command at once for changes of this mirror, which waits for the outcome. Run is Command.Run or stands for it.
 func (r *Runner) Try(ctx context.Context, c Command, run func(context.Context, Command, []byte, []string) Result, changes []Change) Result {
 	t := r.newState(Spec{Path: "/", Args: c.Args, Timeout: c.Timeout})
-	t.tries = true
+	t.trial = true
 	t.run = func(ctx context.Context, stdin []byte, env ...string) Result { return run(ctx, c, stdin, env) }
 	t.add(time.Now(), 0, changes)
 	defer r.join(nil, t)()
@@ -252,8 +252,8 @@ func (r *Runner) loop(ctx context.Context, t *state) {
 }
 
 // runOnce runs the command of a trigger for everything that waits for it in the round, unless the trigger has had more than so many
-// runs by now. With givesUp, the attempts of the triggers are counted.
-func (r *Runner) runOnce(ctx context.Context, t *state, runs int, givesUp bool) error {
+// runs by now. With limitAttempts, the attempts of the triggers are counted.
+func (r *Runner) runOnce(ctx context.Context, t *state, runs int, limitAttempts bool) error {
 	select {
 	case r.slots <- struct{}{}:
 		defer func() { <-r.slots }()
@@ -271,17 +271,17 @@ func (r *Runner) runOnce(ctx context.Context, t *state, runs int, givesUp bool) 
 		parts[i] = one.take()
 		maps.Copy(changed.paths, parts[i].paths)
 	}
-	patient := slices.MaxFunc(all, func(a, b *state) int { return cmp.Compare(a.spec.Timeout, b.spec.Timeout) })
-	res := patient.run(ctx, changed.stdin(t.spec.Null),
+	longest := slices.MaxFunc(all, func(a, b *state) int { return cmp.Compare(a.spec.Timeout, b.spec.Timeout) })
+	res := longest.run(ctx, changed.stdin(t.spec.Null),
 		"SYNCAGENT_PREFIX="+r.o.Prefix, "SYNCAGENT_DIR="+r.o.Dir,
 		"SYNCAGENT_CHANGED="+strconv.Itoa(len(changed.paths)), "SYNCAGENT_WRITE="+changed.writes())
 	fault.Point("trigger.ran")
 	stopped := ctx.Err() != nil
 	for i, one := range all {
-		if one.tries { // its mirror continues with its files
-			r.o.Round.change(func() { r.o.Round.mirrors[one.of] = changing })
+		if one.trial { // its mirror continues with its files
+			r.o.Round.change(func() { r.o.Round.mirrors[one.runner] = changing })
 		}
-		one.finish(parts[i], res, stopped, givesUp)
+		one.finish(parts[i], res, stopped, limitAttempts)
 	}
 	if res.Err != nil {
 		r.o.Log.Warn("trigger failed", "trigger", t.spec.Name, "exit", res.Exit, "error", res.Err, "took", res.Took,
@@ -312,19 +312,19 @@ func backoff(failures int, minimum, maximum time.Duration) time.Duration {
 
 // state is one trigger and what it has not seen yet.
 type state struct {
-	of    *Runner
-	spec  Spec
-	run   func(ctx context.Context, stdin []byte, env ...string) Result
-	tries bool          // see Runner.Try
-	wake  chan struct{} // receives when something was added
+	runner *Runner
+	spec   Spec
+	run    func(ctx context.Context, stdin []byte, env ...string) Result
+	trial  bool          // see Runner.Try
+	wake   chan struct{} // receives when something was added
 
-	noting sync.Mutex // held while done runs
+	doneMu sync.Mutex // held while done runs
 	done   Done       // nil: nobody wants to know
 
 	mu          sync.Mutex
 	waiting     batch
 	first, last time.Time     // of the changes that wait
-	share       time.Duration // of splay, for these changes
+	splay       time.Duration // of splay, for these changes
 	notBefore   time.Time     // after a failure
 	failures    int           // in a row
 	running     bool
@@ -337,15 +337,15 @@ type state struct {
 func (t *state) key() string {
 	c := t.spec.command()
 	key := fmt.Sprintf("%q %q %q %t", c.words(), c.Env, c.User, t.spec.Null)
-	if c.asksForMirror() {
-		key += fmt.Sprintf(" %q %q", t.of.o.Prefix, t.of.o.Dir)
+	if c.readsMirrorVariables() {
+		key += fmt.Sprintf(" %q %q", t.runner.o.Prefix, t.runner.o.Dir)
 	}
 	return key
 }
 
 func (t *state) setDone(done Done) {
-	t.noting.Lock()
-	defer t.noting.Unlock()
+	t.doneMu.Lock()
+	defer t.doneMu.Unlock()
 	t.done = done
 }
 
@@ -364,7 +364,7 @@ func (t *state) add(now time.Time, seq uint64, changes []Change) {
 		return
 	}
 	if before == 0 {
-		t.first, t.share = now, rand.N(t.spec.Splay+1)
+		t.first, t.splay = now, rand.N(t.spec.Splay+1)
 	}
 	t.last = now
 	t.waiting.seq = max(t.waiting.seq, seq)
@@ -387,7 +387,7 @@ func (t *state) runs() int {
 func (t *state) due(minimum, maximum time.Duration) (time.Time, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	at := runAt(t.first, t.last, minimum, maximum).Add(t.share)
+	at := runAt(t.first, t.last, minimum, maximum).Add(t.splay)
 	if at.Before(t.notBefore) {
 		at = t.notBefore
 	}
@@ -405,13 +405,13 @@ func (t *state) take() batch {
 
 // finish records the outcome of a run, and tells the owner of the runner if its changes count as seen. Otherwise they wait again,
 // together with those that came meanwhile. A run that was stopped is no attempt.
-func (t *state) finish(b batch, res Result, stopped, givesUp bool) {
-	if !t.record(b, res, stopped, givesUp) {
+func (t *state) finish(b batch, res Result, stopped, limitAttempts bool) {
+	if !t.record(b, res, stopped, limitAttempts) {
 		pause.Wake(t.wake)
 		return
 	}
-	t.noting.Lock()
-	defer t.noting.Unlock()
+	t.doneMu.Lock()
+	defer t.doneMu.Unlock()
 	if t.done != nil {
 		t.done(t.spec.Name, b.seq)
 		fault.Point("trigger.noted")
@@ -419,7 +419,7 @@ func (t *state) finish(b batch, res Result, stopped, givesUp bool) {
 }
 
 // record is finish without the owner. Seen is whether the changes count as seen.
-func (t *state) record(b batch, res Result, stopped, givesUp bool) (seen bool) {
+func (t *state) record(b batch, res Result, stopped, limitAttempts bool) (seen bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
@@ -437,14 +437,14 @@ func (t *state) record(b batch, res Result, stopped, givesUp bool) (seen bool) {
 		t.failures++
 	}
 	last := t.spec.Attempts > 0 && t.failures >= t.spec.Attempts && !errors.Is(res.Err, errNoUser) // who may come yet
-	if givesUp && last && !stopped || fault.Planted("no-retry") {
+	if limitAttempts && last && !stopped || fault.Planted("no-retry") {
 		t.status.LastError += ", given up"
 		t.failures = 0
 		return true
 	}
-	t.notBefore = now.Add(backoff(t.failures, t.of.o.RetryMin, t.of.o.RetryMax))
+	t.notBefore = now.Add(backoff(t.failures, t.runner.o.RetryMin, t.runner.o.RetryMax))
 	if len(t.waiting.paths) == 0 {
-		t.first, t.last, t.share = now, now, 0
+		t.first, t.last, t.splay = now, now, 0
 	}
 	for p, w := range b.paths {
 		if _, newer := t.waiting.paths[p]; !newer {

@@ -155,7 +155,7 @@ func (n *network) run() {
 		if !quiet || n.now < n.mend {
 			moved = n.now
 		}
-		if written == len(n.writes) && (everywhere && n.now-moved > 2*holdFor || n.now-moved > patience+2*time.Minute) {
+		if written == len(n.writes) && (everywhere && n.now-moved > 2*holdFor || n.now-moved > giveUpAfter+2*time.Minute) {
 			return
 		}
 	}

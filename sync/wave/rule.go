@@ -31,10 +31,10 @@ const (
 )
 
 const (
-	settle   = time.Second     // a change is looked at for so long before anybody takes it
-	patience = 5 * time.Minute // how long a host may be gone, or be at it, before the others continue without it
-	idle     = time.Minute     // how long a host may leave its turn unused: its files may not follow the store
-	many     = 20              // one refusal among so many hosts that are well stops nobody who comes later
+	settle      = time.Second     // a change is looked at for so long before anybody takes it
+	giveUpAfter = 5 * time.Minute // how long a host may be gone, or be at it, before the others continue without it
+	idle        = time.Minute     // how long a host may leave its turn unused: its files may not follow the store
+	many        = 20              // one refusal among so many hosts that are well stops nobody who comes later
 )
 
 // Verdict is what to do about a change.
@@ -60,16 +60,16 @@ func decide(steps Steps, hold time.Duration, self ID, others []state, waited tim
 	if waited < settle {
 		return Verdict{Again: settle - waited, Why: "it has just come"}
 	}
-	all, have, well, ahead := 1, 0, 0, 0 // hosts; those with the change; those well with it for long enough; those before this one that wait
+	all, have, healthy, ahead := 1, 0, 0, 0 // hosts; those with the change; those well with it for long enough; those before this one that wait
 	refused, lost := 0, 0
-	var trying, absent, next, refuser *state
+	var trying, absent, next, firstRefusal *state
 	for i := range others {
 		h := &others[i]
 		before := bytes.Compare(h.id[:], self[:]) < 0
 		switch {
 		case h.kind == gone && !before: // it cannot have had its turn
 			continue
-		case (h.kind == gone || h.kind == Tries) && h.since >= patience: // it will say nothing about this change
+		case (h.kind == gone || h.kind == Tries) && h.since >= giveUpAfter: // it will say nothing about this change
 			lost++
 			continue
 		}
@@ -82,7 +82,7 @@ func decide(steps Steps, hold time.Duration, self ID, others []state, waited tim
 			}
 			continue
 		case Refused:
-			refused, refuser = refused+1, cmp.Or(refuser, h)
+			refused, firstRefusal = refused+1, cmp.Or(firstRefusal, h)
 			continue
 		case gone:
 			absent = h
@@ -90,18 +90,18 @@ func decide(steps Steps, hold time.Duration, self ID, others []state, waited tim
 			trying = h
 		case Well:
 			if h.since >= hold {
-				well++
+				healthy++
 			} else {
 				trying = cmp.Or(trying, h)
 			}
 		}
 		have++
 	}
-	free := have+ahead < steps.allowed(well, all)
+	free := have+ahead < steps.allowed(healthy, all)
 	switch {
-	case refused*many > well:
-		return Verdict{Held: true, Again: 15 * time.Second, Who: refuser.id, Why: "stopped it: " + refuser.fault}
-	case free && lost > max(1, well):
+	case refused*many > healthy:
+		return Verdict{Held: true, Again: 15 * time.Second, Who: firstRefusal.id, Why: "stopped it: " + firstRefusal.fault}
+	case free && lost > max(1, healthy):
 		return Verdict{Held: true, Again: 15 * time.Second, Why: fmt.Sprintf("%d hosts that may have it do not answer", lost)}
 	case free:
 		return Verdict{Take: true}

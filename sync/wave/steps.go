@@ -30,14 +30,14 @@ func (s Steps) Check() error {
 }
 
 // allowed returns how many of n hosts may have a change once so many are well with it. After the last step all may.
-func (s Steps) allowed(well, n int) int {
+func (s Steps) allowed(healthy, n int) int {
 	for _, step := range s {
 		more, plus := strings.CutPrefix(step, "+")
 		k, _, _ := Size(more, n) // Check has looked at it
 		if plus {
-			return well + k
+			return healthy + k
 		}
-		if well < k {
+		if healthy < k {
 			return k
 		}
 	}
@@ -46,8 +46,8 @@ func (s Steps) allowed(well, n int) int {
 
 // Rounds returns how often hosts wait for others until a good change is on all n.
 func (s Steps) Rounds(n int) (rounds int) {
-	for well := 0; well < n; rounds++ {
-		well = max(well+1, s.allowed(well, n))
+	for healthy := 0; healthy < n; rounds++ {
+		healthy = max(healthy+1, s.allowed(healthy, n))
 	}
 	return rounds
 }

@@ -77,9 +77,9 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 			h.at, h.passive = time.Time{}, false
 		}
 	}
-	news := t.collect(now, ask, func(id ID, h *host) bool { return id == t.last.Who || now.Sub(h.at) >= askAll })
+	changed := t.collect(now, ask, func(id ID, h *host) bool { return id == t.last.Who || now.Sub(h.at) >= askAll })
 	v := t.decide(now)
-	if news || v.Take || v.Who != t.last.Who { // others may have got further, too
+	if changed || v.Take || v.Who != t.last.Who { // others may have got further, too
 		t.collect(now, ask, func(_ ID, h *host) bool { return !h.at.Equal(now) && !h.passed(t.hold) })
 		v = t.decide(now)
 	}
@@ -99,7 +99,7 @@ func (h *host) passed(hold time.Duration) bool {
 }
 
 // collect asks those of the connected hosts for which due returns true, and reports whether one of them says something else than before.
-func (t *Turn) collect(now time.Time, ask func([]ID) map[ID]Answer, due func(ID, *host) bool) (news bool) {
+func (t *Turn) collect(now time.Time, ask func([]ID) map[ID]Answer, due func(ID, *host) bool) (changed bool) {
 	var ids []ID
 	for id, h := range t.hosts {
 		if h.seen.Equal(now) && due(id, h) {
@@ -113,11 +113,11 @@ func (t *Turn) collect(now time.Time, ask func([]ID) map[ID]Answer, due func(ID,
 	for id, a := range ask(ids) {
 		h := t.hosts[id]
 		if h.at.IsZero() || h.answer.Kind != a.Kind {
-			h.first, h.passive, news = now, false, true
+			h.first, h.passive, changed = now, false, true
 		}
 		h.answer, h.at = a, now
 	}
-	return news
+	return changed
 }
 
 func (t *Turn) decide(now time.Time) Verdict {
