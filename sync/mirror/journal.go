@@ -310,3 +310,44 @@ func (j *journal) due() map[string]map[string]mark {
 	}
 	return due
 }
+
+// removed reports whether somebody removed the journal's file, which counts as a reset.
+func (j *journal) removed() bool {
+	_, err := j.dir.Lstat(j.name)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// startOver forgets everything except the changes that triggers have to see.
+func (j *journal) startOver() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	old := j.ledger
+	j.ledger = newLedger()
+	j.ledger.due, j.ledger.seq = old.due, old.seq
+	if err := j.rewrite(); err != nil {
+		j.ledger = old
+		return fmt.Errorf("write journal %s: %w", j.path, err)
+	}
+	fault.Point("journal.started-over")
+	return nil
+}
+
+// peekJournal reads a journal without its lock. It is for reading only: append would fail.
+func peekJournal(path string, log *slog.Logger) (*journal, error) {
+	j := &journal{path: path, log: log, ledger: newLedger()}
+	f, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return j, nil
+	}
+	if err == nil {
+		defer f.Close() //nolint:errcheck // read only
+		_, err = readLines(f, j.ledger)
+	}
+	if errors.Is(err, errDamaged) {
+		j.ledger, err = newLedger(), nil // it would be set aside
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open journal %s: %w", path, err)
+	}
+	return j, nil
+}

@@ -44,6 +44,7 @@
 // session.go and follow.go are the reconciler. It reads the source into the desired state and the journal into a ledger, has plan.go
 // decide, and apply.go write through a tree of open directories: tree.go looks, treechange.go changes. What only some mirrors do is
 // apart: publisher (push.go, settle.go), generations (swap.go), trial (trial.go), checks (checked.go, view.go), turns (turn.go).
+// After a crash recover.go finishes what was begun; lostjournal.go takes over a directory whose journal is gone.
 package mirror
 
 import (

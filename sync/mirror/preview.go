@@ -4,11 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
-	"io/fs"
-	"log/slog"
-	"os"
 	"slices"
 	"strings"
 )
@@ -178,24 +174,4 @@ func (s *session) sameContent(ctx context.Context, items []item) (set, error) {
 		}
 	}
 	return same, nil
-}
-
-// peekJournal reads a journal without its lock. It is for reading only: append would fail.
-func peekJournal(path string, log *slog.Logger) (*journal, error) {
-	j := &journal{path: path, log: log, ledger: newLedger()}
-	f, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return j, nil
-	}
-	if err == nil {
-		defer f.Close() //nolint:errcheck // read only
-		_, err = readLines(f, j.ledger)
-	}
-	if errors.Is(err, errDamaged) {
-		j.ledger, err = newLedger(), nil // it would be set aside
-	}
-	if err != nil {
-		return nil, fmt.Errorf("open journal %s: %w", path, err)
-	}
-	return j, nil
 }

@@ -427,27 +427,6 @@ func (s *session) noteRoot() error {
 	return s.j.append(line{Mirror: &h})
 }
 
-// removed reports whether somebody removed the journal's file, which counts as a reset.
-func (j *journal) removed() bool {
-	_, err := j.dir.Lstat(j.name)
-	return errors.Is(err, fs.ErrNotExist)
-}
-
-// startOver forgets everything except the changes that triggers have to see.
-func (j *journal) startOver() error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	old := j.ledger
-	j.ledger = newLedger()
-	j.ledger.due, j.ledger.seq = old.due, old.seq
-	if err := j.rewrite(); err != nil {
-		j.ledger = old
-		return fmt.Errorf("write journal %s: %w", j.path, err)
-	}
-	fault.Point("journal.started-over")
-	return nil
-}
-
 // PreviewReset returns what the mirror would do after Reset. Errors: ErrHalted if it would stay halted; those of Preview.
 func (m *Mirror) PreviewReset(ctx context.Context) ([]Step, error) {
 	return m.preview(ctx, &journal{path: m.journalPath, log: m.o.Log, ledger: newLedger()}, true, false)
