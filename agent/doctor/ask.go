@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -22,15 +23,19 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// slightSkew is a difference of clocks that a working time service does not leave.
+// slightSkew is the largest difference of clocks that is normal with a working time service.
 const slightSkew = time.Second
 
-// askAgent checks what the running agent tells; false if there is none.
+// askAgent checks the status of the running agent. It returns false if none answers.
 func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 	status, err := client.Agent.Status(ctx, connect.NewRequest(&apiv1.StatusRequest{}))
 	if err != nil {
 		e := server.ErrorOf(err)
-		if e.Code == api.CodeUnreachable && d.config.File != config.SystemFile && !errors.Is(err, fs.ErrPermission) {
+		switch {
+		case e.Code != api.CodeUnreachable || errors.Is(err, fs.ErrPermission):
+		case d.config.File == config.SystemFile:
+			e.Hint = "systemctl enable --now syncagent; if it does not start, journalctl -u syncagent says why"
+		default:
 			e.Hint = "start it with syncagent agent --config " + d.config.File
 		}
 		d.fail("agent", e.Hint, "%s", e.Message)
@@ -64,7 +69,7 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 func (d *diagnosis) state(s *apiv1.StatusResponse) {
 	switch {
 	case !s.GetReady():
-		d.fail("agent", "its log says what it waits for", "%s does not serve yet, or no longer", s.GetName())
+		d.fail("agent", "its log says what it waits for", "%s does not serve: it is starting or stopping", s.GetName())
 	case s.GetVersion() != d.version:
 		d.warn("agent", "restart the agent to run the installed version", "%s runs version %s, this program is %s", s.GetName(), s.GetVersion(), d.version)
 	default:
@@ -82,19 +87,24 @@ func (d *diagnosis) alarms(s *apiv1.StatusResponse) {
 	}
 }
 
-// alarmHint is what to do about an alarm. For a directory in which the agent may not write it says what to type: systemd keeps an agent
-// from directories that its unit does not name, and they have to belong to its user.
+// alarmHint says what to do about an alarm. The hint of mirror-failing sends the reader to doctor, so it is replaced. The packaged
+// agent can write a directory only if it owns it and its unit names it; the hint has both steps, as each error hides the other.
 func alarmHint(a *apiv1.Alarm, mirrors []*apiv1.Mirror) string {
-	for _, m := range mirrors {
-		switch {
-		case a.GetCode() != "mirror-failing" || a.GetSubject() != m.GetName():
-		case strings.Contains(a.GetMessage(), unix.EROFS.Error()):
-			return "systemctl edit syncagent, and put in: [Service] and below it ReadWritePaths=-" + m.GetDir() + "; then systemctl restart syncagent"
-		case strings.Contains(a.GetMessage(), unix.EACCES.Error()):
-			return "chown syncagent " + m.GetDir() + "; or let root keep it: take it out of the configuration, and run syncagent mirror or render with --service NAME"
-		}
+	if a.GetCode() != "mirror-failing" {
+		return a.GetHint()
 	}
-	return a.GetHint()
+	i := slices.IndexFunc(mirrors, func(m *apiv1.Mirror) bool { return m.GetName() == a.GetSubject() })
+	denied := strings.Contains(a.GetMessage(), unix.EROFS.Error()) || strings.Contains(a.GetMessage(), unix.EACCES.Error())
+	if i < 0 || !denied {
+		return "fix what the message says; the mirror tries again"
+	}
+	dir := mirrors[i].GetDir()
+	if mirrors[i].GetMode() == api.ModeTemplate {
+		dir = filepath.Dir(dir) // a template reports its file
+	}
+	return fmt.Sprintf("to let root write the files, take this out of the configuration and run syncagent mirror or render with --service NAME\n"+
+		"if the agent should own the directory: mkdir -p %[1]s; chown syncagent %[1]s; "+
+		"add ReadWritePaths=-%[1]s under [Service] with systemctl edit syncagent; systemctl restart syncagent", dir)
 }
 
 // answering returns the keys of the peers that the agent reaches over others.
@@ -113,7 +123,7 @@ func answering(ctx context.Context, client *client.Client, peers []*apiv1.Peer) 
 	return over
 }
 
-// peers looks at the connections. Over has the peers that answer without one.
+// peers checks the connections. Over has the peers that answer through other hosts.
 func (d *diagnosis) peers(s *apiv1.StatusResponse, over map[string]bool) {
 	peers := s.GetPeers()
 	var away []string
@@ -136,20 +146,22 @@ func (d *diagnosis) peers(s *apiv1.StatusResponse, over map[string]bool) {
 	switch {
 	case len(peers) == 0 && slices.ContainsFunc(s.GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetCode() == alarm.CodeNoPolicy }):
 	case len(peers) == 0:
-		d.warn("peers", "syncagent join on another host, then syncagent acl admit here", "this agent is alone: nobody else has its data")
+		d.warn("peers", "syncagent join on another host, then syncagent acl admit here", "this agent is alone: no other host has its data")
+	case s.GetPaused():
+		d.fail("peers", "syncagent peers resume", "none of %d peers is connected: connections are paused", len(peers))
 	case connected == 0:
-		d.fail("peers", "see bootstrap below, and syncagent hosts --connections", "none of %d peers is connected%s", len(peers), why)
+		d.fail("peers", "syncagent hosts --connections shows their addresses and errors", "none of %d peers is connected%s", len(peers), why)
 	case len(away) > 0:
 		d.warn("peers", "are they running? syncagent hosts --connections shows their addresses", "%d of %d connected, away: %s", connected, len(peers), strings.Join(away, ", "))
 	default:
 		d.ok("peers", "%d connected, %d of them with the same blocks", connected, equal)
 	}
 	if n := s.GetMissingEntries(); n > 0 {
-		d.warn("entries", "they come when a member that has them is connected", "%d entries are known and not here yet", n)
+		d.warn("entries", "they arrive when a host that has them is connected", "%d entries have not arrived yet", n)
 	}
 }
 
-// clocks looks at the differences of clocks. One that is far off is an alarm of its own once most peers say so.
+// clocks checks the largest difference to the clock of a peer.
 func (d *diagnosis) clocks(peers []*apiv1.Peer) {
 	worst, name := time.Duration(-1), ""
 	for _, p := range peers {
@@ -173,7 +185,7 @@ func (d *diagnosis) clocks(peers []*apiv1.Peer) {
 	}
 }
 
-// mirrors reports what no alarm does: there is one for each mirror that is not well, and none for triggers.
+// mirrors reports healthy mirrors and failed commands. An unhealthy mirror has an alarm.
 func (d *diagnosis) mirrors(s *apiv1.StatusResponse) {
 	for _, m := range s.GetMirrors() {
 		commands := slices.ContainsFunc(s.GetTriggers(), func(t *apiv1.Trigger) bool { return record.Covers(m.GetPrefix(), t.GetPath()) })
@@ -187,7 +199,7 @@ func (d *diagnosis) mirrors(s *apiv1.StatusResponse) {
 	}
 	for _, t := range s.GetTriggers() {
 		if t.LastExit != nil && t.GetLastExit() != 0 {
-			d.fail("trigger", "syncagent status -o json shows its last output", "the command after a change of %s ended with exit code %d", t.GetPath(), t.GetLastExit())
+			d.fail("trigger", "syncagent status shows its last output", "the command after a change of %s ended with exit code %d", t.GetPath(), t.GetLastExit())
 		}
 	}
 }
@@ -196,7 +208,7 @@ func (d *diagnosis) mirrors(s *apiv1.StatusResponse) {
 func (d *diagnosis) policy(s *apiv1.StatusResponse, p *acl.Policy) {
 	self, err := record.ParsePublicKey(s.GetPeerId())
 	if err != nil || !p.Member(self) {
-		d.fail("policy", server.HowToAdmit(s.GetName(), s.GetPeerId()), "%s is no member by the policy with serial %d", s.GetName(), p.Serial())
+		d.fail("policy", server.HowToAdmit(s.GetName(), s.GetPeerId()), "%s is not a member in the policy with serial %d", s.GetName(), p.Serial())
 		return
 	}
 	readers := 0
@@ -207,7 +219,7 @@ func (d *diagnosis) policy(s *apiv1.StatusResponse, p *acl.Policy) {
 	}
 	if len(p.Members()) > 1 && readers < 2 {
 		d.warn("policy", "give at least two hosts read on / (syncagent acl show, acl apply)",
-			"%d of %d members may read everything: if hosts are lost, so may be what only they could read", readers, len(p.Members()))
+			"%d of %d members may read everything: a value that only one host may read is lost with that host", readers, len(p.Members()))
 		return
 	}
 	d.ok("policy", "serial %d, %d members, %d may read everything", p.Serial(), len(p.Members()), readers)

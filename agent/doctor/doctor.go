@@ -35,7 +35,7 @@ const (
 	SeverityFail Severity = "fail"
 )
 
-// Finding is what one check of a diagnosis came to.
+// Finding is the result of one check.
 type Finding struct {
 	Check    string   `json:"check"` // stable, such as "disk"
 	Severity Severity `json:"severity"`
@@ -81,7 +81,7 @@ func (d *diagnosis) fail(check, hint, format string, args ...any) {
 	d.findings = append(d.findings, Finding{check, SeverityFail, fmt.Sprintf(format, args...), hint})
 }
 
-// files checks what lies on the disk of this host.
+// files checks the configuration, the keys and the data directory.
 func (d *diagnosis) files() {
 	c := &d.config
 	if c.Network == "" {
@@ -100,19 +100,19 @@ func (d *diagnosis) files() {
 		d.ok("identity", "%s", c.IdentityFile())
 	}
 	if _, err := os.Lstat(c.AdminKeyFile()); err == nil {
-		d.warn("admin-key", "keep it offline; acl commands take it by --admin-key FILE",
-			"%s still lies on this host: who gets the host gets the network", c.AdminKeyFile())
+		d.warn("admin-key", "keep it offline, and give it to acl commands and token with --admin-key FILE",
+			"%s is still on this host: anyone who takes over the host controls the network", c.AdminKeyFile())
 	}
 	d.permissions()
 	if why := RemoteDisk(c.DataDir); why != "" {
 		d.fail("data-dir", "move it to a local disk", "%s", why)
 	}
 	if info, err := os.Stat(c.DataDir); err == nil && info.Mode().Perm()&0o077 != 0 {
-		d.warn("data-dir", "chmod 700 "+c.DataDir, "others than the agent's user can look into %s (mode %04o)", c.DataDir, info.Mode().Perm())
+		d.warn("data-dir", "chmod 700 "+c.DataDir, "other users have access to %s (mode %04o)", c.DataDir, info.Mode().Perm())
 	}
 }
 
-// permissions looks for files through which others than the agent's user could steer it: commands are run from them.
+// permissions looks for files that let other users run commands as the agent.
 func (d *diagnosis) permissions() {
 	c := &d.config
 	files := []string{c.File}
@@ -123,11 +123,11 @@ func (d *diagnosis) permissions() {
 	}
 	for _, file := range files {
 		if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o022 != 0 {
-			d.fail("permissions", "chmod go-w "+file, "others than its owner can write %s (mode %04o), and so choose what the agent runs", file, info.Mode().Perm())
+			d.fail("permissions", "chmod go-w "+file, "other users can write %s (mode %04o), and so choose what the agent runs", file, info.Mode().Perm())
 		}
 	}
 	if info, err := os.Stat(c.API.Socket); err == nil && info.Mode().Perm()&0o002 != 0 {
-		d.warn("permissions", "set api.socket_mode to 0660 and api.socket_group to who may", "every user of this host can act as this agent by %s (mode %04o)",
+		d.warn("permissions", "set api.socket_mode to 0660 and api.socket_group to the group that needs it", "every user of this host has the rights of the agent through %s (mode %04o)",
 			c.API.Socket, info.Mode().Perm())
 	}
 }
@@ -135,11 +135,11 @@ func (d *diagnosis) permissions() {
 // remoteDisks are file systems whose locks do not bind other hosts, by their number in statfs(2).
 var remoteDisks = map[uint32]string{0x6969: "NFS", 0x517b: "SMB", 0xff534d42: "SMB", 0xfe534d42: "SMB"}
 
-// RemoteDisk says why a data directory must not lie where it does; empty: it may.
+// RemoteDisk says why the file system of dir cannot hold a store, or returns "" if it can.
 func RemoteDisk(dir string) string {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {
-		return "" // who opens the directory reports it
+		return "" // opening the store reports the error
 	}
 	return remoteDisk(dir, uint32(s.Type)) //nolint:gosec // some systems have it signed
 }
@@ -149,7 +149,7 @@ func remoteDisk(dir string, kind uint32) string {
 	if !remote {
 		return ""
 	}
-	return fmt.Sprintf("%s lies on %s: nothing keeps two hosts from opening one store, which damages it", dir, name)
+	return fmt.Sprintf("%s is on %s: two hosts could open the store at once, and damage it", dir, name)
 }
 
 // freeBytes returns how much is free on the disk of a directory, and false if that is unknown.
@@ -166,7 +166,7 @@ func (d *diagnosis) disk(free uint64, known bool) {
 	least := uint64(d.config.Store.MinFree)
 	switch {
 	case !known:
-		d.warn("disk", "run doctor as the agent's user", "%s cannot be looked at", d.config.DataDir)
+		d.warn("disk", "run doctor as the agent's user", "the free space of %s is unknown", d.config.DataDir)
 	case free < least:
 		d.fail("disk", "free space, or lower store.min_free", "%d MiB free on the disk of %s, less than store.min_free (%s): writes are refused",
 			free/mib, d.config.DataDir, d.config.Store.MinFree)

@@ -8,13 +8,16 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"syncagent/acl"
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
 	"syncagent/crdtstore/record"
@@ -76,7 +79,7 @@ func TestDoctorFiles(t *testing.T) {
 
 // TestDoctorRemoteDisk holds that a data directory on NFS or SMB is reported, and no other one.
 func TestDoctorRemoteDisk(t *testing.T) {
-	for kind, want := range map[uint32]string{0x6969: "/data lies on NFS", 0xfe534d42: "/data lies on SMB", 0xef53: ""} { // the last is ext4
+	for kind, want := range map[uint32]string{0x6969: "/data is on NFS", 0xfe534d42: "/data is on SMB", 0xef53: ""} { // the last is ext4
 		if got := remoteDisk("/data", kind); !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("%#x: %q", kind, got)
 		}
@@ -161,7 +164,7 @@ func TestDoctorPolicy(t *testing.T) {
 		{both + "a / rw\nb / rw\n", a.String(), "ok serial 3, 2 members, 2 may read everything"},
 		{both + "a / rw\nb /x rw\n", a.String(), "warn 1 of 2 members may read everything"},
 		{"a peer\na / rw\n", a.String(), "ok serial 3, 1 members"},
-		{"a peer\n", b.String(), "fail web1 is no member"},
+		{"a peer\n", b.String(), "fail web1 is not a member"},
 	} {
 		signed, err := acl.ParseSigned(acl.Sign([]byte("syncagent-policy 1\nnetwork "+network.String()+"\nserial 3\nidentity a "+a.String()+
 			"\nidentity b "+b.String()+"\n"+tc.rules), network, admin))
@@ -225,7 +228,7 @@ func TestDoctorPermissions(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.permissions()
-	if got := d.text("permissions"); strings.Count(got, "fail others") != 2 || !strings.Contains(got, "warn every user") {
+	if got := d.text("permissions"); strings.Count(got, "fail other users") != 2 || !strings.Contains(got, "warn every user") {
 		t.Errorf("%s", got)
 	}
 }
@@ -245,5 +248,49 @@ func TestDoctorReachesNobody(t *testing.T) {
 		if err := reach(t.Context(), network, mute.LocalAddr().String()); err == nil {
 			t.Errorf("a closed %s port is reached", network)
 		}
+	}
+}
+
+// TestDoctorHints holds that a hint leads somewhere: it names every step, and does not send the reader back to doctor.
+func TestDoctorHints(t *testing.T) {
+	failing := func(message string, m *apiv1.Mirror) *apiv1.StatusResponse {
+		a := &apiv1.Alarm{Code: "mirror-failing", Subject: "m", Message: message, Hint: "run syncagent doctor there"}
+		return &apiv1.StatusResponse{Alarms: []*apiv1.Alarm{a}, Mirrors: []*apiv1.Mirror{m}}
+	}
+	files := &apiv1.Mirror{Name: "m", Dir: "/srv/app", LastError: "e"}
+	rendered := &apiv1.Mirror{Name: "m", Dir: "/srv/conf/app.json", Mode: api.ModeTemplate, LastError: "e"}
+	for name, tc := range map[string]struct {
+		status      *apiv1.StatusResponse
+		check, want string
+	}{
+		"missing directory":    {failing("mkdir /srv/app: read-only file system", files), "alarm", "mkdir -p /srv/app;"},
+		"template, read-only":  {failing("read-only file system", rendered), "alarm", "ReadWritePaths=-/srv/conf "},
+		"template, not owned":  {failing("permission denied", rendered), "alarm", "chown syncagent /srv/conf;"},
+		"other mirror failure": {failing("input/output error", files), "alarm", "fix what the message says"},
+		"paused":               {&apiv1.StatusResponse{Paused: true, Peers: []*apiv1.Peer{{Alias: "a"}}}, "peers", "syncagent peers resume"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var d diagnosis
+			d.alarms(tc.status)
+			d.peers(tc.status, nil)
+			i := slices.IndexFunc(d.findings, func(f Finding) bool { return f.Check == tc.check })
+			if hint := d.findings[i].Hint; !strings.Contains(hint, tc.want) || strings.Contains(hint, "doctor") {
+				t.Errorf("hint %q, want %q", hint, tc.want)
+			}
+		})
+	}
+}
+
+// TestDoctorWithoutAgent holds that the hint for the packaged agent leads to its log, and not to an agent that root starts by hand.
+func TestDoctorWithoutAgent(t *testing.T) {
+	c, err := client.Dial(filepath.Join(t.TempDir(), "agent.sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	d := diagnosis{config: config.Config{File: config.SystemFile}}
+	d.askAgent(t.Context(), c)
+	if hint := d.findings[0].Hint; !strings.Contains(hint, "journalctl -u syncagent") {
+		t.Errorf("hint %q", hint)
 	}
 }

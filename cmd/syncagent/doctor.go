@@ -151,7 +151,7 @@ func (c *cli) printFinding(f doctor.Finding) {
 	}
 	fmt.Fprintf(c.stdout, "%s %-10s %s\n", c.stdout.paint(shade, fmt.Sprintf("%-5s", word)), f.Check, strings.ReplaceAll(f.Message, "\n", "\n"+indent))
 	if f.Hint != "" {
-		fmt.Fprintln(c.stdout, indent+f.Hint)
+		fmt.Fprintln(c.stdout, indent+strings.ReplaceAll(f.Hint, "\n", "\n"+indent))
 	}
 }
 
