@@ -241,7 +241,8 @@ func (p *statusPage) changes(full bool) []pageChange {
 	l := labels{policy: s.Policy()}
 	var list []pageChange
 	for _, e := range events {
-		if record.Reserved(e.Item.Path) || e.Type == crdtstore.EventPolicy { // of a policy nothing is known but that it came
+		internal := record.Reserved(e.Item.Path) || record.Confirms(e.Item.Path)
+		if internal || e.Type == crdtstore.EventPolicy { // a policy event has no details to show
 			continue
 		}
 		c := pageChange{What: "put", Size: api.ByteCount(uint64(e.Item.Size))}

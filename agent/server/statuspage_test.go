@@ -13,6 +13,8 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
 )
 
 // TestPageView holds the one word for each state, and what is left out for who may not see names of paths.
@@ -206,5 +208,18 @@ func TestStatusPageEvents(t *testing.T) {
 	}
 	if response, _ := httpGet(t, base+"/events", "localhost"); response.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("one viewer too many: %s", response.Status)
+	}
+}
+
+// A confirmed removal is stored as the delete of a path that nobody wrote. It is not a change to show.
+func TestStatusPageLeavesOutConfirmations(t *testing.T) {
+	s := startServer(t)
+	store := s.service.Store.(*fakeStore)
+	for _, path := range []string{"/site/a", record.Confirmation("/site/b", record.Version{})} {
+		store.events = append(store.events, crdtstore.Event{Type: crdtstore.EventDelete, Item: crdtstore.Item{Path: path}})
+	}
+	changes := (&statusPage{service: s.service}).changes(true)
+	if len(changes) != 1 || changes[0].Path != "/site/a" {
+		t.Errorf("the page shows %v", changes)
 	}
 }
