@@ -142,3 +142,13 @@ func eventually(t *testing.T, what string, ok func() bool) {
 		}
 	}
 }
+
+// An alarm is printed after the name of its mirror, so its message does not repeat the name.
+func TestAlarmNamesItsMirrorOnce(t *testing.T) {
+	t.Parallel()
+	found := alarmTexts{}
+	found.addState("/srv/a", mirror.StateHeld, "mirror /srv/a: too many files", nil)
+	if got := found[alarmState+"held"]["/srv/a"]; got != "too many files" {
+		t.Errorf("the message is %q", got)
+	}
+}

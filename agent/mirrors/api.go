@@ -175,6 +175,7 @@ func (t alarmTexts) add(code, name, message string) {
 
 // addState adds what the state of a mirror means. While it writes changes the outcome is not known, so what was true before stays.
 func (t alarmTexts) addState(name string, state mirror.State, why string, before alarmTexts) {
+	why = strings.TrimPrefix(why, "mirror "+name+": ") // an alarm is shown after the name
 	for _, bad := range alarmingStates {
 		code := alarmState + string(bad)
 		switch state {

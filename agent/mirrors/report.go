@@ -50,13 +50,23 @@ func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 	return one.Run(ctx)
 }
 
+// reconnectTime is how long after an outage of the agent a failing mirror is reported as starting, and retried with every report. The
+// outage has made it fail: its own delay of up to 30 s would keep its files old, and each restart of the agent would raise an alarm.
+const reconnectTime = 5 * time.Second
+
 // Report tells the agent of this host about the mirror, which runs in this process, until ctx ends. So rollouts, waits and the agent's
 // status know of it. It returns an error if the agent does not take reports.
 func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 	waves, hold := one.Waves()
 	r := &apiv1.ReportMirrorRequest{Id: rand.Text(), Waves: waves, HoldMs: hold.Milliseconds()}
+	var away time.Time // when the agent last did not answer
 	for ctx.Err() == nil {
-		r.Mirror, r.Triggers = mirrorStatus("", one.mode, one.Status()), triggerStatus(one.triggers)
+		status := one.Status()
+		if status.State == mirror.StateFailing && time.Since(away) < reconnectTime {
+			one.RetryNow()
+			status.State, status.LastError = mirror.StateStarting, ""
+		}
+		r.Mirror, r.Triggers = mirrorStatus("", one.mode, status), triggerStatus(one.triggers)
 		r.Include, r.Exclude = one.Patterns()
 		if one.template != nil {
 			r.Uses = one.template.UsedPaths()
@@ -73,6 +83,7 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		case ctx.Err() != nil:
 			continue
 		case e.Code == api.CodeUnreachable, e.Code == api.CodeStopping:
+			away = time.Now()
 			pause.For(ctx, time.Second)
 			continue
 		default:

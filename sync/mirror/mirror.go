@@ -112,7 +112,7 @@ type refusals struct {
 
 // shared is what callers and Run hand each other.
 type shared struct {
-	wake           chan struct{} // receives after Confirm, Decide and Reset
+	wake           chan struct{} // receives after Confirm, Decide, Reset and RetryNow
 	waitsChanged   chan struct{} // receives when waits has changed
 	filled         atomic.Bool   // a first change is live, although it may be on trial
 	waitsForNobody atomic.Bool   // see WaitNoMore
@@ -190,6 +190,9 @@ func (m *Mirror) Confirm() int {
 	pause.Wake(m.wake)
 	return len(m.held)
 }
+
+// RetryNow ends the delay before a failing mirror tries again.
+func (m *Mirror) RetryNow() { pause.Wake(m.wake) }
 
 // Held returns the paths of the source whose removal is held at this moment, in no order.
 func (m *Mirror) Held() (paths []string) {
