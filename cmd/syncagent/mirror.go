@@ -163,7 +163,11 @@ func (c *cli) mirror(ctx context.Context, prefix, dir string, f mirrorOptions) e
 	defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
 	above, root, err := singleFile(ctx, client, prefix, dir, &f)
 	if err == nil && f.service != "" {
-		return c.startService(f.fileFlags, prefix, m.Status().Dir)
+		to, target := m.Status().Dir, m.Status().Dir
+		if root != dir { // it names a single file
+			target = filepath.Dir(to)
+		}
+		return c.startService(f.fileFlags, prefix, to, target)
 	}
 	if err == nil && above != prefix {
 		m, faults, err = c.newMirror(client, above, root, f)

@@ -173,7 +173,7 @@ func (c *cli) render(ctx context.Context, from, file string, f renderOptions) er
 				return fileFailure("template", from, err)
 			}
 		}
-		return c.startService(f.fileFlags, from, file)
+		return c.startService(f.fileFlags, from, file, file)
 	}
 	ctx, cancel := c.streaming(ctx)
 	defer cancel()
@@ -189,6 +189,10 @@ func (c *cli) render(ctx context.Context, from, file string, f renderOptions) er
 		err := m.Once(ctx)
 		if _, why, ok := strings.Cut(fmt.Sprint(err), ", first "); ok && errors.Is(err, mirror.ErrIncomplete) { // it has but one file
 			return api.Errorf("partly", "%s", why)
+		}
+		if errors.Is(err, mirror.ErrBusy) {
+			return api.Errorf(api.CodeInUse, "the agent or another process keeps %s up to date", file).
+				WithHint("`syncagent status` shows its template; --dry-run shows what this one would change")
 		}
 		return mirrorFailure(err)
 	}

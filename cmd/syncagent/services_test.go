@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	apiv1 "syncagent/agent/api/v1"
 )
 
 // TestServiceHasTheFlags holds that a service gets the flags of its command, as the variables in its file set them.
@@ -55,6 +57,26 @@ func TestServiceHasTheFlags(t *testing.T) {
 		}
 		if got, err := readService(file); err != nil || got != s {
 			t.Errorf("read %+v, %v from\n%s", got, err, text)
+		}
+	}
+}
+
+func TestServiceNeedsAnUnclaimedTarget(t *testing.T) {
+	for _, tc := range []struct {
+		dir, mode, state string
+		refused          bool
+	}{
+		{"/etc/a", "pull", "ok", true},
+		{"/etc/a", "pull", "held", true},
+		{"/etc/a", "template", "incomplete", true},
+		{"/etc/a", "pull", "gone", false},
+		{"/etc/a", "pull", "failing", false}, // such as a mirror of the agent that may not write there
+		{"/etc", "pull", "ok", false},
+		{"/etc/a/file", "template", "ok", false},
+	} {
+		err := checkUnclaimed([]*apiv1.Mirror{{Dir: tc.dir, Mode: tc.mode, State: tc.state}}, "/etc/a")
+		if (err != nil) != tc.refused {
+			t.Errorf("%+v: %v", tc, err)
 		}
 	}
 }

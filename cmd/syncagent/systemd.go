@@ -52,8 +52,9 @@ var (
 	escaped = regexp.MustCompile("\\\\([\"\\\\$`])")
 )
 
-// startService has systemd run a command from now on, whose flags are known to be valid.
-func (c *cli) startService(f fileFlags, from, to string) error {
+// startService has systemd run a command from now on, whose flags are known to be valid. Target is the directory that the mirror
+// will keep, or the file of the template.
+func (c *cli) startService(f fileFlags, from, to, target string) error {
 	cmd, name := f.cmd, f.service
 	s := service{cmd.Name(), name, from, to}
 	if !serviceName.MatchString(name) {
@@ -75,9 +76,17 @@ func (c *cli) startService(f fileFlags, from, to string) error {
 	if err != nil {
 		return err
 	}
-	if old, err := readService(s.file()); err == nil && (old.from != from || old.to != to) {
+	old, err := readService(s.file())
+	exists := err == nil
+	if exists && (old.from != from || old.to != to) {
 		return api.Errorf(api.CodePrecondition, "%s exists, and keeps %s equal to %s", s.unit(), old.to, old.from).
 			WithHint("choose another name, or run this first: syncagent services remove %s", s.unit())
+	}
+	status, away := ask(cmd.Context(), c, c.agent().Agent.Status, &apiv1.StatusRequest{})
+	if !exists {
+		if err := checkUnclaimed(status.GetMirrors(), target); err != nil {
+			return err
+		}
 	}
 	if _, err := systemctl(cmd.Context(), "--quiet", "enable", s.unit()); err != nil {
 		return err
@@ -86,7 +95,6 @@ func (c *cli) startService(f fileFlags, from, to string) error {
 		return err
 	}
 	restart := []string{"restart", s.unit()}
-	_, away := ask(cmd.Context(), c, c.agent().Agent.Status, &apiv1.StatusRequest{})
 	if away != nil {
 		c.warn("%s waits for the agent of this host: %s", s.unit(), classify(cmd.Context(), away).Message)
 		restart = append(restart, "--no-block")
@@ -95,6 +103,26 @@ func (c *cli) startService(f fileFlags, from, to string) error {
 		return err
 	}
 	return c.noteService(cmd.Context(), &s)
+}
+
+// checkUnclaimed returns an error if one of the running mirrors keeps target. A second one would wait for its lock, and could take
+// its place after a reboot.
+func checkUnclaimed(mirrors []*apiv1.Mirror, target string) error {
+	for _, m := range mirrors {
+		state := mirror.State(m.GetState())
+		idle := state == "gone" || state == "paused" || state == mirror.StateFailing
+		if m.GetDir() != target || idle {
+			continue
+		}
+		if m.GetMode() == api.ModeTemplate {
+			return api.Errorf(api.CodeInUse, "another template already writes %s", target).
+				WithHint("to change a service, use its name: `syncagent services` lists them")
+		}
+		return api.Errorf(api.CodeInUse, "%s already has a mirror, of %s", target, m.GetPrefix()).
+			WithHint("a directory has one mirror; for several files of a prefix, repeat --include\n" +
+				"to change a service, use its name: `syncagent services` lists them")
+	}
+	return nil
 }
 
 // noteService says how a service is that has just started.
@@ -184,6 +212,9 @@ func readServices() (all []service, err error) {
 			continue
 		}
 		s, err := readService(file)
+		if errors.Is(err, os.ErrPermission) {
+			return nil, fileFailure("file", file, err).WithHint("run this as root")
+		}
 		if err != nil {
 			return nil, fileFailure("file", file, err)
 		}

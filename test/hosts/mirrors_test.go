@@ -49,6 +49,11 @@ syncagent put /config/app/app.ini one; syncagent put /app/a one`)
 syncagent put /config/nginx/conf.d/app.conf 'server { listen 81; return 200 better; }' --wait web2 --for triggered`)
 	web.soon("curl -sS web2:81 | grep better") // for a moment, the old workers of nginx may still answer
 
+	// A directory has one mirror, even if each of two wants only a single file there.
+	web.must(`! syncagent mirror /config/app /etc/ssl/web --service other && [ ! -e /etc/syncagent/mirror-other.env ] &&
+syncagent mirror /certs/web/tls.key /etc/ssl/one/tls.key --service key &&
+! syncagent mirror /certs/web/tls.crt /etc/ssl/one/tls.crt --service crt`)
+
 	// With a certificate in memory, nginx waits after a reboot until it is back, also when the mirror itself waits for nginx.
 	web = r.host("web1")
 	web.must(`syncagent services remove web && [ ! -e /etc/syncagent/mirror-web.env ] && [ -e /etc/ssl/web/tls.key ]
