@@ -55,7 +55,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "the clock of {{ $labels.instance }} and that of a peer differ by {{ $value | humanizeDuration }}"
+          summary: "the clocks of {{ $labels.instance }} and a peer differ by {{ $value | humanizeDuration }}"
           description: "The later write wins by these clocks. From 5 minutes on an agent refuses writes. Fix the time service."
       - alert: SyncagentGarbage
         expr: increase(syncagent_peer_garbage_total[15m]) > 0
