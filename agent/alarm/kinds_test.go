@@ -56,7 +56,7 @@ func TestAlarmsHaveAKind(t *testing.T) {
 		raised["mirror-"+bad] = true
 	}
 	call := regexp.MustCompile(`(?:Raise|[sS]et|SetFor|alarm|Alarm)\("([a-z-]*[a-z])",|(?m)^\s*(?:const )?(?:[aA]larm|[cC]ode)[A-Z]\w+\s+= "([a-z-]*[a-z])"`)
-	for _, pattern := range []string{"*.go", "../*.go", "../server/*.go", "../server/listen/*.go", "../certs/*.go", "../mirrors/*.go", "../../crdtstore/*.go", "../../p2p/*.go"} {
+	for _, pattern := range []string{"*.go", "../*.go", "../server/*.go", "../server/listen/*.go", "../certs/*.go", "../mirrors/*.go", "../../crdtstore/*.go", "../../crdtstore/internal/*/*.go", "../../p2p/*.go"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%s: %v", pattern, err)
