@@ -33,6 +33,7 @@ type hostProgress struct {
 	placed []p2p.Placed
 	last   p2p.Progress // empty: nothing is known
 	err    error        // why nothing is known, or no more
+	whole  bool         // placed is one write, and only its first path was asked for
 }
 
 // readersOf returns all members that may read one of the paths, this agent first, the others by name.
@@ -83,7 +84,7 @@ func (k *kv) follow(ctx context.Context, hosts []*hostProgress, want p2p.Stage, 
 func (k *kv) ask(ctx context.Context, h *hostProgress, want p2p.Stage) (all p2p.Progress, err error) {
 	placed := h.placed
 	if want == p2p.StageStored {
-		placed = placed[:1] // a write is stored as a whole
+		placed, h.whole = placed[:1], true // a write is stored as a whole
 	}
 	for part := range slices.Chunk(placed, questionPaths) {
 		var p p2p.Progress
@@ -161,6 +162,9 @@ func (h *hostProgress) message(c *access.Caller, p *acl.Policy) *apiv1.HostProgr
 		if r.Shown.Compare(shown) > 0 && c.MayRead(p, h.placed[i].Path) {
 			shown = r.Shown
 		}
+	}
+	if h.whole {
+		out.Stored *= out.Paths
 	}
 	if len(h.last.Of) > 0 {
 		out.Stage = apiv1.Stage(lowest)
