@@ -39,7 +39,7 @@ func TestPaceWidensWithPublishers(t *testing.T) {
 	}
 	all := &fakePolicy{Keys: make([]record.PublicKey, 2*maxPeers)}
 	connect(30)
-	if got := n.pace(all); got != paceTotal {
+	if got := n.pace(all); got != paceMost {
 		t.Errorf("alone: %v", got)
 	}
 	publish(time.Now().Add(time.Hour))
@@ -47,7 +47,7 @@ func TestPaceWidensWithPublishers(t *testing.T) {
 		t.Errorf("one of 20: %v", got)
 	}
 	publish(time.Now().Add(-time.Hour))
-	if got := n.pace(all); got != paceTotal {
+	if got := n.pace(all); got != paceMost {
 		t.Errorf("alone again: %v", got)
 	}
 	connect(maxPeers)
