@@ -145,6 +145,7 @@ var guards = []guard{
 	{"removed members are told", "p2p/close.go", `if err := n.swapOn(ctx, s, f); err != nil {`, `if err := ctx.Err(); err != nil {`,
 		"TestMemberRemovedWhileConnected", "told"},
 	{"duplicates are not relayed", "p2p/topic.go", `if duplicate, blame := n.duplicate(g, from); duplicate {`, `if duplicate, blame := n.duplicate(g, from); duplicate && false {`, "TestRepeatedGossipIsNotListenedTo", ""},
+	{"only an origin stops relays", "p2p/topic.go", ` && !g.relayedBy(from) {`, ` {`, "TestMessageSentToAllIsNotRelayed", "another member"},
 	{"forged blocks are not relayed", "p2p/topic.go", `b.Origin.PeerID() != from && g.parcels[i]`, `b == nil && g.parcels[i]`, "TestForgedBlocksAreNotRelayed", "forged"},
 	{"nobody carries what was not signed", "p2p/topic.go", `!isEntry || !named[id] {`, `!isEntry || !named[id] && false {`,
 		"TestG10_GarbageOnTheTopicAndTheSenderIsShutOut", ""},
