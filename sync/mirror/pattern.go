@@ -189,6 +189,15 @@ var leftOut = []string{
 	".nfs[0-9a-f][0-9a-f][0-9a-f][0-9a-f]*", ".fuse_hidden*", "lost+found", ".DS_Store", "._*", "Thumbs.db",
 }
 
+// leftOutLiterals has, for each pattern of leftOut, the first text in it that matches only itself. To look for that text takes a
+// tenth of the time of path.Match, and nearly no name has it.
+var leftOutLiterals = sync.OnceValue(func() (literals []string) {
+	for _, p := range leftOut {
+		literals = append(literals, strings.FieldsFunc(p, func(c rune) bool { return strings.ContainsRune("*?[", c) })[0])
+	}
+	return literals
+})
+
 // tempEnd finds the temporary names of rsync (.NAME.Ab3dE9) and sed (sedAb3dE9). An ending that reads like a word or a number,
 // as in .env.docker, .env.webApp or .env.host01, is somebody's choice.
 var tempEnd = sync.OnceValues(func() (name, chosen *regexp.Regexp) {
@@ -213,8 +222,11 @@ func LeftOut(rel string) string {
 }
 
 func leftOutName(name string) bool {
-	for _, p := range leftOut {
-		if ok, _ := path.Match(p, name); ok { // the patterns are valid
+	for i, literal := range leftOutLiterals() {
+		if !strings.Contains(name, literal) {
+			continue
+		}
+		if ok, _ := path.Match(leftOut[i], name); ok { // the patterns are valid
 			return true
 		}
 	}

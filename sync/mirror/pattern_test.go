@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -76,6 +77,17 @@ func TestForeignPatterns(t *testing.T) {
 	} {
 		if err := CheckPattern(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
+		}
+	}
+}
+
+// TestEveryPatternLeavesOut holds that the quick look for a literal text hides no pattern, also none that is added later.
+func TestEveryPatternLeavesOut(t *testing.T) {
+	class := regexp.MustCompile(`\[(.)[^]]*]`)
+	for _, p := range leftOut {
+		name := strings.NewReplacer("*", "x", "?", "x").Replace(class.ReplaceAllString(p, "$1"))
+		if LeftOut("dir/"+name) == "" {
+			t.Errorf("%s does not leave out %s", p, name)
 		}
 	}
 }
