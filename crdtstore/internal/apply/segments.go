@@ -18,7 +18,7 @@ import (
 )
 
 // The entries of large writes lie in segments: files beside the chunks of large values. A turn writes and syncs at most one,
-// before the commit whose slots say where in it their entries lie. Package contents reads them.
+// before the commit whose slots say where in it their entries lie. Package contents has their format.
 //
 // Row l counts the bytes of a segment that slots use. The file goes with the last of them. If less than half is left, or
 // something in it may no longer be read here, a pass over all slots moves the rest. So deleted entries take no more space than
@@ -149,9 +149,8 @@ func (t *Turn) dropEntry(s *view.Slot) error {
 // storeSegment writes the new segment.
 func (t *Turn) storeSegment() error {
 	fault.Point("segment.before")
-	ref, data := contents.SegmentRef(t.segment), contents.JoinFrames(t.contents)
-	t.loop.Chunks.Use([]chunks.Ref{ref})
-	if err := t.loop.awaitRoom(func() error { return t.loop.Chunks.Put(ref, data) }); err != nil {
+	t.loop.Chunks.Use([]chunks.Ref{contents.SegmentRef(t.segment)})
+	if err := t.loop.awaitRoom(func() error { return contents.WriteSegment(t.loop.Chunks, t.segment, t.contents) }); err != nil {
 		return err
 	}
 	fault.Point("segment.after")

@@ -3,7 +3,7 @@
 //
 //	segment = (size(u32) entry)*
 //
-// All reads wait for the disk. Unless a function says otherwise, the caller checks the bytes against the ID of the entry.
+// All calls wait for the disk. Unless a function says otherwise, the caller checks the bytes against the ID of the entry.
 package contents
 
 import (

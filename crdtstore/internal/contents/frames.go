@@ -2,6 +2,8 @@ package contents
 
 import (
 	"encoding/binary"
+	"slices"
+	"sync"
 
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
@@ -16,17 +18,23 @@ const FrameSize = 4
 // maxFrame is more than any entry has: a larger size is damage.
 const maxFrame = 4 << 20
 
-// JoinFrames returns the segment of these entries.
-func JoinFrames(entries [][]byte) []byte {
+// segmentBuffers spares a host that takes many large writes from clearing megabytes of memory for each.
+var segmentBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// WriteSegment stores entries as a segment, durably. The caller must have made the file used.
+func WriteSegment(files *chunks.Store, number uint64, entries [][]byte) error {
+	buffer := segmentBuffers.Get().(*[]byte)
+	defer segmentBuffers.Put(buffer)
 	size := 0
 	for _, entry := range entries {
 		size += FrameSize + len(entry)
 	}
-	data := make([]byte, 0, size)
+	data := slices.Grow((*buffer)[:0], size)
 	for _, entry := range entries {
 		data = append(binary.BigEndian.AppendUint32(data, uint32(len(entry))), entry...)
 	}
-	return data
+	*buffer = data
+	return files.Put(SegmentRef(number), data)
 }
 
 // Frames reads the entries of a segment in order. It reads large pieces, whose memory its entries share.

@@ -108,7 +108,11 @@ const slotHead = 32 + 32 + 1 + 1
 
 // Encode returns the row's value: author entry state depth tags-but-the-last data. The last tag is in the key.
 func (s *Slot) Encode() []byte {
-	b := make([]byte, 0, slotHead+16*len(s.Tags)+len(s.Data))
+	rest := s.Data
+	if s.State == Elsewhere {
+		rest = s.At.append(make([]byte, 0, placeSize))
+	}
+	b := make([]byte, 0, slotHead+16*(len(s.Tags)-1)+len(rest))
 	b = append(b, s.Author[:]...)
 	b = append(b, s.Entry[:]...)
 	state := byte(s.State) | bit(s.Own, ownFlag) | bit(s.Chunked, chunkedFlag) | bit(s.Lacking, lackingFlag) | bit(s.Torn, tornFlag)
@@ -116,10 +120,7 @@ func (s *Slot) Encode() []byte {
 	for _, t := range s.Tags[:len(s.Tags)-1] {
 		b = append(b, t[:]...)
 	}
-	if s.State == Elsewhere {
-		return s.At.append(b)
-	}
-	return append(b, s.Data...)
+	return append(b, rest...)
 }
 
 func bit(on bool, b byte) byte {
@@ -215,6 +216,8 @@ type Place struct {
 	At, Size uint32
 }
 
+const placeSize = 8 + 4 + 4
+
 func (p Place) append(b []byte) []byte {
 	if p.Segment == 0 {
 		return b
@@ -223,7 +226,7 @@ func (p Place) append(b []byte) []byte {
 }
 
 func placeFrom(b []byte) (p Place) {
-	if len(b) == 16 {
+	if len(b) == placeSize {
 		p = Place{binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:]), binary.BigEndian.Uint32(b[12:])}
 	}
 	return p
