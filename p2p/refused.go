@@ -122,7 +122,7 @@ func (n *Node) offerLoop(ctx context.Context) error {
 		case len(refuse) == 0:
 		case untaken != "":
 			now[AlarmInvitation] = "members refuse this host: " + untaken.Error()
-		default:
+		case n.replica.Rights().Member(n.self): // a host that knows it was retired has another alarm
 			now[AlarmRefused] = "these members refuse this host, although its policy names them: " + strings.Join(refuse, ", ")
 		}
 		for _, code := range []string{AlarmRefused, AlarmInvitation} {

@@ -157,3 +157,28 @@ func TestPausedHostIsNotReported(t *testing.T) {
 		t.Errorf("it says %q", got)
 	}
 }
+
+// TestRetiredHostDoesNotBlameTheMembers: a host that knows of its retirement is refused for a good reason, which has its own alarm.
+func TestRetiredHostDoesNotBlameTheMembers(t *testing.T) {
+	t.Parallel()
+	ka, kb, kx := testKey(t), testKey(t), testKey(t)
+	a, b, x := record.KeyOf(ka), record.KeyOf(kb), record.KeyOf(kx)
+	policy := &fakePolicy{Number: 5, Keys: []record.PublicKey{a}, Former: []string{b.String()}}
+	member := start(t, "member", newFake(ka, policy), Options{})
+	alarms := make(chan string, 100)
+	options := func(name string) Options {
+		return Options{Bootstrap: member.node.Addrs(), Alarm: func(code, message string) {
+			if code == AlarmRefused && message != "" {
+				alarms <- name
+			}
+		}}
+	}
+	retired := start(t, "retired", newFake(kb, &fakePolicy{Number: 3, Keys: []record.PublicKey{a, b}}), options("retired"))
+	eventually(t, func() bool { return retired.Rights().Serial() == 5 }, "the retired host has the new policy")
+	retired.node.gate.setHangUps(a.PeerID(), func(int) int { return 2 * hangUpsToLog })
+	// This host starts later and has a reason for the alarm, so the retired one has had its time.
+	start(t, "other", newFake(kx, &fakePolicy{Number: 3, Keys: []record.PublicKey{a, x}}), options("other"))
+	if first := <-alarms; first != "other" {
+		t.Errorf("the %s host raised the alarm", first)
+	}
+}
