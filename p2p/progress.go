@@ -174,8 +174,7 @@ func (f *frames) await(want byte, idle time.Duration) ([]byte, error) {
 	}
 }
 
-// serveProgress answers a question once the answer is decided, or after progressHold. The pauses between looks grow with the
-// time that has passed: what is quick is answered at once, and what is slow costs little.
+// serveProgress answers a question once the answer is decided, or after progressHold.
 func (n *Node) serveProgress(ctx context.Context, s *session, f *frames, payload []byte) error {
 	want, of, err := parseQuestion(payload)
 	if err != nil {
@@ -185,10 +184,18 @@ func (n *Node) serveProgress(ctx context.Context, s *session, f *frames, payload
 	for {
 		p := n.o.Progress(s.key, of, want)
 		passed := time.Since(began)
-		if p.decided(want) || passed >= progressHold || !pause.For(ctx, max(passed/10, progressLeast)) {
+		if p.decided(want) || passed >= progressHold || !pause.For(ctx, NextLook(passed, len(of))) {
 			return f.write(frameProgress, encodeAnswer(p))
 		}
 	}
+}
+
+// NextLook returns how long to pause before the progress of some paths is read again. The pause grows with the time that has passed,
+// so a quick change is reported at once and a slow one costs little. It also grows with the number of paths, because each costs a
+// read of the store and of the mirror's directory.
+func NextLook(passed time.Duration, paths int) time.Duration {
+	const perPath = 400 * time.Microsecond
+	return min(max(passed/10, time.Duration(paths)*perPath, progressLeast), progressMost)
 }
 
 // need has a peer dialled until release is called, even if there are too many members to dial them all.

@@ -87,3 +87,19 @@ func TestProgressAnswer(t *testing.T) {
 		}
 	}
 }
+
+// A look at many paths costs milliseconds, which a host that is busy mirroring them needs for that.
+func TestQuestionOfManyPathsTakesFewLooks(t *testing.T) {
+	looks := func(paths int) (n int) {
+		for passed := time.Duration(0); passed < progressHold; passed += NextLook(passed, paths) {
+			n++
+		}
+		return n
+	}
+	if n := looks(maxPlaced); n > 10 {
+		t.Errorf("%d looks at %d paths", n, maxPlaced)
+	}
+	if first := NextLook(0, 1); first != progressLeast {
+		t.Errorf("a single path waits for %s", first)
+	}
+}

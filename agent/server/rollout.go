@@ -105,7 +105,7 @@ func (k *kv) ask(ctx context.Context, h *hostProgress, want p2p.Stage) (all p2p.
 func (k *kv) followSelf(ctx context.Context, placed []p2p.Placed, want p2p.Stage) p2p.Progress {
 	for began := time.Now(); ; {
 		p := k.Members.Progress(k.Self, placed, want)
-		next := min(max(time.Since(began)/10, 2*time.Millisecond), 250*time.Millisecond)
+		next := p2p.NextLook(time.Since(began), len(placed))
 		if p.Fault != "" || p.Done(want) || !pause.For(ctx, next) {
 			return p
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -23,6 +24,7 @@ import (
 const (
 	defaultWait = 10 * time.Second
 	maxWait     = 10 * time.Minute
+	lastAnswer  = time.Second // for lastLook, after the timeout
 )
 
 // Wait answers when a write has arrived elsewhere, or after a time.
@@ -62,14 +64,45 @@ func (k *kv) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest]) (*
 	if r.Msg.GetTimeout() == nil && stage == p2p.StageTriggered {
 		timeout = min(timeout+k.splay(ctx, hosts), maxWait)
 	}
-	ctx, cancelTimeout := context.WithTimeout(ctx, timeout)
+	waiting, cancelTimeout := context.WithTimeout(ctx, timeout)
 	defer cancelTimeout()
-	k.follow(ctx, hosts, stage, goal.final)
+	k.follow(waiting, hosts, stage, goal.final)
+	if !goal.final() {
+		k.lastLook(ctx, hosts)
+	}
 	if r.Msg.GetConnected() { // some may have gone meanwhile
 		hosts = k.connected(hosts)
 		goal.of = hosts
 	}
 	return connect.NewResponse(goal.answer(hosts, c, k.store.Policy())), nil
+}
+
+// lastLook asks connected hosts where they stand if the timeout cut off their answer. A host holds a question open while it works, and
+// a large write takes several questions, so a busy host would look like one that does not answer.
+func (k *kv) lastLook(ctx context.Context, hosts []*hostProgress) {
+	limit := lastAnswer
+	if end, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(end)/2) // the caller must still get the answer
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, h := range k.connected(slices.Clone(hosts)) {
+		if h.err == nil {
+			continue
+		}
+		all.Go(func() {
+			asked := &hostProgress{key: h.key, placed: h.placed}
+			if h.whole {
+				asked.placed = h.placed[:1]
+			}
+			now, err := k.ask(ctx, asked, p2p.StageNone)
+			if err == nil {
+				h.last.Of, h.err = now.Of, nil // without its fault, which may concern a later stage
+			}
+		})
+	}
+	all.Wait()
 }
 
 // waitOf reads a request.

@@ -140,3 +140,30 @@ func TestG7_WaitAndRolloutTellACallerNoMoreThanItMayRead(t *testing.T) {
 		}
 	}
 }
+
+// busyNetwork has members that have stored everything and mirror nothing. Like real ones, they hold a question open.
+type busyNetwork struct{ sampleNetwork }
+
+func (*busyNetwork) Follow(ctx context.Context, _ record.PublicKey, placed []p2p.Placed, want p2p.Stage) (p2p.Progress, error) {
+	if want > p2p.StageStored {
+		<-ctx.Done()
+	}
+	return p2p.Progress{Of: slices.Repeat([]p2p.Reached{{Stage: p2p.StageStored}}, len(placed))}, ctx.Err()
+}
+
+func TestWaitThatTimesOutReportsAllPathsOfBusyHosts(t *testing.T) {
+	s := startServer(t, func(s *Server) { s.kv.Peers = &busyNetwork{} })
+	r := &apiv1.WaitRequest{
+		Paths: slices.Repeat([]string{"/p"}, 2*questionPaths), Version: record.Version{HLC: 1}.WriteString(), Stage: apiv1.Stage_STAGE_MIRRORED,
+		Timeout: durationpb.New(time.Millisecond), Connected: true,
+	}
+	answer, err := s.client.KV.Wait(t.Context(), connect.NewRequest(r))
+	if err != nil || answer.Msg.GetDone() || len(answer.Msg.GetHosts()) != 3 {
+		t.Fatalf("%v, %v", answer, err)
+	}
+	for _, h := range answer.Msg.GetHosts() {
+		if h.GetError() != "" || h.GetStored() != h.GetPaths() {
+			t.Errorf("%v", h)
+		}
+	}
+}
