@@ -3,6 +3,8 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"syncagent/crdtstore/record"
 )
@@ -78,6 +80,35 @@ func (s *session) noteKept(p *plan) {
 
 // Too many removals at once are held until somebody agrees, also over restarts, so the journal names them. Otherwise the files
 // that are written meanwhile would make them a smaller share of all, and they would happen.
+
+// seriesGap is the longest pause between two passes of a series.
+const seriesGap = 10 * time.Second
+
+// series is a run of passes that each remove many files. Their removals count together, because a large removal comes in several
+// writes, and each of them alone may be a small share of the files.
+type series struct {
+	before int       // the most files that the mirror had before one of the passes
+	last   time.Time // when the last one ended
+}
+
+// filesBefore returns how many files the mirror had when the series began, or 0 if it is over.
+func (r *series) filesBefore() int {
+	if time.Since(r.last) > seriesGap {
+		return 0
+	}
+	return r.before
+}
+
+// note records a pass that began with a number of files. A confirmation ends the series: its removals must not count against later ones.
+func (r *series) note(p *plan, files int, confirmed set) {
+	removals := slices.Concat(p.clear, p.remove, p.drop, p.held)
+	switch {
+	case slices.ContainsFunc(removals, func(i item) bool { return i.confirmed || confirmed[i.path] }):
+		*r = series{}
+	case many(slices.DeleteFunc(removals, func(i item) bool { return i.base.held })):
+		*r = series{files, time.Now()}
+	}
+}
 
 // hold records which removals are held from now on, and which are no removals any more.
 func (s *session) hold(p *plan) error {

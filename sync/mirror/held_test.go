@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 	"time"
 )
@@ -154,4 +155,34 @@ func TestLastFileThatExpiresIsNotHeld(t *testing.T) {
 	eventually(t, "it is there", func() bool { return m.Status().Files == 1 })
 	b.src.write(del("/p/token"))
 	eventually(t, "it is gone", func() bool { s := m.Status(); return s.State == StateOK && s.Files == 0 })
+}
+
+// A large removal comes in several writes, each of which may be a small part of the files.
+func TestRemovalInSeveralWritesIsHeld(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		between func(m *Mirror)
+		left    int
+	}{
+		"one after the other": {func(*Mirror) {}, 75},
+		"with long pauses":    {func(m *Mirror) { m.series.last = m.series.last.Add(-2 * seriesGap) }, 25},
+	} {
+		b := newBench(t)
+		var puts, deletes []op
+		for n := range 150 {
+			path := fmt.Sprintf("/p/%d", n)
+			puts, deletes = append(puts, put(path, "x")), append(deletes, del(path))
+		}
+		b.src.write(puts...)
+		m := b.mirror()
+		err := m.Once(t.Context())
+		for part := range slices.Chunk(deletes, 25) {
+			tc.between(m)
+			b.src.write(part...)
+			err = m.Once(t.Context())
+		}
+		if got := len(b.seen()); got != tc.left || !errors.Is(err, ErrHeld) {
+			t.Errorf("%s: %d files are left, want %d; error %v", name, got, tc.left, err)
+		}
+	}
 }

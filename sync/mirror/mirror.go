@@ -94,6 +94,7 @@ type runState struct {
 	feedback map[string]feedback       // by path
 	tooLarge map[string]refusedFile    // by path
 	hadTurn  map[string]record.Version // by path, what had its turn and is not done
+	series   series
 	refusals
 }
 

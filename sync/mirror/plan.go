@@ -101,6 +101,7 @@ type rules struct {
 	preserve  bool
 	owned     int             // files that the mirror wrote; makePlan adds those that are new
 	share     float64         // of them that may be removed at once
+	before    int             // files that it had when the current series of removals began, if more than now
 	open      func(item) bool // whether a program still writes the file; nil: none does
 	confirmed set
 }
@@ -198,10 +199,25 @@ func (r *rules) limitRemovals(removals []item) (free, held []item) {
 			more = append(more, i)
 		}
 	}
-	if len(more) > minHeld && float64(len(more)) > r.share*float64(r.owned) {
+	gone := 0 // in earlier passes of the series
+	if many(more) {
+		gone = max(r.before-r.owned, 0)
+	}
+	if len(more) > minHeld && float64(gone+len(more)) > r.share*float64(gone+r.owned) {
 		return free, append(held, more...)
 	}
 	return append(free, more...), held
+}
+
+// many reports whether removals can be part of a series. Values that expire are not: nobody removed them by mistake.
+func many(removals []item) bool {
+	count := 0
+	for _, i := range removals {
+		if !i.expires {
+			count++
+		}
+	}
+	return count > minHeld
 }
 
 // splitConfirmed returns the removals to which somebody agreed, if only by a time when the value expires, and the others.

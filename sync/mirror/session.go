@@ -27,6 +27,7 @@ type session struct {
 
 	dirty     map[string]record.Version // paths to look at, with the version that made them so, if known
 	full      bool                      // everything is dirty
+	before    int                       // see rules
 	outdated  int                       // writes of which the source does not have all any more
 	changes   []trigger.Change          // in place, triggers not notified yet
 	replaced  string                    // where files of others are kept that this session replaced
@@ -208,6 +209,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 		}
 	})
 	confirmed := s.m.confirmedRemovals()
+	s.before = max(s.m.series.filesBefore(), s.j.files())
 	p, err := s.plan(ctx, confirmed)
 	if err != nil {
 		return err
@@ -240,6 +242,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	if err := s.apply(ctx, p); err != nil {
 		return err
 	}
+	s.m.series.note(&p, s.before, confirmed)
 	s.endConfirmations(confirmed)
 	s.generations.dropRetired()
 	s.full = false
@@ -306,7 +309,7 @@ func (s *session) plan(ctx context.Context, confirmed set) (plan, error) {
 		}
 	}, rules{
 		mode: s.m.o.Mode, preserve: s.m.o.PreserveMode, drift: s.m.o.Drift, owned: s.j.files(), share: s.m.o.MaxDelete, confirmed: confirmed,
-		open: s.publisher.beingWritten,
+		before: s.before, open: s.publisher.beingWritten,
 	})
 	p.none, s.publisher.missing = none, missing
 	s.noteKept(&p)
