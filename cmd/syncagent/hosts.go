@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -150,7 +151,7 @@ func (c *cli) hostsWith(ctx context.Context, path string) error {
 	}
 	hosts := r.GetHosts()
 	c.noteUnreadable(ctx, prefix, hosts)
-	showEach(c, hosts, asMessage, func() { printProgress(c.stdout, hosts, true) })
+	showEach(c, hosts, asMessage, func() { c.printProgress(ctx, c.stdout, hosts, true) })
 	behind := 0
 	for _, h := range hosts {
 		if h.GetError() != "" || h.GetStored() != h.GetPaths() || !h.GetUnmirrored() && h.GetStage() != apiv1.Stage_STAGE_TRIGGERED {
@@ -183,12 +184,36 @@ func (c *cli) noteUnreadable(ctx context.Context, prefix string, asked []*apiv1.
 	}
 }
 
+// alarmsOfLacking returns, by peer ID, the alarms of hosts that have not stored a write and give no reason, such as disk-full. Alarms
+// with a subject are left out: they concern a mirror or a file, and those of this write would have been reported.
+func (c *cli) alarmsOfLacking(ctx context.Context, hosts []*apiv1.HostProgress) map[string]string {
+	alarms := map[string]string{}
+	for _, h := range hosts {
+		if h.GetStage() == 0 && h.GetError() == "" {
+			alarms[h.GetPeerId()] = ""
+		}
+	}
+	if len(alarms) == 0 {
+		return nil
+	}
+	// Without an answer the table lacks only this explanation.
+	fleet, _ := askWithin(ctx, waitSlack, c.agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(time.Second)})
+	for _, h := range fleet.GetHosts() {
+		if _, lacks := alarms[h.GetPeerId()]; lacks {
+			general := slices.DeleteFunc(h.GetReport().GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetSubject() != "" })
+			alarms[h.GetPeerId()] = strings.Join(api.HostProblems(&apiv1.Host{Report: &apiv1.HostReport{Alarms: general}}, false), "\n")
+		}
+	}
+	return alarms
+}
+
 // printProgress writes a table with counts, or yes and no if there is only one path.
-func printProgress(w io.Writer, hosts []*apiv1.HostProgress, versions bool) {
+func (c *cli) printProgress(ctx context.Context, w io.Writer, hosts []*apiv1.HostProgress, versions bool) {
 	head, rows := []string{"HOST", "STORED", "MIRRORED", "TRIGGERED", "PROBLEM"}, [][]string{}
 	if versions {
 		head = slices.Insert(head, 1, "VERSION")
 	}
+	alarms := c.alarmsOfLacking(ctx, hosts)
 	for _, h := range hosts {
 		count := func(n int64) string {
 			switch {
@@ -201,7 +226,7 @@ func printProgress(w io.Writer, hosts []*apiv1.HostProgress, versions bool) {
 			}
 			return "no"
 		}
-		row := []string{h.GetName(), count(h.GetStored()), count(h.GetMirrored()), count(h.GetTriggered()), h.GetError()}
+		row := []string{h.GetName(), count(h.GetStored()), count(h.GetMirrored()), count(h.GetTriggered()), cmp.Or(h.GetError(), alarms[h.GetPeerId()])}
 		if h.GetUnmirrored() {
 			row[2], row[3] = "no mirror", "-"
 		}

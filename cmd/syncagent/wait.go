@@ -40,7 +40,7 @@ With --wait, the command returns when these hosts have the write:
 
 Hosts without a mirror for the paths count only for stored. If the hosts need longer than --timeout
 (10s; for triggered, their splay is added) or a command fails, the exit code is 7, and the progress
-of each host is printed.`
+of each host is printed. After the timeout, hosts have one more second to say where they stand.`
 
 // addWaitFlags lets a command that writes wait for other hosts after it.
 func (o *writeOptions) addWaitFlags(c *cli, cmd *cobra.Command) {
@@ -146,7 +146,7 @@ func (w *writer) awaitWrite(ctx context.Context, one write, n int, deadline time
 	if w.waits > 1 {
 		what = fmt.Sprintf("write %d of %d: ", n, w.waits)
 	}
-	return w.waitFailure(r, what)
+	return w.waitFailure(ctx, r, what)
 }
 
 // askWait waits for one write. With a timeout of 0 the agent chooses one.
@@ -167,9 +167,9 @@ func (w *writer) askWait(ctx context.Context, one write, timeout time.Duration) 
 }
 
 // waitFailure reports the progress of each agent.
-func (w *writer) waitFailure(r *apiv1.WaitResponse, what string) error {
+func (w *writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, what string) error {
 	if !w.cli.json() {
-		printProgress(w.cli.stderr, r.GetHosts(), false)
+		w.cli.printProgress(ctx, w.cli.stderr, r.GetHosts(), false)
 	}
 	var lacking, failed []string
 	stage := w.wait.GetStage()

@@ -5,8 +5,14 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
+
+	"connectrpc.com/connect"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
 )
 
 // An agent that does not answer whether others have a write changes nothing about its being stored: exit code 7.
@@ -61,13 +67,43 @@ func TestTimeOfAdmit(t *testing.T) {
 // silentAgent returns the socket of an agent that takes every question and answers none.
 func silentAgent(t *testing.T) string {
 	t.Helper()
+	return serveAt(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+}
+
+// serveAt returns a socket at which the handler answers.
+func serveAt(t *testing.T, handler http.Handler) string {
+	t.Helper()
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })}
+	s := &http.Server{Handler: handler}
 	go s.Serve(l) //nolint:errcheck // it ends with the test
 	t.Cleanup(func() { _ = s.Close() })
 	return socket
+}
+
+// fullFleet has a host whose disk is full.
+type fullFleet struct {
+	apiv1connect.UnimplementedFleetHandler
+}
+
+func (fullFleet) Hosts(context.Context, *connect.Request[apiv1.HostsRequest]) (*connect.Response[apiv1.HostsResponse], error) {
+	alarms := []*apiv1.Alarm{{Code: "disk-full", Message: "0 MiB free"}, {Code: "certificate-ends", Subject: "/other"}}
+	return connect.NewResponse(&apiv1.HostsResponse{Hosts: []*apiv1.Host{{PeerId: "3", Report: &apiv1.HostReport{Alarms: alarms}}}}), nil
+}
+
+// A host that cannot store a write knows nothing of it, so only its alarms say why.
+func TestFailedWaitShowsTheAlarmOfAHostThatLacksTheWrite(t *testing.T) {
+	_, handler := apiv1connect.NewFleetHandler(fullFleet{})
+	var stderr strings.Builder
+	w, err := (&cli{socket: serveAt(t, handler), stderr: &stderr}).newWriter(t.Context(), writeOptions{wait: "all", stage: "mirrored"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{{Name: "web3", PeerId: "3", Paths: 1}}}, "")
+	if got := strings.Join(strings.Fields(stderr.String()), " "); err == nil || !strings.HasSuffix(got, "web3 no no no disk-full: 0 MiB free") {
+		t.Errorf("%v: %s", err, got)
+	}
 }
