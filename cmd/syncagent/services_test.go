@@ -1,14 +1,20 @@
 package main
 
 import (
+	"context"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
+	"connectrpc.com/connect"
 	"github.com/spf13/pflag"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
 )
 
 // TestServiceHasTheFlags holds that a service gets the flags of its command, as the variables in its file set them.
@@ -78,5 +84,63 @@ func TestServiceNeedsAnUnclaimedTarget(t *testing.T) {
 		if (err != nil) != tc.refused {
 			t.Errorf("%+v: %v", tc, err)
 		}
+	}
+}
+
+// mirroringAgent reports one mirror as soon as a service has a file, as if systemd had started it.
+type mirroringAgent struct {
+	apiv1connect.UnimplementedAgentHandler
+	dir string
+}
+
+func (a mirroringAgent) Status(context.Context, *connect.Request[apiv1.StatusRequest]) (*connect.Response[apiv1.StatusResponse], error) {
+	r := &apiv1.StatusResponse{}
+	if len(present(filepath.Join(serviceFiles, "mirror-first.env"))) > 0 {
+		r.Mirrors = []*apiv1.Mirror{{Dir: a.dir, Prefix: "/a", Mode: "pull", State: "ok", Files: 1}}
+	}
+	return connect.NewResponse(r), nil
+}
+
+// oneValue has a history only for /b/key, which makes that path a single file.
+type oneValue struct{ *fakeAgent }
+
+func (oneValue) History(_ context.Context, r *connect.Request[apiv1.HistoryRequest]) (*connect.Response[apiv1.HistoryResponse], error) {
+	if r.Msg.GetPath() != "/b/key" {
+		return nil, apiError(connect.CodeNotFound, "not_found", "not found")
+	}
+	return connect.NewResponse(&apiv1.HistoryResponse{Entries: []*apiv1.Entry{{}}}), nil
+}
+
+func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
+	oldFiles, oldHidden := serviceFiles, hiddenDirs
+	t.Cleanup(func() { serviceFiles, hiddenDirs = oldFiles, oldHidden })
+	serviceFiles, hiddenDirs = t.TempDir(), regexp.MustCompile(`^$`)
+	dir, bin := t.TempDir(), t.TempDir()
+	if err := os.Symlink("/bin/true", filepath.Join(bin, "systemctl")); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", bin)
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	mux := http.NewServeMux()
+	mux.Handle(apiv1connect.NewKVHandler(oneValue{newFakeAgent()}))
+	mux.Handle(apiv1connect.NewAgentHandler(mirroringAgent{dir: dir}))
+	socket := serveAt(t, mux)
+	for _, step := range []struct{ args, says string }{
+		{"/a DIR --service first", "is up to date"},
+		{"/a DIR --service first", "is up to date"},
+		{"/a DIR --service first --file-mode 0600", "is up to date"},
+		{"/b DIR --service second", "already has a mirror"},
+		{"/b/key DIR/key --service second", "already has a mirror"},
+	} {
+		var stderr strings.Builder
+		args := strings.Fields("mirror --socket " + socket + " " + strings.Replace(step.args, "DIR", dir, 1))
+		run(t.Context(), args, strings.NewReader(""), io.Discard, &stderr)
+		if !strings.Contains(stderr.String(), step.says) {
+			t.Errorf("%s: %s", step.args, &stderr)
+		}
+	}
+	text, err := os.ReadFile(filepath.Join(serviceFiles, "mirror-first.env"))
+	if err != nil || !strings.Contains(string(text), "600") || len(present(filepath.Join(serviceFiles, "mirror-second.env"))) > 0 {
+		t.Errorf("want only the first service, with its new mode: %s, %v", text, err)
 	}
 }

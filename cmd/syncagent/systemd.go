@@ -31,8 +31,8 @@ type service struct {
 	from, to   string // the arguments
 }
 
-// serviceFiles is where the units look for their files.
-const serviceFiles = "/etc/syncagent"
+// serviceFiles is where the units look for their files. Tests change it.
+var serviceFiles = "/etc/syncagent"
 
 // serviceArguments are the variables for the arguments, by kind.
 var serviceArguments = map[string][2]string{"mirror": {"PREFIX", "DIR"}, "render": {"TEMPLATE", "FILE"}}
