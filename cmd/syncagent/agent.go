@@ -23,7 +23,10 @@ var _ = command("", "setup", (*cli).runAgent, func(_ *cli, cmd *cobra.Command, o
 
 Under systemd, use Type=notify and WatchdogSec: the agent reports when it is ready and that
 it is alive. For other supervisors, --ready-fd N writes a line to file descriptor N when it
-is ready. SIGHUP reloads the configuration, like syncagent reload.`
+is ready. SIGHUP reloads the configuration, like syncagent reload.
+
+On a host with systemd, root cannot run the agent while data_dir belongs to the user
+syncagent: the service could not open the files afterwards.`
 	cmd.Flags().IntVar(&o.readyFD, "ready-fd", -1, "write a line to file descriptor `N` when ready")
 })
 
@@ -34,6 +37,9 @@ func (c *cli) runAgent(ctx context.Context, _ []string, o agentOptions) error {
 	}
 	cfg, err := load()
 	if err != nil {
+		return err
+	}
+	if err := agentService.refuseRoot(cfg.DataDir); err != nil {
 		return err
 	}
 	log, levels, err := agent.NewLogger(c.stderr, cfg.Log)

@@ -19,7 +19,10 @@ triggers_dir. Run it as a user who can read these files. The agent itself skips 
 trigger files and raises an alarm.
 
 Missing files and addresses of the API are reported on standard error. They are not errors:
-the agent starts without that part.`
+the agent starts without that part.
+
+Run as root on a host with the service, it also checks that the user syncagent can read the
+files. An unreadable configuration or trigger is an error; other files count as missing.`
 })
 
 func (c *cli) runConfigCheck(_ context.Context, _ []string, _ none) error {
@@ -32,6 +35,10 @@ func (c *cli) runConfigCheck(_ context.Context, _ []string, _ none) error {
 	if err != nil {
 		return err
 	}
+	unreadable, err := agentService.unreadable(&cfg)
+	if err != nil {
+		return err
+	}
 	c.show(map[string]any{"file": cfg.File, "ok": true}, func() {
 		c.confirmed("%s: ok", cfg.File)
 		if cfg.Network == "" {
@@ -40,7 +47,7 @@ func (c *cli) runConfigCheck(_ context.Context, _ []string, _ none) error {
 		for _, stray := range ineffectiveVariables() {
 			c.note("%s", stray)
 		}
-		for _, part := range cfg.MissingParts() {
+		for _, part := range append(cfg.MissingParts(), unreadable...) {
 			c.note("closed until this is fixed: %s", part)
 		}
 	})

@@ -20,6 +20,8 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+
+	"syncagent/agent/config"
 )
 
 func main() {
@@ -50,8 +52,12 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	if e.Code == "usage" && e.Hint == "" {
 		e = e.WithHint("see `%s --help`", cmd.CommandPath())
 	}
-	if file := c.configFile; file != "" && c.socket == "" && c.server.Address == "" {
-		e.Hint = strings.Replace(e.Hint, "syncagent agent (systemctl start syncagent)", "syncagent agent --config "+file, 1)
+	const eitherStart = "syncagent agent (systemctl start syncagent)"
+	switch file := c.configFile; {
+	case agentService.reads(config.Find(file)):
+		e.Hint = strings.Replace(e.Hint, eitherStart, "systemctl start syncagent", 1)
+	case file != "" && c.socket == "" && c.server.Address == "":
+		e.Hint = strings.Replace(e.Hint, eitherStart, "syncagent agent --config "+file, 1)
 	}
 	hosts, _ := errors.AsType[hostProgressError](err)
 	printError(stderr, e, hosts, c.wantsJSON(args))

@@ -118,13 +118,10 @@ func (l layout) flag() string {
 	return " --config " + l.file
 }
 
-// serviceUnit is there if a package installed the service.
-const serviceUnit = "/usr/lib/systemd/system/syncagent.service"
-
 // startCommand returns what starts the agent with this configuration. The service has a user of its own, which could not open the
 // files of an agent that root runs by hand.
 func startCommand(file, flag string) string {
-	if _, err := os.Stat(serviceUnit); err == nil && file == config.SystemFile {
+	if agentService.reads(file) {
 		return "systemctl enable --now syncagent"
 	}
 	return "syncagent agent" + flag

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"syncagent/agent/api"
+	"syncagent/agent/config"
+)
+
+// The service runs the agent as a user of its own, while operators work as root. Root can read files that this user cannot, and
+// creates files that this user cannot open.
+
+// systemService describes the service of a host. Tests describe another one.
+type systemService struct {
+	user    string
+	config  string // the file that it reads
+	unit    string // exists if a package installed the service
+	systemd string // exists if systemd runs, which it does not in a container
+}
+
+var agentService = systemService{"syncagent", config.SystemFile, "/usr/lib/systemd/system/syncagent.service", "/run/systemd/system"}
+
+// reads reports whether the service is installed and reads this configuration file.
+func (s systemService) reads(file string) bool {
+	return file == s.config && len(present(s.unit)) > 0
+}
+
+// owner returns the service's user if the caller is root and dataDir belongs to that user; otherwise nil.
+func (s systemService) owner(dataDir string) *user.User {
+	u := s.otherUser()
+	info, err := os.Stat(dataDir)
+	if u == nil || err != nil || u.Uid != fmt.Sprint(info.Sys().(*syscall.Stat_t).Uid) {
+		return nil
+	}
+	return u
+}
+
+// otherUser returns the service's user if the caller is root and the host can run services; otherwise nil.
+func (s systemService) otherUser() *user.User {
+	u, err := user.Lookup(s.user)
+	if err != nil || os.Geteuid() != 0 || len(present(s.systemd)) == 0 {
+		return nil
+	}
+	return u
+}
+
+// refuseRoot returns an error if root is about to run an agent in the service's data directory.
+func (s systemService) refuseRoot(dataDir string) error {
+	if s.owner(dataDir) == nil {
+		return nil
+	}
+	return api.Errorf(api.CodePrecondition, "data_dir %s belongs to the user %s, who could not open the files of an agent that runs as root", dataDir, s.user).
+		WithHint("start the service: systemctl start syncagent; journalctl -fu syncagent shows its log\n"+
+			"to run the agent as root from now on: chown -R root: %s", dataDir)
+}
+
+// unreadable looks for files of a configuration that root can read and the service cannot. The error lists the configuration itself
+// and triggers. Closed lists the other files: the agent starts without the parts that need them.
+func (s systemService) unreadable(cfg *config.Config) (closed []string, err error) {
+	u := s.owner(cfg.DataDir)
+	if u == nil && s.reads(cfg.File) && len(present(filepath.Join(cfg.DataDir, "store"))) == 0 {
+		u = s.otherUser() // systemd gives it data_dir at the first start
+	}
+	if u == nil {
+		return nil, nil
+	}
+	files := [][2]string{{"api.token_file", cfg.API.TokenFile}}
+	if tls := cfg.API.TLS; tls.Listen != "" {
+		files = append(files, [][2]string{{"api.tls.cert", tls.Cert}, {"api.tls.key", tls.Key}, {"api.tls.client_ca", tls.ClientCA}}...)
+	}
+	for i, t := range cfg.Templates {
+		if !t.FromStore {
+			files = append(files, [2]string{fmt.Sprintf("templates[%d].source", i), t.Source})
+		}
+	}
+	denied := func(file string) bool {
+		f, err := os.OpenFile(file, os.O_RDONLY|unix.O_NONBLOCK, 0) // it may be a pipe
+		if err == nil {
+			_ = f.Close()
+		}
+		return errors.Is(err, fs.ErrPermission)
+	}
+	err = withFileRights(u, func() error {
+		for _, f := range files {
+			if denied(f[1]) {
+				closed = append(closed, fmt.Sprintf("%s: the user %s cannot read %s", f[0], s.user, f[1]))
+			}
+		}
+		err := cfg.CheckTriggerFiles()
+		if cfg.File == s.config && denied(cfg.File) { // any other file may be a draft in a private directory, as with Ansible
+			err = errors.Join(fmt.Errorf("%s: permission denied", cfg.File), err)
+		}
+		if err != nil {
+			return api.Errorf(api.CodeBadConfig, "as the user %s, who runs the agent: %v", s.user, err).
+				WithHint("let that user read the file and enter the directories above it: chgrp %s FILE; chmod g+r FILE", s.user)
+		}
+		return nil
+	})
+	return closed, err
+}
+
+// withFileRights calls fn in a thread that has a user's rights to files, so that the kernel judges modes, groups and ACLs. If the
+// caller may not take these rights, fn is not called.
+func withFileRights(u *user.User, fn func() error) error {
+	names, _ := u.GroupIds() // without them the primary group counts
+	var ids []int
+	for _, text := range append([]string{u.Uid, u.Gid}, names...) {
+		id, err := strconv.Atoi(text)
+		if err != nil {
+			return err
+		}
+		ids = append(ids, id)
+	}
+	result := make(chan error, 1)
+	go func() {
+		defer close(result)
+		runtime.LockOSThread() // never unlocked, so the thread ends with the goroutine
+		if errors.Join(unix.Setgroups(ids[1:]), unix.Setfsgid(ids[1]), unix.Setfsuid(ids[0])) == nil {
+			result <- fn()
+		}
+	}()
+	return <-result
+}

@@ -1,0 +1,92 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"syncagent/configs/usertext"
+)
+
+// packagedHost makes a directory look like a host whose service runs as the user nobody. It returns the directory.
+func packagedHost(t *testing.T, settings string) string {
+	t.Helper()
+	uid, err := usertext.User("nobody")
+	if err != nil || os.Geteuid() != 0 {
+		t.Skip("this needs root, and the user nobody")
+	}
+	dir, old := t.TempDir(), agentService
+	t.Cleanup(func() { agentService = old })
+	agentService = systemService{user: "nobody", config: filepath.Join(dir, "syncagent.yaml"), unit: dir, systemd: dir}
+	data := filepath.Join(dir, "data")
+	if err := errors.Join(
+		os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755), os.Mkdir(data, 0o700), os.Chown(data, uid, -1),
+		os.WriteFile(agentService.config, []byte("data_dir: data\n"+settings), 0o644), os.Chmod(agentService.config, 0o644),
+	); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// onHost runs a command with the service's configuration.
+func onHost(ctx context.Context, args ...string) (code int, stderr string) {
+	var out bytes.Buffer
+	code = run(ctx, append(args, "--config", agentService.config), strings.NewReader(""), io.Discard, &out)
+	return code, out.String()
+}
+
+func TestRootRunsNoAgentInTheDataOfTheService(t *testing.T) {
+	for name, change := range map[string]func(data string) error{
+		"service":      func(string) error { return nil },
+		"root's data":  func(data string) error { return os.Chown(data, 0, 0) },
+		"other's data": func(data string) error { return os.Chown(data, 1234, 0) },
+		"container":    func(data string) error { agentService.systemd = data + "/none"; return nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			if err := change(filepath.Join(packagedHost(t, ""), "data")); err != nil {
+				t.Fatal(err)
+			}
+			want := "belongs to no network yet" // the next check
+			if name == "service" {
+				want = "systemctl start syncagent"
+			}
+			if _, got := onHost(t.Context(), "agent"); !strings.Contains(got, want) {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		})
+	}
+}
+
+func TestHintNamesTheService(t *testing.T) {
+	packagedHost(t, "api: {socket: agent.sock}")
+	if _, got := onHost(t.Context(), "status"); !strings.Contains(got, "start it with systemctl start syncagent,") {
+		t.Error(got)
+	}
+}
+
+func TestConfigCheckReadsAsTheService(t *testing.T) {
+	for file, want := range map[string]int{"syncagent.yaml": exitUsage, "triggers": exitUsage, "triggers/t.json": exitUsage, "token": exitOK, "tmpl": exitOK} {
+		t.Run(file, func(t *testing.T) {
+			dir := packagedHost(t, "api: {token_file: token}\nmirrors: [{prefix: /a, dir: out/a, triggers_dir: triggers}]\ntemplates: [{source: tmpl, destination: out/b}]")
+			t.Chdir(dir)
+			err := errors.Join(os.Mkdir("triggers", 0o755), os.Chmod("triggers", 0o755))
+			for name, text := range map[string]string{"triggers/t.json": `{"path": "/a", "command": "true"}`, "token": strings.Repeat("x", 32), "tmpl": "x"} {
+				err = errors.Join(err, os.WriteFile(name, []byte(text), 0o644), os.Chmod(name, 0o644))
+			}
+			if code, got := onHost(t.Context(), "config", "check"); err != nil || code != exitOK || strings.Contains(got, "nobody") {
+				t.Fatalf("while all is readable: %v, exit code %d: %s", err, code, got)
+			}
+			if err := os.Chmod(file, 0o700); err != nil {
+				t.Fatal(err)
+			}
+			if code, got := onHost(t.Context(), "config", "check"); code != want || !strings.Contains(got, "user nobody") || !strings.Contains(got, file) {
+				t.Errorf("exit code %d, want %d: %s", code, want, got)
+			}
+		})
+	}
+}
