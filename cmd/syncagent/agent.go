@@ -25,7 +25,7 @@ Under systemd, use Type=notify and WatchdogSec: the agent reports when it is rea
 it is alive. For other supervisors, --ready-fd N writes a line to file descriptor N when it
 is ready. SIGHUP reloads the configuration, like syncagent reload.
 
-On a host with systemd, root cannot run the agent while data_dir belongs to the user
+On a host with systemd, root cannot run the agent on a store that belongs to the user
 syncagent: the service could not open the files afterwards.`
 	cmd.Flags().IntVar(&o.readyFD, "ready-fd", -1, "write a line to file descriptor `N` when ready")
 })

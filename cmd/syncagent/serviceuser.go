@@ -8,6 +8,7 @@ import (
 	"os/user"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"syscall"
 
@@ -54,9 +55,15 @@ func (s systemService) otherUser() *user.User {
 	return u
 }
 
-// refuseRoot returns an error if root is about to run an agent in the service's data directory.
+// refuseRoot returns an error if root is about to run an agent in the service's data directory for the first time. A host that
+// runs its agent as root already continues to do so.
 func (s systemService) refuseRoot(dataDir string) error {
-	if s.owner(dataDir) == nil {
+	files, _ := os.ReadDir(filepath.Join(dataDir, "store")) // there may be no store yet
+	ranAsRoot := slices.ContainsFunc(files, func(f fs.DirEntry) bool {
+		info, err := f.Info()
+		return err == nil && info.Sys().(*syscall.Stat_t).Uid == 0
+	})
+	if ranAsRoot || s.owner(dataDir) == nil {
 		return nil
 	}
 	return api.Errorf(api.CodePrecondition, "data_dir %s belongs to the user %s, who could not open the files of an agent that runs as root", dataDir, s.user).

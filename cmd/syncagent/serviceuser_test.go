@@ -45,7 +45,10 @@ func TestRootRunsNoAgentInTheDataOfTheService(t *testing.T) {
 		"service":      func(string) error { return nil },
 		"root's data":  func(data string) error { return os.Chown(data, 0, 0) },
 		"other's data": func(data string) error { return os.Chown(data, 1234, 0) },
-		"container":    func(data string) error { agentService.systemd = data + "/none"; return nil },
+		"root ran it before": func(data string) error {
+			return errors.Join(os.Mkdir(data+"/store", 0o700), os.WriteFile(data+"/store/000001.sst", nil, 0o600))
+		},
+		"container": func(data string) error { agentService.systemd = data + "/none"; return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := change(filepath.Join(packagedHost(t, ""), "data")); err != nil {
