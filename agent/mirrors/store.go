@@ -99,7 +99,7 @@ func (s Store) Fetch(ctx context.Context, versions map[string]record.Version, fn
 				return nil
 			case !v.IsZero() && (code == api.CodeBadRequest || code == api.CodeDenied):
 				return nil // it has expired, or the caller may read no history
-			case code == api.CodeCorrupt:
+			case code == api.CodeCorrupt || code == api.CodeInternal:
 				return fn(mirror.File{Path: path}, mirror.Unreadable{Err: err}) // the other paths can be read
 			case err != nil:
 				return err

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -25,12 +27,17 @@ import (
 // no policy.
 func ownStore(t *testing.T, rules string) (Store, *crdtstore.Store) {
 	t.Helper()
+	return ownStoreIn(t, t.TempDir(), rules)
+}
+
+func ownStoreIn(t *testing.T, dir, rules string) (Store, *crdtstore.Store) {
+	t.Helper()
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	network, self := record.NetworkID{1}, record.KeyOf(key)
-	store, err := crdtstore.Open(crdtstore.Options{Dir: t.TempDir(), Network: network, Key: key, Admins: []record.PublicKey{self}, Log: quiet()})
+	store, err := crdtstore.Open(crdtstore.Options{Dir: dir, Network: network, Key: key, Admins: []record.PublicKey{self}, Log: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,5 +188,37 @@ func TestWriteReturnsTheErrorsOfASink(t *testing.T) {
 		if !errors.Is(err, want) || errors.Is(err, unread) && errors.Is(err, mirror.ErrRefused) {
 			t.Errorf("%s: Write = %v, want %v", edit.Path, err, want)
 		}
+	}
+}
+
+// A mirror that has seen nothing at a path must not delete what another host has written there since.
+func TestDeleteOfNothingLeavesANewValue(t *testing.T) {
+	s, store := ownStore(t, "me / rw")
+	write(t, store, crdtstore.Op{Path: "/p/a", Value: []byte("new")})
+	if _, err := s.Write(t.Context(), []mirror.Edit{{Path: "/p/a", Delete: true}}); !errors.Is(err, mirror.ErrConflict) {
+		t.Errorf("Write = %v", err)
+	}
+}
+
+func TestUnreadableValueHoldsUpNoOther(t *testing.T) {
+	dir := t.TempDir()
+	s, store := ownStoreIn(t, dir, "me / rw")
+	write(t, store, crdtstore.Op{Path: "/p/in-a-file", Value: make([]byte, 100<<10)})
+	write(t, store, crdtstore.Op{Path: "/p/in-a-row", Value: []byte("1")})
+	files, err := filepath.Glob(filepath.Join(dir, "chunks", "*", "*"))
+	if err != nil || len(files) != 1 {
+		t.Fatal(files, err)
+	}
+	if err := errors.Join(os.Remove(files[0]), os.Mkdir(files[0], 0o700)); err != nil { // not even root can read that
+		t.Fatal(err)
+	}
+	readable := map[string]bool{}
+	err = s.Fetch(t.Context(), map[string]record.Version{"/p/in-a-file": {}, "/p/in-a-row": {}}, func(f mirror.File, r io.Reader) error {
+		_, err := io.ReadAll(r)
+		readable[f.Path] = err == nil
+		return nil
+	})
+	if err != nil || !maps.Equal(readable, map[string]bool{"/p/in-a-file": false, "/p/in-a-row": true}) {
+		t.Errorf("%v, %v", readable, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
 )
 
 // Direct makes calls of the service KV inside the agent, for its own mirrors. Methods are those of the same name in package client.
@@ -51,11 +52,17 @@ func (d *Direct) Known(ctx context.Context, versions []*apiv1.KnownRequest_Versi
 	return d.kv.known(ctx, d.kv.store.Policy(), versions)
 }
 
-// Write makes one atomic write. Content is nil, or the value of the only op.
+// Write makes one atomic write. Content is nil, or the value of the only op. A delete without if_version requires that the path
+// shows nothing, which the API cannot say: a mirror deletes only what it has seen.
 func (d *Direct) Write(ctx context.Context, messages []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error) {
 	ops, err := opsOfBatch(&apiv1.BatchRequest{Ops: messages}, time.Now())
 	if err != nil {
 		return nil, err
+	}
+	for i := range ops {
+		if ops[i].Delete && ops[i].IfVersion == nil {
+			ops[i].IfVersion = new(record.Version)
+		}
 	}
 	if content != nil {
 		ops[0].Upload, err = d.kv.store.Upload(ctx, ops[0].Path, content)

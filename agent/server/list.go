@@ -82,13 +82,10 @@ func (b *reading) named(paths []string, values bool, fn func(crdtstore.Item) err
 			return badRequest("path %s is not below %s", path, b.prefix)
 		}
 		item, err := b.Get(path, values)
-		if errors.Is(err, crdtstore.ErrNotFound) || errors.Is(err, crdtstore.ErrCorrupt) {
-			continue
-		}
-		if err == nil {
-			err = fn(item)
-		}
 		if err != nil {
+			continue // a Get of this path says why
+		}
+		if err := fn(item); err != nil {
 			return err
 		}
 	}
