@@ -40,7 +40,7 @@ type (
 	Upload = chunks.Upload
 	// Stats is a reading of the store's counters.
 	Stats = apply.Stats
-	// History is what this agent's own writes weigh on every host.
+	// History is the space that this agent's own writes take on every host.
 	History = compact.History
 	// Clock is where a store gets the time from.
 	Clock = clock.Source

@@ -13,20 +13,20 @@ import (
 	"syncagent/crdtstore/internal/schema"
 )
 
-// tend does the file work that turns leave behind: it removes chunks that nobody needs, and finds the values that have
+// maintainChunks does the file work that turns leave behind: it removes chunks that nobody needs, and finds the values that have
 // become complete.
-func (s *Store) tend() (whole []*apply.ChunkNews, err error) {
+func (s *Store) maintainChunks() (whole []*apply.ChunkNews, err error) {
 	for _, w := range s.loop.Wants.Complete(s.chunks.Has) {
 		whole = append(whole, &apply.ChunkNews{Key: w.PathKey, Version: w.Version})
 	}
 	err = s.chunks.Sweep(s.kv.Sync, s.kv.Views)
-	if s.loop.Healed() && s.unreadable.Load() {
+	if s.loop.Repaired() && s.unreadable.Load() {
 		err = errors.Join(err, s.alarmTorn())
 	}
 	return whole, err
 }
 
-// keepChunks calls tend whenever there is work, until ctx ends.
+// keepChunks calls maintainChunks whenever there is work, until ctx ends.
 func (s *Store) keepChunks(ctx context.Context) {
 	for {
 		select {
@@ -34,9 +34,9 @@ func (s *Store) keepChunks(ctx context.Context) {
 			return
 		case <-s.chunks.Work():
 		}
-		whole, err := s.tend()
+		whole, err := s.maintainChunks()
 		if err != nil {
-			s.log.Error("chunks not tended", "error", err)
+			s.log.Error("files of chunks not maintained", "error", err)
 		}
 		for _, n := range whole {
 			if s.loop.Send(ctx, n) != nil {

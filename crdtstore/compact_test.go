@@ -358,8 +358,8 @@ func TestMarksNeedTheirOrigin(t *testing.T) {
 	}
 }
 
-// TestWeighEndsWithItsCaller: a look through the own chains, which takes seconds in a large store, ends when nobody waits for it.
-func TestWeighEndsWithItsCaller(t *testing.T) {
+// TestMeasureEndsWithItsCaller: a look through the own chains, which takes seconds in a large store, ends when nobody waits for it.
+func TestMeasureEndsWithItsCaller(t *testing.T) {
 	n := newTestNet(t, 1)
 	a := n.start("a", nil)
 	a.apply(n.openPolicy())
@@ -367,7 +367,7 @@ func TestWeighEndsWithItsCaller(t *testing.T) {
 		t.Fatal(err)
 	}
 	for looks, what := range []string{"slot", "write"} {
-		if _, err := a.Weigh(&leaving{t.Context(), looks}); !errors.Is(err, context.Canceled) {
+		if _, err := a.Measure(&leaving{t.Context(), looks}); !errors.Is(err, context.Canceled) {
 			t.Errorf("the caller left before the only %s: %v", what, err)
 		}
 	}

@@ -12,12 +12,14 @@
 //   - A path is a last-writer-wins register. A slot is one version of it: who wrote it and when, and the hash of its entry.
 //   - A write is a transaction: its slots become visible together. Its time is a hybrid logical clock (HLC).
 //   - A block is a log record with some writes, and a chain is the log of one run of an agent. Vector returns the version vector.
+//   - A parcel is a block on its way, with the entries that the receiver may read.
 //   - A mark is a truncation point: the log up to there is replaced by a later one.
 //   - The apply loop is the one goroutine that writes rows. A turn is one pass of it, and one commit.
 //
 // # Packages
 //
-// This package opens the store, reads it, and serves other agents. Its parts lie below internal:
+// This package opens the store (store.go), reads and watches it (read.go, watch.go), answers other agents (serve.go) and checks
+// what they send (ingest.go). Its parts lie below internal:
 //
 //	apply      the apply loop: every change of the rows
 //	view       what a path shows, as a pure function
@@ -40,13 +42,14 @@
 //
 // In the apply loop:
 //
-//  3. turns waits for requests and calls Step (run.go, step.go). Writes that came while the disk synced the ones before are
-//     taken together: group commit.
+//  3. turns waits for requests and calls Step (run.go), and collect takes them (step.go). Writes that came while the disk synced
+//     the ones before are taken together: group commit.
 //  4. put judges one write: the policy, the conditions, and the mode that a path keeps. Its time is above that of every version
 //     that its paths show here (local.go).
-//  5. add puts the slots into the state of their paths (paths.go). Entries lie in the rows of their slots or, if they are
+//  5. add puts the slots into the state of their paths (local.go, paths.go). Entries lie in the rows of their slots or, if they are
 //     64 KiB and more, in the turn's segment (segments.go).
-//  6. publish packs the writes into blocks. MakeBlock signs one, and go-ds-crdt makes it the next of the chain (ownchain.go).
+//  6. publish packs the writes into blocks (local.go). MakeBlock signs one, and go-ds-crdt makes it the next of the chain
+//     (ownchain.go).
 //  7. finish finds out what follows (settle.go): view.Resolve decides what each path shows. Rows for slots, view and change feed
 //     are collected, and the digest of the view follows. Meanwhile the segment is written and synced, if there is one.
 //  8. commit commits all rows at once (step.go). Until then nobody sees any of it, and a crash leaves nothing.

@@ -380,11 +380,11 @@ func (nd *node) fetch(from *node) {
 // fetchChunks asks from for the chunks that nd wants, until it has nothing more to give. It returns their number.
 func (nd *node) fetchChunks(from *node) (n int) {
 	nd.t.Helper()
-	nd.tended()
+	nd.chunksMaintained()
 	for {
 		wants := nd.ChunkWants(from.self, 16)
 		if len(wants) == 0 {
-			nd.tended()
+			nd.chunksMaintained()
 			return n
 		}
 		for _, w := range wants {
@@ -399,10 +399,10 @@ func (nd *node) fetchChunks(from *node) (n int) {
 	}
 }
 
-// tended waits until the file work that is due is done, and the turns have taken what follows from it.
-func (nd *node) tended() {
+// chunksMaintained waits until the file work that is due is done, and the turns have taken what follows from it.
+func (nd *node) chunksMaintained() {
 	nd.t.Helper()
-	whole, err := nd.tend()
+	whole, err := nd.maintainChunks()
 	if err != nil {
 		nd.t.Fatalf("%s: %v", nd.name, err)
 	}
@@ -412,7 +412,7 @@ func (nd *node) tended() {
 	if err := nd.Answered(context.Background(), nd.self, nil, nil); err != nil { // one turn after them
 		nd.t.Fatal(err)
 	}
-	if _, err := nd.tend(); err != nil { // what that turn dropped
+	if _, err := nd.maintainChunks(); err != nil { // what that turn dropped
 		nd.t.Fatal(err)
 	}
 }

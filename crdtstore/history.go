@@ -9,11 +9,11 @@ import (
 	"syncagent/sync/pause"
 )
 
-// historyEvery is how often an agent looks whether its history weighs too much.
+// historyEvery is how often an agent looks whether its history is too large.
 const historyEvery = time.Hour
 
-// endHistory replaces the own chains when enough of them no longer counts, and drops what others replaced, until ctx ends.
-func (s *Store) endHistory(ctx context.Context) {
+// keepCompacted replaces the own chains when enough of them no longer counts, and drops what others replaced, until ctx ends.
+func (s *Store) keepCompacted(ctx context.Context) {
 	for every := time.Minute; ; every = historyEvery {
 		select {
 		case <-ctx.Done():
@@ -40,8 +40,8 @@ func (s *Store) Compact(ctx context.Context) (dropped int64, err error) {
 // History returns what was found last.
 func (s *Store) History() History { return s.compactor.Last() }
 
-// Weigh looks through the own chains, until ctx ends.
-func (s *Store) Weigh(ctx context.Context) (History, error) { return s.compactor.Weigh(ctx) }
+// Measure looks through the own chains, until ctx ends.
+func (s *Store) Measure(ctx context.Context) (History, error) { return s.compactor.Measure(ctx) }
 
 // Met notes which format a member knows.
 func (s *Store) Met(member record.PublicKey, format uint16) { s.compactor.Met(member, format) }

@@ -96,7 +96,7 @@ func TestUploadOverTheLimitLeavesNothing(t *testing.T) {
 	if !errors.Is(err, broken) {
 		t.Errorf("broken off: %v", err)
 	}
-	a.tended()
+	a.chunksMaintained()
 	if n := a.chunkCount(0); n != 0 {
 		t.Errorf("%d chunks are left", n)
 	}
@@ -136,14 +136,14 @@ func TestG5_BatchWithALargeValueIsAllOrNothing(t *testing.T) {
 	if held || err != nil {
 		t.Errorf("b says that it holds the write: %v", err)
 	}
-	b.tended()
+	b.chunksMaintained()
 	wants := b.ChunkWants(a.self, 4)
 	for _, w := range wants {
 		if err := b.TakeChunk(context.Background(), a.self, w, a.ServeChunk(b.self, w)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	b.tended()
+	b.chunksMaintained()
 	if got := b.get("/p/small"); got != "before" {
 		t.Fatalf("with %d chunks of 5 b shows %q", len(wants), got)
 	}
@@ -176,7 +176,7 @@ func TestFetchOfALargeValueResumes(t *testing.T) {
 	value := largeValue(2, 8*record.ChunkSize)
 	a.putLarge("/p/large", value)
 	b.pull(a)
-	b.tended()
+	b.chunksMaintained()
 	for _, w := range b.ChunkWants(a.self, 5) {
 		if err := b.TakeChunk(context.Background(), a.self, w, a.ServeChunk(b.self, w)); err != nil {
 			t.Fatal(err)
@@ -214,7 +214,7 @@ func TestChunksAreShared(t *testing.T) {
 	n.clock.advance(8 * 24 * time.Hour)
 	a.putLarge("/p/one", common+"3")
 	for range 3 {
-		a.tended()
+		a.chunksMaintained()
 	}
 	if got := a.chunkCount(5 + 6); got != 5+6 || a.get("/p/one") != common+"3" {
 		t.Errorf("%d chunks, those of two versions of one path and of the other path are 11", got)
@@ -226,7 +226,7 @@ func TestChunksAreShared(t *testing.T) {
 	a.put("/p/one", "small")
 	a.put("/p/two", "small")
 	for range 3 {
-		a.tended()
+		a.chunksMaintained()
 	}
 	if got := a.chunkCount(0); got != 0 {
 		t.Errorf("%d chunks are left that nobody needs", got)
@@ -250,7 +250,7 @@ func TestG7_NamingAChunkGivesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.pull(c)
-	a.tended()
+	a.chunksMaintained()
 	want := record.ChunkWant{PathKey: n.id.PathKey("/open/y"), Version: mustShow(t, c, "/open/y"), Chunk: u.List.Chunks[0]}
 	if got := a.ServeChunk(c.self, want); got.Status != record.NotHere {
 		t.Errorf("c got status %d", got.Status)
@@ -295,7 +295,7 @@ func TestG7_LargeValueStaysWhereItMayBeRead(t *testing.T) {
 		}
 	}
 	b.apply(n.policy(names, "a / rw", "b /open read", "c /open rw", "* peer"))
-	b.tended()
+	b.chunksMaintained()
 	if b.disk.has(needle) || b.get("/secret/x") != "-" {
 		t.Error("b still has what it may no longer read")
 	}
@@ -341,7 +341,7 @@ func TestLostChunkIsFetchedAgain(t *testing.T) {
 			t.Errorf("%s: no alarm", harm)
 		}
 		b.send(&apply.ChunkNews{Key: ref.Path, Version: item.Version}) // noted when the value was complete, and late
-		b.tended()
+		b.chunksMaintained()
 		if got := b.fetchChunks(a); got != 1 || b.get("/p/x") != value {
 			t.Errorf("%s: %d chunks were fetched again", harm, got)
 		}
@@ -366,14 +366,14 @@ func TestLargeValueExpires(t *testing.T) {
 	}
 	u.Close()
 	b.pull(a)
-	b.tended()
+	b.chunksMaintained()
 	if b.get("/p/x") != "older" {
 		t.Errorf("b shows %q", b.get("/p/x"))
 	}
 	n.clock.advance(2 * time.Minute)
 	for _, x := range []*node{a, b} {
 		x.put("/p/tick", "x")
-		x.tended()
+		x.chunksMaintained()
 		if x.get("/p/x") != "-" || x.chunkCount(0) != 0 || x.Stats().Missing != 0 {
 			t.Errorf("%s shows %.20q, has %d chunks, wants %d", x.name, x.get("/p/x"), x.chunkCount(0), x.Stats().Missing)
 		}
@@ -483,7 +483,7 @@ func TestRelayOfALargeValueNeedsItsChunks(t *testing.T) {
 		t.Fatal(err)
 	}
 	u.Close()
-	a.tended()
+	a.chunksMaintained()
 	if got := a.get("/p/x"); !bytes.Equal([]byte(got), []byte(largeValue(11, 2*record.ChunkSize))) {
 		t.Errorf("it shows %d bytes", len(got))
 	}

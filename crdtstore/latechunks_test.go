@@ -40,7 +40,7 @@ func TestChunksThatArriveDuringTheCommitStay(t *testing.T) {
 		if !started.Load() || b.loop.Wants.Len() == 0 || came > 0 {
 			return
 		}
-		if _, err := b.tend(); err != nil {
+		if _, err := b.maintainChunks(); err != nil {
 			t.Error(err)
 		}
 		for _, w := range b.ChunkWants(a.self, 16) {
@@ -49,14 +49,14 @@ func TestChunksThatArriveDuringTheCommitStay(t *testing.T) {
 			}
 			came++
 		}
-		if _, err := b.tend(); err != nil {
+		if _, err := b.maintainChunks(); err != nil {
 			t.Error(err)
 		}
 	}}
 	b = n.run("b", o)
 	started.Store(true)
 	b.pull(a)
-	b.tended()
+	b.chunksMaintained()
 	if came != 3 {
 		t.Fatalf("%d chunks came before the commit had ended, want 3", came)
 	}
@@ -99,8 +99,8 @@ func TestAskedForAChunkThatIsOnItsWay(t *testing.T) {
 	value := largeValue(1, 3*record.ChunkSize)
 	a.putLarge("/p/x", value)
 	meet(a, b, c)
-	b.tended()
-	c.tended()
+	b.chunksMaintained()
+	c.chunksMaintained()
 	wants := c.ChunkWants(b.self, 16)
 	for _, w := range wants {
 		if got := b.ServeChunk(c.self, w); got.Status != record.NotHere {
@@ -138,9 +138,9 @@ func TestUploadBringsWhatAFetchLacks(t *testing.T) {
 	value := largeValue(1, 3*record.ChunkSize)
 	a.putLarge("/p/x", value)
 	b.pull(a)
-	b.tended()
+	b.chunksMaintained()
 	b.upload("/p/x", value).Close()
-	b.tended()
+	b.chunksMaintained()
 	if got := b.get("/p/x"); got != value {
 		t.Errorf("b shows %.20q", got)
 	}
@@ -158,13 +158,13 @@ func TestUploadOfAChunkThatIsJustDropped(t *testing.T) {
 	}
 	n.clock.advance(8 * 24 * time.Hour)
 	a.put("/p/x", "something")
-	a.tended()
-	a.tended()
+	a.chunksMaintained()
+	a.chunksMaintained()
 	if _, err := a.Write(context.Background(), []Op{{Path: "/p/x", Upload: u}}); err != nil {
 		t.Fatal(err)
 	}
 	u.Close()
-	a.tended()
+	a.chunksMaintained()
 	if a.get("/p/x") != value {
 		t.Error("the value is not what it was")
 	}
@@ -184,7 +184,7 @@ func TestOldValueOnItsWayIsNotLost(t *testing.T) {
 	a.putLarge("/p/x", value, "/p/y", "small")
 	n.clock.advance(view.Horizon + time.Hour)
 	b.pull(a)
-	b.tended()
+	b.chunksMaintained()
 	waits := func(when string) {
 		t.Helper()
 		n.clock.advance(50 * time.Second)
@@ -237,7 +237,7 @@ func TestChunksOutliveTheStore(t *testing.T) {
 	}
 	a = n.startOn("a", nil, dir)
 	a.pull(b)
-	a.tended()
+	a.chunksMaintained()
 	if got := a.get("/p/x"); got != value {
 		t.Errorf("a shows %.20q", got)
 	}

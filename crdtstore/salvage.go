@@ -159,7 +159,8 @@ func (s *Store) takeOver(old salvaged) error {
 			}
 		}
 		r.Parcels = append(r.Parcels, p)
-		if size += p.Bytes; size >= restoreBatch {
+		size += p.Bytes
+		if size >= restoreBatch {
 			s.loop.Add(r)
 			if err := s.loop.CatchUp(); err != nil {
 				return fmt.Errorf("take over what was saved: %w", err)

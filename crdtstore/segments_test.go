@@ -217,7 +217,7 @@ func TestG7_CompactionLeavesNoByteOfWhatIsWithdrawn(t *testing.T) {
 	if err := b.loop.CatchUp(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.tend(); err != nil {
+	if _, err := b.maintainChunks(); err != nil {
 		t.Fatal(err)
 	}
 	if files.has(manyValue("/secret", 7)) {

@@ -33,14 +33,14 @@ func (n *simNode) upload(ops []Op) bool {
 	return true
 }
 
-// tend does the file work that a turn left behind. False: the power failed.
-func (n *simNode) tend() bool {
+// maintainChunks does the file work that a turn left behind. False: the power failed.
+func (n *simNode) maintainChunks() bool {
 	select {
 	case <-n.store.chunks.Work():
 	default:
 		return true
 	}
-	whole, err := n.store.tend()
+	whole, err := n.store.maintainChunks()
 	if errors.Is(err, errPower) {
 		return false
 	}

@@ -180,7 +180,7 @@ func (n *simNode) drive() {
 			return
 		}
 		n.check()
-		if !n.tend() {
+		if !n.maintainChunks() {
 			n.crash()
 			return
 		}

@@ -381,7 +381,7 @@ func TestEveryStateOfTheLastDaysIsKept(t *testing.T) {
 		}
 	}
 	n.clock.advance(view.Horizon - time.Duration(minutes/2)*time.Minute)
-	a.tended()
+	a.chunksMaintained()
 	if values := held(a); len(values) > minutes/2+2 || values[fmt.Sprint(minutes-1)] != 1 {
 		t.Errorf("%d versions are held, of %d minutes within the horizon", len(values), minutes/2)
 	}

@@ -13,7 +13,7 @@ func (nd *node) verified(lost int) {
 	if got, err := nd.verifyChunks(context.Background()); got != lost || err != nil {
 		nd.t.Errorf("%s: it finds %d lost chunks, want %d: %v", nd.name, got, lost, err)
 	}
-	nd.tended()
+	nd.chunksMaintained()
 }
 
 // TestVerifyFindsDamagedChunks holds that a chunk which rots unread is found and fetched again, and that a value which

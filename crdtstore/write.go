@@ -108,3 +108,11 @@ func (s *Store) ModesOf(paths []string) ([]uint16, error) {
 	}
 	return modes, nil
 }
+
+// RequestScrub makes the next start rewrite the store, so that its files hold nothing that was deleted.
+func (s *Store) RequestScrub() error {
+	if err := s.loop.RunTask(context.Background(), (*apply.Turn).RequestScrub); err != nil {
+		return err
+	}
+	return s.loop.Sync()
+}

@@ -21,8 +21,8 @@ import (
 // question to such a member goes over one that both are connected to, the relay, or over several.
 //
 // Asker and member make a secure connection with the keys of their identities through a stream of the relay. So the relay learns
-// who asks whom and how much, and can neither read nor forge anything. At the member the asker is a guest: it may ask questions,
-// with the rights that it has everywhere, and replicates nothing.
+// who asks whom and how much, and can neither read nor forge anything. The member lets such an asker ask questions,
+// with the rights that it has everywhere, and replicates nothing with it.
 //
 // Who can be a relay is asked when somebody wants to know, and costs nothing otherwise.
 const (
@@ -34,8 +34,8 @@ const (
 	searchAgain = 3 * time.Second // so long who was not found is away
 )
 
-// forGuests are the frames that a guest may send.
-var forGuests = []byte{framePing, frameProgress, frameReport, frameCompare, frameNear, frameRelay}
+// forRelayed are the frames that a member may send through a relay.
+var forRelayed = []byte{framePing, frameProgress, frameReport, frameCompare, frameNear, frameRelay}
 
 // reach returns the session of a member. If this agent is not connected to it, that is one for questions only.
 func (n *Node) reach(ctx context.Context, member record.PublicKey) (*session, error) {
@@ -165,7 +165,7 @@ func (n *Node) serveRelay(ctx context.Context, s *session, f *frames, payload []
 			return err
 		}
 		defer func() { done(err) }()
-		err = out.write(frameGuest)
+		err = out.write(frameRelayed)
 		if err != nil {
 			return err
 		}
@@ -202,8 +202,8 @@ func (c charged) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// serveGuest answers the questions of a member that come over another one.
-func (n *Node) serveGuest(ctx context.Context, f *frames) error {
+// serveRelayed answers the questions of a member that come over another one.
+func (n *Node) serveRelayed(ctx context.Context, f *frames) error {
 	secured, cancel := context.WithTimeout(ctx, limits.Hello)
 	defer cancel()
 	c, err := n.relayed.SecureInbound(secured, &rawConn{f}, "")
@@ -216,11 +216,11 @@ func (n *Node) serveGuest(ctx context.Context, f *frames) error {
 	}
 	used := n.limits.Of(c.RemotePeer())
 	if !used.OpenStream() {
-		return errors.New("the guest has too many streams")
+		return errors.New("the relayed member has too many streams")
 	}
 	defer used.CloseStream()
 	s := newSession(key, member)
-	s.guest = true
+	s.relayed = true
 	err = n.accept(ctx, s, newFrames(c, n.chargeFrame(ctx, s)), protoRelay, member, n.serveMember)
 	n.penalize(s, err)
 	return ofAnotherPeer(err)

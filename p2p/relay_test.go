@@ -80,13 +80,13 @@ func TestAwayIsAway(t *testing.T) {
 	eventually(t, func() bool { _, err := hs[0].node.Report(t.Context(), hs[2].self); return err == nil }, "it answers again")
 }
 
-// TestGuestsOnlyAsk: over another member nobody can replicate, and a host that is no member any more gets no answer.
-func TestGuestsOnlyAsk(t *testing.T) {
+// TestRelayedMembersOnlyAsk: over another member nobody can replicate, and a host that is no member any more gets no answer.
+func TestRelayedMembersOnlyAsk(t *testing.T) {
 	hs := chain(t, 3)
 	a, c := hs[0], hs[2]
 	var s *session
 	eventually(t, func() (found bool) { s, _ = a.node.reach(t.Context(), c.self); return s != nil }, "it is found")
-	for _, kind := range []byte{framePull, frameAsk, frameHeads, framePeers, frameDigest, frameGuest} {
+	for _, kind := range []byte{framePull, frameAsk, frameHeads, framePeers, frameDigest, frameRelayed} {
 		if _, err := a.node.ask(t.Context(), s, protoSync, kind, nil); !errors.Is(err, errRefused) {
 			t.Errorf("frame %d: %v", kind, err)
 		}

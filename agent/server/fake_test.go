@@ -423,7 +423,7 @@ func (f *fakeStore) PolicyTaken([32]byte) time.Time { return time.Time{} }
 func (f *fakeStore) RequestScrub() error { return nil }
 
 func (f *fakeStore) History() crdtstore.History { return crdtstore.History{} }
-func (f *fakeStore) Weigh(context.Context) (crdtstore.History, error) {
+func (f *fakeStore) Measure(context.Context) (crdtstore.History, error) {
 	return crdtstore.History{}, nil
 }
 func (f *fakeStore) Compact(ctx context.Context) (dropped int64, err error) {

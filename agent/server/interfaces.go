@@ -38,8 +38,8 @@ type Store interface {
 	Stats() crdtstore.Stats
 	RequestScrub() error
 	History() crdtstore.History
-	// Weigh finds what History returns anew.
-	Weigh(ctx context.Context) (crdtstore.History, error)
+	// Measure finds what History returns anew.
+	Measure(ctx context.Context) (crdtstore.History, error)
 	// Compact returns how many bytes went from this host.
 	Compact(ctx context.Context) (dropped int64, err error)
 	ResetClock(ctx context.Context) (crdtstore.ClockReset, error)

@@ -126,7 +126,7 @@ func (s *service) status() *apiv1.StatusResponse {
 	if p := s.Store.Policy(); p != nil {
 		r.PolicySerial, r.PolicyHash = p.Serial(), hashOf(p)
 	}
-	if h := s.Store.History(); !h.Weighed.IsZero() {
+	if h := s.Store.History(); !h.Measured.IsZero() {
 		r.OwnHistory = ownHistory(h)
 	}
 	r.Mirrors, r.Triggers = s.Mirrors.Status()
@@ -196,7 +196,7 @@ func (l *labels) name(k record.PublicKey) string {
 }
 
 func (s *service) Compact(ctx context.Context, r *connect.Request[apiv1.CompactRequest]) (*connect.Response[apiv1.CompactResponse], error) {
-	h, err := s.Store.Weigh(ctx)
+	h, err := s.Store.Measure(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -211,5 +211,5 @@ func (s *service) Compact(ctx context.Context, r *connect.Request[apiv1.CompactR
 }
 
 func ownHistory(h crdtstore.History) *apiv1.OwnHistory {
-	return &apiv1.OwnHistory{Bytes: h.Bytes, NeededBytes: h.Needed, Stays: h.Stays, Weighed: timestamppb.New(h.Weighed)}
+	return &apiv1.OwnHistory{Bytes: h.Bytes, NeededBytes: h.Needed, Stays: h.Stays, Weighed: timestamppb.New(h.Measured)}
 }

@@ -59,7 +59,7 @@ func (c *cli) runCompact(ctx context.Context, _ []string, o compactOptions) erro
 
 func byteCount(n int64) string { return api.ByteCount(uint64(max(0, n))) }
 
-// historyLine says what the history that this agent wrote weighs, and when it goes.
+// historyLine says how large the history that this agent wrote is, and when it goes.
 func historyLine(h *apiv1.OwnHistory) string {
 	line := byteCount(h.GetBytes()) + " of writes made here, " + byteCount(h.GetNeededBytes()) + " still count"
 	switch {

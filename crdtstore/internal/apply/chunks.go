@@ -56,7 +56,7 @@ func (t *Turn) takeChunks() error {
 				return err
 			}
 		}
-		t.healed = t.healed || s.Torn
+		t.repaired = t.repaired || s.Torn
 		s.Torn, s.Lacking, s.Changed, p.dirty = n.Lost, false, true, true
 		t.size += pathCost(p) + len(s.Data)
 	}
@@ -68,10 +68,10 @@ func (t *Turn) releaseChunks() {
 	for _, refs := range t.unused {
 		t.loop.Chunks.Unuse(refs)
 	}
-	if t.healed {
-		t.loop.healed.Store(true)
+	if t.repaired {
+		t.loop.repaired.Store(true)
 	}
-	if t.loop.Wants.AnyUnseen() || t.healed {
+	if t.loop.Wants.AnyUnseen() || t.repaired {
 		t.loop.Chunks.Notify()
 	}
 }
@@ -81,5 +81,5 @@ func (l *Loop) carriedOver(key record.Tag, ids []record.ID) bool {
 	return l.Carried != nil && !slices.ContainsFunc(ids, func(id record.ID) bool { return !l.Carried[chunks.Ref{Path: key, ID: id}] })
 }
 
-// Healed reports whether a value that had lost chunks got them back since the last call.
-func (l *Loop) Healed() bool { return l.healed.Swap(false) }
+// Repaired reports whether a value that had lost chunks got them back since the last call.
+func (l *Loop) Repaired() bool { return l.repaired.Swap(false) }

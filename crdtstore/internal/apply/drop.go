@@ -14,9 +14,9 @@ import (
 // of those writes: for its history, or because it shows that version until the newer one arrives. Such a block stays until a later
 // sweep.
 
-// doubtfulFor is how long this agent shows a value that its maker no longer publishes, although nothing newer is known. It
+// showReplacedFor is how long this agent shows a value that its maker no longer publishes, although nothing newer is known. It
 // was deleted while this agent was away, for longer than deletes are kept.
-const doubtfulFor = view.Horizon
+const showReplacedFor = view.Horizon
 
 // sweeping is what the apply loop notes while replaced blocks are being dropped.
 type sweeping struct {
@@ -38,14 +38,14 @@ func (t *Turn) BeginSweep(swept map[chain.ID]uint64) map[chain.ID]uint64 {
 	if len(chains) > 0 {
 		t.loop.sweeping.taken = make(map[record.ID]bool)
 	} else {
-		t.loop.doubtful.Store(false)
+		t.loop.showsReplaced.Store(false)
 	}
 	return chains
 }
 
 // EndSweep ends what BeginSweep began.
 func (t *Turn) EndSweep() {
-	t.loop.doubtful.Store(t.loop.sweeping.shown || t.loop.sweeping.outdated)
+	t.loop.showsReplaced.Store(t.loop.sweeping.shown || t.loop.sweeping.outdated)
 	t.loop.sweeping = sweeping{}
 }
 
@@ -128,7 +128,7 @@ func (t *Turn) stay(slots []*view.Slot, m chain.Mark, caughtUp int64) (bool, err
 		if len(p.slots) == 1 && !s.Visible(t.now) {
 			continue // a delete that no longer hides anything
 		}
-		if t.now-m.Came < doubtfulFor.Milliseconds() || caughtUp < m.Came {
+		if t.now-m.Came < showReplacedFor.Milliseconds() || caughtUp < m.Came {
 			t.loop.sweeping.shown = true
 			return true, nil
 		}

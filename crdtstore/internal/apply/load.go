@@ -29,7 +29,7 @@ func (l *Loop) load() error {
 	if found {
 		err = l.loadRows(v, id)
 	} else {
-		l.publish(chain.New())
+		l.setChains(chain.New())
 	}
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (l *Loop) create() error {
 		return err
 	}
 	fault.Point("create.after-commit")
-	l.publish(t.chains)
+	l.setChains(t.chains)
 	return nil
 }
 
@@ -80,8 +80,8 @@ func (l *Loop) genesis() (*record.Block, error) {
 	return b, nil
 }
 
-// publish sets the state of the DAG for the apply loop and for all readers.
-func (l *Loop) publish(d *chain.State) {
+// setChains sets the state of the chains for the apply loop and for all readers.
+func (l *Loop) setChains(d *chain.State) {
 	l.last = d
 	l.Chains.Store(d)
 }
@@ -204,10 +204,10 @@ func (l *Loop) loadDAG(v disk.View) error {
 	}
 	for id := range d.Ends {
 		if d.Marks[id].Seq > 0 {
-			l.doubtful.Store(true)
+			l.showsReplaced.Store(true)
 		}
 	}
-	l.publish(d)
+	l.setChains(d)
 	return nil
 }
 

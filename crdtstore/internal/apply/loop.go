@@ -155,13 +155,13 @@ type memory struct {
 
 // published is what other goroutines learn of the turns, through methods of Loop.
 type published struct {
-	force        atomic.Pointer[InForce]
-	stats        atomic.Pointer[Stats]
-	doubtful     atomic.Bool // something may be shown that its maker no longer publishes
-	healed       atomic.Bool // a value that could not be read is complete again
-	ahead        atomic.Pointer[clockAhead]
-	clockRefusal atomic.Pointer[string]
-	marked       chan struct{} // has a token when marks came
+	force         atomic.Pointer[InForce]
+	stats         atomic.Pointer[Stats]
+	showsReplaced atomic.Bool // something may be shown that its maker no longer publishes
+	repaired      atomic.Bool // a value that could not be read is complete again
+	ahead         atomic.Pointer[clockAhead]
+	clockRefusal  atomic.Pointer[string]
+	marked        chan struct{} // has a token when marks came
 
 	// The change feed.
 	reported    atomic.Uint64 // last number that watches may report: its turn is concluded
@@ -239,8 +239,8 @@ type Stats struct {
 // Stats returns the counters as of the last turn, without those that take time to compute.
 func (l *Loop) Stats() Stats { return *l.stats.Load() }
 
-// Doubtful reports whether something may be shown that its maker no longer publishes.
-func (l *Loop) Doubtful() bool { return l.doubtful.Load() }
+// ShowsReplaced reports whether something may be shown that its maker no longer publishes.
+func (l *Loop) ShowsReplaced() bool { return l.showsReplaced.Load() }
 
 // Sync makes everything committed so far durable.
 func (l *Loop) Sync() error {

@@ -29,7 +29,7 @@ func (t *Turn) takeMarks(b *record.Block) {
 			t.changeChains(func(s *chain.State) { s.Replace(id, now) })
 			t.rows.Set(schema.MarkKey(id), append(schema.U64(now.Seq), schema.U64(uint64(now.Came))...))
 			if t.chains.Ends[id].Seq > 0 {
-				t.loop.doubtful.Store(true)
+				t.loop.showsReplaced.Store(true)
 			}
 			t.loop.sweeping.outdated = true
 			select {

@@ -107,7 +107,7 @@ func (l *Loop) drain() {
 	}
 }
 
-// Add adds a request to those for the next turns. Only the goroutine that makes the turns may call it; others call send.
+// Add adds a request to those for the next turns. Only the goroutine that makes the turns may call it; others call Send.
 func (l *Loop) Add(r Request) { r.enqueue(&l.queue) }
 
 // Wake makes the loop look whether something is due.

@@ -35,18 +35,22 @@ type segment struct {
 
 func (g *segment) stale() bool { return g.Withdrawn || g.Live < g.Size/2 }
 
-// segments is what the apply loop knows of all segments, and of the pass that moves entries.
+// segments is what the apply loop knows of all segments, and of the pass that moves entries out of stale ones. Turns that free
+// entries set stale and withdrawn. The beginning of a pass (choose) clears both, and sets them again for the segments that it leaves.
+// So left implies stale, and purging implies next != nil.
 type segments struct {
 	all       map[uint64]*segment
-	stale     bool     // there may be a stale one that the pass has not seen
-	withdrawn bool     // one of them has entries that may no longer be read here
-	older     bool     // entries still have rows of their own, as in a store before version 4
-	left      bool     // the last pass had no room for some
-	purging   bool     // the pass moves what lies beside such entries
-	next      []byte   // where the pass continues; nil: there is none
+	stale     bool  // there may be a stale one that no pass has chosen
+	withdrawn bool  // one of these has entries that may no longer be read here
+	left      bool  // the last pass had no room for some
+	older     bool  // entries still have rows of their own, as in a store before version 4; the first pass ends that
+	passed    int64 // agent time at which the last pass ended
+
+	// The pass that is under way.
+	next      []byte   // where it continues; nil: there is none
+	purging   bool     // it began with withdrawn set
 	found     [][]byte // keys of slots whose entries it has to move
 	size      int      // of these entries, about
-	passed    int64    // agent time at which the last pass ended
 	collected bool     // the last turn was a part of it
 }
 

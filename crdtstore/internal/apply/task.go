@@ -1,6 +1,10 @@
 package apply
 
-import "context"
+import (
+	"context"
+
+	"syncagent/crdtstore/internal/schema"
+)
 
 // Task is what the apply loop does for another goroutine, in a turn of its own. An error of do ends Run. If the turn stands and the
 // caller is refused, Refuse says why.
@@ -32,5 +36,11 @@ func (l *Loop) Do(ctx context.Context, r *Task) error {
 // Refuse gives the caller of a task an error, although the turn stands. The task returns what Refuse returns.
 func (t *Turn) Refuse(reason error) error {
 	t.refusal = reason
+	return nil
+}
+
+// RequestScrub makes the next start rewrite the store.
+func (t *Turn) RequestScrub() error {
+	t.rows.Set(schema.ScrubKey, nil)
 	return nil
 }

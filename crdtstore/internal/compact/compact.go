@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// weighEvery is how often it reads all its chains for that, unless it wrote much.
-	weighEvery = 24 * time.Hour
+	// measureEvery is how often an agent reads all its chains to see whether compaction is worth it, unless it wrote much.
+	measureEvery = 24 * time.Hour
 	// historyKept is how many bytes of writes that no longer count all members together may keep.
 	historyKept = 32 << 20
 	// chainsKept is how many own chains there may be: each run of an agent begins one.
@@ -33,12 +33,12 @@ const (
 // ErrStays is the reason why nothing can be replaced now. What it wraps says more.
 var ErrStays = errors.New("history stays for now")
 
-// History is what this agent's own writes weigh on every host.
+// History is the space that this agent's own writes take on every host.
 type History struct {
-	Weighed time.Time // by agent time; zero: not yet
-	Bytes   int64     // of its blocks, as they were weighed
-	Needed  int64     // of the writes in them that still count
-	Stays   string    // why the others cannot go; empty: they go as soon as they are too many
+	Measured time.Time // by agent time; zero: not yet
+	Bytes    int64     // of its blocks, as they were measured
+	Needed   int64     // of the writes in them that still count
+	Stays    string    // why the others cannot go; empty: they go as soon as they are too many
 }
 
 // Compactor compacts the chains of one store. Needed, Renew and Sweep are the steps of Compact; all other methods are safe for
@@ -47,7 +47,7 @@ type Compactor struct {
 	loop     *apply.Loop
 	peers    peers
 	caughtUp atomic.Int64            // agent time at which the last complete sync began, Unix milliseconds
-	weight   atomic.Pointer[History] // of the own chains
+	last     atomic.Pointer[History] // of the own chains
 
 	compacting sync.Mutex
 	swept      map[chain.ID]uint64 // the last replaced block of chains of which no such block is here; compacting guards it
@@ -63,21 +63,21 @@ func New(loop *apply.Loop) (*Compactor, error) {
 
 // Last returns what was found last.
 func (c *Compactor) Last() History {
-	if h := c.weight.Load(); h != nil {
+	if h := c.last.Load(); h != nil {
 		return *h
 	}
 	return History{}
 }
 
-// Weigh looks through the own chains, until ctx ends.
-func (c *Compactor) Weigh(ctx context.Context) (History, error) {
+// Measure looks through the own chains, until ctx ends.
+func (c *Compactor) Measure(ctx context.Context) (History, error) {
 	c.compacting.Lock()
 	defer c.compacting.Unlock()
 	needed, err := c.Needed(ctx)
 	if err != nil {
 		return History{}, err
 	}
-	return c.weigh(ctx, needed)
+	return c.measure(ctx, needed)
 }
 
 // Compact replaces the own chains if that frees enough or, with now set, anything. Then it drops all that is replaced, and returns
@@ -90,7 +90,7 @@ func (c *Compactor) Compact(ctx context.Context, now bool) (dropped int64, err e
 		return 0, err
 	}
 	var stays error
-	if now || c.weighAgain() {
+	if now || c.measureAgain() {
 		stays = c.replace(ctx, do, now)
 		if stays != nil && !errors.Is(stays, ErrStays) {
 			return 0, stays
@@ -112,22 +112,22 @@ func (c *Compactor) replace(ctx context.Context, do Run, now bool) error {
 	if err != nil {
 		return err
 	}
-	h, err := c.weigh(ctx, needed)
-	if err != nil || now && h.Bytes == h.Needed || !now && !c.weighsTooMuch(h) {
+	h, err := c.measure(ctx, needed)
+	if err != nil || now && h.Bytes == h.Needed || !now && !c.worthReplacing(h) {
 		return err
 	}
 	if err := c.Renew(do, needed); err != nil {
 		h.Stays = err.Error()
-		c.weight.Store(&h)
+		c.last.Store(&h)
 		return err
 	}
-	c.weight.Store(&History{Weighed: h.Weighed, Bytes: h.Needed, Needed: h.Needed})
+	c.last.Store(&History{Measured: h.Measured, Bytes: h.Needed, Needed: h.Needed})
 	return nil
 }
 
-// weighAgain reports whether to look through the own chains, which takes a while.
-func (c *Compactor) weighAgain() bool {
-	return c.loop.Clock.Time().Sub(c.Last().Weighed) > weighEvery || c.loop.Made.Load() > c.historyShare()
+// measureAgain reports whether to look through the own chains, which takes a while.
+func (c *Compactor) measureAgain() bool {
+	return c.loop.Clock.Time().Sub(c.Last().Measured) > measureEvery || c.loop.Made.Load() > c.historyShare()
 }
 
 // historyShare is how many bytes of writes that no longer count this agent may keep.
@@ -135,9 +135,9 @@ func (c *Compactor) historyShare() int64 {
 	return historyKept / int64(max(1, len(c.loop.Policy().Members())))
 }
 
-// weigh adds up the own chains. It ends with ctx.
-func (c *Compactor) weigh(ctx context.Context, needed *Needed) (History, error) {
-	h := History{Weighed: c.loop.Clock.Time()}
+// measure adds up the own chains. It ends with ctx.
+func (c *Compactor) measure(ctx context.Context, needed *Needed) (History, error) {
+	h := History{Measured: c.loop.Clock.Time()}
 	c.loop.Made.Store(0)
 	v := c.loop.DB.View()
 	defer v.Close()
@@ -149,14 +149,14 @@ func (c *Compactor) weigh(ctx context.Context, needed *Needed) (History, error) 
 		return ctx.Err()
 	})
 	if err == nil {
-		c.weight.Store(&h)
+		c.last.Store(&h)
 	}
 	return h, err
 }
 
-// weighsTooMuch reports whether to replace the own chains: that frees more than half of what stays, and more than this
+// worthReplacing reports whether to replace the own chains: that frees more than half of what stays, and more than this
 // agent's share; or there are many chains.
-func (c *Compactor) weighsTooMuch(h History) bool {
+func (c *Compactor) worthReplacing(h History) bool {
 	free := h.Bytes - h.Needed
 	return free > h.Needed/2 && free > c.historyShare() || len(c.ownChains(c.loop.Chains.Load())) > chainsKept
 }

@@ -18,7 +18,11 @@ const dropRows = 300
 func (c *Compactor) Sweep(do Run) (freed int64, err error) {
 	var chains map[chain.ID]uint64
 	swept := maps.Clone(c.swept) // the turn may come after this function has returned
-	if err := do(func(t *apply.Turn) error { chains = t.BeginSweep(swept); return nil }); err != nil || len(chains) == 0 {
+	err = do(func(t *apply.Turn) error {
+		chains = t.BeginSweep(swept)
+		return nil
+	})
+	if err != nil || len(chains) == 0 {
 		return 0, err
 	}
 	v := c.loop.DB.View()
