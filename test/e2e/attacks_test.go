@@ -64,8 +64,21 @@ func newAttackedFleet(t *testing.T) *attackedFleet {
 	policy := roguePolicy(s.network, own, append([]string{s.a.Identity, s.b.Identity}, f.Extra...)...)
 	s.mallory = startRogue(t, key, s.network, record.KeyOf(own), policy, append(addresses(s.a), addresses(s.b)...))
 	s.barrier()
+	s.awaitGossip()
 	s.before = s.shown()
 	return s
+}
+
+// awaitGossip returns when mallory's gossip reaches a. Just after they connect it is lost, and no sync can bring a block of an
+// attack: mallory's store does not have it.
+func (s *attackedFleet) awaitGossip() {
+	s.t.Helper()
+	const mark = "/m/mark-of-gossip"
+	process.Eventually(s.t, func() error {
+		w, e := s.put(s.mallory.Key, mark, mark, "x", 0)
+		s.send(w, e)
+		return s.a.Shows(mark, "x")
+	})
 }
 
 const secretValue = "not for mallory"
