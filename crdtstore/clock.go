@@ -7,8 +7,8 @@ import (
 	"syncagent/crdtstore/internal/apply"
 )
 
-// ResetClock sets agent time back to the wall clock. It is the cure after a clock that ran ahead. Apart from a policy,
-// nothing else lets versions go back (G4): what was written ahead of time is hidden until it is due. Watches are
+// ResetClock sets agent time back to the wall clock. Use it after a clock ran ahead. Writes dated in the future are
+// hidden until they are due, so paths may show older versions again; only a new policy can do that, too (G4). Watches are
 // notified as for a new policy.
 func (s *Store) ResetClock(ctx context.Context) (ClockReset, error) {
 	var reset ClockReset

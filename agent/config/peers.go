@@ -177,7 +177,7 @@ func confdTemplate(file, text string) ([]map[string]any, error) {
 	return []map[string]any{t}, nil
 }
 
-// templateEntry returns one entry of templates. What is in quotation marks is written as in JSON, which is also YAML.
+// templateEntry returns one entry of templates. Strings are quoted as in JSON, which YAML reads the same way.
 func templateEntry(t map[string]any) string {
 	var lines, notes []string
 	add := func(field string, v any) {

@@ -178,7 +178,7 @@ func (s *Set) runGroups(ctx context.Context) error {
 	return nil
 }
 
-// dropReplaced removes what mirrors kept for a month. Those that are not configured any more cannot do so themselves.
+// dropReplaced removes replaced files after a month. A mirror that is no longer configured cannot remove its own.
 func (s *Set) dropReplaced() {
 	if err := mirror.DropReplaced(s.stateDir); err != nil {
 		s.o.Log.Warn("files that mirrors have kept for a month cannot be removed", "error", err)

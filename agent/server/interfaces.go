@@ -38,7 +38,7 @@ type Store interface {
 	Stats() crdtstore.Stats
 	RequestScrub() error
 	History() crdtstore.History
-	// Measure finds what History returns anew.
+	// Measure measures the history again. History returns the last result.
 	Measure(ctx context.Context) (crdtstore.History, error)
 	// Compact returns how many bytes went from this host.
 	Compact(ctx context.Context) (dropped int64, err error)

@@ -28,7 +28,7 @@ func TestProgress(t *testing.T) {
 	none.end()
 }
 
-// The line changes with the clock: also before anything is counted, and not for every step.
+// A timer prints the line, even before anything is counted. A step does not print it.
 func TestProgressPrintsByTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
