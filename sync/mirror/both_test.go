@@ -263,6 +263,53 @@ func (b *bench) treeOrNothing() map[string]string {
 	return got
 }
 
+// Tools that keep or fix the time of a file give several edits the same one.
+func TestConflictCopiesOfTheSameTimeAreAllKept(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModeBoth)
+	b.opt.ConflictCopy = "h"
+	b.write("a", "1")
+	b.push()
+	when := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	want := map[string]string{}
+	for n := range 3 {
+		remote, local := fmt.Sprint("remote ", n), fmt.Sprint("local ", n)
+		b.src.write(put("/p/a", remote))
+		b.write("a", local)
+		if err := os.Chtimes(b.path("a"), when, when); err != nil {
+			t.Fatal(err)
+		}
+		b.push()
+		want["a"], want[fmt.Sprintf("a.conflict-h-20260102T030405.%03d", n)] = remote, local
+		b.expect(want)
+	}
+	b.push()
+	b.expectSource(want)
+}
+
+// A pass makes the copy before it fetches the value that wins, so the next pass may find the copy already.
+func TestConflictCopyIsMadeOnce(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModeBoth)
+	b.opt.ConflictCopy = "h"
+	b.write("a", "1")
+	b.push()
+	b.src.write(put("/p/a", "remote"))
+	b.write("a", "local")
+	if err := os.Chtimes(b.path("a"), time.Time{}, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)); err != nil {
+		t.Fatal(err)
+	}
+	b.src.broken["/p/a"] = errors.New("damaged")
+	for range 3 {
+		if err := b.twoWay().Once(t.Context()); err == nil {
+			t.Error("a damaged value is no error")
+		}
+	}
+	delete(b.src.broken, "/p/a")
+	b.push()
+	b.expect(map[string]string{"a": "remote", "a.conflict-h-20260102T030405.000": "local"})
+}
+
 func TestConflictCopyNames(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2026, 1, 2, 3, 4, 5, 6e6, time.UTC)

@@ -328,27 +328,35 @@ func (s *publisher) resolve(ctx context.Context, i item, p *plan) error {
 
 // keepConflictCopy links a local file that lost to a name of its own, under which it is put; that of the source takes its place.
 func (s *publisher) keepConflictCopy(i item, p *plan) error {
-	aside := copyName(i.path, s.m.o.ConflictCopy, i.have.wrote)
-	_, err := s.tree.lstat(aside)
-	if err == nil {
-		return s.fail(i.path, fmt.Errorf("two edits, and %s is taken", name(aside)))
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		err = s.tree.link(i.path, aside)
-	}
+	aside, err := s.linkCopy(i)
 	if err == nil && i.have.mode != i.want.mode { // the editor may have given a key the mode of any new file
 		err = s.tree.chmod(aside, i.want.mode)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s.fail(i.path, err)
 	}
-	s.settling[aside] = time.Now()
 	if err := s.tree.observe(&i); err != nil { // the link changed the time
 		return s.fail(i.path, err)
 	}
 	p.write = append(p.write, i)
 	s.m.o.Log.Info("two edits of a path, the earlier one is kept as a copy", "dir", s.m.o.Dir, "path", s.want.absolute(i.path))
 	return nil
+}
+
+// linkCopy gives the file its name as a conflict copy, unless an interrupted pass did so. Several edits can have the same time,
+// as after cp -p or on a file system that counts seconds: then the later copy is named after the next free millisecond.
+func (s *publisher) linkCopy(i item) (string, error) {
+	for at := i.have.wrote; ; at = at.Add(time.Millisecond) {
+		aside := copyName(i.path, s.m.o.ConflictCopy, at)
+		info, err := s.tree.lstat(aside)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			s.settling[aside] = time.Now()
+			return aside, s.tree.link(i.path, aside)
+		case err != nil || fingerprintOf(info).inode == i.have.fingerprint.inode:
+			return aside, err
+		}
+	}
 }
 
 // copyName returns a/b.conflict-HOST-20060102T150405.000.conf for a/b.conf.
