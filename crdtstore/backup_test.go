@@ -77,11 +77,11 @@ func storeToBackUp(n *testNet) *node {
 // chunkFiles counts the chunks in a data directory, without the segments.
 func chunkFiles(t *testing.T, dir string) (n int) {
 	t.Helper()
-	here, err := chunks.New(chunks.NewDir(filepath.Join(dir, "chunks"))).List()
+	here, err := chunks.Open(chunks.NewDir(filepath.Join(dir, "chunks")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for ref := range here {
+	for _, ref := range here.List() {
 		if ref.Path != (record.Tag{}) {
 			n++
 		}

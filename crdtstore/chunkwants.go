@@ -27,9 +27,8 @@ func (s *Store) storeChunk(ref chunks.Ref, data []byte) error {
 	if err := s.chunks.Put(ref, data); err != nil {
 		return err
 	}
-	if s.loop.Wants.Came(ref, s.clock.Milli()) {
-		s.chunks.Notify()
-	}
+	s.loop.Wants.Came(ref, s.clock.Milli())
+	s.loop.Wake()
 	return nil
 }
 
@@ -49,7 +48,7 @@ func (s *Store) TakeChunk(_ context.Context, from record.PublicKey, want record.
 	s.chunks.Pin([]chunks.Ref{ref})
 	defer s.chunks.Unpin([]chunks.Ref{ref}) // if the value was dropped since, this removes the chunk
 	defer s.loop.Wants.Unanswered(want)
-	if tags, ok := s.loop.Wants.IsMissing(want); !ok || !s.Policy().MayRead(s.self, tags) {
+	if tags, ok := s.loop.Wants.LacksChunk(want); !ok || !s.Policy().MayRead(s.self, tags) {
 		return nil
 	}
 	return s.storeChunk(ref, a.Entry)
@@ -64,7 +63,7 @@ func (s *Store) ServeChunk(reader record.PublicKey, w record.ChunkWant) record.A
 	v := s.kv.View()
 	defer v.Close()
 	sl, err := contents.LoadSlot(s.chunks, v, w.PathKey, w.Version)
-	if err != nil || !slices.Contains(sl.Chunks, w.Chunk) {
+	if err != nil || sl == nil || !slices.Contains(sl.Chunks, w.Chunk) {
 		return record.Answer{}
 	}
 	if !s.Policy().MayRead(reader, s.network.Tags(sl.Path)) && !fault.Planted("serve-anybody") {

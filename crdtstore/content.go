@@ -2,14 +2,12 @@ package crdtstore
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 
 	"syncagent/crdtstore/chunks"
-	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/view"
 )
@@ -90,14 +88,14 @@ func (s *Store) lost(sl *view.Slot, chunk chunks.Ref, cause error) error {
 	if err != nil {
 		return fmt.Errorf("read %s: %w", sl.Path, err)
 	}
-	if !now.Chunked || !slices.Contains(now.Chunks, chunk.ID) {
+	if now == nil || !slices.Contains(now.Chunks, chunk.ID) {
 		return fmt.Errorf("%s: version %s is gone: %w", sl.Path, sl.Version, ErrNotFound)
 	}
-	if !errors.Is(cause, chunks.ErrMissing) || !now.Lacking && !now.Torn {
+	if !errors.Is(cause, chunks.ErrMissing) || !now.Lacking && !s.loop.Wants.Has(chunk.Path, sl.Version) {
 		s.alarm("corrupt", "a part of the value of "+sl.Path+" is damaged or missing in data_dir/chunks; it is fetched again from the other agents")
 	}
-	s.loop.Wants.Lost(chunk, s.chunks.Has)
-	_ = s.loop.Send(context.Background(), &apply.ChunkNews{Key: chunk.Path, Version: sl.Version, Lost: true}) // if it has stopped, the next start finds out
+	s.loop.Wants.LookAgain(chunk.Path)
+	s.loop.Wake()
 	return fmt.Errorf("read %s: %w: %w", sl.Path, ErrCorrupt, cause)
 }
 
@@ -112,7 +110,7 @@ func (s *Store) Reuse(i *Item) (*Upload, error) {
 	u.List.Size = uint64(i.Size)
 	for _, ref := range chunks.Refs(s.network.PathKey(i.Path), i.Chunks) {
 		u.Add(ref)
-		if !s.chunks.Has(ref) {
+		if !s.chunks.Check(ref) {
 			u.Close()
 			return nil, s.lost(&view.Slot{Version: i.Version, Path: i.Path}, ref, chunks.ErrMissing)
 		}

@@ -399,21 +399,16 @@ func (nd *node) fetchChunks(from *node) (n int) {
 	}
 }
 
-// chunksMaintained waits until the file work that is due is done, and the turns have taken what follows from it.
+// chunksMaintained waits until the turns have taken what follows from chunks that came or were lost, and unused files are gone.
 func (nd *node) chunksMaintained() {
 	nd.t.Helper()
-	whole, err := nd.maintainChunks()
-	if err != nil {
+	for again := true; again; again = nd.loop.Wants.AnyAgain() {
+		if err := nd.Answered(context.Background(), nd.self, nil, nil); err != nil { // a turn
+			nd.t.Fatal(err)
+		}
+	}
+	if err := nd.sweep(); err != nil {
 		nd.t.Fatalf("%s: %v", nd.name, err)
-	}
-	for _, n := range whole {
-		nd.send(n)
-	}
-	if err := nd.Answered(context.Background(), nd.self, nil, nil); err != nil { // one turn after them
-		nd.t.Fatal(err)
-	}
-	if _, err := nd.maintainChunks(); err != nil { // what that turn dropped
-		nd.t.Fatal(err)
 	}
 }
 

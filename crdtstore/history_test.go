@@ -313,7 +313,7 @@ func (h *history) explain(i int, path string) string {
 		_, v, _ := schema.ParseSlotKey(key)
 		sl, _ := view.Decode(k, v, value)
 		_, unready, _ := n.view.Get(schema.UnreadyKey(v.Write))
-		_, want, _ := n.view.Get(schema.WantKey(k, v))
+		want := s.loop.Wants.Has(k, v)
 		fmt.Fprintf(&b, "slot %s by %s state %d own %v allowed %v unready %v want %v due %v\n", v, s.Policy().Alias(sl.Author), sl.State, sl.Own, n.policy.Allowed(sl.Author, sl.Tags, v), unready, want, v.HLC.Milli() <= n.now+view.DueAhead.Milliseconds())
 		return true, nil
 	})

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
@@ -340,7 +339,7 @@ func TestLostChunkIsFetchedAgain(t *testing.T) {
 		if !b.alarmed("corrupt") {
 			t.Errorf("%s: no alarm", harm)
 		}
-		b.send(&apply.ChunkNews{Key: ref.Path, Version: item.Version}) // noted when the value was complete, and late
+		b.loop.Wants.LookAgain(ref.Path) // noted when the value was complete, and late
 		b.chunksMaintained()
 		if got := b.fetchChunks(a); got != 1 || b.get("/p/x") != value {
 			t.Errorf("%s: %d chunks were fetched again", harm, got)
@@ -468,17 +467,13 @@ func TestRelayOfALargeValueNeedsItsChunks(t *testing.T) {
 	}
 	w := &record.Write{Author: record.KeyOf(testKey("b")), HLC: hlc, Slots: []record.Slot{{Entry: e.ID(), Tags: a.network.Tags(e.Path)}}}
 	w.Sign(testKey("b"), a.network)
-	ref := u.Pins[1]
-	data, _ := a.disk.chunks.Get(ref, nil)
-	if err := a.disk.chunks.Remove(ref); err != nil {
+	if err := a.disk.chunks.Remove(u.Pins[1]); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := a.RelayIf(context.Background(), w, [][]byte{e.Encode()}, nil); !errors.Is(err, record.ErrFormat) {
 		t.Errorf("without a chunk: %v", err)
 	}
-	if err := a.disk.chunks.Put(ref, data); err != nil {
-		t.Fatal(err)
-	}
+	a.upload("/p/x", largeValue(11, 2*record.ChunkSize)).Close() // as the error says
 	if _, err := a.RelayIf(context.Background(), w, [][]byte{e.Encode()}, nil); err != nil {
 		t.Fatal(err)
 	}

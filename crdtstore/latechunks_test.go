@@ -40,7 +40,7 @@ func TestChunksThatArriveDuringTheCommitStay(t *testing.T) {
 		if !started.Load() || b.loop.Wants.Len() == 0 || came > 0 {
 			return
 		}
-		if _, err := b.maintainChunks(); err != nil {
+		if err := b.sweep(); err != nil {
 			t.Error(err)
 		}
 		for _, w := range b.ChunkWants(a.self, 16) {
@@ -49,7 +49,7 @@ func TestChunksThatArriveDuringTheCommitStay(t *testing.T) {
 			}
 			came++
 		}
-		if _, err := b.maintainChunks(); err != nil {
+		if err := b.sweep(); err != nil {
 			t.Error(err)
 		}
 	}}
@@ -70,18 +70,21 @@ func TestChunksThatArriveDuringTheCommitStay(t *testing.T) {
 func TestChunkIsRemovedOnceItsLastUserIsDurablyGone(t *testing.T) {
 	t.Parallel()
 	files := newMemChunks()
-	c := chunks.New(files)
+	c, err := chunks.Open(files)
+	if err != nil {
+		t.Fatal(err)
+	}
 	ref := []chunks.Ref{{ID: record.ChunkID([]byte("x"))}}
 	if err := files.Put(ref[0], []byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	c.Use(ref)
-	c.Unuse(ref)
+	c.Pin(ref)
+	c.Unpin(ref)
 	for i, want := range []int{1, 0} {
 		err := c.Sweep(func() error {
 			if i == 0 {
-				c.Use(ref)
-				c.Unuse(ref)
+				c.Pin(ref)
+				c.Unpin(ref)
 			}
 			return nil
 		}, newMemKV().Views)

@@ -55,13 +55,6 @@ func (m *memChunks) ReadAt(ref chunks.Ref, buf []byte, from int64) (int, error) 
 	return bytes.NewReader(data).ReadAt(buf, from)
 }
 
-func (m *memChunks) Has(ref chunks.Ref) (bool, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	_, ok := m.files[ref]
-	return ok, nil
-}
-
 func (m *memChunks) Remove(ref chunks.Ref) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -50,18 +50,13 @@ func (s *Store) openDir(dir string) error {
 }
 
 // carryOver takes what proves itself from all stores in the list, and then removes the list.
-func (s *Store) carryOver(list string, asides []string) (err error) {
-	s.loop.Carried, err = s.chunks.List()
-	if err != nil {
-		return err
-	}
+func (s *Store) carryOver(list string, asides []string) error {
 	for _, aside := range asides {
 		if err := s.takeOver(s.salvage(filepath.Join(filepath.Dir(list), aside))); err != nil {
 			return err
 		}
 		fault.Point("rebuild.taken-over")
 	}
-	s.loop.Carried = nil
 	if err := s.loop.CheckRoom(); err != nil { // the turns may have refused something: the next start takes it
 		return fmt.Errorf("rebuild store: %w", err)
 	}

@@ -309,13 +309,9 @@ const restoreBatch = 4 << 20 // bytes of parcels that are given to the turns at 
 
 // restore takes the place of Run.
 func (s *Store) restore(ctx context.Context, b *BackupReader, policies [][]byte) (out Restored, err error) {
-	if err := s.loop.IndexPaths(nil); err != nil { // the store is empty: every path is new
-		return out, err
-	}
 	if err := s.restorePolicies(append(policies, b.Policies...)); err != nil {
 		return out, err
 	}
-	s.loop.Carried = make(map[chunks.Ref]bool)
 	var batch []record.Parcel
 	size := 0
 	flush := func() error {
@@ -346,7 +342,7 @@ func (s *Store) restore(ctx context.Context, b *BackupReader, policies [][]byte)
 		err = s.kv.Sync()
 	}
 	if err == nil {
-		err = s.loadChunks(true) // removes the chunks that this identity may not read
+		err = s.chunks.RemoveUnpinned() // removes the chunks that this identity may not read
 	}
 	out.Stats = s.Stats()
 	return out, err
@@ -360,7 +356,6 @@ func (s *Store) restoreChunk(frame []byte) error {
 	}
 	data := frame[copy(ref.Path[:], frame):]
 	ref.ID = record.ChunkID(data)
-	s.loop.Carried[ref] = true
 	return s.chunks.Put(ref, data)
 }
 

@@ -70,11 +70,7 @@ func (s *Store) salvage(dir string) salvaged {
 
 // salvageSegments reads the entries of all segments, since the rows that name them may be lost.
 func (s *Store) salvageSegments(out *salvaged) {
-	files, err := s.chunks.List()
-	if err != nil {
-		s.log.Warn("entries in data_dir/chunks are not carried over", "error", err)
-	}
-	for ref := range files {
+	for _, ref := range s.chunks.List() {
 		if ref.Path != (record.Tag{}) {
 			continue // a chunk
 		}

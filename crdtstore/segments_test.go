@@ -217,7 +217,7 @@ func TestG7_CompactionLeavesNoByteOfWhatIsWithdrawn(t *testing.T) {
 	if err := b.loop.CatchUp(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.maintainChunks(); err != nil {
+	if err := b.sweep(); err != nil {
 		t.Fatal(err)
 	}
 	if files.has(manyValue("/secret", 7)) {
@@ -297,7 +297,7 @@ func TestDamagedSegment(t *testing.T) {
 				}
 			}
 			s.Close()
-			found := a.verifyEntries(t.Context())
+			found := a.verifyFiles(t.Context())
 			if !errors.Is(found, ErrCorrupt) {
 				t.Fatalf("the daily look says %v", found)
 			}
@@ -457,7 +457,7 @@ func TestEntriesOfVersion3AreMoved(t *testing.T) {
 	if a.tree() != want {
 		t.Error("the tree is another one after the entries were moved")
 	}
-	if err := a.verifyEntries(t.Context()); err != nil {
+	if err := a.verifyFiles(t.Context()); err != nil {
 		t.Error(err)
 	}
 	v := mem.View()

@@ -316,12 +316,12 @@ func (n *simNode) checkDisk() string {
 		problem = n.checkSegments()
 	}
 	// A sweep that met an open view, as that of a compaction, is tried again after a moment of real time.
-	if err := n.store.chunks.Sweep(n.store.kv.Sync, n.store.kv.Views); err != nil {
+	if err := n.store.sweep(); err != nil {
 		n.sim.failf("%s: %v", n.name, err)
 	}
 	for _, ref := range n.disk.chunks.refs() {
 		look("a chunk", n.disk.chunks.files[ref])
-		if problem == "" && !n.store.chunks.Used(ref) {
+		if problem == "" && !n.store.chunks.Pinned(ref) {
 			problem = fmt.Sprintf("a chunk that nobody needs lies on the disk of %s", n.name)
 		}
 	}

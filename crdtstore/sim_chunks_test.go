@@ -40,18 +40,12 @@ func (n *simNode) maintainChunks() bool {
 	default:
 		return true
 	}
-	whole, err := n.store.maintainChunks()
+	err := n.store.sweep()
 	if errors.Is(err, errPower) {
 		return false
 	}
 	if err != nil {
 		n.sim.failf("%s: %v", n.name, err)
-	}
-	for _, news := range whole {
-		n.store.loop.Add(news)
-	}
-	if n.store.loop.Wants.AnyNew() {
-		n.sim.wake(n.id)
 	}
 	return true
 }

@@ -199,7 +199,7 @@ func (n *simNode) describe() string {
 				return false, err
 			}
 			_, unready, _ := v.Get(schema.UnreadyKey(version.Write))
-			_, wanted, _ := v.Get(schema.WantKey(k, version))
+			wanted := n.store != nil && n.store.loop.Wants.Has(k, version)
 			fmt.Fprintf(&b, "%s %s state %d own %v unready %v wanted %v read %v write %v\n", path, version, s.State, s.Own, unready, wanted,
 				m.reads(r, n.id, path), m.allowed(r, m.number(s.Author), path, version))
 			return true, nil

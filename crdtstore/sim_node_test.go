@@ -110,7 +110,6 @@ func (n *simNode) start() bool {
 	}
 	sizes := apply.DefaultSizes // and small ones
 	sizes.Window = cmp.Or(int(n.sim.seed%3*4), sizes.Window)
-	sizes.TurnRows = cmp.Or(int(n.sim.seed%4/3*20), sizes.TurnRows)
 	sizes.SegmentFrom = cmp.Or(int(n.sim.seed%5/3*150), sizes.SegmentFrom)
 	var s *Store
 	err := died(func() (err error) {
@@ -131,9 +130,6 @@ func (n *simNode) start() bool {
 		return false
 	}
 	n.store, n.stepped = s, -1
-	if err := s.loop.IndexPaths(nil); err != nil {
-		n.sim.failf("%s: index: %v", n.name, err)
-	}
 	n.checkRestart()
 	return true
 }

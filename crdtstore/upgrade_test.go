@@ -6,8 +6,10 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
+	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
@@ -77,9 +79,13 @@ func asVersion(t *testing.T, mem *memKV, version byte, heads []record.Digest) {
 		switch {
 		case k[0] == 'h' && version < 3:
 			r.Delete([]byte(k))
-		case k[0] == 'o' && version >= 3:
+		case k[0] == 'o' && (version == 3 || version == 4):
 			id, _, _, _ := schema.ParseChainKey([]byte(k))
 			r.Set(schema.Key('h', id.Origin[:], schema.U64(id.Incarnation)), nil)
+		case k[0] == 's' && version == 5: // all slots, which is more than it named; 0x10 marked a lost chunk
+			r.Set([]byte("k"+k[1:]), nil)
+			r.Set([]byte("n"+k[1:]), nil)
+			r.Set([]byte(k), slices.Concat([]byte(value[:64]), []byte{value[64] | 0x10}, []byte(value[65:])))
 		case k == string(schema.IdentityKey):
 			r.Set([]byte(k), append([]byte{0, 0, 0, version}, value[4:]...))
 		}
@@ -105,6 +111,54 @@ func rowsOf(mem *memKV) func(yield func(k, value string) bool) {
 		defer v.Close()
 		_ = v.Scan(nil, nil, false, func(k, value []byte) (bool, error) { // fn returns no error
 			return yield(string(k), string(value)), nil
+		})
+	}
+}
+
+// TestStartFindsWhatIsMissing holds that no row needs to list what is missing, and that those of version 5 which did are removed.
+func TestStartFindsWhatIsMissing(t *testing.T) {
+	t.Parallel()
+	for _, version := range []byte{5, schema.Version} {
+		n, a, b, _ := three(t, 1)
+		large := func(seed uint64) string { return largeValue(seed, 2*record.ChunkSize) }
+		a.putLarge("/older", large(1))
+		meet(a, b)
+		b.fetchChunks(a)
+		lost := b.disk.chunks.refs()[0]
+		a.put("/older", "replaced")
+		a.putLarge("/shown", large(2))
+		meet(a, b)
+		b.fetchChunks(a)
+		a.putLarge("/coming", large(3))
+		meet(a, b)
+		a.put("/entry", "late")
+		err := a.Missing(t.Context(), b.Vector(a.self), b.self, func(p record.Parcel) error {
+			_, err := b.Ingest(t.Context(), a.self, []record.Parcel{{Block: p.Block}})
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.stop()
+		delete(b.disk.chunks.files, lost)
+		delete(b.disk.chunks.files, chunks.Ref{Path: n.id.PathKey("/shown"), ID: record.ChunkID([]byte(large(2)[:record.ChunkSize]))})
+		asVersion(t, b.disk, version, nil)
+
+		b = n.start("b", b.disk)
+		if got := b.Stats(); got.Missing != 4 || got.Unready != 2 || got.Entries != 2 {
+			t.Errorf("version %d: %d values are missing, %d writes wait and %d paths are shown; want 4, 2 and 2", version, got.Missing, got.Unready, got.Entries)
+		}
+		b.fetch(a)
+		if got := b.fetchChunks(a); got != 4 || b.Stats().Missing != 0 || b.tree() != a.tree() {
+			t.Errorf("version %d: %d chunks were fetched, want 4; %d values are missing", version, got, b.Stats().Missing)
+		}
+		eventually(t, "retired rows are removed", func() bool {
+			for k := range rowsOf(b.disk) {
+				if strings.Contains(schema.Retired, k[:1]) || k == string(schema.ScrubKey) {
+					return false
+				}
+			}
+			return true
 		})
 	}
 }

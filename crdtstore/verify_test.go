@@ -4,16 +4,19 @@ import (
 	"bytes"
 	"context"
 	"testing"
+	"time"
 
 	"syncagent/crdtstore/record"
 )
 
-func (nd *node) verified(lost int) {
+// verified reads all files, after which so many values must lack a chunk.
+func (nd *node) verified(lacking int) {
 	nd.t.Helper()
-	if got, err := nd.verifyChunks(context.Background()); got != lost || err != nil {
-		nd.t.Errorf("%s: it finds %d lost chunks, want %d: %v", nd.name, got, lost, err)
-	}
+	err := nd.verifyFiles(context.Background())
 	nd.chunksMaintained()
+	if got := nd.Stats().Missing; got != lacking || err != nil {
+		nd.t.Errorf("%s: %d values lack a chunk, want %d: %v", nd.name, got, lacking, err)
+	}
 }
 
 // TestVerifyFindsDamagedChunks holds that a chunk which rots unread is found and fetched again, and that a value which
@@ -48,7 +51,11 @@ func TestVerifyFindsDamagedChunks(t *testing.T) {
 	if got := b.fetchChunks(a); got != 0 {
 		t.Errorf("%d chunks were fetched from who lost them, too", got)
 	}
-	b.verified(1)
+	if b.alarmed("value-lost") {
+		t.Error("an alarm before others had the time to send the chunk")
+	}
+	n.clock.advance(5 * time.Minute)
+	b.chunksMaintained()
 	if !b.alarmed("value-lost") {
 		t.Error("nobody has it, and there is no alarm")
 	}
@@ -62,11 +69,19 @@ func TestVerifyFindsDamagedChunks(t *testing.T) {
 	if b.alarmed("value-lost") || b.get("/p/x") != value {
 		t.Error("a gave it back, and the alarm stays, or the value is not read")
 	}
+	a.verified(0)
+	if a.alarmed("value-lost") {
+		t.Error("the file was put back, and the alarm stays")
+	}
 	a.disk.chunks.files[ref][7] ^= 1
 	b.disk.chunks.files[ref][7] ^= 1
 	a.verified(1)
 	b.verified(1)
-	b.verified(1)
+	n.clock.advance(5 * time.Minute)
+	b.chunksMaintained()
+	if !b.alarmed("value-lost") {
+		t.Error("it was lost again, and there is no alarm")
+	}
 	a.putLarge("/p/x", value)
 	meet(a, b)
 	b.fetchChunks(a)

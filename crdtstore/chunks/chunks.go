@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
+	"syncagent/sync/pause"
 )
 
 // Ref names a stored chunk. The versions of a path share chunks, two paths do not: otherwise anyone who knows a chunk's ID, or
@@ -45,8 +48,6 @@ type Files interface {
 	Get(ref Ref, buf []byte) ([]byte, error)
 	// ReadAt is io.ReaderAt for what is stored, unchecked. It fails with fs.ErrNotExist if that is nothing.
 	ReadAt(ref Ref, buf []byte, from int64) (int, error)
-	// Has reports whether a chunk is stored, durably.
-	Has(ref Ref) (bool, error)
 	// SetAside keeps a damaged chunk under another name, until the chunk is put again or removed.
 	SetAside(ref Ref) error
 	// Remove need not survive a power cut: what comes back is removed at the next start.
@@ -62,107 +63,108 @@ var (
 	ErrMissing = fmt.Errorf("%w: no such file", ErrLost)
 )
 
-// Store keeps the files in step with the rows that use them. It removes a file only when its chunk is neither used nor
-// pinned. A row uses a chunk from before the commit that stores the row, and before anybody can know that the chunk is
-// wanted, until the commit that drops the row is durable. Uploads and readers pin theirs. The counts are in memory: at a
-// start they follow from the rows. All methods are safe for concurrent use.
+// Store knows which chunks are here, and removes a file only when nobody pins its chunk. A row pins a chunk from before the commit
+// that stores the row, and before anybody can know that the chunk is wanted, until the commit that drops the row is durable.
+// Uploads and readers pin theirs, too. All of that is in memory: at a start it follows from the files and the rows. All methods
+// are safe for concurrent use.
 type Store struct {
 	files Files
 	work  chan struct{}
 
-	mu   sync.Mutex
-	used map[Ref]int
-	pins map[Ref]int
-	idle map[Ref]struct{} // may be needed by nobody
+	mu     sync.Mutex
+	stored map[Ref]bool // has a file; false: that is damaged, or was removed behind our back
+	pins   map[Ref]int
+	idle   map[Ref]struct{} // may be needed by nobody
 
 	sweeping sync.Mutex
 	leaving  map[Ref]struct{} // idle ones that wait for views to be closed
 	unseen   func() bool      // they are closed
 }
 
-// New returns a store of these files without any counts.
-func New(files Files) *Store {
-	return &Store{
+// Open lists the files. Nothing is pinned yet.
+func Open(files Files) (*Store, error) {
+	s := &Store{
 		files: files, work: make(chan struct{}, 1),
-		used: make(map[Ref]int), pins: make(map[Ref]int), idle: make(map[Ref]struct{}),
+		stored: make(map[Ref]bool), pins: make(map[Ref]int), idle: make(map[Ref]struct{}),
 	}
+	return s, files.Each(func(ref Ref, whole bool) error {
+		s.stored[ref] = s.stored[ref] || whole
+		return nil
+	})
 }
 
-// Work returns a channel that has a token after Notify.
+// Work returns a channel that has a token when Sweep may find something.
 func (s *Store) Work() <-chan struct{} { return s.work }
 
-// Notify says that there is file work to do. The store calls it when Sweep may find something.
-func (s *Store) Notify() {
-	select {
-	case s.work <- struct{}{}:
-	default:
-	}
-}
+func (s *Store) notify() { pause.Wake(s.work) }
 
 // Pin keeps chunks from being removed until Unpin.
-func (s *Store) Pin(refs []Ref) { s.count(refs, s.pins, 1) }
+func (s *Store) Pin(refs []Ref) { s.count(refs, 1) }
 
 // Unpin undoes a Pin.
-func (s *Store) Unpin(refs []Ref) { s.count(refs, s.pins, -1) }
+func (s *Store) Unpin(refs []Ref) { s.count(refs, -1) }
 
-// Use is called before the commit by which a row begins to use the chunks.
-func (s *Store) Use(refs []Ref) { s.count(refs, s.used, 1) }
-
-// Unuse is called after the commit by which a row ceases to use them.
-func (s *Store) Unuse(refs []Ref) { s.count(refs, s.used, -1) }
-
-func (s *Store) count(refs []Ref, in map[Ref]int, n int) {
+func (s *Store) count(refs []Ref, n int) {
 	if len(refs) == 0 {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, ref := range refs {
-		in[ref] += n
-		if in[ref] == 0 {
-			delete(in, ref)
-		}
-		if s.used[ref]+s.pins[ref] == 0 {
+		s.pins[ref] += n
+		if s.pins[ref] == 0 {
+			delete(s.pins, ref)
 			s.idle[ref] = struct{}{}
+			s.notify()
 		}
-	}
-	if len(s.idle) > 0 {
-		s.Notify()
 	}
 }
 
-// Forget drops the counts of rows.
+// Forget drops all pins, before the rows of a store are read.
 func (s *Store) Forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	clear(s.used)
+	clear(s.pins)
 	clear(s.idle)
-	s.leaving = nil
 }
 
-// List returns all chunks that are stored. The value is false if only a damaged file is there.
-func (s *Store) List() (map[Ref]bool, error) {
-	here := make(map[Ref]bool)
-	err := s.files.Each(func(ref Ref, whole bool) error {
-		here[ref] = here[ref] || whole
-		return nil
-	})
-	return here, err
-}
-
-// Used reports whether a row uses a chunk.
-func (s *Store) Used(ref Ref) bool {
+// List returns all chunks that have a file, in ascending order.
+func (s *Store) List() []Ref {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.used[ref] > 0
+	return slices.SortedFunc(maps.Keys(s.stored), Compare)
 }
 
-// Has reports whether a chunk is stored. For one that is neither used nor pinned the answer may be out of date at once.
-func (s *Store) Has(ref Ref) bool {
+// Pinned reports whether anybody needs a chunk.
+func (s *Store) Pinned(ref Ref) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	ok, err := s.files.Has(ref)
-	return err == nil && ok
+	return s.pins[ref] > 0
+}
+
+// Has reports whether all these chunks of a path are durable here, as far as is known. It touches no file. For chunks that are
+// not pinned the answer may be out of date at once.
+func (s *Store) Has(path record.Tag, ids ...record.ID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, id := range slices.Backward(ids) { // they come in order, so the last one is missing for longest
+		if !s.stored[Ref{path, id}] {
+			return false
+		}
+	}
+	return true
+}
+
+// Check is Has for one chunk, but looks whether its file is still there.
+func (s *Store) Check(ref Ref) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.stored[ref] {
+		return false
+	}
+	_, err := s.files.ReadAt(ref, make([]byte, 1), 0)
+	s.stored[ref] = !errors.Is(err, fs.ErrNotExist)
+	return s.stored[ref]
 }
 
 // Get returns a chunk that has its hash, in the memory of buf if it is large enough. It fails with ErrLost or ErrMissing. A
@@ -171,6 +173,7 @@ func (s *Store) Get(ref Ref, buf []byte) ([]byte, error) {
 	data, err := s.files.Get(ref, buf)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
+		s.Check(ref)
 		return nil, fmt.Errorf("%w: %s", ErrMissing, ref.ID)
 	case errors.Is(err, syscall.EIO): // the disk lost it
 	case err != nil:
@@ -178,7 +181,9 @@ func (s *Store) Get(ref Ref, buf []byte) ([]byte, error) {
 	case record.ChunkID(data) == ref.ID:
 		return data, nil
 	}
-	return nil, errors.Join(fmt.Errorf("%w: %s", ErrLost, ref.ID), err, s.files.SetAside(ref))
+	err = errors.Join(fmt.Errorf("%w: %s", ErrLost, ref.ID), err, s.files.SetAside(ref))
+	s.Check(ref)
+	return nil, err
 }
 
 // ReadAt is io.ReaderAt for a stored file, unchecked.
@@ -188,12 +193,18 @@ func (s *Store) ReadAt(ref Ref, buf []byte, from int64) (int, error) {
 
 // Put stores a pinned chunk, unless it is stored already and not damaged.
 func (s *Store) Put(ref Ref, data []byte) error {
-	if s.Has(ref) {
+	if s.Has(ref.Path, ref.ID) {
 		if _, err := s.Get(ref, nil); err == nil {
 			return nil
 		}
 	}
-	return s.files.Put(ref, data)
+	if err := s.files.Put(ref, data); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stored[ref] = true
+	return nil
 }
 
 // lookAgain is after how long Sweep has to be called again if views are still open.
@@ -215,7 +226,7 @@ func (s *Store) Sweep(sync func() error, views func() (closed func() bool)) erro
 		return nil
 	}
 	if !unseen() {
-		time.AfterFunc(lookAgain, s.Notify)
+		time.AfterFunc(lookAgain, s.notify)
 		return nil
 	}
 	if err := sync(); err != nil {
@@ -223,25 +234,39 @@ func (s *Store) Sweep(sync func() error, views func() (closed func() bool)) erro
 	}
 	var err error
 	for ref := range leaving {
-		err = errors.Join(err, s.RemoveIdle(ref))
+		err = errors.Join(err, s.removeIdle(ref))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leaving = nil
 	if len(s.idle) > 0 {
-		s.Notify()
+		s.notify()
 	}
 	return err
 }
 
-// RemoveIdle removes a chunk unless it is used or pinned. If it was used meanwhile and is idle again, the commit that dropped
+// RemoveUnpinned removes the files that no row names, such as those that a crash left. All commits must be durable, and no view open.
+func (s *Store) RemoveUnpinned() error {
+	s.mu.Lock()
+	clear(s.idle)
+	s.mu.Unlock()
+	for _, ref := range s.List() {
+		if err := s.removeIdle(ref); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeIdle removes a chunk unless it is pinned. If it was pinned meanwhile and is idle again, the commit that dropped
 // it may not be durable: it is left to the next Sweep.
-func (s *Store) RemoveIdle(ref Ref) error {
+func (s *Store) removeIdle(ref Ref) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, again := s.idle[ref]
-	if again || s.used[ref]+s.pins[ref] > 0 || fault.Planted("keep-chunks") {
+	if again || s.pins[ref] > 0 || fault.Planted("keep-chunks") {
 		return nil
 	}
+	delete(s.stored, ref)
 	return s.files.Remove(ref)
 }

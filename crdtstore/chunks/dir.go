@@ -24,13 +24,12 @@ type Dir struct {
 	dir     string
 	syncing sync.Mutex // one group syncs its files
 
-	mu    sync.Mutex
-	next  *group      // that a new file can join
-	fresh map[Ref]int // being put: not durable yet
+	mu   sync.Mutex
+	next *group // that a new file can join
 }
 
 // NewDir returns the files in a directory, which is made when it is needed.
-func NewDir(dir string) *Dir { return &Dir{dir: dir, fresh: make(map[Ref]int)} }
+func NewDir(dir string) *Dir { return &Dir{dir: dir} }
 
 // group holds new files that become durable together.
 type group struct {
@@ -71,8 +70,6 @@ func parseName(text string) (ref Ref, ok bool) {
 
 // Put implements Files.
 func (d *Dir) Put(ref Ref, chunk []byte) error {
-	d.note(ref, 1)
-	defer d.note(ref, -1)
 	f, err := d.write(d.name(ref), chunk)
 	if err == nil {
 		err = d.makeDurable(f)
@@ -81,15 +78,6 @@ func (d *Dir) Put(ref Ref, chunk []byte) error {
 		return fmt.Errorf("store chunk: %w", err)
 	}
 	return nil
-}
-
-func (d *Dir) note(ref Ref, n int) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.fresh[ref] += n
-	if d.fresh[ref] == 0 {
-		delete(d.fresh, ref)
-	}
 }
 
 func (d *Dir) write(name string, chunk []byte) (newFile, error) {
@@ -203,21 +191,6 @@ func (d *Dir) ReadAt(ref Ref, buf []byte, from int64) (int, error) {
 	}
 	defer f.Close() //nolint:errcheck // read only
 	return f.ReadAt(buf, from)
-}
-
-// Has implements Files.
-func (d *Dir) Has(ref Ref) (bool, error) {
-	d.mu.Lock()
-	fresh := d.fresh[ref] > 0
-	d.mu.Unlock()
-	if fresh {
-		return false, nil
-	}
-	_, err := os.Stat(d.name(ref))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
 }
 
 // SetAside implements Files.

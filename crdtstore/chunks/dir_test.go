@@ -31,26 +31,26 @@ func (d *Dir) unfinished(t *testing.T) int {
 func TestChunkIsHereWhenItIsDurable(t *testing.T) {
 	t.Parallel()
 	d := NewDir(t.TempDir())
+	s, err := Open(d)
+	if err != nil {
+		t.Fatal(err)
+	}
 	ref, data := chunkOf(1)
-	d.note(ref, 1) // another put of it gave it its name, which may still be lost
-	if err := d.Put(ref, data); err != nil {
+	here := func() bool { return s.Has(ref.Path, ref.ID) || s.Check(ref) }
+	if err := d.Put(ref, data); err != nil { // as by a put that has given the file its name, which may still be lost
 		t.Fatal(err)
 	}
-	if here, err := d.Has(ref); here || err != nil {
-		t.Errorf("before its name is durable: here %v, %v", here, err)
+	if here() {
+		t.Error("it is here before its name is durable")
 	}
-	if err := d.Remove(ref); err != nil {
-		t.Fatal(err)
-	}
-	d.note(ref, -1)
 	put := make(chan error, 1)
 	d.syncing.Lock()
-	go func() { put <- d.Put(ref, data) }()
+	go func() { put <- s.Put(ref, data) }()
 	for d.unfinished(t) == 0 && len(put) == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	if here, err := d.Has(ref); here || err != nil {
-		t.Errorf("before it is synced: here %v, %v", here, err)
+	if here() {
+		t.Error("it is here before it is synced")
 	}
 	select {
 	case err := <-put:
@@ -61,8 +61,8 @@ func TestChunkIsHereWhenItIsDurable(t *testing.T) {
 	if err := <-put; err != nil {
 		t.Fatal(err)
 	}
-	if here, err := d.Has(ref); !here || err != nil {
-		t.Errorf("afterwards: here %v, %v", here, err)
+	if !here() {
+		t.Error("it is not here afterwards")
 	}
 	if got, err := d.Get(ref, nil); !bytes.Equal(got, data) || err != nil {
 		t.Errorf("it is %q, %v", got, err)
@@ -143,9 +143,9 @@ func TestDamagedChunkStaysAside(t *testing.T) {
 		if got := there(); !slices.Equal(got, step.want) {
 			t.Errorf("after step %d there is %q, want %q", i, got, step.want)
 		}
-		here, err := New(d).List()
-		if whole, known := here[ref]; err != nil || known != (step.want != nil) || whole != slices.Contains(step.want, "") {
-			t.Errorf("after step %d these chunks are listed: %v, %v", i, here, err)
+		s, err := Open(d)
+		if err != nil || slices.Contains(s.List(), ref) != (step.want != nil) || s.Has(ref.Path, ref.ID) != slices.Contains(step.want, "") {
+			t.Errorf("after step %d these chunks are listed: %v, %v", i, s.stored, err)
 		}
 	}
 }

@@ -1,85 +1,71 @@
 package apply
 
 import (
+	"fmt"
 	"slices"
 
 	"syncagent/crdtstore/chunks"
-	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
 
-// This file is the part that turns have in chunks: they count which slots use which, and are notified of chunks that
-// came or were lost. Turns touch no files.
+// This file is the part that turns have in large values: slots pin their chunks, and are judged by whether these are here. Turns
+// touch no chunk files; package chunks knows which are here.
 
-// ChunkNews notifies the apply loop about the chunks of a slot: all of them are here now, or one was lost.
-type ChunkNews struct {
-	Key     record.Tag
-	Version record.Version
-	Lost    bool
+// lostAfter is for how many milliseconds other agents may take to send a lost chunk before the value counts as lost.
+const lostAfter = 5 * 60_000
+
+// hold gives a slot its entry. The chunks are pinned before anybody looks for them, so that none is removed or comes in vain.
+func (t *Turn) hold(s *view.Slot, e *record.Entry, data []byte, isStub bool) error {
+	s.Describe(e)
+	t.loop.Chunks.Pin(chunks.Refs(s.PathKey(), s.Chunks))
+	return t.keep(s, data, isStub)
 }
 
-// countChunks notes that a slot has, or no longer has, a value in chunks. It comes before the chunks are wanted, since
-// one may arrive before this turn is committed.
-func (t *Turn) countChunks(key record.Tag, s *view.Slot) {
-	now := s.Chunked && s.Has()
-	switch {
-	case now && !s.Counted:
-		t.rows.Set(schema.ChunkedKey(key, s.Version), nil)
-		t.loop.Chunks.Use(chunks.Refs(key, s.Chunks))
-	case !now && s.Counted:
-		t.rows.Delete(schema.ChunkedKey(key, s.Version))
-		t.unused = append(t.unused, chunks.Refs(key, s.Chunks))
+// release notes that a slot no longer needs its chunks. They are unpinned after the commit.
+func (t *Turn) release(s *view.Slot) {
+	t.unused = append(t.unused, chunks.Refs(s.PathKey(), s.Chunks)...)
+	s.Unchunk()
+}
+
+// checkChunks finds out whether all chunks of a slot are here. From then on it is held.
+func (t *Turn) checkChunks(s *view.Slot) {
+	s.Partial = s.Chunked && !t.loop.Chunks.Has(s.PathKey(), s.Chunks...)
+	if s.Lacking && !s.Partial {
+		s.Lacking, s.Changed = false, true
 	}
-	s.Counted = now
 }
 
-// takeChunks takes notifications about chunks until the turn is full.
-func (t *Turn) takeChunks() error {
-	q := &t.loop.queue
-	for len(q.chunks) > 0 && t.size < turnBytes {
-		n := q.chunks[0]
-		q.chunks = q.chunks[1:]
-		p, s, err := t.slot(n.Key, n.Version)
-		if err != nil {
-			return err
+// unreadable is a value that is shown and has lost a chunk.
+type unreadable struct {
+	path  string
+	since int64 // agent time, Unix milliseconds
+}
+
+// noteUnreadable notes whether the slot that a path shows has lost a chunk.
+func (l *Loop) noteUnreadable(key record.Tag, shown *view.Slot, now int64) {
+	if shown == nil || !shown.Partial || shown.Over(now) {
+		delete(l.unreadable, key)
+	} else if _, known := l.unreadable[key]; !known {
+		l.unreadable[key] = unreadable{shown.Path, now}
+	}
+}
+
+// alarmLost raises or ends the alarm about values that have been unreadable since an agent time, or longer.
+func (l *Loop) alarmLost(since int64) {
+	var paths []string
+	for _, u := range l.unreadable {
+		if u.since <= since {
+			paths = append(paths, u.path)
 		}
-		if s == nil || !s.Chunked || n.Lost == (s.Torn || s.Lacking) {
-			continue // dropped since, or known
-		}
-		if !n.Lost && !t.loop.Wants.Whole(n.Key, n.Version) {
-			continue // a chunk was lost after the notification
-		}
-		if s.State == view.Held {
-			s.Data, err = t.data(p, s)
-			if err != nil {
-				return err
-			}
-		}
-		t.repaired = t.repaired || s.Torn
-		s.Torn, s.Lacking, s.Changed, p.dirty = n.Lost, false, true, true
-		t.size += pathCost(p) + len(s.Data)
 	}
-	return nil
-}
-
-// releaseChunks releases the chunks that the turn dropped, once it is committed.
-func (t *Turn) releaseChunks() {
-	for _, refs := range t.unused {
-		t.loop.Chunks.Unuse(refs)
+	message := ""
+	if len(paths) > 0 {
+		message = fmt.Sprintf("%d large values cannot be read: parts are damaged or missing here, and no agent has sent them; the first is %s",
+			len(paths), slices.Min(paths))
 	}
-	if t.repaired {
-		t.loop.repaired.Store(true)
-	}
-	if t.loop.Wants.AnyUnseen() || t.repaired {
-		t.loop.Chunks.Notify()
+	if message != l.lostAlarm {
+		l.lostAlarm = message
+		l.Alarm("value-lost", message)
 	}
 }
-
-// carriedOver reports, while a store is built from a damaged one or a backup, whether all of these chunks are here.
-func (l *Loop) carriedOver(key record.Tag, ids []record.ID) bool {
-	return l.Carried != nil && !slices.ContainsFunc(ids, func(id record.ID) bool { return !l.Carried[chunks.Ref{Path: key, ID: id}] })
-}
-
-// Repaired reports whether a value that had lost chunks got them back since the last call.
-func (l *Loop) Repaired() bool { return l.repaired.Swap(false) }

@@ -43,6 +43,7 @@ func (t *Turn) conclude(ended ended) error {
 		l.Callbacks.OnCommit(t.out)
 		fault.Point("turn.after-publish")
 	}
+	l.alarmLost(t.now - lostAfter)
 	if len(t.feed) > 0 {
 		l.subscribers.notify()
 	}

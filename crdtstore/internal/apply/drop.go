@@ -157,7 +157,6 @@ func (t *Turn) dropSlot(s *view.Slot) error {
 			if err := t.dropEntry(held); err != nil {
 				return err
 			}
-			t.countChunks(key, held)
 		}
 		p.dirty = true
 	}

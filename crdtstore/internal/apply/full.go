@@ -47,9 +47,7 @@ func (l *Loop) diskIsFull() bool {
 // refuse answers all requests while there is no room even for the store's own rows, and then waits a moment.
 func (l *Loop) refuse(ctx context.Context) {
 	l.diskIsFull()
-	chunks := l.queue.chunks // these chunks are stored, and nobody would report them again
 	l.queue.fail(l.errFull())
-	l.queue.chunks = chunks
 	pause.For(ctx, time.Second)
 }
 

@@ -22,12 +22,8 @@ func (t *Turn) due() error {
 			return err
 		}
 	}
-	for _, key := range l.unready.Postponed(turnPaths) {
-		p, err := t.path(key, false)
-		if err != nil {
-			return err
-		}
-		p.dirty = true
+	if err := t.takeAgain(); err != nil {
+		return err
 	}
 	if l.wake == 0 || l.wake > t.now {
 		return nil
@@ -52,6 +48,27 @@ func (t *Turn) due() error {
 		n++
 		return true, nil
 	})
+}
+
+// takeAgain marks some of the paths that the list of what is missing wants judged again. They do not count for the size of the
+// turn: a write that was postponed for its size must find the turn empty.
+func (t *Turn) takeAgain() error {
+	for size := 0; size < turnBytes/2; {
+		key, ok := t.loop.Wants.NextAgain()
+		if !ok {
+			break
+		}
+		p, err := t.path(key, true)
+		if err != nil {
+			return err
+		}
+		p.dirty = true
+		size += pathCost(p)
+		for _, s := range p.slots {
+			size += len(s.Chunks) * len(record.ID{})
+		}
+	}
+	return nil
 }
 
 // pathCost estimates the bytes of rows that judging a path again makes.

@@ -9,8 +9,6 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/chain"
-	"syncagent/crdtstore/internal/contents"
-	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
@@ -20,6 +18,7 @@ func (l *Loop) load() error {
 	if err := schema.Upgrade(l.DB, l.Network, l.Clock.Milli()); err != nil {
 		return err
 	}
+	l.Chunks.Forget() // of a damaged store that was tried before
 	v := l.DB.View()
 	defer v.Close()
 	id, found, err := schema.ReadIdentity(v, l.Network)
@@ -149,10 +148,13 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 	if err := l.loadDAG(v); err != nil {
 		return err
 	}
-	if err := l.loadMissing(v); err != nil {
+	if err := l.loadSegments(v); err != nil {
 		return err
 	}
-	if err := l.loadSegments(v); err != nil {
+	if err := l.loadUnready(v); err != nil {
+		return err
+	}
+	if err := l.loadSlots(); err != nil {
 		return err
 	}
 	return v.Scan([]byte{'t'}, nil, false, func(k, _ []byte) (bool, error) {
@@ -209,41 +211,4 @@ func (l *Loop) loadDAG(v disk.View) error {
 	}
 	l.setChains(d)
 	return nil
-}
-
-// loadMissing reads what is missing: rows n name the slots, rows u the writes.
-func (l *Loop) loadMissing(v disk.View) error {
-	lacks := make(map[record.ID]int)
-	var slots []missing.Slot
-	err := v.Scan([]byte{'n'}, nil, true, func(k, _ []byte) (bool, error) { // descending: highest version first
-		sl, err := contents.NamedSlot(l.Chunks, v, k)
-		if err != nil {
-			return false, err
-		}
-		slots = append(slots, missingSlot(sl))
-		lacks[sl.Version.Write] = int(sl.Version.Index)
-		return true, nil
-	})
-	if err != nil {
-		return err
-	}
-	l.Wants.Load(slots)
-	return v.Scan([]byte{'u'}, nil, false, func(k, value []byte) (bool, error) {
-		if len(k) != 33 {
-			return false, fmt.Errorf("%w: row of an unready write", disk.ErrCorrupt)
-		}
-		u, err := missing.DecodeWrite(record.ID(k[1:]), value)
-		if err != nil {
-			return false, err
-		}
-		var lacking bool
-		u.WaitsFor, lacking = lacks[u.ID]
-		if !lacking { // when the agent stopped, the write was ready but postponed, or its wants were
-			l.unready.Postpone(u)
-		}
-		if !fault.Planted("forget-unready") {
-			l.unready.Add(u)
-		}
-		return true, nil
-	})
 }

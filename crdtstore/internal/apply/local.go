@@ -139,8 +139,7 @@ func (t *Turn) add(req *Write, w *record.Write, paths []*pathState) error {
 		s := &view.Slot{Version: l.version, Author: w.Author, Tags: w.Slots[i].Tags, Entry: w.Slots[i].Entry, Own: true, Changed: true}
 		s.Version.Index = uint16(i)
 		e := &req.made[i]
-		s.Describe(e.Entry)
-		if err := t.keep(s, e.bytes, false); err != nil {
+		if err := t.hold(s, e.Entry, e.bytes, false); err != nil {
 			return err
 		}
 		slots[i] = s

@@ -71,12 +71,11 @@ type Config struct {
 type Sizes struct {
 	FeedBytes   uint64 // of the change feed; 32 MB are half a million changes
 	Window      int    // slots of a path that a turn reads, unless it needs more; a fourth if all have one author
-	TurnRows    int    // a turn that has more leaves the wants of a path to later turns; a transaction holds 13,000
 	SegmentFrom int    // bytes of entries from which a write has them in a segment; for fewer, a second file to sync would double the time of a put
 }
 
 // DefaultSizes are those of an agent.
-var DefaultSizes = Sizes{FeedBytes: 32 << 20, Window: 64, TurnRows: 6_000, SegmentFrom: 64 << 10}
+var DefaultSizes = Sizes{FeedBytes: 32 << 20, Window: 64, SegmentFrom: 64 << 10}
 
 // Callbacks are called between two turns, so they must neither block nor call the loop. Each may be nil. crdtstore.Options explains them.
 type Callbacks struct {
@@ -98,7 +97,6 @@ type Loop struct {
 
 	// Set before Run, by the goroutine that makes the turns.
 	Callbacks Callbacks
-	Carried   map[chunks.Ref]bool // while a store is built from a damaged one or a backup: the chunks that are here
 
 	// For all goroutines.
 	Chains chain.Shared  // as of the last turn that is concluded
@@ -115,7 +113,7 @@ type Loop struct {
 type memory struct {
 	queue    queue
 	counters schema.Counters
-	known    *pathSet
+	known    pathSet
 	wake     int64 // agent time at which the next row t is due, 0: none known
 	segments segments
 
@@ -133,6 +131,9 @@ type memory struct {
 	early   *incoming.Cache[record.ID, *record.Received] // entries that came before their blocks
 	unready *missing.Writes                              // writes of which something is missing
 	minute  int64                                        // agent time of the last look at old unready writes
+
+	unreadable map[record.Tag]unreadable // shown values that have lost a chunk
+	lostAlarm  string                    // the message of the alarm about them
 
 	// Policies and invitations.
 	texts         []*acl.Signed // policies that are kept
@@ -158,7 +159,6 @@ type published struct {
 	force         atomic.Pointer[InForce]
 	stats         atomic.Pointer[Stats]
 	showsReplaced atomic.Bool // something may be shown that its maker no longer publishes
-	repaired      atomic.Bool // a value that could not be read is complete again
 	ahead         atomic.Pointer[clockAhead]
 	clockRefusal  atomic.Pointer[string]
 	marked        chan struct{} // has a token when marks came
@@ -179,9 +179,10 @@ const (
 // Load reads a store, or makes one. After an error the caller still has to close the rows.
 func Load(c Config) (*Loop, error) {
 	l := &Loop{
-		Config: c, Self: record.KeyOf(c.Key), Wants: missing.New(), inbox: make(chan Request, 256), stopped: make(chan struct{}),
+		Config: c, Self: record.KeyOf(c.Key), Wants: missing.New(c.Chunks.Has), inbox: make(chan Request, 256), stopped: make(chan struct{}),
 		memory: memory{
-			known: newPathSet(), share: turnShare, unready: missing.NewWrites(), segments: segments{all: make(map[uint64]*segment)},
+			known: pathSet{}, unreadable: make(map[record.Tag]unreadable),
+			share: turnShare, unready: missing.NewWrites(), segments: segments{all: make(map[uint64]*segment)},
 			parked: incoming.New[record.Digest, *Parcel](parkedBlocks, parkedBytes),
 			early:  incoming.New[record.ID, *record.Received](earlyCount, earlyBytes),
 		},

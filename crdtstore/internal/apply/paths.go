@@ -119,6 +119,9 @@ func (t *Turn) pick(p *pathState, choose func([]*view.Slot) *view.Slot) (*view.S
 // judge finds the verdict on a path.
 func (t *Turn) judge(p *pathState, r *view.Rules) error {
 	_, err := t.pick(p, func(slots []*view.Slot) *view.Slot {
+		for _, s := range slots {
+			t.checkChunks(s)
+		}
 		p.result = view.Resolve(slots, r)
 		return p.result.Shown
 	})

@@ -50,17 +50,16 @@ type Answers struct {
 type queue struct {
 	ingests [][]*Ingest // of each peer, in order: blocks follow those before them
 	answers []*Answers
-	chunks  []*ChunkNews
 	tasks   []*Task
 	writes  []*Write
 }
 
 // pending reports whether a request is waiting.
 func (q *queue) pending() bool {
-	return len(q.ingests)+len(q.answers)+len(q.chunks)+len(q.tasks)+len(q.writes) > 0
+	return len(q.ingests)+len(q.answers)+len(q.tasks)+len(q.writes) > 0
 }
 
-// Request is something for the loop to do: a write, an ingest, answers, news of chunks, or a task.
+// Request is something for the loop to do: a write, an ingest, answers, or a task.
 type Request interface{ enqueue(*queue) }
 
 func (r *Ingest) enqueue(q *queue) {
@@ -72,10 +71,9 @@ func (r *Ingest) enqueue(q *queue) {
 	q.ingests[i] = append(q.ingests[i], r)
 }
 
-func (r *Answers) enqueue(q *queue)   { q.answers = append(q.answers, r) }
-func (r *ChunkNews) enqueue(q *queue) { q.chunks = append(q.chunks, r) }
-func (r *Task) enqueue(q *queue)      { q.tasks = append(q.tasks, r) }
-func (r *Write) enqueue(q *queue)     { q.writes = append(q.writes, r) }
+func (r *Answers) enqueue(q *queue) { q.answers = append(q.answers, r) }
+func (r *Task) enqueue(q *queue)    { q.tasks = append(q.tasks, r) }
+func (r *Write) enqueue(q *queue)   { q.writes = append(q.writes, r) }
 
 // wakeUp asks for nothing: the loop looks whether something is due.
 type wakeUp struct{}

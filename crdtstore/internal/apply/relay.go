@@ -70,8 +70,7 @@ func (t *Turn) repeat(req *Write, version record.Version) error {
 			continue // not kept, since it is no longer allowed
 		}
 		s.Own, p.dirty = true, true
-		s.Describe(req.made[i].Entry)
-		if err := t.keep(s, req.made[i].bytes, false); err != nil {
+		if err := t.hold(s, req.made[i].Entry, req.made[i].bytes, false); err != nil {
 			return err
 		}
 	}

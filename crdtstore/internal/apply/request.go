@@ -219,7 +219,7 @@ func (l *Loop) pin(req *Write) (*Write, error) {
 	req.chunks = l.Chunks
 	l.Chunks.Pin(req.pins)
 	for _, ref := range req.pins {
-		if !l.Chunks.Has(ref) {
+		if !l.Chunks.Check(ref) {
 			l.Chunks.Unpin(req.pins)
 			return nil, fmt.Errorf("%w: chunk %s of a large value is not here; upload the value again", record.ErrFormat, ref.ID)
 		}
@@ -227,7 +227,7 @@ func (l *Loop) pin(req *Write) (*Write, error) {
 	return req, nil
 }
 
-// answer ends the request. Its chunks are used by slots now, or not needed.
+// answer ends the request. Its chunks are pinned by slots now, or not needed.
 func (r *Write) answer(result Written) {
 	if r.pins != nil {
 		r.chunks.Unpin(r.pins)

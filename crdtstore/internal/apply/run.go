@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"syncagent/crdtstore/disk"
@@ -15,14 +14,6 @@ import (
 // turn could not be committed. After an error the store must be loaded again.
 func (l *Loop) Run(ctx context.Context) error {
 	defer close(l.stopped)
-	ctx, cancel := context.WithCancel(ctx)
-	var beside sync.WaitGroup
-	defer func() { cancel(); beside.Wait() }()
-	beside.Go(func() {
-		if err := l.IndexPaths(ctx.Done()); err != nil {
-			l.Log.Error("path index not filled", "error", err)
-		}
-	})
 	err := l.turns(ctx)
 	if cause := context.Cause(ctx); err == nil && errors.Is(cause, disk.ErrCorrupt) {
 		err = cause
@@ -32,9 +23,6 @@ func (l *Loop) Run(ctx context.Context) error {
 	l.queue.fail(ErrClosed)
 	return err
 }
-
-// IndexPaths finds out which paths have slots, unless stop is closed before. Until then a turn looks every path up. Run calls it.
-func (l *Loop) IndexPaths(stop <-chan struct{}) error { return l.known.fill(l.DB.View(), stop) }
 
 // turns makes turns until ctx ends or one fails.
 func (l *Loop) turns(ctx context.Context) error {
@@ -75,7 +63,7 @@ func (l *Loop) Due() bool { return l.busy() || l.idle() == 0 }
 
 // busy reports whether there is work left from the last turn, or the clock was set.
 func (l *Loop) busy() bool {
-	return l.clockUnjudged() || l.queue.pending() || l.counters.Judging() || l.unready.AnyPostponed() || l.invitedJudged == 0 || l.hasGarbage()
+	return l.clockUnjudged() || l.queue.pending() || l.counters.Judging() || l.Wants.AnyAgain() || l.invitedJudged == 0 || l.hasGarbage()
 }
 
 // idle returns how long the apply loop may sleep if no request comes.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
@@ -44,6 +45,7 @@ type segments struct {
 	withdrawn bool  // one of these has entries that may no longer be read here
 	left      bool  // the last pass had no room for some
 	older     bool  // entries still have rows of their own, as in a store before version 4; the first pass ends that
+	retired   bool  // there are rows of any retired kind; the first pass removes them
 	passed    int64 // agent time at which the last pass ended
 
 	// The pass that is under way.
@@ -54,19 +56,20 @@ type segments struct {
 	collected bool     // the last turn was a part of it
 }
 
-// loadSegments reads the rows l and looks for the ends of the files.
+// loadSegments reads the rows l, pins their files and looks for their ends.
 func (l *Loop) loadSegments(v disk.View) error {
 	g := &l.segments
 	err := schema.EachSegment(v, func(number uint64, row schema.Segment) error {
 		one := &segment{Segment: row}
 		g.all[number] = one
+		l.Chunks.Pin([]chunks.Ref{contents.SegmentRef(number)})
 		g.stale, g.withdrawn = g.stale || one.stale(), g.withdrawn || one.Withdrawn
 		_, err := contents.ReadAt(l.Chunks, view.Place{Segment: number, At: one.Size - 1, Size: 1})
 		return err
 	})
-	for _, old := range []byte{'e', 'x'} {
+	for _, old := range []byte(schema.Retired) {
 		err = errors.Join(err, v.Scan([]byte{old}, nil, false, func([]byte, []byte) (bool, error) {
-			g.older = true
+			g.retired, g.older = true, g.older || old == 'e'
 			return false, nil
 		}))
 	}
@@ -84,7 +87,7 @@ func (l *Loop) hasGarbage() bool {
 		return true
 	}
 	since := l.Clock.Milli() - g.passed
-	return (g.withdrawn || g.older || g.stale && (l.full || since >= hour)) && (!g.left || since >= hour/60)
+	return (g.withdrawn || g.retired || g.stale && (l.full || since >= hour)) && (!g.left || since >= hour/60)
 }
 
 // choose chooses the segments from which a pass moves what is left, those with the least first. A file goes with the last of its entries,
@@ -146,6 +149,7 @@ func (t *Turn) dropEntry(s *view.Slot) error {
 		t.rows.Set(schema.ScrubKey, nil)
 	}
 	err := t.free(s, withdrawn)
+	t.release(s)
 	s.Drop()
 	return err
 }
@@ -153,7 +157,7 @@ func (t *Turn) dropEntry(s *view.Slot) error {
 // storeSegment writes the new segment.
 func (t *Turn) storeSegment() error {
 	fault.Point("segment.before")
-	t.loop.Chunks.Use([]chunks.Ref{contents.SegmentRef(t.segment)})
+	t.loop.Chunks.Pin([]chunks.Ref{contents.SegmentRef(t.segment)})
 	if err := t.loop.awaitRoom(func() error { return contents.WriteSegment(t.loop.Chunks, t.segment, t.contents) }); err != nil {
 		return err
 	}
@@ -173,7 +177,7 @@ func (t *Turn) countSegments() {
 		}
 		t.rows.Delete(schema.SegmentKey(number))
 		delete(all.all, number)
-		t.unused = append(t.unused, []chunks.Ref{contents.SegmentRef(number)})
+		t.unused = append(t.unused, contents.SegmentRef(number))
 	}
 }
 
@@ -181,7 +185,7 @@ func (t *Turn) countSegments() {
 const moveAtOnce = 2048
 
 // collectGarbage continues the pass over all slots, or begins one. It moves entries from stale segments, and from rows of their
-// own, which they have in a store before version 4. Then it removes these rows.
+// own, which they have in a store before version 4. Then it removes the rows of retired kinds.
 func (t *Turn) collectGarbage() error {
 	g := &t.loop.segments
 	if g.next == nil {
@@ -193,16 +197,21 @@ func (t *Turn) collectGarbage() error {
 		g.choose(free / 2)
 	}
 	n, from := 0, g.next
-	g.next = map[byte][]byte{'s': {'e'}, 'e': {'x'}}[from[0]] // nil after x
+	g.next = nil
+	if _, later, _ := strings.Cut("s"+schema.Retired, string(from[:1])); later != "" {
+		g.next = []byte(later[:1])
+	}
 	err := t.view.Scan(from[:1], from, false, func(k, value []byte) (bool, error) {
 		n++
 		if n > moveAtOnce || g.size >= segmentBytes {
 			g.next = slices.Clone(k)
 			return false, nil
 		}
+		if k[0] == 'e' {
+			t.rows.Set(schema.ScrubKey, nil) // the next start gives their space back
+		}
 		if k[0] != 's' {
 			t.rows.Delete(k)
-			t.rows.Set(schema.ScrubKey, nil) // the next start gives their space back
 			return true, nil
 		}
 		sl, err := schema.SlotOf(k, value)
@@ -222,7 +231,7 @@ func (t *Turn) collectGarbage() error {
 		return err
 	}
 	if g.next == nil {
-		g.purging, g.older, g.passed = false, false, t.now
+		g.purging, g.older, g.retired, g.passed = false, false, false, t.now
 	}
 	if len(g.found) < moveAtOnce && g.size < segmentBytes && g.next != nil && g.next[0] == 's' {
 		return nil // more of them share a segment

@@ -56,7 +56,7 @@ func (t *Turn) settle() error {
 				return err
 			}
 			if t.size > 0 && t.size+cost > txnBytes {
-				t.loop.unready.Postpone(u) // it does not fit into this turn
+				t.loop.Wants.LookAgain(u.Path()) // it does not fit into this turn
 				continue
 			}
 			t.size += cost
@@ -76,13 +76,14 @@ func (t *Turn) settle() error {
 	return nil
 }
 
-// missingSlot returns a slot as one that lacks its entry, or chunks of its value.
-func missingSlot(s *view.Slot) missing.Slot {
-	m := missing.Slot{Want: record.Want{PathKey: s.PathKey(), Version: s.Version, Entry: s.Entry}, Tags: s.Tags, Author: s.Author}
-	if s.Chunked {
-		m.Chunks = s.Chunks
+// missingSlots returns slots as ones that lack their entry, or chunks of their value.
+func missingSlots(slots []*view.Slot) []missing.Slot {
+	out := make([]missing.Slot, len(slots))
+	for i, s := range slots {
+		want := record.Want{PathKey: s.PathKey(), Version: s.Version, Entry: s.Entry}
+		out[i] = missing.Slot{Want: want, Tags: s.Tags, Author: s.Author, Chunks: s.Chunks}
 	}
-	return m
+	return out
 }
 
 // addUnready notes that something of a write is missing.
@@ -155,7 +156,7 @@ func (t *Turn) slotSettled(u *missing.Write, r *view.Rules) (bool, error) {
 	return true, nil
 }
 
-// finish turns the verdicts into rows: slots, view, wants, timers, feed, counters.
+// finish turns the verdicts into rows: slots, view, timers, feed, counters. It also notes what is missing.
 func (t *Turn) finish() error {
 	if err := t.settle(); err != nil {
 		return err
@@ -205,40 +206,21 @@ func (t *Turn) finishPath(p *pathState) error {
 			continue
 		}
 		if s.Data == nil && (s.State == view.Held || s.State == view.Stub) {
-			return fmt.Errorf("%w: changed slot without its data", disk.ErrCorrupt) // only a bug leads here
+			s.Data, err = t.data(p, s)
+			if err != nil {
+				return err
+			}
 		}
 		t.rows.Set(schema.SlotKey(p.key, s.Version), s.Encode())
-		t.countChunks(p.key, s)
 		s.Changed = false
 	}
-	if t.want(p) {
-		t.lookAgain(t.now+1, p.key)
-	}
+	t.loop.Wants.Update(p.key, missingSlots(p.result.Wants))
+	t.loop.noteUnreadable(p.key, shown, t.now)
 	t.schedule(p)
 	if path == "" {
 		return nil
 	}
 	return t.show(p, path, shown)
-}
-
-// want updates the wants of a path to its verdict, as far as the transaction has room for their rows, and reports
-// whether some are left. It changes at least one, so that every path comes to an end.
-func (t *Turn) want(p *pathState) (left bool) {
-	const row = 100 // bytes
-	rows := t.rows.Len()
-	wanted := make([]missing.Slot, len(p.result.Wants))
-	for i, s := range p.result.Wants {
-		wanted[i] = missingSlot(s)
-	}
-	left = t.loop.Wants.Update(p.key, wanted, max(min(t.loop.Sizes.TurnRows-rows, (txnBytes-t.size)/row), 1), func(v record.Version, missing bool) {
-		if missing {
-			t.rows.Set(schema.WantKey(p.key, v), nil)
-		} else {
-			t.rows.Delete(schema.WantKey(p.key, v))
-		}
-	})
-	t.size += row * (t.rows.Len() - rows)
-	return left
 }
 
 // nameOf returns the path's name, or an empty string if no entry of it is held.
@@ -279,7 +261,7 @@ func (t *Turn) expire(p *pathState, s *view.Slot) error {
 		return err
 	}
 	s.State, s.Data, s.Changed = view.Stub, e.Stub(), true
-	s.Unchunk()
+	t.release(s)
 	return nil
 }
 
@@ -318,15 +300,15 @@ func (t *Turn) schedule(p *pathState) {
 			sooner(ms)
 			continue
 		}
-		t.lookAgain((ms/hour+1)*hour, p.key)
+		t.setTimer((ms/hour+1)*hour, p.key)
 	}
 	if soonest != 0 {
-		t.lookAgain(max(soonest, t.now+1), p.key)
+		t.setTimer(max(soonest, t.now+1), p.key)
 	}
 }
 
-// lookAgain makes a later turn judge a path again.
-func (t *Turn) lookAgain(ms int64, path record.Tag) {
+// setTimer has a path judged again at an agent time.
+func (t *Turn) setTimer(ms int64, path record.Tag) {
 	t.rows.Set(schema.TimerKey(ms, path), nil)
 	t.loop.wakeAt(ms)
 }

@@ -66,9 +66,6 @@ func (t *Turn) collect(full bool) (done ended, err error) {
 	if err := t.rejudge(); err != nil {
 		return done, err
 	}
-	if err := t.takeChunks(); err != nil {
-		return done, err
-	}
 	done.answers, err = t.takeAnswers(full)
 	if err != nil {
 		return done, err
@@ -113,7 +110,7 @@ func (t *Turn) commit() error {
 		return err
 	}
 	fault.Point("turn.after-commit")
-	t.releaseChunks()
+	l.Chunks.Unpin(t.unused)
 	l.unsynced = true
 	return nil
 }

@@ -34,24 +34,23 @@ const (
 // view, and nothing that it does is visible before the commit. It may change the apply loop's memory as it goes: if it
 // fails, the process stops and starts again from the state before it.
 type Turn struct {
-	loop     *Loop
-	view     disk.View
-	now      int64 // agent time, Unix milliseconds
-	policy   *acl.Policy
-	paths    map[record.Tag]*pathState
-	blind    map[record.Tag][]*view.Slot // new slots of paths that this agent may not read
-	chains   *chain.State
-	changes  []chain.Change                  // of chains
-	fresh    map[record.Digest]*record.Block // blocks of this turn
-	foreign  []*record.Block                 // foreign ones among them
-	made     bool                            // there are own ones among them
-	rows     *disk.Rows
-	size     int // bytes of rows that are certain to come
-	feed     []schema.FeedItem
-	local    []*localWrite
-	repeats  []repeat       // requests for writes that are held already
-	unused   [][]chunks.Ref // chunks of values that the turn dropped
-	repaired bool           // a value that lacked chunks has them again
+	loop    *Loop
+	view    disk.View
+	now     int64 // agent time, Unix milliseconds
+	policy  *acl.Policy
+	paths   map[record.Tag]*pathState
+	blind   map[record.Tag][]*view.Slot // new slots of paths that this agent may not read
+	chains  *chain.State
+	changes []chain.Change                  // of chains
+	fresh   map[record.Digest]*record.Block // blocks of this turn
+	foreign []*record.Block                 // foreign ones among them
+	made    bool                            // there are own ones among them
+	rows    *disk.Rows
+	size    int // bytes of rows that are certain to come
+	feed    []schema.FeedItem
+	local   []*localWrite
+	repeats []repeat     // requests for writes that are held already
+	unused  []chunks.Ref // files that the turn has ceased to need
 
 	segment  uint64          // that the turn is going to write, 0: none
 	contents [][]byte        // of it
@@ -376,10 +375,12 @@ func (t *Turn) deliver(p *pathState, s *view.Slot, r *record.Received) error {
 		s.State, s.Data = view.Void, nil
 		return nil
 	}
-	s.Describe(e)
-	lacks := s.Chunked && !isStub && !t.loop.carriedOver(p.key, s.Chunks)
-	s.Lacking, s.Torn = lacks && !tooSoon, lacks && tooSoon // a value that is shown stays shown
-	return t.keep(s, r.Raw, isStub)
+	if err := t.hold(s, e, r.Raw, isStub); err != nil {
+		return err
+	}
+	s.Lacking = s.Chunked && !tooSoon // a value that is shown stays shown
+	t.checkChunks(s)
+	return nil
 }
 
 // keep stores the bytes of an entry in the slot's row, or in the segment if they are many.

@@ -55,23 +55,10 @@ func Reader(files *chunks.Store, v disk.View) view.Reader {
 	return func(sl *view.Slot) ([]byte, error) { return Entry(files, v, sl) }
 }
 
-// NamedSlot reads the slot that a row k or n names.
-func NamedSlot(files *chunks.Store, v disk.View, k []byte) (*view.Slot, error) {
-	path, version, ok := schema.ParseSlotKey(k)
-	if !ok {
-		return nil, fmt.Errorf("%w: row %q that names a slot", disk.ErrCorrupt, k[:1])
-	}
-	return LoadSlot(files, v, path, version)
-}
-
-// LoadSlot reads a slot that has its entry.
+// LoadSlot reads a slot and what its entry says. It returns nil if the slot is not held.
 func LoadSlot(files *chunks.Store, v disk.View, key record.Tag, version record.Version) (*view.Slot, error) {
-	value, err := schema.Get(v, schema.SlotKey(key, version))
-	if err != nil {
-		return nil, err
-	}
-	sl, err := view.Decode(key, version, value)
-	if err != nil {
+	sl, err := schema.ReadSlot(v, key, version)
+	if err != nil || sl == nil {
 		return nil, err
 	}
 	return sl, sl.Load(Reader(files, v))

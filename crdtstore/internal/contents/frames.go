@@ -21,7 +21,7 @@ const maxFrame = 4 << 20
 // segmentBuffers spares a host that takes many large writes from clearing megabytes of memory for each.
 var segmentBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// WriteSegment stores entries as a segment, durably. The caller must have made the file used.
+// WriteSegment stores entries as a segment, durably. The caller must have pinned the file.
 func WriteSegment(files *chunks.Store, number uint64, entries [][]byte) error {
 	buffer := segmentBuffers.Get().(*[]byte)
 	defer segmentBuffers.Put(buffer)

@@ -1,8 +1,8 @@
-// Package missing knows what this agent may read and does not have: entries, and chunks of large values (List), and the writes that
-// are not shown because of that (Writes).
+// Package missing knows what this agent may read and does not have. There is one kind of that: a slot whose value is not all here,
+// whether its entry or a chunk has not come yet, or a chunk was lost (List). The write of such a slot may have to wait (Writes).
 //
-// What is missing follows from slots and policy. The store keeps a row for each, tells List about every change, and asks it what
-// to ask a member for. Whom it asked, and who had nothing, is in memory only.
+// What is missing follows from slots, chunk files and policy, so the List has no rows: a start finds it again. The store tells it
+// about every change, and asks it what to ask a member for.
 //
 // All methods of List are safe for concurrent use. They hold its lock, for which the apply loop waits: so each looks at a
 // bounded number of slots. One goroutine uses Writes.
@@ -47,16 +47,18 @@ type List struct {
 	coming  map[record.ID]int64  // writes whose entries come unasked, and until when the others are not asked for
 	awaited map[chunks.Ref]int64 // chunks that somebody was asked for, and until when nobody else is. Versions of a path share them
 	added   bool                 // since the last call of AnyNew
-	unseen  bool                 // there are wants for chunks whose files Complete has not seen
+
+	has    func(path record.Tag, chunks ...record.ID) bool // all these chunks are here
+	again  []record.Tag                                    // paths to judge again
+	queued map[record.Tag]bool                             // the same
 }
 
 // want is a missing slot and whom it was asked of. All times are agent time in milliseconds.
 type want struct {
 	Slot
-	lacks   map[record.ID]bool // the missing chunks; nil: Complete has not seen them
-	came    int64              // when the last chunk came, 0: none yet
-	since   int64              // when it was first given out
-	asked   int64              // before then it is not given out again
+	came    int64 // when the last chunk came, 0: none yet
+	since   int64 // when it was first given out
+	asked   int64 // before then it is not given out again
 	refused map[record.PublicKey]refusal
 	gone    bool // it is no longer wanted
 }
@@ -66,9 +68,12 @@ type refusal struct {
 	times int
 }
 
-// New returns an empty list.
-func New() *List {
-	return &List{byPath: make(map[record.Tag][]*want), coming: make(map[record.ID]int64), awaited: make(map[chunks.Ref]int64)}
+// New returns an empty list. It calls has to learn whether chunks are here, with its lock held.
+func New(has func(path record.Tag, chunks ...record.ID) bool) *List {
+	return &List{
+		byPath: make(map[record.Tag][]*want), coming: make(map[record.ID]int64), awaited: make(map[chunks.Ref]int64),
+		has: has, queued: make(map[record.Tag]bool),
+	}
 }
 
 // queue holds wants in the order in which they came, so that writes become complete one by one.
@@ -118,78 +123,42 @@ func (l *List) of(o *want) *queue {
 	return &l.small
 }
 
-// Update sets what is missing of a path, highest version first. It calls changed for every slot that it adds or removes, the highest
-// first, but for most at the most, and reports whether some are left for a later call.
-func (l *List) Update(path record.Tag, slots []Slot, most int, changed func(v record.Version, missing bool)) (left bool) {
+// Update sets what is missing of a path, highest version first.
+func (l *List) Update(path record.Tag, slots []Slot) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	old := l.byPath[path]
-	if len(old) == 0 && len(slots) == 0 {
-		return false
-	}
-	now := make([]*want, 0, len(slots))
-	for rest := old; len(rest) > 0 || len(slots) > 0; {
-		order := compare(rest, slots)
-		if order == 0 && (rest[0].Chunks != nil) == (slots[0].Chunks != nil) {
-			now = append(now, rest[0])
-			rest, slots = rest[1:], slots[1:]
-			continue
-		}
-		if order != 0 && most <= 0 {
-			left = true
-			if order > 0 {
-				now, rest = append(now, rest[0]), rest[1:]
-			} else {
-				slots = slots[1:]
-			}
-			continue
-		}
-		most--
-		if order >= 0 { // no longer missing, or the entry has come and its chunks have not
-			l.of(rest[0]).drop(rest[0])
-			if order > 0 {
-				changed(rest[0].Version, false)
-			}
-			rest = rest[1:]
-		}
-		if order <= 0 {
-			now = append(now, l.add(slots[0]))
-			changed(slots[0].Version, true)
-			slots = slots[1:]
+	now := make([]*want, len(slots))
+	for i, s := range slots {
+		now[i] = l.at(path, s.Version)
+		if now[i] == nil || (now[i].Chunks == nil) != (s.Chunks == nil) { // or the entry has come, and its chunks have not
+			now[i] = l.add(s)
 		}
 	}
-	l.count += len(now) - len(old)
+	for _, o := range l.byPath[path] {
+		if find(now, o.Version) != o {
+			l.of(o).drop(o)
+		}
+	}
+	l.count += len(now) - len(l.byPath[path])
 	if len(now) == 0 {
 		delete(l.byPath, path)
 	} else {
 		l.byPath[path] = now
 	}
-	return left
-}
-
-// compare compares the highest old want with the highest slot that is missing now.
-func compare(old []*want, slots []Slot) int {
-	switch {
-	case len(slots) == 0:
-		return 1
-	case len(old) == 0:
-		return -1
+	if len(l.large.all) == 0 {
+		clear(l.awaited) // answers may be missing for values that were dropped
 	}
-	return old[0].Version.Compare(slots[0].Version)
 }
 
 func (l *List) add(s Slot) *want {
 	o := &want{Slot: s}
 	l.of(o).add(o)
-	if s.Chunks != nil {
-		l.unseen = true // its chunks may be here: Complete finds out
-	} else {
-		l.added = true
-	}
+	l.added = true
+	l.noteComplete(o) // its last chunk may have come since the turn looked
 	return o
 }
 
-// Load adds the slots that the rows name at a start, the highest version of a path first.
+// Load adds what a start found missing, the highest version of a path first.
 func (l *List) Load(slots []Slot) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -231,8 +200,9 @@ func (l *List) AnyNew() bool {
 }
 
 // at returns the want for a version, or nil.
-func (l *List) at(path record.Tag, v record.Version) *want {
-	list := l.byPath[path]
+func (l *List) at(path record.Tag, v record.Version) *want { return find(l.byPath[path], v) }
+
+func find(list []*want, v record.Version) *want {
 	i, found := slices.BinarySearchFunc(list, v, func(o *want, v record.Version) int { return v.Compare(o.Version) })
 	if !found {
 		return nil
@@ -297,7 +267,7 @@ func (l *List) Entries(peer record.PublicKey, p *acl.Policy, now int64, limit in
 func (l *List) Chunks(peer record.PublicKey, p *acl.Policy, now int64, limit int) (out []record.ChunkWant) {
 	l.ask(&l.large, peer, p, now, limit, func(o *want, most int) (given int) {
 		for _, id := range o.Chunks {
-			if ref := (chunks.Ref{Path: o.PathKey, ID: id}); given < most && o.lacks[id] && l.awaited[ref] <= now {
+			if ref := (chunks.Ref{Path: o.PathKey, ID: id}); given < most && l.awaited[ref] <= now && !l.has(o.PathKey, id) {
 				l.awaited[ref] = now + askChunkAgain
 				out = append(out, record.ChunkWant{PathKey: o.PathKey, Version: o.Version, Chunk: id})
 				given++
@@ -306,6 +276,26 @@ func (l *List) Chunks(peer record.PublicKey, p *acl.Policy, now int64, limit int
 		return given
 	})
 	return out
+}
+
+// LacksChunk reports whether a chunk is still missing, and the tags of its slot.
+func (l *List) LacksChunk(c record.ChunkWant) (tags []record.Tag, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	o := l.at(c.PathKey, c.Version)
+	if o == nil {
+		return nil, false
+	}
+	return o.Tags, slices.Contains(o.Chunks, c.Chunk) && !l.has(c.PathKey, c.Chunk)
+}
+
+// Unanswered notes chunks that a peer was asked for and did not send. Other peers may be asked at once.
+func (l *List) Unanswered(cs ...record.ChunkWant) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range cs {
+		delete(l.awaited, chunks.Ref{Path: c.PathKey, ID: c.Chunk})
+	}
 }
 
 // Refused notes that a peer did not have what it was asked for. Other peers may be asked at once.

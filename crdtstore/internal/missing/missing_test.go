@@ -23,6 +23,13 @@ func policyOf(t *testing.T, b record.PublicKey, lines string) *acl.Policy {
 	return acl.CompileFile(network, f)
 }
 
+// stored is the chunks that are here.
+type stored map[record.ID]bool
+
+func (s stored) has(_ record.Tag, ids ...record.ID) bool {
+	return !slices.ContainsFunc(ids, func(id record.ID) bool { return !s[id] })
+}
+
 // slotOf returns a slot of a path of its own. Its write is the newer the higher i is.
 func slotOf(i int, chunks []record.ID, tags ...record.Tag) Slot {
 	var path record.Tag
@@ -38,7 +45,7 @@ func TestG10_WhatNobodyHasHoldsUpNothing(t *testing.T) {
 	b := record.PublicKey{2}
 	policy := policyOf(t, b, "b /there read")
 	for name, chunk := range map[string][]record.ID{"entries": nil, "chunks": {{7}}} {
-		l := New()
+		l := New(stored{}.has)
 		var slots []Slot
 		for i := range hopeless {
 			if i == place {
@@ -48,7 +55,6 @@ func TestG10_WhatNobodyHasHoldsUpNothing(t *testing.T) {
 			}
 		}
 		l.Load(slots)
-		l.Complete(func(chunks.Ref) bool { return false })
 		ask := func() int { return len(l.Entries(b, policy, 1, 10)) + len(l.Chunks(b, policy, 1, 10)) }
 		looks := 1
 		for ; ask() == 0; looks++ {
@@ -60,51 +66,51 @@ func TestG10_WhatNobodyHasHoldsUpNothing(t *testing.T) {
 			t.Errorf("%s: found by %d looks: one sees more than it may", name, looks)
 		}
 		l.Load([]Slot{slotOf(hopeless, chunk, network.Tags("/there")...)})
-		l.Complete(func(chunks.Ref) bool { return false })
 		if got := ask(); got != 1 {
 			t.Errorf("%s: %d wants for b, not the newest", name, got)
 		}
 	}
 }
 
-// TestUpdate: a path's list follows what is missing, a few slots at a time if there are many, and names each change once.
+// TestUpdate: a path's list follows what is missing, and what stays missing keeps its back-off.
 func TestUpdate(t *testing.T) {
 	t.Parallel()
-	l, path := New(), record.Tag{1}
-	slots := func(versions ...int) (out []Slot) {
-		for _, v := range versions {
-			out = append(out, Slot{Want: record.Want{PathKey: path, Version: record.Version{HLC: record.HLC(v)}}, Tags: []record.Tag{path}})
+	l, path := New(stored{}.has), record.Tag{1}
+	version := func(v int) record.Version { return record.Version{HLC: record.HLC(v)} }
+	for i, c := range []struct {
+		missing []int
+		anyNew  bool
+	}{{[]int{9, 7, 5}, true}, {[]int{9, 7, 5}, false}, {[]int{8, 5}, true}, {[]int{5}, false}, {nil, false}} {
+		var slots []Slot
+		for _, v := range c.missing {
+			slots = append(slots, Slot{Want: record.Want{PathKey: path, Version: version(v)}, Tags: []record.Tag{path}})
 		}
-		return out
-	}
-	for _, c := range []struct {
-		missing []Slot
-		most    int
-		changes []int // negative: no longer missing
-		left    bool
-		count   int
-	}{
-		{slots(9, 7, 5), 2, []int{9, 7}, true, 2},
-		{slots(9, 7, 5), 2, []int{5}, false, 3},
-		{slots(9, 7, 5), 2, nil, false, 3},
-		{slots(8, 5), 1, []int{-9}, true, 2},
-		{slots(8, 5), 9, []int{8, -7}, false, 2},
-		{nil, 9, []int{-8, -5}, false, 0},
-	} {
-		var changes []int
-		left := l.Update(path, c.missing, c.most, func(v record.Version, missing bool) {
-			n := int(v.HLC)
-			if !missing {
-				n = -n
+		l.Update(path, slots)
+		if i == 0 {
+			l.Refused(record.PublicKey{2}, path, version(5), 1)
+		}
+		for v := range 10 {
+			if want := slices.Contains(c.missing, v); l.Has(path, version(v)) != want || l.Hopeless(path, version(v), 1e6) != (want && v == 5) {
+				t.Errorf("after %v: version %d is missing: %v", c.missing, v, l.Has(path, version(v)))
 			}
-			changes = append(changes, n)
-		})
-		if !slices.Equal(changes, c.changes) || left != c.left || l.Len() != c.count || l.Any(path) != (c.count > 0) {
-			t.Errorf("%d slots: changes %v, want %v; left %v; %d are missing, want %d", len(c.missing), changes, c.changes, left, l.Len(), c.count)
+		}
+		if l.AnyNew() != c.anyNew || l.Len() != len(slots) || l.Any(path) != (len(slots) > 0) {
+			t.Errorf("after %v: %d are missing, or something is new: %v", c.missing, l.Len(), !c.anyNew)
 		}
 	}
 	if len(l.small.all) != 0 {
 		t.Errorf("%d wants stay in the queue", len(l.small.all))
+	}
+}
+
+// TestLastChunkComesBeforeItIsWanted: an upload may bring the chunk between the verdict of a turn and its update of the list.
+func TestLastChunkComesBeforeItIsWanted(t *testing.T) {
+	t.Parallel()
+	l, s := New(stored{{1}: true}.has), slotOf(1, []record.ID{{1}})
+	l.Came(chunks.Ref{Path: s.PathKey, ID: record.ID{1}}, 1)
+	l.Update(s.PathKey, []Slot{s})
+	if path, ok := l.NextAgain(); !ok || path != s.PathKey {
+		t.Error("the path is not judged again")
 	}
 }
 
@@ -113,10 +119,11 @@ func TestChunksAreAskedOnce(t *testing.T) {
 	t.Parallel()
 	b, c := record.PublicKey{2}, record.PublicKey{3}
 	policy := policyOf(t, b, "identity c "+c.String()+"\nb /p read\nc /p read")
-	l, s := New(), slotOf(1, []record.ID{{1}, {2}, {3}}, network.Tags("/p")...)
-	l.Update(s.PathKey, []Slot{s}, 9, func(record.Version, bool) {})
-	if whole := l.Complete(func(r chunks.Ref) bool { return r.ID == record.ID{1} }); len(whole) != 0 || len(l.Chunks(b, policy, 1, 1)) != 1 {
-		t.Fatalf("%d values are whole, or no chunk is asked for", len(whole))
+	here := stored{{1}: true}
+	l, s := New(here.has), slotOf(1, []record.ID{{1}, {2}, {3}}, network.Tags("/p")...)
+	l.Update(s.PathKey, []Slot{s})
+	if l.AnyAgain() || len(l.Chunks(b, policy, 1, 1)) != 1 {
+		t.Fatal("the value is whole, or no chunk is asked for")
 	}
 	got := l.Chunks(c, policy, 1, 9)
 	if len(got) != 1 || got[0].Chunk != (record.ID{3}) {
@@ -129,8 +136,12 @@ func TestChunksAreAskedOnce(t *testing.T) {
 	if got := l.Chunks(c, policy, 1+askChunkAgain, 9); len(got) != 2 {
 		t.Errorf("%d chunks are asked for when none came, want 2", len(got))
 	}
-	if l.Came(chunks.Ref{Path: s.PathKey, ID: record.ID{2}}, 1) || !l.Came(chunks.Ref{Path: s.PathKey, ID: record.ID{3}}, 1) || !l.Whole(s.PathKey, s.Version) {
-		t.Error("the value is whole too early, or not in the end")
+	for _, id := range []record.ID{{2}, {3}} {
+		here[id] = true
+		l.Came(chunks.Ref{Path: s.PathKey, ID: id}, 1)
+		if whole := len(here) == 3; l.AnyAgain() != whole {
+			t.Errorf("with %d of 3 chunks the path is judged again: %v", len(here), !whole)
+		}
 	}
 }
 
@@ -140,17 +151,16 @@ func TestVersionsShareChunks(t *testing.T) {
 	t.Parallel()
 	b, c := record.PublicKey{2}, record.PublicKey{3}
 	policy := policyOf(t, b, "identity c "+c.String()+"\nb /p read\nc /p read")
-	l, older := New(), slotOf(1, []record.ID{{7}}, network.Tags("/p")...)
+	l, older := New(stored{}.has), slotOf(1, []record.ID{{7}}, network.Tags("/p")...)
 	newer := older
 	newer.Version.HLC++
-	l.Update(older.PathKey, []Slot{newer, older}, 9, func(record.Version, bool) {})
-	l.Complete(func(chunks.Ref) bool { return false })
+	l.Update(older.PathKey, []Slot{newer, older})
 	l.Refused(c, newer.PathKey, newer.Version, 1) // from now on the older version may be asked for, too
 	got := l.Chunks(b, policy, 1, 9)
 	if len(got) != 1 || len(l.Chunks(c, policy, 1, 9)) != 0 {
 		t.Fatalf("b is asked for %v, want one chunk, and c for none", got)
 	}
-	l.Update(older.PathKey, []Slot{older}, 9, func(record.Version, bool) {})
+	l.Update(older.PathKey, []Slot{older})
 	l.Unanswered(got...)
 	if got := l.Chunks(c, policy, 1, 9); len(got) != 1 {
 		t.Errorf("c is asked for %d chunks that b did not send, want 1", len(got))
@@ -164,12 +174,11 @@ func TestManyLargeValues(t *testing.T) {
 	const values = 4 * looksAtOnce
 	b, c := record.PublicKey{2}, record.PublicKey{3}
 	policy := policyOf(t, b, "identity c "+c.String()+"\nb /p read\nc /p read")
-	l, slots := New(), make([]Slot, values)
+	l, slots := New(stored{}.has), make([]Slot, values)
 	for i := range slots {
 		slots[i] = slotOf(i, []record.ID{{1}, {2}, {3}}, network.Tags("/p")...)
 	}
 	l.Load(slots)
-	l.Complete(func(chunks.Ref) bool { return false })
 	first, then := l.Chunks(b, policy, 1, 2), l.Chunks(b, policy, 1, 1)
 	if len(first) != 2 || len(then) != 1 || then[0].Version != first[0].Version {
 		t.Fatalf("after %v b is asked for %v, not for the rest of the same value", first, then)

@@ -49,7 +49,6 @@ func DecodeWrite(id record.ID, b []byte) (*Write, error) {
 type Writes struct {
 	byID   map[record.ID]*Write
 	byPath map[record.Tag]map[record.ID]*Write
-	again  []record.Tag
 }
 
 // NewWrites returns an empty list.
@@ -95,21 +94,4 @@ func (l *Writes) WaitFor(w *Write, i int) {
 	l.Remove(w)
 	w.WaitsFor = i
 	l.Add(w)
-}
-
-// Postpone makes a later turn look at the path of a write again.
-func (l *Writes) Postpone(w *Write) {
-	if n := len(l.again); n == 0 || l.again[n-1] != w.Path() {
-		l.again = append(l.again, w.Path())
-	}
-}
-
-// AnyPostponed reports whether there is a path to look at again.
-func (l *Writes) AnyPostponed() bool { return len(l.again) > 0 }
-
-// Postponed removes and returns up to most paths to look at again.
-func (l *Writes) Postponed(most int) []record.Tag {
-	paths := l.again[:min(len(l.again), most)]
-	l.again = l.again[len(paths):]
-	return paths
 }

@@ -69,16 +69,8 @@ func ForkKey(d record.Digest) []byte { return Key('h', d[:]) }
 func MarkKey(c chain.ID) []byte { return Key('z', c.Origin[:], U64(c.Incarnation)) }
 
 // SlotKey names row s: one version of a path, see view.Slot.
-func SlotKey(path record.Tag, v record.Version) []byte { return versionKey('s', path, v) }
-
-// WantKey names row n, which is empty: the slot's entry, or chunks of its value, are missing.
-func WantKey(path record.Tag, v record.Version) []byte { return versionKey('n', path, v) }
-
-// ChunkedKey names row k, which is empty: the slot's value lies in chunks.
-func ChunkedKey(path record.Tag, v record.Version) []byte { return versionKey('k', path, v) }
-
-func versionKey(kind byte, path record.Tag, v record.Version) []byte {
-	return v.Append(append(append(make([]byte, 0, 1+len(path)+record.VersionSize), kind), path[:]...))
+func SlotKey(path record.Tag, v record.Version) []byte {
+	return v.Append(append(append(make([]byte, 0, 1+len(path)+record.VersionSize), 's'), path[:]...))
 }
 
 // UnreadyKey names row u: a write of which something is missing, see missing.Write.
@@ -87,8 +79,12 @@ func UnreadyKey(write record.ID) []byte { return Key('u', write[:]) }
 // SegmentKey names row l, see Segment.
 func SegmentKey(number uint64) []byte { return Key('l', U64(number)) }
 
-// EntryKey names row e: an entry of a store before version 4, until it is moved. Such a store also has rows x.
+// EntryKey names row e: an entry of a store before version 4, until it is moved.
 func EntryKey(id record.ID) []byte { return Key('e', id[:]) }
+
+// Retired lists the kinds of rows that only earlier versions wrote, in the order in which they are removed. Before version 4, rows e
+// and x held large entries. Before version 6, rows k and n named the slots that had chunks or lacked something.
+const Retired = "eknx"
 
 // ShownKey names row v: what a path shows, see Shown.
 func ShownKey(path string) []byte { return append([]byte{'v'}, path...) }

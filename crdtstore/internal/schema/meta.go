@@ -10,7 +10,7 @@ import (
 
 // Version is the version of the row layouts. A store of an earlier version is upgraded (upgrade.go), one of a
 // later version is refused.
-const Version = 5
+const Version = 6
 
 // Identity is row mi: written once, when the store is made, and when it takes a new incarnation.
 type Identity struct {

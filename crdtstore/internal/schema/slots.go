@@ -35,7 +35,7 @@ func SlotOf(k, value []byte) (*view.Slot, error) {
 	return view.Decode(path, version, value)
 }
 
-// ParseSlotKey splits the key of an s, n or k row.
+// ParseSlotKey splits the key of a row s.
 func ParseSlotKey(k []byte) (path record.Tag, v record.Version, ok bool) {
 	if len(k) != 1+16+record.VersionSize {
 		return path, v, false

@@ -8,9 +8,8 @@ import (
 )
 
 // Upgrade brings the rows of an earlier version of the store to the present one, in a commit of its own before anything
-// else. In version 4 the ends of chains had rows h, too. In version 3 large entries had rows, which the first turns move
-// into segments. In version 2 a head was a block that no held block links to, and go-ds-crdt had rows. In version 1 it had those
-// of the heads, too.
+// else. Rows of Retired kinds may be many, so the first turns remove them. In version 4 the ends of chains had rows h, too. In
+// version 2 a head was a block that no held block links to, and go-ds-crdt had rows. In version 1 it had those of the heads, too.
 func Upgrade(db DB, network record.NetworkID, now int64) error {
 	v := db.View()
 	defer v.Close()

@@ -47,10 +47,15 @@ func (r *Rules) Holds(s *Slot) bool {
 	return s.Holds() || s.Lacking && (s.Over(r.Now) || fault.Planted("show-lacking"))
 }
 
+// Shows reports whether a path shows a slot, unless it shows a higher one.
+func (r *Rules) Shows(s *Slot) bool {
+	return r.Holds(s) && r.Reads(s) && r.Allowed(s) && r.Due(s.Version) && r.Ready(s.Version.Write)
+}
+
 // Verdict is what resolve finds for one path.
 type Verdict struct {
 	Shown   *Slot   // highest allowed, due, readable slot with a held entry in a ready write; nil if none
-	Wants   []*Slot // allowed, readable, not held, above what is shown, or held and torn; highest first
+	Wants   []*Slot // allowed, readable, not held, above what is shown, or held and partial; highest first
 	Drops   []*Slot // entries that need not be kept
 	Changes []int64 // agent times in milliseconds at which something falls due or expires
 	Release []int64 // agent times in milliseconds at which something may be dropped
@@ -101,7 +106,7 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 		case out.Shown == nil && r.Holds(s) && r.Ready(s.Version.Write):
 			out.Shown = s
 			out.expires(s, r)
-			if s.Torn && !s.Over(r.Now) || s.EndedTooSoon(r.Now) {
+			if s.Partial && !s.Over(r.Now) || s.EndedTooSoon(r.Now) {
 				out.Wants = append(out.Wants, s)
 			}
 		case out.Shown == nil:
@@ -142,7 +147,7 @@ func (out *Verdict) retire(s, above *Slot, r *Rules, authors map[record.PublicKe
 	}
 	*older++
 	out.Release = append(out.Release, until)
-	if s.Torn && r.Reads(s) {
+	if s.Partial && !s.Over(r.Now) && r.Reads(s) {
 		out.Wants = append(out.Wants, s)
 	}
 }

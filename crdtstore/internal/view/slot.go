@@ -26,8 +26,7 @@ const (
 	ownFlag     = 0x80
 	chunkedFlag = 0x40
 	lackingFlag = 0x20
-	tornFlag    = 0x10
-	stateBits   = 0x0f
+	stateBits   = 0x0f // stores before version 6 use 0x10, too
 )
 
 // Slot is one row s: a slot of a held write.
@@ -40,10 +39,9 @@ type Slot struct {
 	// Own marks a slot that this agent made or relayed. It keeps the entry even without the right to read it, so that
 	// others can get it.
 	Own bool
-	// Chunked: the entry is here and its value lies in chunks. Lacking: some of them have not come yet, so the slot is not held.
-	// Torn: some were lost after they had come; the slot stays shown, and they are fetched again. Lacking and Torn exclude each
-	// other, and each implies Chunked.
-	Chunked, Lacking, Torn bool
+	// Chunked: the entry is here and its value lies in chunks. Lacking, which implies Chunked: they have never all been here, so
+	// the slot is not held. A value that loses a chunk later stays held and shown, or its path would go back (G4).
+	Chunked, Lacking bool
 
 	Data []byte // the entry's or stub's bytes, when loaded or new
 	At   Place  // of the entry, for elsewhere
@@ -57,7 +55,7 @@ type Slot struct {
 	Chunks  []record.ID // of the value, nil if it is not chunked
 
 	Changed bool // the row must be written at the end of the turn
-	Counted bool // before this turn, the row had a chunked value
+	Partial bool // a chunk is not here at present; no row says so, the turn finds it out
 }
 
 // PathKey returns the tag of the whole path.
@@ -100,8 +98,8 @@ func (s *Slot) Drop() {
 	s.Unchunk()
 }
 
-// Unchunk forgets that the value is in chunks. The list of chunks stays until the turn has counted them off.
-func (s *Slot) Unchunk() { s.Chunked, s.Lacking, s.Torn = false, false, false }
+// Unchunk forgets that the value is in chunks.
+func (s *Slot) Unchunk() { s.Chunked, s.Lacking, s.Partial, s.Chunks = false, false, false, nil }
 
 // slotHead is the length of what stands before the tags in a row s.
 const slotHead = 32 + 32 + 1 + 1
@@ -115,7 +113,7 @@ func (s *Slot) Encode() []byte {
 	b := make([]byte, 0, slotHead+16*(len(s.Tags)-1)+len(rest))
 	b = append(b, s.Author[:]...)
 	b = append(b, s.Entry[:]...)
-	state := byte(s.State) | bit(s.Own, ownFlag) | bit(s.Chunked, chunkedFlag) | bit(s.Lacking, lackingFlag) | bit(s.Torn, tornFlag)
+	state := byte(s.State) | bit(s.Own, ownFlag) | bit(s.Chunked, chunkedFlag) | bit(s.Lacking, lackingFlag)
 	b = append(b, state, byte(len(s.Tags)))
 	for _, t := range s.Tags[:len(s.Tags)-1] {
 		b = append(b, t[:]...)
@@ -140,8 +138,7 @@ func Decode(path record.Tag, v record.Version, value []byte) (*Slot, error) {
 	copy(s.Entry[:], value[32:])
 	flags := value[64]
 	s.State, s.Own = State(flags&stateBits), flags&ownFlag != 0
-	s.Chunked, s.Lacking, s.Torn = flags&chunkedFlag != 0, flags&lackingFlag != 0, flags&tornFlag != 0
-	s.Counted = s.Chunked
+	s.Chunked, s.Lacking = flags&chunkedFlag != 0, flags&lackingFlag != 0
 	depth := int(value[65])
 	if depth < 1 || depth > record.MaxSegments || len(value) < slotHead+16*(depth-1) || s.State > Void {
 		return nil, fmt.Errorf("%w: slot row", disk.ErrCorrupt)
