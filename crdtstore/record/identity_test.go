@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/crdtstore/record/wire"
+
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/mr-tron/base58"
@@ -161,7 +163,7 @@ func forge(k PublicKey) bool {
 	network := fixedNetwork()
 	for n := range 64 {
 		hash := fixedHash("forged", n)
-		if ed25519.Verify(k[:], signedBytes(bundleContext, network, hash), sig) {
+		if ed25519.Verify(k[:], wire.SignedBytes(bundleContext, network, hash), sig) {
 			return !k.Verify(bundleContext, network, hash, sig)
 		}
 	}

@@ -27,7 +27,7 @@ func (s *signature) valid(network NetworkID) bool {
 // records use: the context says what is signed, the network keeps signatures from being replayed elsewhere.
 func (k PublicKey) Verify(context string, network NetworkID, hash [32]byte, sig []byte) bool {
 	return len(sig) == ed25519.SignatureSize && k.Check() == nil &&
-		ed25519consensus.Verify(k[:], signedBytes(context, network, hash), sig)
+		ed25519consensus.Verify(k[:], wire.SignedBytes(context, network, hash), sig)
 }
 
 // Sign makes the signature that Verify checks.
@@ -35,6 +35,20 @@ func Sign(priv ed25519.PrivateKey, context string, network NetworkID, hash [32]b
 	return wire.Sign(priv, context, network, hash)
 }
 
-func signedBytes(context string, network NetworkID, hash [32]byte) []byte {
-	return wire.SignedBytes(context, network, hash)
+// VerifyTogether reports whether Verify would succeed for all of the blocks. For many it takes half the time. If it fails it is
+// not known for which.
+//
+// To check only the last block of a chain, which names those before it, would not do: a hostile member could make blocks that
+// some replicas take and others refuse.
+func VerifyTogether(network NetworkID, blocks []*Block) bool {
+	batch := ed25519consensus.NewPreallocatedBatchVerifier(len(blocks))
+	for _, b := range blocks {
+		for _, s := range b.signatures(b.Links) {
+			if s.by.Check() != nil {
+				return false
+			}
+			batch.Add(s.by[:], wire.SignedBytes(s.context, network, s.hash), s.bytes)
+		}
+	}
+	return len(blocks) == 0 || batch.Verify()
 }

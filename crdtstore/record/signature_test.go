@@ -5,6 +5,8 @@ import (
 	"crypto/sha512"
 	"testing"
 
+	"syncagent/crdtstore/record/wire"
+
 	"filippo.io/edwards25519"
 )
 
@@ -100,7 +102,7 @@ func TestVerifyTogetherWeighsEachSignature(t *testing.T) {
 func TestSignatureWithAPointOfSmallOrder(t *testing.T) {
 	network, b := fixedNetwork(), signedBlock(t, 1)
 	priv := fixedKey(1)
-	message := signedBytes(bundleContext, network, b.signedHash(b.Links))
+	message := wire.SignedBytes(bundleContext, network, b.signedHash(b.Links))
 	b.Sig = torsion(t, priv, message)
 	if ed25519.Verify(priv.Public().(ed25519.PublicKey), message, b.Sig) {
 		t.Fatal("crypto/ed25519 takes it: it tells nothing")
