@@ -139,18 +139,19 @@ func (b *backup) blocks(ctx context.Context, total int64, progress func(done, to
 	for id, m := range d.Marks {
 		replaced[id] = m.Seq
 	}
-	h, err := newChainHeap(b.view, d.Ends, replaced)
+	blocks, err := schema.NewOrder(b.view, d.Ends, replaced)
 	if err != nil {
 		return err
 	}
-	for done := int64(1); len(h) > 0; done++ { // counts the genesis block, which every agent makes
+	for done := int64(1); blocks.More(); done++ { // counts the genesis block, which every agent makes
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if err := b.block(h[0].row.digest); err != nil {
+		_, digest, err := blocks.Next(b.view)
+		if err != nil {
 			return err
 		}
-		if err := h.next(); err != nil {
+		if err := b.block(digest); err != nil {
 			return err
 		}
 		if progress != nil {

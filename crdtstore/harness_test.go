@@ -169,7 +169,7 @@ func (n *testNet) options(name string) Options {
 	binary.BigEndian.PutUint64(src[:], n.rand.Uint64())
 	return Options{
 		Network: n.id, Key: testKey(name), Admins: n.genesis.Admins,
-		sizes: apply.DefaultSizes, Rand: rand.NewChaCha8(src), Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		sizes: apply.DefaultSizes, Rand: &sharedReader{r: rand.NewChaCha8(src)}, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	}
 }
 
@@ -441,4 +441,16 @@ func (nd *node) send(r apply.Request) {
 	if err := nd.loop.Send(context.Background(), r); err != nil {
 		nd.t.Fatal(err)
 	}
+}
+
+// sharedReader makes a reader safe for concurrent use, as the system's source of randomness is.
+type sharedReader struct {
+	mu sync.Mutex
+	r  io.Reader
+}
+
+func (s *sharedReader) Read(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.r.Read(b)
 }

@@ -3,7 +3,6 @@ package crdtstore
 import (
 	"slices"
 
-	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
@@ -37,7 +36,7 @@ func (n *Snapshot) lacks(s *view.Slot) (bool, error) {
 	if s.Holds() || s.State == view.Void || !n.may(s) {
 		return false, nil
 	}
-	if err := s.Load(contents.Reader(n.s.chunks, n.view)); err != nil || s.Over(n.now) {
+	if err := s.Load(n.read); err != nil || s.Over(n.now) {
 		return false, err
 	}
 	slots, err := n.slots(s.PathKey())

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
@@ -73,7 +72,7 @@ const livePrefixes = 1000
 
 // countLive counts a path by its winning slot, unless that is known to show nothing.
 func (n *Snapshot) countLive(live map[string]acl.Live, winner *view.Slot, next *acl.Policy) {
-	seen := winner.Has() && winner.Load(contents.Reader(n.s.chunks, n.view)) == nil
+	seen := winner.Has() && winner.Load(n.read) == nil
 	if seen && !winner.Visible(n.now) {
 		return
 	}
@@ -155,7 +154,7 @@ func (n *Snapshot) nameOf(slots []*view.Slot, rules ...*view.Rules) string {
 		if s.State == view.Void || !s.Has() || !anyReads(rules, s) {
 			continue
 		}
-		if err := s.Load(contents.Reader(n.s.chunks, n.view)); err == nil {
+		if err := s.Load(n.read); err == nil {
 			return s.Path
 		}
 	}

@@ -162,38 +162,47 @@ func (n *Snapshot) rules() *view.Rules {
 	}
 }
 
+// read is the view.Reader of a snapshot.
+func (n *Snapshot) read(s *view.Slot) ([]byte, error) {
+	if data := n.near.Read(s); data != nil {
+		return data, nil
+	}
+	return contents.Reader(n.s.chunks, n.view)(s) // if the entry is damaged, this finds out why
+}
+
 // itemOf reads a slot's entry and checks it against its ID. A damaged entry is an error, never a wrong value. A path without a slot
 // shows nothing.
 func (n *Snapshot) itemOf(path string, s *view.Slot, value bool) (Item, error) {
 	if s == nil {
 		return Item{Path: path, Deleted: true}, nil
 	}
-	item := Item{Path: path, Version: s.Version, Author: s.Author, Entry: s.Entry}
-	data, err := n.near.Read(s), error(nil)
-	if data == nil { // then this finds out why
-		data, err = contents.Entry(n.s.chunks, n.view, s)
+	if !s.Has() {
+		return Item{}, fmt.Errorf("%s: %w", path, ErrNotFound)
+	}
+	c, err := s.Read(n.read)
+	if err == nil && c.Path != path {
+		err = fmt.Errorf("%w: the entry is that of another path", ErrCorrupt)
 	}
 	if err != nil {
 		return Item{}, n.corrupt(path, err)
 	}
-	if data == nil {
-		return Item{}, fmt.Errorf("%s: %w", path, ErrNotFound)
+	return n.itemFrom(s, c, value), nil
+}
+
+func (n *Snapshot) itemFrom(s *view.Slot, c view.Content, value bool) Item {
+	item := Item{
+		Path: c.Path, Version: s.Version, Author: s.Author, Entry: s.Entry, Mode: c.Mode, Expires: c.ExpiresAt(), Size: c.Size,
+		Deleted: c.IsStub || c.Kind == record.KindDelete || c.Expired(n.now),
 	}
-	e, size, stub, err := view.ParseHeld(s.Entry, data)
-	if err != nil || e.Path != path {
-		return Item{}, n.corrupt(path, fmt.Errorf("%w: the entry does not have its ID", ErrCorrupt))
-	}
-	item.Mode, item.Expires, item.Size = e.Mode, e.ExpiresAt(), size
-	item.Deleted = stub || e.Kind == record.KindDelete || e.Expired(n.now)
-	if l, large := e.Chunks(); large && !item.Deleted {
+	if l, large := c.Chunks(); large && !item.Deleted {
 		item.Chunks = l.Chunks
 	} else if value && !item.Deleted {
-		item.Value = e.Value
+		item.Value = c.Value
 		if n.near != nil {
-			item.Value = bytes.Clone(e.Value) // it must not keep all that was read with it
+			item.Value = bytes.Clone(c.Value) // it must not keep all that was read with it
 		}
 	}
-	return item, nil
+	return item
 }
 
 func (n *Snapshot) corrupt(path string, err error) error {

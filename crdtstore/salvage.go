@@ -122,17 +122,14 @@ func (o *salvaged) addEntry(data []byte, saved savedEntry) {
 
 // savedData returns the bytes of a saved entry, or nil if they cannot be had.
 func (s *Store) savedData(id record.ID, saved savedEntry) []byte {
-	if saved.data != nil || saved.at.Segment == 0 {
+	if saved.at.Segment == 0 {
 		return saved.data
 	}
-	data, err := contents.ReadAt(s.chunks, saved.at)
-	if err == nil {
-		_, _, _, err = view.ParseHeld(id, data)
-	}
+	c, err := (&view.Slot{Entry: id, At: saved.at}).Read(contents.Reader(s.chunks, nil))
 	if err != nil {
 		return nil
 	}
-	return data
+	return c.Raw
 }
 
 // takeOver puts what was salvaged into the new store, in the same turns that take it from peers.

@@ -115,7 +115,7 @@ func (n *simNode) start() bool {
 	err := died(func() (err error) {
 		s, err = Open(Options{
 			Network: n.sim.network, Key: testKey(n.name), Admins: []record.PublicKey{record.KeyOf(testKey("admin"))},
-			Clock: simClock{n}, Rand: rand.NewChaCha8(src), Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
+			Clock: simClock{n}, Rand: &sharedReader{r: rand.NewChaCha8(src)}, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
 			Name: n.name, Invitation: invitation, PeerOrigins: 3, sizes: sizes,
 			OnCommit: n.announce, OnWants: func() { n.sim.wake(n.id) }, kv: &simDisk{n.disk, n}, chunks: n.disk.chunks,
 		})

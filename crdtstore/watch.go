@@ -7,9 +7,7 @@ import (
 	"fmt"
 
 	"syncagent/crdtstore/fault"
-	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
 
@@ -257,21 +255,14 @@ func (w *watch) shown(n *Snapshot, i schema.FeedItem) (Event, bool, error) {
 	if err != nil || s == nil || !s.Holds() || !n.may(s) {
 		return Event{}, false, err
 	}
-	data, err := contents.Entry(n.s.chunks, n.view, s)
+	c, err := s.Read(n.read)
 	if err != nil {
 		return Event{}, false, n.corrupt("a watched path", err)
 	}
-	e, _, _, err := view.ParseHeld(s.Entry, data)
-	if err != nil {
-		return Event{}, false, n.corrupt("a watched path", fmt.Errorf("%w: the entry does not have its ID", ErrCorrupt))
-	}
-	if !w.wanted(e.Path) {
+	if !w.wanted(c.Path) {
 		return Event{}, false, nil
 	}
-	item, err := n.itemOf(e.Path, s, w.o.Values)
-	if err != nil {
-		return Event{}, false, err
-	}
+	item := n.itemFrom(s, c, w.o.Values)
 	if item.Deleted {
 		return Event{Type: EventDelete, Item: item}, true, nil
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -100,7 +99,7 @@ func (s *Store) ModesOf(paths []string) ([]uint16, error) {
 	for i, path := range paths {
 		slots, err := n.slots(s.network.PathKey(path))
 		if err == nil {
-			modes[i], _, err = view.LastMode(slots, n.rules(), contents.Reader(s.chunks, n.view))
+			modes[i], _, err = view.LastMode(slots, n.rules(), n.read)
 		}
 		if err != nil {
 			return nil, err

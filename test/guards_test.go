@@ -100,7 +100,7 @@ var guards = []guard{
 		"TestG6_AttacksByPolicies", "twelve_policies"},
 
 	// What is asked for.
-	{"right to an entry asked for", "crdtstore/serve.go", `case !p.MayRead(reader, s.network.Tags(e.Path)) && !fault.Planted("serve-anybody"):`, `case e == nil && fault.Planted(""):`,
+	{"right to an entry asked for", "crdtstore/serve.go", `case !p.MayRead(reader, s.network.Tags(c.Path)) && !fault.Planted("serve-anybody"):`, `case c.Entry == nil && fault.Planted(""):`,
 		"TestG7_AttacksByAsking", "by_ID,_as_a_member"},
 	{"right to entries that go along", "crdtstore/serve.go", `if !policy().MayRead(reader, w.Slots[i].Tags) && !fault.Planted("serve-anybody") {`, `if false {`,
 		"TestG7_AttacksByAsking", "by_sync"},

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math/bits"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -32,16 +33,7 @@ func (s *Slot) PathKey() Tag { return s.Tags[len(s.Tags)-1] }
 
 // Matches reports whether an entry with this path belongs into the slot.
 func (s *Slot) Matches(network NetworkID, path string) bool {
-	tags := network.Tags(path)
-	if len(tags) != len(s.Tags) {
-		return false
-	}
-	for i := range tags {
-		if tags[i] != s.Tags[i] {
-			return false
-		}
-	}
-	return true
+	return slices.Equal(network.Tags(path), s.Tags)
 }
 
 // Write is the atomic unit: everything that one author said at one moment.

@@ -128,7 +128,7 @@ func (t *Turn) takeAnswers(full bool) (done []*Answers, err error) {
 
 // fromOutside reports whether the sender caused an error, not our own disk.
 func fromOutside(err error) bool {
-	return errors.Is(err, record.ErrFormat) || errors.Is(err, view.ErrWrongEntry)
+	return errors.Is(err, record.ErrFormat) && !errors.Is(err, disk.ErrCorrupt)
 }
 
 // takeParcels takes foreign blocks and entries until the turn is full: a few from each peer in rotation, and a limited number in

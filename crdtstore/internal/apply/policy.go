@@ -2,6 +2,7 @@ package apply
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -153,13 +154,7 @@ func (t *Turn) addSignatures(i int, p *acl.Signed) {
 // pruneTexts keeps the text in force, the last ten, and all that revoke a key, since a revocation is permanent.
 func (l *Loop) pruneTexts(texts []*acl.Signed, in *acl.Signed, r *disk.Rows) []*acl.Signed {
 	slices.SortFunc(texts, func(a, b *acl.Signed) int {
-		if a.Serial != b.Serial {
-			if a.Serial > b.Serial {
-				return -1
-			}
-			return 1
-		}
-		return bytes.Compare(b.Hash[:], a.Hash[:])
+		return cmp.Or(cmp.Compare(b.Serial, a.Serial), bytes.Compare(b.Hash[:], a.Hash[:]))
 	})
 	var kept []*acl.Signed
 	for i, p := range texts {

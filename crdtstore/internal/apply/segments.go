@@ -259,13 +259,11 @@ func (t *Turn) move(keys [][]byte) error {
 		if sl.State != view.Elsewhere {
 			continue // expired since
 		}
-		sl.Data, err = t.read(sl)
+		c, err := sl.Read(t.read)
 		if err != nil {
 			return err
 		}
-		if _, _, _, err := view.ParseHeld(sl.Entry, sl.Data); err != nil {
-			return fmt.Errorf("%w: entry of slot %s: %w", disk.ErrCorrupt, sl.Version, err)
-		}
+		sl.Data = c.Raw
 		slots, size = append(slots, sl), size+len(sl.Data)
 	}
 	t.bulk = size >= t.loop.Sizes.SegmentFrom

@@ -197,7 +197,7 @@ func (t *Turn) finishPath(p *pathState) error {
 		}
 	}
 	if shown != nil && shown.Expires != 0 && int64(shown.Expires) <= t.now && shown.State != view.Stub {
-		if err := t.expire(p, shown); err != nil {
+		if err := t.expire(shown); err != nil {
 			return err
 		}
 	}
@@ -206,7 +206,7 @@ func (t *Turn) finishPath(p *pathState) error {
 			continue
 		}
 		if s.Data == nil && (s.State == view.Held || s.State == view.Stub) {
-			s.Data, err = t.data(p, s)
+			s.Data, err = t.read(s)
 			if err != nil {
 				return err
 			}
@@ -248,36 +248,17 @@ func (t *Turn) damaged(err error) error {
 }
 
 // expire replaces an expired entry by its stub.
-func (t *Turn) expire(p *pathState, s *view.Slot) error {
-	data, err := t.data(p, s)
+func (t *Turn) expire(s *view.Slot) error {
+	c, err := s.Read(t.read)
 	if err != nil {
 		return err
-	}
-	e, _, _, err := view.ParseHeld(s.Entry, data)
-	if err != nil {
-		return fmt.Errorf("%w: %w", disk.ErrCorrupt, err)
 	}
 	if err := t.free(s, false); err != nil {
 		return err
 	}
-	s.State, s.Data, s.Changed = view.Stub, e.Stub(), true
+	s.State, s.Data, s.Changed = view.Stub, c.Stub(), true
 	t.release(s)
 	return nil
-}
-
-// data returns the bytes of a held entry.
-func (t *Turn) data(p *pathState, s *view.Slot) ([]byte, error) {
-	switch {
-	case s.Data != nil:
-		return s.Data, nil
-	case s.State == view.Elsewhere:
-		return t.read(s)
-	}
-	stored, err := schema.NeedSlot(t.view, p.key, s.Version)
-	if err != nil {
-		return nil, err
-	}
-	return stored.Data, nil
 }
 
 // schedule sets timers for the times at which the path must be judged again. What falls due or expires is exact to the

@@ -81,8 +81,17 @@ func (t *Turn) rules() *view.Rules {
 	}
 }
 
-// read returns the bytes that are held for a slot.
-func (t *Turn) read(s *view.Slot) ([]byte, error) { return contents.Entry(t.loop.Chunks, t.view, s) }
+// read is the view.Reader of a turn. It also reads the entry in a row again, which the scan of its path has not kept.
+func (t *Turn) read(s *view.Slot) ([]byte, error) {
+	if s.State == view.Elsewhere {
+		return contents.Reader(t.loop.Chunks, t.view)(s)
+	}
+	stored, err := schema.NeedSlot(t.view, s.PathKey(), s.Version)
+	if err != nil {
+		return nil, err
+	}
+	return stored.Data, nil
+}
 
 // hasRoom reports whether the turn may take more.
 func (t *Turn) hasRoom() bool {
@@ -363,7 +372,7 @@ func (t *Turn) hasSlot(path record.Tag, v record.Version) (bool, error) {
 func (t *Turn) deliver(p *pathState, s *view.Slot, r *record.Received) error {
 	e, _, isStub := r.As(s.Entry)
 	if e == nil {
-		return view.ErrWrongEntry
+		return fmt.Errorf("%w: not the entry that the slot names", record.ErrFormat)
 	}
 	tooSoon := s.EndedTooSoon(t.now)
 	if tooSoon && isStub {

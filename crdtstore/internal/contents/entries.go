@@ -27,19 +27,6 @@ func SegmentRef(number uint64) (ref chunks.Ref) {
 	return ref
 }
 
-// Entry returns the bytes that are held for a slot, or nil. Those from a segment are unchecked.
-func Entry(files *chunks.Store, v disk.View, sl *view.Slot) ([]byte, error) {
-	switch {
-	case sl.State == view.Elsewhere && sl.At.Segment == 0:
-		return schema.Get(v, schema.EntryKey(sl.Entry))
-	case sl.State == view.Elsewhere:
-		return ReadAt(files, sl.At)
-	case sl.Has():
-		return sl.Data, nil
-	}
-	return nil, nil
-}
-
 // ReadAt returns the bytes at a place, unchecked.
 func ReadAt(files *chunks.Store, at view.Place) ([]byte, error) {
 	data := make([]byte, at.Size)
@@ -50,9 +37,14 @@ func ReadAt(files *chunks.Store, at view.Place) ([]byte, error) {
 	return data, err
 }
 
-// Reader returns Entry for a view.
+// Reader returns what reads the entries that do not lie in the rows of their slots.
 func Reader(files *chunks.Store, v disk.View) view.Reader {
-	return func(sl *view.Slot) ([]byte, error) { return Entry(files, v, sl) }
+	return func(sl *view.Slot) ([]byte, error) {
+		if sl.At.Segment == 0 {
+			return schema.Get(v, schema.EntryKey(sl.Entry))
+		}
+		return ReadAt(files, sl.At)
+	}
 }
 
 // LoadSlot reads a slot and what its entry says. It returns nil if the slot is not held.

@@ -125,8 +125,8 @@ func (r *Sequence) Next(slot *record.Slot) []byte {
 	}
 	data, err := r.in.Next()
 	if err == nil {
-		e, _, _, err := view.ParseHeld(slot.Entry, data)
-		if err == nil && slot.Matches(r.Network, e.Path) && e.Expires == 0 { // otherwise its slot may have a stub
+		e, _, _ := (&record.Received{Raw: data}).As(slot.Entry)
+		if e != nil && slot.Matches(r.Network, e.Path) && e.Expires == 0 { // otherwise its slot may have a stub
 			return data
 		}
 	}

@@ -2,7 +2,6 @@ package view
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"syncagent/crdtstore/disk"
@@ -156,55 +155,52 @@ func Decode(path record.Tag, v record.Version, value []byte) (*Slot, error) {
 	return s, nil
 }
 
-// Reader returns the bytes that are held for a slot.
+// Reader returns the bytes of a slot's entry that does not lie in its row, unchecked.
 type Reader func(*Slot) ([]byte, error)
 
-// Load reads what the entry says. For held slots and stubs, data must be there.
-func (s *Slot) Load(read Reader) error {
-	if s.Known || !s.Has() {
-		return nil
-	}
-	data := s.Data
-	if s.State == Elsewhere && data == nil {
-		var err error
-		data, err = read(s)
+// Content is what is held for a slot: its entry, or the stub of it.
+type Content struct {
+	*record.Entry
+	Raw    []byte
+	Size   int64 // of the value, also if it is in chunks or gone
+	IsStub bool
+}
+
+// Read returns the content of a slot that has one. It fails with disk.ErrCorrupt if the bytes do not have their ID.
+func (s *Slot) Read(read Reader) (c Content, err error) {
+	c.Raw = s.Data
+	if c.Raw == nil {
+		c.Raw, err = read(s)
 		if err != nil {
-			return err
+			return c, err
 		}
-		e, _, _, err := ParseHeld(s.Entry, data)
+	}
+	c.Entry, c.Size, c.IsStub = (&record.Received{Raw: c.Raw}).As(s.Entry)
+	if c.Entry == nil {
+		return c, fmt.Errorf("%w: the entry of slot %s does not have its ID", disk.ErrCorrupt, s.Version)
+	}
+	return c, nil
+}
+
+// Load notes what the entry says. An entry in the row is not hashed for that: badger has checked the row.
+func (s *Slot) Load(read Reader) (err error) {
+	var c Content
+	switch {
+	case s.Known || !s.Has():
+		return nil
+	case s.State == Held:
+		c.Entry, err = record.ParseEntry(s.Data)
 		if err != nil {
 			return fmt.Errorf("%w: entry of slot %s: %w", disk.ErrCorrupt, s.Version, err)
 		}
-		s.Describe(e)
-		return nil
-	}
-	if s.State == Stub {
-		e, _, _, err := record.ParseStub(data)
+	default:
+		c, err = s.Read(read)
 		if err != nil {
-			return fmt.Errorf("%w: stub of slot %s: %w", disk.ErrCorrupt, s.Version, err)
+			return err
 		}
-		s.Describe(e)
-		return nil
 	}
-	e, err := record.ParseEntry(data)
-	if err != nil {
-		return fmt.Errorf("%w: entry of slot %s: %w", disk.ErrCorrupt, s.Version, err)
-	}
-	s.Describe(e)
+	s.Describe(c.Entry)
 	return nil
-}
-
-// ErrWrongEntry means that bytes from outside are not the entry that was asked for.
-var ErrWrongEntry = errors.New("not the entry that the slot names")
-
-// ParseHeld reads an entry or a stub that must have this ID. Both begin alike, so the ID decides which one it is.
-func ParseHeld(id record.ID, data []byte) (e *record.Entry, size int64, isStub bool, err error) {
-	r := record.Received{Raw: data}
-	e, size, isStub = r.As(id)
-	if e == nil {
-		return nil, 0, false, ErrWrongEntry
-	}
-	return e, size, isStub, nil
 }
 
 // Place is where an entry lies. An entry of a store before version 4 has no segment, but a row e.
