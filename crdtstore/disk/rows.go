@@ -20,7 +20,10 @@ type Rows struct {
 }
 
 // NewRows returns an empty set.
-func NewRows() *Rows { return &Rows{changes: make(map[string][]byte)} }
+func NewRows() *Rows { return NewRowsFor(0) }
+
+// NewRowsFor returns an empty set with room for so many rows.
+func NewRowsFor(n int) *Rows { return &Rows{changes: make(map[string][]byte, n)} }
 
 // Set sets the value of a row. It keeps value, which must not be changed afterwards.
 func (r *Rows) Set(key, value []byte) {

@@ -23,7 +23,10 @@ func (t *Turn) writeFeed() error {
 		t.feed = t.feed[:min(len(t.feed), 2)]
 	}
 	slices.SortFunc(t.feed, func(a, b schema.FeedItem) int {
-		return cmp.Or(a.Version.Compare(b.Version), cmp.Compare(a.Path, b.Path))
+		if a.Version == b.Version { // none
+			return cmp.Compare(a.Path, b.Path)
+		}
+		return a.Version.Compare(b.Version)
 	})
 	c := &t.loop.counters
 	c.AddFeed(t.rows, t.loop.run, t.feed)

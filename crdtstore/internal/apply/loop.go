@@ -69,7 +69,7 @@ type Config struct {
 
 // Sizes are bounds that tests lower, to reach with little data what lies behind them.
 type Sizes struct {
-	FeedBytes   uint64 // of the change feed; 32 MB are half a million changes
+	FeedBytes   uint64 // of the change feed; 32 MB are half a million changes, or three times as many in large writes
 	Window      int    // slots of a path that a turn reads, unless it needs more; a fourth if all have one author
 	SegmentFrom int    // bytes of entries from which a write has them in a segment; for fewer, a second file to sync would double the time of a put
 }
@@ -111,11 +111,12 @@ type Loop struct {
 
 // memory is what only turns read and change. A turn that fails may leave it wrong: then the store is loaded again.
 type memory struct {
-	queue    queue
-	counters schema.Counters
-	known    pathSet
-	wake     int64 // agent time at which the next row t is due, 0: none known
-	segments segments
+	queue               queue
+	counters            schema.Counters
+	known               pathSet
+	wake                int64 // agent time at which the next row t is due, 0: none known
+	segments            segments
+	lastPaths, lastRows int // of the last turn; the next one makes room for as many
 
 	// Identity and chains.
 	incarnation uint64       // random number of the store; one that another identity takes over gets another

@@ -27,7 +27,7 @@ func (l *Loop) Step() error {
 		return err
 	}
 	t.reportAges()
-	l.wrote = len(t.local)
+	l.wrote, l.lastPaths, l.lastRows = len(t.local), len(t.paths), t.rows.Len()
 	return t.conclude(ended)
 }
 

@@ -65,8 +65,8 @@ type Turn struct {
 func (l *Loop) newTurn() *Turn {
 	return &Turn{
 		loop: l, view: l.DB.View(), now: l.Clock.Milli(), policy: l.Policy(),
-		paths: make(map[record.Tag]*pathState), blind: make(map[record.Tag][]*view.Slot), chains: l.last,
-		fresh: make(map[record.Digest]*record.Block), rows: disk.NewRows(), segments: make(map[uint64]bool),
+		paths: make(map[record.Tag]*pathState, l.lastPaths), blind: make(map[record.Tag][]*view.Slot), chains: l.last,
+		fresh: make(map[record.Digest]*record.Block), rows: disk.NewRowsFor(l.lastRows), segments: make(map[uint64]bool),
 	}
 }
 

@@ -19,6 +19,7 @@ const (
 	FeedShown  feedKind = 1 // the path shows this slot now
 	FeedGone   feedKind = 2 // the path no longer shows anything
 	FeedPolicy feedKind = 3 // a policy came into force
+	feedAlso   feedKind = 4 // only in rows: FeedShown for the same write as the item before, which it does not name again
 )
 
 // FeedItem is one change.
@@ -38,13 +39,17 @@ func (c *Counters) AddFeed(r *disk.Rows, run uint64, items []FeedItem) {
 }
 
 func encodeFeed(run uint64, items []FeedItem) []byte {
-	b := be.AppendUint64(make([]byte, 0, 8+len(items)*(1+16+record.VersionSize)), run)
-	for _, i := range items {
+	b := be.AppendUint64(nil, run)
+	for n, i := range items {
+		if i.Kind == FeedShown && n > 0 && items[n-1].Version.Write == i.Version.Write {
+			i.Kind = feedAlso
+		}
 		b = append(b, byte(i.Kind))
 		switch i.Kind {
 		case FeedShown:
-			b = append(b, i.Key[:]...)
-			b = i.Version.Append(b)
+			b = i.Version.Append(append(b, i.Key[:]...))
+		case feedAlso:
+			b = be.AppendUint16(append(b, i.Key[:]...), i.Version.Index)
 		case FeedGone:
 			b = binary.AppendUvarint(b, uint64(len(i.Path)))
 			b = append(b, i.Path...)
@@ -57,12 +62,18 @@ func encodeFeed(run uint64, items []FeedItem) []byte {
 func DecodeFeed(b []byte) (run uint64, items []FeedItem, err error) {
 	r := wire.NewReader(b, disk.ErrCorrupt)
 	run = r.U64()
+	var last record.Version
 	for len(r.Left) > 0 && r.Err == nil {
 		i := FeedItem{Kind: feedKind(r.U8())}
 		switch i.Kind {
 		case FeedShown:
 			copy(i.Key[:], r.Bytes(len(i.Key)))
-			i.Version = record.Version{HLC: record.HLC(r.U64()), Write: r.Array(), Index: r.U16()}
+			last = record.Version{HLC: record.HLC(r.U64()), Write: r.Array(), Index: r.U16()}
+			i.Version = last
+		case feedAlso:
+			copy(i.Key[:], r.Bytes(len(i.Key)))
+			last.Index = r.U16()
+			i.Kind, i.Version = FeedShown, last
 		case FeedGone:
 			i.Path = string(r.Blob(record.MaxPath))
 		case FeedPolicy:
