@@ -43,11 +43,11 @@ type unreadable struct {
 }
 
 // noteUnreadable notes whether the slot that a path shows has lost a chunk.
-func (l *Loop) noteUnreadable(key record.Tag, shown *view.Slot, now int64) {
-	if shown == nil || !shown.Partial || shown.Over(now) {
+func (l *Loop) noteUnreadable(key record.Tag, shown *view.Slot, since int64) {
+	if shown == nil || !shown.Partial || shown.Over(l.Clock.Milli()) {
 		delete(l.unreadable, key)
 	} else if _, known := l.unreadable[key]; !known {
-		l.unreadable[key] = unreadable{shown.Path, now}
+		l.unreadable[key] = unreadable{shown.Path, since}
 	}
 }
 

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"fmt"
+	"slices"
 
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
@@ -34,53 +35,66 @@ func (l *Loop) loadUnready(v disk.View) error {
 func (l *Loop) loadSlots() error {
 	t := l.newTurn()
 	defer t.view.Close()
-	var (
-		rules   = t.rules()
-		key     record.Tag
-		slots   []*view.Slot // of that path: those down to the one that it shows, and older large values
-		shows   bool
-		wanted  []missing.Slot
-		damaged int
-	)
-	judge := func() {
-		verdict := view.Resolve(slots, rules)
-		wanted = append(wanted, missingSlots(verdict.Wants)...)
-		l.noteUnreadable(key, verdict.Shown, t.now)
-		slots, shows = slots[:0], false
-	}
-	err := schema.ScanSlots(t.view, nil, nil, true, func(_ []byte, s *view.Slot) (bool, error) {
-		if s.PathKey() != key {
-			judge()
-			key = s.PathKey()
-		}
-		l.known.add(key)
-		if s.Chunked || s.State == view.Stub {
-			if err := s.Load(t.read); err != nil {
-				return false, err
-			}
-			l.Chunks.Pin(chunks.Refs(key, s.Chunks))
-			s.Partial = !l.Chunks.Has(key, s.Chunks...)
-		}
-		if s.Partial && !s.Lacking {
-			damaged++
-		}
-		if s.Partial || !shows && rules.Reads(s) {
-			s.Data = nil // valid during the scan only
-			slots, shows = append(slots, s), shows || rules.Shows(s)
-		}
-		return true, nil
-	})
-	if err != nil {
+	scan := slotScan{turn: t, rules: t.rules()}
+	if err := schema.ScanSlots(t.view, nil, nil, false, scan.add); err != nil {
 		return err
 	}
-	judge()
-	l.Wants.Load(wanted)
-	if damaged > 0 {
-		l.Alarm("corrupt", fmt.Sprintf("chunks of %d large values are missing in data_dir/chunks; they are fetched again", damaged))
-	}
-	for key, u := range l.unreadable { // they may have been for long
-		l.unreadable[key] = unreadable{path: u.path}
+	scan.endPath()
+	l.Wants.Load(scan.wanted)
+	if scan.damaged > 0 {
+		l.Alarm("corrupt", fmt.Sprintf("chunks of %d large values are missing in data_dir/chunks; they are fetched again", scan.damaged))
 	}
 	l.alarmLost(0)
 	return nil
+}
+
+// slotScan gets all slots, path by path and the oldest first.
+type slotScan struct {
+	turn    *Turn
+	rules   *view.Rules
+	wanted  []missing.Slot
+	damaged int // values that have lost a chunk
+
+	key   record.Tag   // of the present path
+	slots []*view.Slot // of it, as far as they decide what is missing: a path may have millions
+}
+
+func (c *slotScan) add(_ []byte, s *view.Slot) (more bool, err error) {
+	l := c.turn.loop
+	if s.PathKey() != c.key {
+		c.endPath()
+		c.key = s.PathKey()
+	}
+	l.known.add(c.key)
+	if s.Chunked || s.State == view.Stub {
+		if err := s.Load(c.turn.read); err != nil {
+			return false, err
+		}
+		l.Chunks.Pin(chunks.Refs(c.key, s.Chunks))
+		s.Partial = !l.Chunks.Has(c.key, s.Chunks...)
+	}
+	s.Data = nil // valid during the scan only
+	if s.Partial && !s.Lacking {
+		c.damaged++
+	}
+	if len(c.slots) > 0 && c.rules.Shows(s) {
+		c.slots = slices.DeleteFunc(c.slots, func(older *view.Slot) bool { return !older.Partial })
+	}
+	lacks := !s.Holds() || s.Partial || s.State == view.Stub
+	if (lacks || len(c.slots) > 0) && c.rules.Reads(s) {
+		c.slots = append(c.slots, s)
+	}
+	return true, nil
+}
+
+// endPath notes what is missing of the present path.
+func (c *slotScan) endPath() {
+	if len(c.slots) == 0 {
+		return
+	}
+	slices.Reverse(c.slots)
+	verdict := view.Resolve(c.slots, c.rules)
+	c.wanted = append(c.wanted, missingSlots(verdict.Wants)...)
+	c.turn.loop.noteUnreadable(c.key, verdict.Shown, 0) // nobody knows since when
+	c.slots = c.slots[:0]
 }
