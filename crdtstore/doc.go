@@ -63,7 +63,13 @@
 //
 // A value lies in one of two places: in the row of its slot, or in a file of package chunks. The entries of a write of 64 KiB or
 // more share a file, a segment. A value over 256 KiB has a file for each of its chunks. A file never changes. It is synced before
-// the commit that names it, and removed when no row and no reader needs it any more (chunkfiles.go).
+// the commit that names it, and removed when no row and no reader pins it any more.
+//
+// # What is missing
+//
+// There is one kind of missing: a slot that this agent may read, and whose value is not all here. Its entry or a chunk has not come
+// yet, or a chunk was lost. view.Resolve finds such slots whenever it judges a path, and package missing asks other agents for them.
+// No row lists them: a start finds them in one pass over the slots (loadslots.go).
 //
 // # Guarantees
 //
@@ -73,6 +79,6 @@
 // # What may block
 //
 // Write, Ingest, Answered and SetPolicy wait for a turn and for the disk; they return early when their context ends.
-// Reads never wait for writes. Open takes a few seconds for millions of rows. If a turn cannot be committed, Run
+// Reads never wait for writes. Open reads all rows, which takes a second or two for a million values. If a turn cannot be committed, Run
 // returns the error, and the store must be opened again.
 package crdtstore
