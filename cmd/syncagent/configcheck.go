@@ -25,7 +25,7 @@ Run as root on a host with the service, it also checks that the user syncagent c
 files. An unreadable configuration or trigger is an error; other files count as missing.`
 })
 
-func (c *cli) runConfigCheck(_ context.Context, _ []string, _ none) error {
+func (c *cli) runConfigCheck(ctx context.Context, _ []string, _ none) error {
 	cfg, err := config.Check(config.Find(c.configFile))
 	if bad, ok := errors.AsType[*api.Error](err); ok {
 		if _, rest, ok := strings.Cut(bad.Hint, " tests it; "); ok { // before that it names this command
@@ -35,7 +35,7 @@ func (c *cli) runConfigCheck(_ context.Context, _ []string, _ none) error {
 	if err != nil {
 		return err
 	}
-	unreadable, err := agentService.unreadable(&cfg)
+	unreadable, err := agentService.unreadable(ctx, &cfg)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,12 +11,14 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
+	"syncagent/configs/usertext"
 )
 
 // The service runs the agent as a user of its own, while operators work as root. Root can read files that this user cannot, and
@@ -73,12 +76,16 @@ func (s systemService) refuseRoot(dataDir string) error {
 
 // unreadable looks for files of a configuration that root can read and the service cannot. The error lists the configuration itself
 // and triggers. Closed lists the other files: the agent starts without the parts that need them.
-func (s systemService) unreadable(cfg *config.Config) (closed []string, err error) {
+func (s systemService) unreadable(ctx context.Context, cfg *config.Config) (closed []string, err error) {
 	u := s.owner(cfg.DataDir)
 	if u == nil && s.reads(cfg.File) && len(present(filepath.Join(cfg.DataDir, "store"))) == 0 {
 		u = s.otherUser() // systemd gives it data_dir at the first start
 	}
 	if u == nil {
+		return nil, nil
+	}
+	groups, readsAll := s.extraRights(ctx)
+	if readsAll {
 		return nil, nil
 	}
 	files := [][2]string{{"api.token_file", cfg.API.TokenFile}}
@@ -97,7 +104,7 @@ func (s systemService) unreadable(cfg *config.Config) (closed []string, err erro
 		}
 		return errors.Is(err, fs.ErrPermission)
 	}
-	err = withFileRights(u, func() error {
+	err = withFileRights(u, groups, func() error {
 		for _, f := range files {
 			if denied(f[1]) {
 				closed = append(closed, fmt.Sprintf("%s: the user %s cannot read %s", f[0], s.user, f[1]))
@@ -116,9 +123,20 @@ func (s systemService) unreadable(cfg *config.Config) (closed []string, err erro
 	return closed, err
 }
 
-// withFileRights calls fn in a thread that has a user's rights to files, so that the kernel judges modes, groups and ACLs. If the
+// extraRights returns what drop-ins give the service beyond the rights of its user: more groups, or the capability to read any file.
+func (s systemService) extraRights(ctx context.Context) (groups []int, readsAll bool) {
+	out, _ := systemctl(ctx, "show", "--value", "-p", "Group,SupplementaryGroups,AmbientCapabilities", filepath.Base(s.unit)) // no answer: none
+	for _, word := range strings.Fields(out) {
+		if id, err := usertext.Group(word); err == nil {
+			groups = append(groups, id)
+		}
+	}
+	return groups, strings.Contains(out, "cap_dac_")
+}
+
+// withFileRights calls fn in a thread that has the rights of a user and of more groups, so that the kernel judges modes, groups and ACLs. If the
 // caller may not take these rights, fn is not called.
-func withFileRights(u *user.User, fn func() error) error {
+func withFileRights(u *user.User, groups []int, fn func() error) error {
 	names, _ := u.GroupIds() // without them the primary group counts
 	var ids []int
 	for _, text := range append([]string{u.Uid, u.Gid}, names...) {
@@ -132,7 +150,7 @@ func withFileRights(u *user.User, fn func() error) error {
 	go func() {
 		defer close(result)
 		runtime.LockOSThread() // never unlocked, so the thread ends with the goroutine
-		if errors.Join(unix.Setgroups(ids[1:]), unix.Setfsgid(ids[1]), unix.Setfsuid(ids[0])) == nil {
+		if errors.Join(unix.Setgroups(append(groups, ids[1:]...)), unix.Setfsgid(ids[1]), unix.Setfsuid(ids[0])) == nil {
 			result <- fn()
 		}
 	}()

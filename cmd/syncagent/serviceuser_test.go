@@ -23,6 +23,7 @@ func packagedHost(t *testing.T, settings string) string {
 	dir, old := t.TempDir(), agentService
 	t.Cleanup(func() { agentService = old })
 	agentService = systemService{user: "nobody", config: filepath.Join(dir, "syncagent.yaml"), unit: dir, systemd: dir}
+	unitSays(t, "")
 	data := filepath.Join(dir, "data")
 	if err := errors.Join(
 		os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755), os.Mkdir(data, 0o700), os.Chown(data, uid, -1),
@@ -31,6 +32,16 @@ func packagedHost(t *testing.T, settings string) string {
 		t.Fatal(err)
 	}
 	return dir
+}
+
+// unitSays replaces systemctl by a program that prints this text.
+func unitSays(t *testing.T, text string) {
+	t.Helper()
+	bin := t.TempDir()
+	if err := os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\necho '"+text+"'\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 }
 
 // onHost runs a command with the service's configuration.
@@ -91,5 +102,18 @@ func TestConfigCheckReadsAsTheService(t *testing.T) {
 				t.Errorf("exit code %d, want %d: %s", code, want, got)
 			}
 		})
+	}
+}
+
+func TestConfigCheckKnowsWhatADropInGrants(t *testing.T) {
+	packagedHost(t, "")
+	if err := errors.Join(os.Chown(agentService.config, 0, 4321), os.Chmod(agentService.config, 0o640)); err != nil {
+		t.Fatal(err)
+	}
+	for says, want := range map[string]int{"1234": exitUsage, "1234 4321": exitOK, "cap_net_bind_service": exitUsage, "cap_dac_read_search": exitOK} {
+		unitSays(t, says)
+		if code, got := onHost(t.Context(), "config", "check"); code != want {
+			t.Errorf("with %s: exit code %d, want %d: %s", says, code, want, got)
+		}
 	}
 }
