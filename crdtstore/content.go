@@ -9,6 +9,7 @@ import (
 
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/internal/contents"
+	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/view"
 )
 
@@ -92,9 +93,10 @@ func (s *Store) lost(sl *view.Slot, chunk chunks.Ref, cause error) error {
 		return fmt.Errorf("%s: version %s is gone: %w", sl.Path, sl.Version, ErrNotFound)
 	}
 	if !errors.Is(cause, chunks.ErrMissing) || !now.Lacking && !s.loop.Wants.Has(chunk.Path, sl.Version) {
+		s.chunks.CheckAll(chunk.Path, now.Chunks) // whatever took this file may have taken others
 		s.alarm("corrupt", "a part of the value of "+sl.Path+" is damaged or missing in data_dir/chunks; it is fetched again from the other agents")
 	}
-	s.loop.Wants.LookAgain(chunk.Path)
+	s.loop.Wants.LookAgain(missing.Look{Path: chunk.Path, Version: sl.Version})
 	s.loop.Wake()
 	return fmt.Errorf("read %s: %w: %w", sl.Path, ErrCorrupt, cause)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
@@ -339,7 +340,7 @@ func TestLostChunkIsFetchedAgain(t *testing.T) {
 		if !b.alarmed("corrupt") {
 			t.Errorf("%s: no alarm", harm)
 		}
-		b.loop.Wants.LookAgain(ref.Path) // noted when the value was complete, and late
+		b.loop.Wants.LookAgain(missing.Look{Path: ref.Path, Version: item.Version}) // noted when the value was complete, and late
 		b.chunksMaintained()
 		if got := b.fetchChunks(a); got != 1 || b.get("/p/x") != value {
 			t.Errorf("%s: %d chunks were fetched again", harm, got)
@@ -349,6 +350,49 @@ func TestLostChunkIsFetchedAgain(t *testing.T) {
 		}
 		a.stop()
 		b.stop()
+	}
+}
+
+// TestOneFailedReadFindsAllLostChunks holds that a value whose files were all removed does not heal chunk by chunk.
+func TestOneFailedReadFindsAllLostChunks(t *testing.T) {
+	t.Parallel()
+	_, a, b, _ := three(t, 1)
+	value := largeValue(7, 5*record.ChunkSize)
+	a.putLarge("/p/x", value)
+	meet(a, b)
+	b.fetchChunks(a)
+	s, err := b.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	item, err := s.Get("/p/x", true)
+	s.Close()
+	for _, ref := range b.disk.chunks.refs() {
+		err = errors.Join(err, b.disk.chunks.Remove(ref))
+	}
+	if _, read := b.content(&item); err != nil || !errors.Is(read, ErrCorrupt) {
+		t.Fatalf("the read gives %v; %v", read, err)
+	}
+	if got := b.fetchChunks(a); got != 5 || b.get("/p/x") != value {
+		t.Errorf("%d of 5 chunks were fetched again", got)
+	}
+}
+
+// TestNewVersionDoesNotRelyOnLostChunks holds that chunks which two versions share are looked for before the new one is shown.
+func TestNewVersionDoesNotRelyOnLostChunks(t *testing.T) {
+	t.Parallel()
+	_, a, b, _ := three(t, 1)
+	value := largeValue(7, 2*record.ChunkSize)
+	a.putLarge("/p/x", value)
+	meet(a, b)
+	b.fetchChunks(a)
+	if err := b.disk.chunks.Remove(b.disk.chunks.refs()[0]); err != nil {
+		t.Fatal(err)
+	}
+	a.putLarge("/p/x", value+"more")
+	meet(a, b)
+	if got := b.fetchChunks(a); got != 2 || b.get("/p/x") != value+"more" {
+		t.Errorf("%d chunks were fetched, want the new one and the lost one", got)
 	}
 }
 

@@ -162,9 +162,18 @@ func (s *Store) Check(ref Ref) bool {
 	if !s.stored[ref] {
 		return false
 	}
-	_, err := s.files.ReadAt(ref, make([]byte, 1), 0)
+	_, err := s.files.ReadAt(ref, nil, 0)
 	s.stored[ref] = !errors.Is(err, fs.ErrNotExist)
 	return s.stored[ref]
+}
+
+// CheckAll checks the chunks of a value, each of them once.
+func (s *Store) CheckAll(path record.Tag, ids []record.ID) {
+	refs := Refs(path, ids)
+	slices.SortFunc(refs, Compare)
+	for _, ref := range slices.Compact(refs) {
+		s.Check(ref)
+	}
 }
 
 // Get returns a chunk that has its hash, in the memory of buf if it is large enough. It fails with ErrLost or ErrMissing. A
@@ -245,11 +254,16 @@ func (s *Store) Sweep(sync func() error, views func() (closed func() bool)) erro
 	return err
 }
 
+// KeepUnpinned leaves the files that nobody pins at present: no Sweep removes them, unless they are pinned and unpinned again.
+func (s *Store) KeepUnpinned() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	clear(s.idle)
+}
+
 // RemoveUnpinned removes the files that no row names, such as those that a crash left. All commits must be durable, and no view open.
 func (s *Store) RemoveUnpinned() error {
-	s.mu.Lock()
-	clear(s.idle)
-	s.mu.Unlock()
+	s.KeepUnpinned() // no Sweep needs to follow
 	for _, ref := range s.List() {
 		if err := s.removeIdle(ref); err != nil {
 			return err

@@ -13,5 +13,5 @@
 //
 // # What may block
 //
-// Put, Get, Check and Sweep wait for the disk. Has and Pin wait only for the removal of one file.
+// Put, Get, Check and Sweep wait for the disk. Has and Pin wait only while one file is looked up or removed.
 package chunks

@@ -10,7 +10,7 @@ import (
 )
 
 // This file is the part that turns have in large values: slots pin their chunks, and are judged by whether these are here. Turns
-// touch no chunk files; package chunks knows which are here.
+// neither read nor write chunks; package chunks knows which are here.
 
 // lostAfter is for how many milliseconds other agents may take to send a lost chunk before the value counts as lost.
 const lostAfter = 5 * 60_000

@@ -54,11 +54,14 @@ func (t *Turn) due() error {
 // turn: a write that was postponed for its size must find the turn empty.
 func (t *Turn) takeAgain() error {
 	for size := 0; size < turnBytes/2; {
-		key, ok := t.loop.Wants.NextAgain()
+		at, ok := t.loop.Wants.NextAgain()
 		if !ok {
 			break
 		}
-		p, err := t.path(key, true)
+		p, err := t.path(at.Path, false)
+		if err == nil && !at.Version.IsZero() {
+			_, _, err = t.slot(at.Path, at.Version)
+		}
 		if err != nil {
 			return err
 		}

@@ -25,7 +25,7 @@ func (l *Loop) loadUnready(v disk.View) error {
 		}
 		if !fault.Planted("forget-unready") {
 			l.unready.Add(u)
-			l.Wants.LookAgain(u.Path())
+			l.Wants.LookAgain(missing.Look{Path: u.Path()})
 		}
 		return true, nil
 	})
@@ -74,9 +74,6 @@ func (c *slotScan) add(_ []byte, s *view.Slot) (more bool, err error) {
 		s.Partial = !l.Chunks.Has(c.key, s.Chunks...)
 	}
 	s.Data = nil // valid during the scan only
-	if s.Partial && !s.Lacking {
-		c.damaged++
-	}
 	if len(c.slots) > 0 && c.rules.Shows(s) {
 		c.slots = slices.DeleteFunc(c.slots, func(older *view.Slot) bool { return !older.Partial })
 	}
@@ -94,6 +91,11 @@ func (c *slotScan) endPath() {
 	}
 	slices.Reverse(c.slots)
 	verdict := view.Resolve(c.slots, c.rules)
+	for _, s := range verdict.Wants {
+		if s.Partial && !s.Lacking {
+			c.damaged++
+		}
+	}
 	c.wanted = append(c.wanted, missingSlots(verdict.Wants)...)
 	c.turn.loop.noteUnreadable(c.key, verdict.Shown, 0) // nobody knows since when
 	c.slots = c.slots[:0]

@@ -56,7 +56,7 @@ func (t *Turn) settle() error {
 				return err
 			}
 			if t.size > 0 && t.size+cost > txnBytes {
-				t.loop.Wants.LookAgain(u.Path()) // it does not fit into this turn
+				t.loop.Wants.LookAgain(missing.Look{Path: u.Path()}) // it does not fit into this turn
 				continue
 			}
 			t.size += cost

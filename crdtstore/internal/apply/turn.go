@@ -387,8 +387,11 @@ func (t *Turn) deliver(p *pathState, s *view.Slot, r *record.Received) error {
 	if err := t.hold(s, e, r.Raw, isStub); err != nil {
 		return err
 	}
-	s.Lacking = s.Chunked && !tooSoon // a value that is shown stays shown
-	t.checkChunks(s)
+	if s.Chunked {
+		t.loop.Chunks.CheckAll(p.key, s.Chunks) // files that it shares with older versions may be gone unnoticed
+		s.Lacking = !tooSoon                    // a value that is shown stays shown
+		t.checkChunks(s)
+	}
 	return nil
 }
 

@@ -7,18 +7,25 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// LookAgain has a later turn judge a path again: chunks of a value came or were lost, or a write is complete and did not fit into
-// its turn.
-func (l *List) LookAgain(path record.Tag) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.lookAgain(path)
+// Look names a path to judge again, and the version that this is about. With a zero version the newest ones are enough: a path may
+// have very many.
+type Look struct {
+	Path    record.Tag
+	Version record.Version
 }
 
-func (l *List) lookAgain(path record.Tag) {
-	if !l.queued[path] {
-		l.queued[path] = true
-		l.again = append(l.again, path)
+// LookAgain has a later turn judge a path again: chunks of a value came or were lost, or a write is complete and did not fit into
+// its turn.
+func (l *List) LookAgain(at Look) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lookAgain(at)
+}
+
+func (l *List) lookAgain(at Look) {
+	if !l.queued[at] {
+		l.queued[at] = true
+		l.again = append(l.again, at)
 	}
 }
 
@@ -30,15 +37,15 @@ func (l *List) AnyAgain() bool {
 }
 
 // NextAgain removes and returns the next path to judge again.
-func (l *List) NextAgain() (path record.Tag, ok bool) {
+func (l *List) NextAgain() (at Look, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.again) == 0 {
-		return path, false
+		return at, false
 	}
-	path, l.again = l.again[0], l.again[1:]
-	delete(l.queued, path)
-	return path, true
+	at, l.again = l.again[0], l.again[1:]
+	delete(l.queued, at)
+	return at, true
 }
 
 // Came notes that a chunk is stored now. If that completes a value, its path is judged again.
@@ -55,6 +62,6 @@ func (l *List) Came(ref chunks.Ref, now int64) {
 
 func (l *List) noteComplete(o *want) {
 	if o.Chunks != nil && l.has(o.PathKey, o.Chunks...) {
-		l.lookAgain(o.PathKey)
+		l.lookAgain(Look{o.PathKey, o.Version})
 	}
 }

@@ -49,8 +49,8 @@ type List struct {
 	added   bool                 // since the last call of AnyNew
 
 	has    func(path record.Tag, chunks ...record.ID) bool // all these chunks are here
-	again  []record.Tag                                    // paths to judge again
-	queued map[record.Tag]bool                             // the same
+	again  []Look                                          // paths to judge again
+	queued map[Look]bool                                   // the same
 }
 
 // want is a missing slot and whom it was asked of. All times are agent time in milliseconds.
@@ -72,7 +72,7 @@ type refusal struct {
 func New(has func(path record.Tag, chunks ...record.ID) bool) *List {
 	return &List{
 		byPath: make(map[record.Tag][]*want), coming: make(map[record.ID]int64), awaited: make(map[chunks.Ref]int64),
-		has: has, queued: make(map[record.Tag]bool),
+		has: has, queued: make(map[Look]bool),
 	}
 }
 

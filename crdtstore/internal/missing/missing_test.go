@@ -109,7 +109,7 @@ func TestLastChunkComesBeforeItIsWanted(t *testing.T) {
 	l, s := New(stored{{1}: true}.has), slotOf(1, []record.ID{{1}})
 	l.Came(chunks.Ref{Path: s.PathKey, ID: record.ID{1}}, 1)
 	l.Update(s.PathKey, []Slot{s})
-	if path, ok := l.NextAgain(); !ok || path != s.PathKey {
+	if at, ok := l.NextAgain(); !ok || at != (Look{s.PathKey, s.Version}) {
 		t.Error("the path is not judged again")
 	}
 }
