@@ -27,7 +27,7 @@ func (n *Node) chunkFetches(ctx context.Context, s *session) {
 
 // fetchChunks asks one peer for chunks as long as it may have some that are wanted.
 func (n *Node) fetchChunks(ctx context.Context, s *session) (err error) {
-	asked := n.replica.ChunkWants(s.key, limits.Chunks)
+	asked := n.replica.ChunkWants(s.key, limits.Chunks) // and not yet answered, in order
 	if len(asked) == 0 {
 		return nil
 	}
@@ -36,41 +36,36 @@ func (n *Node) fetchChunks(ctx context.Context, s *session) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { done(err) }()
-	if err := f.write(frameChunkWants, encodeChunkWants(asked)); err != nil {
-		return err
-	}
 	writers, ctx := errgroup.WithContext(ctx)
 	writers.SetLimit(limits.ChunkWrites)
-	for err == nil && len(asked) > 0 && ctx.Err() == nil {
-		var kind byte
-		var payload []byte
-		kind, payload, err = f.read(limits.Stall)
-		if err != nil || kind != frameChunk {
-			continue
+	defer func() {
+		err = errors.Join(err, writers.Wait())
+		done(err)
+	}()
+	for unsent := asked; len(asked) > 0 && ctx.Err() == nil; {
+		if len(unsent) > 0 {
+			if err := f.write(frameChunkWants, encodeChunkWants(unsent)); err != nil {
+				return err
+			}
+			unsent = nil
 		}
-		var a record.Answer
-		a, err = parseChunk(payload)
+		_, payload, err := f.next(limits.Stall, frameChunk)
 		if err != nil {
-			continue
+			return err
+		}
+		a, err := parseChunk(payload)
+		if err != nil {
+			return err
 		}
 		want := asked[0]
 		asked = asked[1:]
 		writers.Go(func() error { return n.takeChunk(ctx, s, want, a) })
 		if len(asked) <= limits.Chunks/2 {
-			asked, err = n.askMore(f, s, asked)
+			unsent = n.replica.ChunkWants(s.key, limits.Chunks-len(asked))
+			asked = append(asked, unsent...)
 		}
 	}
-	return errors.Join(err, writers.Wait())
-}
-
-// askMore asks a peer for as many chunks as it may be asked for at a time.
-func (n *Node) askMore(f *frames, s *session, asked []record.ChunkWant) ([]record.ChunkWant, error) {
-	more := n.replica.ChunkWants(s.key, limits.Chunks-len(asked))
-	if len(more) == 0 {
-		return asked, nil
-	}
-	return append(asked, more...), f.write(frameChunkWants, encodeChunkWants(more))
+	return nil
 }
 
 // takeChunk hands an answer to the replica. If the peer does not have the chunk, the others are asked at once.

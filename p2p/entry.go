@@ -124,12 +124,9 @@ func (n *Node) fetch(ctx context.Context, s *session) (found, asked int, err err
 // readAnswers reads the answers to wants and hands those of each frame to the replica.
 func (n *Node) readAnswers(ctx context.Context, s *session, f *frames, wants []record.Want) (here int, err error) {
 	for len(wants) > 0 {
-		kind, payload, err := f.read(limits.Stall)
+		_, payload, err := f.next(limits.Stall, frameAnswers)
 		if err != nil {
 			return here, err
-		}
-		if kind != frameAnswers {
-			continue
 		}
 		raw, err := n.unpack(ctx, s, payload)
 		if err != nil {

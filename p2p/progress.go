@@ -163,7 +163,7 @@ func (f *frames) await(want byte, idle time.Duration) ([]byte, error) {
 		case err != nil:
 			return nil, errNoAnswer
 		case kind == frameRefuse:
-			return nil, fmt.Errorf("%w: %s", errRefused, visible(payload[:min(len(payload), 200)]))
+			return nil, refusal(payload)
 		case kind == framePong:
 			return nil, errUnknown
 		case kind == frameDone:

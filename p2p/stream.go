@@ -16,9 +16,6 @@ import (
 	"syncagent/p2p/limits"
 )
 
-// errRefused is what a peer says before it ends a stream.
-var errRefused = errors.New("refused by the peer")
-
 var errNoMember = errors.New("the peer is no member any more")
 
 // handle serves a protocol to peers of at least this role: hello first, then serve.
@@ -159,7 +156,7 @@ func (n *Node) readHello(s *session, f *frames) error {
 		case err != nil:
 			return err
 		case kind == frameRefuse:
-			return fmt.Errorf("%w: %q", errRefused, payload[:min(len(payload), 200)])
+			return refusal(payload)
 		case kind != frameHello:
 			continue
 		}
