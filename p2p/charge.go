@@ -56,14 +56,19 @@ func (n *Node) violation(p peer.ID) {
 	}
 }
 
-// noteDelayed reports blocks that the replica left out because the peer opens too many chains.
-func (n *Node) noteDelayed(s *session, blocks int) {
-	if blocks == 0 {
+// noteIngested counts the blocks that a peer delivered by a road: the new ones, and those that the replica left out because the
+// peer opens too many chains.
+func (n *Node) noteIngested(s *session, got Ingested, road string) {
+	if got.New > 0 {
+		n.noteBlocks()
+		n.stats.blocks.WithLabelValues(road).Add(float64(got.New))
+	}
+	if got.Delayed == 0 {
 		return
 	}
-	n.stats.limited.WithLabelValues(limits.NameOrigins).Add(float64(blocks))
+	n.stats.limited.WithLabelValues(limits.NameOrigins).Add(float64(got.Delayed))
 	if n.lines.allow(aboutOrigins, s.id) {
-		n.log.Warn("blocks of a peer are put off, they open too many chains by new keys or stores", "peer", s.id, "blocks", blocks,
+		n.log.Warn("blocks of a peer are put off, they open too many chains by new keys or stores", "peer", s.id, "blocks", got.Delayed,
 			"hint", "if one member makes them, revoke it: syncagent acl revoke; if all is honest, raise limits.peer_origins")
 	}
 }

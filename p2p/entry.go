@@ -75,7 +75,11 @@ func (n *Node) fetches(ctx context.Context, s *session) {
 		if early > 0 && !pause.For(ctx, early) { // not skipped: the notification may be for wants that came since
 			return
 		}
-		found, asked, err := n.fetch(ctx, s)
+		wants := n.replica.Wants(s.key, wantsAtOnce)
+		if len(wants) == 0 {
+			continue
+		}
+		found, err := n.fetch(ctx, s, wants)
 		if ctx.Err() != nil {
 			return
 		}
@@ -83,42 +87,34 @@ func (n *Node) fetches(ctx context.Context, s *session) {
 			n.log.Debug("entries not fetched", "peer", s.id, "err", err)
 		}
 		s.mu.Lock()
-		if found > 0 && err == nil {
+		if found && err == nil {
 			s.fetchRetry.failures = 0
-		} else if asked > 0 || err != nil {
+		} else {
 			s.fetchRetry.failed(fetchRetryMin, fetchRetryMax)
 		}
 		s.mu.Unlock()
 	}
 }
 
-// fetch asks one peer for wanted entries in batches, as long as any are wanted and it has some of them.
-func (n *Node) fetch(ctx context.Context, s *session) (found, asked int, err error) {
-	wants := n.replica.Wants(s.key, wantsAtOnce)
-	if len(wants) == 0 {
-		return 0, 0, nil
-	}
+// fetch asks one peer for these entries, and for more as long as any are wanted and it has some of them.
+func (n *Node) fetch(ctx context.Context, s *session, wants []record.Want) (found bool, err error) {
 	f, done, err := n.openStream(ctx, s, protoEntry)
 	if err != nil {
-		return 0, len(wants), err
+		return false, err
 	}
 	defer func() { done(err) }()
-	for range fetchRounds {
-		asked += len(wants)
+	for round := 0; round < fetchRounds && len(wants) > 0; round++ {
 		if err := f.write(frameWants, encodeWants(wants)); err != nil {
-			return found, asked, err
+			return found, err
 		}
 		here, err := n.readAnswers(ctx, s, f, wants)
-		found += here
 		if err != nil || here == 0 {
-			return found, asked, err
+			return found, err
 		}
+		found = true
 		wants = n.replica.Wants(s.key, wantsAtOnce)
-		if len(wants) == 0 {
-			break
-		}
 	}
-	return found, asked, nil
+	return found, nil
 }
 
 // readAnswers reads the answers to wants and hands those of each frame to the replica.
@@ -158,20 +154,18 @@ func (n *Node) readAnswers(ctx context.Context, s *session, f *frames, wants []r
 	return here, nil
 }
 
-// answer answers wants in order. The replica checks the rights.
-func (n *Node) answer(ctx context.Context, s *session, f *frames, payload []byte) error {
+// serveWants answers wants in order. The replica checks the rights.
+func (n *Node) serveWants(ctx context.Context, s *session, f *frames, payload []byte) error {
 	wants, err := parseWants(payload)
 	if err != nil {
 		return err
 	}
+	send := n.packedSender(ctx, s, f, frameAnswers)
 	var buf []byte
-	for len(wants) > 0 {
-		part := wants[:min(serveAtOnce, len(wants))]
-		wants = wants[len(part):]
+	for part := range slices.Chunk(wants, serveAtOnce) {
 		for _, a := range n.replica.Serve(s.key, part) {
 			if len(buf) > 0 && len(buf)+len(a.Entry)+16 > parcelsTarget {
-				n.charge(ctx, s, len(buf))
-				if err := f.write(frameAnswers, compress(buf)); err != nil {
+				if err := send(buf); err != nil {
 					return err
 				}
 				buf = buf[:0]
@@ -179,11 +173,7 @@ func (n *Node) answer(ctx context.Context, s *session, f *frames, payload []byte
 			buf = appendAnswer(buf, a)
 		}
 	}
-	if len(buf) == 0 {
-		return nil
-	}
-	n.charge(ctx, s, len(buf))
-	return f.write(frameAnswers, compress(buf))
+	return send(buf) // each want has an answer, and there is at least one
 }
 
 // takePush hands a fresh block and its entries, or entries alone, to the replica.
@@ -209,10 +199,7 @@ func (n *Node) ingestFresh(ctx context.Context, from, ask *session, relayed bool
 	if err != nil {
 		return err
 	}
-	if got.New > 0 {
-		n.noteBlocks()
-		n.stats.blocks.WithLabelValues("gossip").Add(float64(got.New))
-	}
+	n.noteIngested(from, got, "gossip")
 	if got.Invalid != nil {
 		n.stats.garbage.Inc()
 		n.log.Debug("invalid data from a peer", "peer", from.id, "relayed", relayed, "err", got.Invalid)
@@ -220,7 +207,6 @@ func (n *Node) ingestFresh(ctx context.Context, from, ask *session, relayed bool
 			n.violation(from.id)
 		}
 	}
-	n.noteDelayed(from, got.Delayed)
 	if len(got.Missing) > 0 {
 		n.noteGap(ask, got.Missing)
 	}
