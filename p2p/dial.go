@@ -81,7 +81,7 @@ func redialAfter(bound time.Duration) (delay, next time.Duration) {
 }
 
 // dialLoop dials all peers that should be connected and are not.
-func (n *Node) dialLoop(ctx context.Context) error {
+func (n *Node) dialLoop(ctx context.Context) {
 	d := &dialer{states: map[string]*dialState{}, seed: maphash.MakeSeed()}
 	results := make(chan dialResult, maxDialing)
 	var running sync.WaitGroup
@@ -91,7 +91,7 @@ func (n *Node) dialLoop(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			return ctx.Err()
+			return
 		case r := <-results:
 			n.noteDial(d, r)
 		case <-n.dialSignal:

@@ -25,13 +25,13 @@ const (
 )
 
 // wantsLoop has the peers asked for entries: first those whose own blocks came by gossip just now, then all.
-func (n *Node) wantsLoop(ctx context.Context) error {
+func (n *Node) wantsLoop(ctx context.Context) {
 	tick := time.NewTicker(fetchEvery)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			return ctx.Err()
+			return
 		case <-tick.C:
 			if _, settled := n.replica.View(); settled {
 				continue
@@ -41,13 +41,13 @@ func (n *Node) wantsLoop(ctx context.Context) error {
 				s.chunkSignal.notify() // chunks never come unasked
 			}
 			if !pause.For(ctx, gossipGrace) {
-				return ctx.Err()
+				return
 			}
 			for _, s := range n.publishers() {
 				s.fetchSignal.notify()
 			}
 			if !pause.For(ctx, originHeadway) {
-				return ctx.Err()
+				return
 			}
 		}
 		for _, s := range n.members() {

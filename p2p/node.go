@@ -20,7 +20,6 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/singleflight"
 
 	"syncagent/crdtstore/record"
@@ -254,37 +253,35 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	if _, err := n.refreshAddrs(); err != nil {
 		return errors.Join(err, n.Close())
 	}
-	g, gctx := errgroup.WithContext(ctx)
-	t, err := n.joinTopic(gctx)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // ends gossip that started only in part
+	t, err := n.joinTopic(ctx)
 	if err != nil && ctx.Err() != nil {
 		return n.Close() // ctx ended before it had begun
 	}
 	if err != nil {
 		return errors.Join(err, n.Close())
 	}
-	n.handle(gctx, protoPolicy, bootstrap, n.servePolicy)
-	n.handle(gctx, protoSync, member, n.serveMember)
-	n.handle(gctx, protoRelay, member, n.serveMember)
-	n.handle(gctx, protoEntry, member, n.serveMember)
+	n.handle(ctx, protoPolicy, bootstrap, n.servePolicy)
+	n.handle(ctx, protoSync, member, n.serveMember)
+	n.handle(ctx, protoRelay, member, n.serveMember)
+	n.handle(ctx, protoEntry, member, n.serveMember)
 	n.host.Network().Notify(&network.NotifyBundle{
-		ConnectedF:    func(_ network.Network, c network.Conn) { go n.closeOlder(gctx, c); n.connected(gctx, c.RemotePeer()) },
+		ConnectedF:    func(_ network.Network, c network.Conn) { go n.closeOlder(ctx, c); n.connected(ctx, c.RemotePeer()) },
 		DisconnectedF: func(_ network.Network, c network.Conn) { n.disconnected(c.RemotePeer()) },
 	})
 	n.gate.open(r.Rights)
 
-	for _, loop := range []func(context.Context) error{
+	var loops sync.WaitGroup // none of them can fail: what goes wrong with a peer is tried again
+	defer loops.Wait()
+	for _, loop := range []func(context.Context){
 		n.dialLoop, n.joinLoop, n.offerLoop, n.absentLoop, n.policyLoop, n.syncLoop, n.wantsLoop, n.tickLoop, n.saveLoop,
-		func(ctx context.Context) error { return n.publishLoop(ctx, t) },
 	} {
-		g.Go(func() error { return loop(gctx) })
+		loops.Go(func() { loop(ctx) })
 	}
-	<-gctx.Done()
-	stopErr := n.Close()
-	err = g.Wait()
-	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-		err = nil
-	}
-	return errors.Join(err, stopErr)
+	loops.Go(func() { n.publishLoop(ctx, t) })
+	<-ctx.Done()
+	return n.Close()
 }
 
 func (n *Node) isRunning() bool {

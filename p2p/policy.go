@@ -76,7 +76,7 @@ func (s *session) peerTexts() (texts [32]byte, known bool) {
 }
 
 // policyLoop applies a change of the policy, the bootstrap list or the pause to the connections.
-func (n *Node) policyLoop(ctx context.Context) error {
+func (n *Node) policyLoop(ctx context.Context) {
 	for n.policySignal.wait(ctx) {
 		n.reconcile(ctx)
 		n.mu.Lock()
@@ -89,7 +89,6 @@ func (n *Node) policyLoop(ctx context.Context) error {
 		n.mu.Unlock()
 		n.dialSignal.notify()
 	}
-	return ctx.Err()
 }
 
 // reconcile closes the connections of peers whose role changed, and makes missing sessions. A peer that became a member has

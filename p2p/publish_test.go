@@ -121,7 +121,7 @@ func TestNothingIsPublishedToNobody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go func() { _ = n.publishLoop(t.Context(), topic) }()
+	go n.publishLoop(t.Context(), topic)
 	for range 2 { // when the second was taken the first is done with
 		n.Publish(r.put([]byte("v"), "/alone"))
 		eventually(t, func() bool {

@@ -38,7 +38,7 @@ const (
 )
 
 // joinLoop makes handshakes with members for as long as this host is none. They learn its name, and take its invitation if it has one.
-func (n *Node) joinLoop(ctx context.Context) error {
+func (n *Node) joinLoop(ctx context.Context) {
 	refused := false
 	for delay := joinRetry / 3; pause.For(ctx, delay); {
 		delay = joinRetry
@@ -77,11 +77,10 @@ func (n *Node) joinLoop(ctx context.Context) error {
 			n.o.Alarm(AlarmInvitation, refusal)
 		}
 	}
-	return ctx.Err()
 }
 
 // offerLoop shows the policy in force to members that keep refusing this host, and raises an alarm about those that still do.
-func (n *Node) offerLoop(ctx context.Context) error {
+func (n *Node) offerLoop(ctx context.Context) {
 	shown := map[peer.ID]time.Time{}
 	closed := map[peer.ID]bool{}  // peers that talk to nobody now: they are paused, or stop
 	alarms := map[string]string{} // by code
@@ -132,12 +131,11 @@ func (n *Node) offerLoop(ctx context.Context) error {
 		}
 		alarms = now
 	}
-	return ctx.Err()
 }
 
 // absentLoop shows this host to those that were away for too long. After a long cut each side takes the hosts of the other one for gone,
 // and dials none of them.
-func (n *Node) absentLoop(ctx context.Context) error {
+func (n *Node) absentLoop(ctx context.Context) {
 	for pause.For(ctx, jittered(absentEvery)) {
 		absent := slices.DeleteFunc(n.absentPeers(), func(p peer.ID) bool {
 			r, known := n.book.get(p)
@@ -153,7 +151,6 @@ func (n *Node) absentLoop(ctx context.Context) error {
 		}
 		n.log.Debug("looked for a host that was away for long", "peer", p, "err", err)
 	}
-	return ctx.Err()
 }
 
 // absentPeers returns the hosts that may come back after they were away for too long.

@@ -100,7 +100,7 @@ func (n *Node) noteGap(s *session, missing []record.Digest) {
 
 // syncLoop fetches what we lack, from one peer at a time, since most of what several peers have is the same. They take turns,
 // so that a slow one does not hold up what the others have.
-func (n *Node) syncLoop(ctx context.Context) error {
+func (n *Node) syncLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		s, gaps, next := n.nextSync(time.Now())
 		if s == nil {
@@ -112,7 +112,6 @@ func (n *Node) syncLoop(ctx context.Context) error {
 			n.noteSync(s, r, err)
 		}
 	}
-	return ctx.Err()
 }
 
 // nextSync returns the next session to sync with and the blocks to ask it for, or how long to wait before looking again.

@@ -3,6 +3,8 @@ package p2p
 import (
 	"context"
 	"time"
+
+	"syncagent/sync/pause"
 )
 
 // signal wakes the one goroutine that waits for it. Notifications that come before it has woken up count as one, so it has to look at
@@ -12,12 +14,7 @@ type signal chan struct{}
 func newSignal() signal { return make(signal, 1) }
 
 // notify never blocks.
-func (s signal) notify() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
+func (s signal) notify() { pause.Wake(s) }
 
 // wait waits for a notification. It returns false if ctx ends before.
 func (s signal) wait(ctx context.Context) bool { return s.waitOr(ctx, nil) }

@@ -14,17 +14,16 @@ import (
 const saveRest = 200 * time.Millisecond // between two times that the address book is saved: in a common start all records are new
 
 // saveLoop saves the address book when it changed, at once: if all agents are killed now, they still find each other.
-func (n *Node) saveLoop(ctx context.Context) error {
+func (n *Node) saveLoop(ctx context.Context) {
 	for n.bookSignal.wait(ctx) {
 		n.saveBook()
 		pause.For(ctx, saveRest)
 	}
-	return ctx.Err()
 }
 
 // tickLoop does what is due from time to time: it closes dead connections, reports divergence, tells members what we have and show,
 // and listens on addresses that came up.
-func (n *Node) tickLoop(ctx context.Context) error {
+func (n *Node) tickLoop(ctx context.Context) {
 	sent := n.replica.BlockDigest()
 	nextView := time.Now().Add(jittered(syncEvery))
 	nextLook := time.Now()
@@ -60,7 +59,6 @@ func (n *Node) tickLoop(ctx context.Context) error {
 			n.bookSignal.notify()
 		}
 	}
-	return ctx.Err()
 }
 
 // hintSome sends our digest to hintPeers random members.
