@@ -6,6 +6,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"syncagent/crdtstore/record"
 	"syncagent/p2p/limits"
 	"syncagent/sync/pause"
 )
@@ -58,7 +59,7 @@ func (n *Node) violation(p peer.ID) {
 
 // noteIngested counts the blocks that a peer delivered by a road: the new ones, and those that the replica left out because the
 // peer opens too many chains.
-func (n *Node) noteIngested(s *session, got Ingested, road string) {
+func (n *Node) noteIngested(s *session, got record.Ingested, road string) {
 	if got.New > 0 {
 		n.noteBlocks()
 		n.stats.blocks.WithLabelValues(road).Add(float64(got.New))

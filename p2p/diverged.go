@@ -79,7 +79,7 @@ func (n *Node) divergence() string {
 }
 
 // nameOf returns the alias of a member, or else its key.
-func nameOf(rights Rights, k record.PublicKey) string {
+func nameOf(rights record.Rights, k record.PublicKey) string {
 	if alias := rights.Alias(k); alias != "" {
 		return alias
 	}

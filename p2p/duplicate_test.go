@@ -21,7 +21,7 @@ func TestRepeatedGossipIsNotListenedTo(t *testing.T) {
 		return host.Connect(t.Context(), addrInfo(t, a.node.Addrs()[0])) == nil && connectedPeers(a) == 2
 	}, "x connects")
 	topic, _ := subscribe(t, host, a)
-	send := func(out ...Outgoing) {
+	send := func(out ...record.Outgoing) {
 		t.Helper()
 		for _, m := range pack(out, policy) {
 			if err := topic.Publish(t.Context(), m); err != nil {

@@ -16,17 +16,17 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-func (r *fakeReplica) Deliver(_ context.Context, from record.PublicKey, parcels []record.Parcel) (func(context.Context) (Ingested, error), error) {
+func (r *fakeReplica) Deliver(_ context.Context, from record.PublicKey, parcels []record.Parcel) (func(context.Context) (record.Ingested, error), error) {
 	if r.checked != nil {
 		r.checked()
 	}
-	return func(ctx context.Context) (Ingested, error) {
+	return func(ctx context.Context) (record.Ingested, error) {
 		if r.taking != nil {
 			r.taking()
 		}
 		if r.refused != nil {
 			r.refused <- struct{}{}
-			return Ingested{}, errors.New("the disk is full")
+			return record.Ingested{}, errors.New("the disk is full")
 		}
 		return r.Ingest(ctx, from, parcels)
 	}, nil
@@ -220,8 +220,8 @@ func (r *fakeReplica) Ancestors(_ context.Context, of []record.Digest, reader re
 	return r.sendAll(out, reader, send)
 }
 
-func (r *fakeReplica) Ingest(_ context.Context, from record.PublicKey, parcels []record.Parcel) (Ingested, error) {
-	var got Ingested
+func (r *fakeReplica) Ingest(_ context.Context, from record.PublicKey, parcels []record.Parcel) (record.Ingested, error) {
+	var got record.Ingested
 	r.mu.Lock()
 	r.seen[from] += len(parcels)
 	slow := r.slow
@@ -266,7 +266,7 @@ func (r *fakeReplica) Ingest(_ context.Context, from record.PublicKey, parcels [
 	return got, nil
 }
 
-func (r *fakeReplica) take(b *record.Block, got *Ingested) {
+func (r *fakeReplica) take(b *record.Block, got *record.Ingested) {
 	if r.blocks[b.Digest] != nil {
 		return
 	}
@@ -319,14 +319,14 @@ func (r *fakeReplica) add(b *record.Block) {
 }
 
 // put makes a block of one write of these paths, and does not publish it.
-func (r *fakeReplica) put(value []byte, paths ...string) Outgoing {
+func (r *fakeReplica) put(value []byte, paths ...string) record.Outgoing {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.putLocked(value, paths...)
 }
 
-func (r *fakeReplica) putLocked(value []byte, paths ...string) Outgoing {
-	var o Outgoing
+func (r *fakeReplica) putLocked(value []byte, paths ...string) record.Outgoing {
+	var o record.Outgoing
 	w := &record.Write{Author: r.self, HLC: record.NewHLC(time.Now())}
 	for _, path := range paths {
 		e := record.Entry{Kind: record.KindPut, Path: path, Value: value}
@@ -336,7 +336,7 @@ func (r *fakeReplica) putLocked(value []byte, paths ...string) Outgoing {
 		tags := testNetwork.Tags(path)
 		w.Slots = append(w.Slots, record.Slot{Entry: e.ID(), Tags: tags})
 		r.entries[e.ID()] = e.Encode()
-		o.Entries = append(o.Entries, OutgoingEntry{Tags: tags, Bytes: e.Encode()})
+		o.Entries = append(o.Entries, record.OutgoingEntry{Tags: tags, Bytes: e.Encode()})
 	}
 	c := chainKey{r.self, 1}
 	u := &record.Bundle{Origin: r.self, Incarnation: 1, Seq: uint64(len(r.chains[c])) + 1, Writes: []*record.Write{w}}

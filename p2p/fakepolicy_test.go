@@ -111,7 +111,7 @@ func (r *fakeReplica) setPolicy(p *fakePolicy) {
 	}
 }
 
-func (r *fakeReplica) Rights() Rights {
+func (r *fakeReplica) Rights() record.Rights {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.policy

@@ -37,8 +37,8 @@ type gater struct {
 	paused atomic.Bool
 
 	mu      sync.Mutex
-	rights  func() Rights      // nil until the replica is there
-	pinned  map[string]peer.ID // by bootstrap address; without one, the peer that answered there last
+	rights  func() record.Rights // nil until the replica is there
+	pinned  map[string]peer.ID   // by bootstrap address; without one, the peer that answered there last
 	hangUps map[peer.ID]hangUps
 }
 
@@ -93,7 +93,7 @@ func (g *gater) refused(p peer.ID, addr ma.Multiaddr) {
 }
 
 // open begins to admit peers by the policy.
-func (g *gater) open(rights func() Rights) {
+func (g *gater) open(rights func() record.Rights) {
 	g.mu.Lock()
 	g.rights = rights
 	g.mu.Unlock()

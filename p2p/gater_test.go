@@ -86,7 +86,7 @@ func TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly(t *testing.T) {
 		a.publish([]byte("v"), fmt.Sprintf("/secret/%d", i))
 	}
 	hostile := newFake(kb, nil)
-	m := pack([]Outgoing{hostile.put([]byte("v"), "/bad")}, &fakePolicy{})[0]
+	m := pack([]record.Outgoing{hostile.put([]byte("v"), "/bad")}, &fakePolicy{})[0]
 	if err := topic.Publish(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}

@@ -93,7 +93,7 @@ type Node struct {
 	replica  Replica // set by Run before anything else runs
 	stats    counters
 	absent   []ma.Multiaddr // addresses of Listen that the host lacks; owned by New, then by tickLoop
-	outbox   *mailbox[Outgoing]
+	outbox   *mailbox[record.Outgoing]
 	limits   *limits.Members
 	lines    *logLimiter
 	seen     *seenBlocks
@@ -163,7 +163,7 @@ func New(o Options) (*Node, error) {
 	zDecoder()
 	n := &Node{
 		o: o, log: o.Log, self: record.KeyOf(o.Key), lines: newLogLimiter(),
-		outbox: newMailbox[Outgoing](maxOutbox, maxOutboxBytes), seen: newSeenBlocks(), waiting: newWaitingHosts(),
+		outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes), seen: newSeenBlocks(), waiting: newWaitingHosts(),
 		dialSignal: newSignal(), bookSignal: newSignal(), policySignal: newSignal(), syncSignal: newSignal(),
 		wantsSignal: newSignal(), swapping: make(limits.Semaphore, 1), comparing: make(chan struct{}, 1), chunkPeers: make(limits.Semaphore, chunkPeers),
 		sessions: map[peer.ID]*session{}, removing: map[peer.ID]bool{}, needed: map[record.PublicKey]int{}, dialErrors: map[peer.ID]string{},

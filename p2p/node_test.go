@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"syncagent/crdtstore/record"
 )
 
 func TestPortInUse(t *testing.T) {
@@ -84,7 +86,7 @@ func TestCleanStop(t *testing.T) {
 	}
 	b.stop() // fails the test if it takes more than 2 s
 	a.stop()
-	a.node.Publish(Outgoing{})
+	a.node.Publish(record.Outgoing{})
 	a.node.PolicyChanged()
 	a.node.Pause()
 	_ = a.node.Peers()

@@ -56,10 +56,10 @@ func TestOldestTextCounts(t *testing.T) {
 // revoking is a replica whose policy is of the same text for ever, while other texts revoke members.
 type revoking struct{ *fakeReplica }
 
-type sameText struct{ Rights }
+type sameText struct{ record.Rights }
 
-func (r revoking) Rights() Rights { return sameText{r.fakeReplica.Rights()} }
-func (sameText) Hash() [32]byte   { return [32]byte{1} }
+func (r revoking) Rights() record.Rights { return sameText{r.fakeReplica.Rights()} }
+func (sameText) Hash() [32]byte          { return [32]byte{1} }
 
 func TestHostThatAnOlderPolicyRevokesIsNotDialled(t *testing.T) {
 	n, err := New(Options{Key: testKey(t)})

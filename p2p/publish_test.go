@@ -82,7 +82,7 @@ func TestSplitKeepsMessagesWithinTheLimit(t *testing.T) {
 	if len(public)+len(private) != len(paths) || len(public) < 8 || len(private) < 2 {
 		t.Errorf("%d public and %d private of %d", len(public), len(private), len(paths))
 	}
-	queue := []Outgoing{o, r.put(make([]byte, maxGossipEntry), "/too/large"), r.put(nil, "/small"), r.put(nil, "/small/2")}
+	queue := []record.Outgoing{o, r.put(make([]byte, maxGossipEntry), "/too/large"), r.put(nil, "/small"), r.put(nil, "/small/2")}
 	blocks := 0
 	for _, m := range pack(queue, policy) {
 		g, err := parseGossip(m)

@@ -70,7 +70,7 @@ func TestForkIsFoundByHeads(t *testing.T) {
 	other := newFake(ka, policy)
 	fork := other.put([]byte("other"), "/x")
 	ra.put([]byte("one"), "/x")
-	var got Ingested
+	var got record.Ingested
 	block, err := record.ParseBlock(fork.Block)
 	if err != nil {
 		t.Fatal(err)
@@ -99,7 +99,7 @@ func TestGapInGossipIsAskedFor(t *testing.T) {
 // would be dropped again and again.
 func TestLongGapIsClosedFromBelow(t *testing.T) {
 	a, b := pair(t, nil)
-	var last Outgoing
+	var last record.Outgoing
 	for i := range 1000 {
 		last = a.put([]byte("v"), fmt.Sprintf("/lost/%d", i))
 	}
@@ -241,7 +241,7 @@ func TestInterruptedSyncGoesOnWhereItWas(t *testing.T) {
 // TestPeerThatSendsNothingNewIsGivenUp: a peer that sends blocks without end, and none that is new, does not hold up others.
 func TestPeerThatSendsNothingNewIsGivenUp(t *testing.T) {
 	n, r := &Node{}, synced{lastNew: uptime()}
-	old := func(context.Context) (Ingested, error) { return Ingested{}, nil }
+	old := func(context.Context) (record.Ingested, error) { return record.Ingested{}, nil }
 	if err := n.noteStored(t.Context(), &session{}, old, &r); err != nil {
 		t.Fatal(err)
 	}
@@ -354,8 +354,8 @@ func TestBlocksAreCheckedWhileOthersAreTaken(t *testing.T) {
 
 func TestMissingBlocksOfASyncAreBounded(t *testing.T) {
 	n, r := &Node{}, synced{lastNew: uptime()}
-	endless := func(context.Context) (Ingested, error) { // blocks that name ever others
-		return Ingested{Missing: make([]record.Digest, maxDigests-1)}, nil
+	endless := func(context.Context) (record.Ingested, error) { // blocks that name ever others
+		return record.Ingested{Missing: make([]record.Digest, maxDigests-1)}, nil
 	}
 	for range 10 {
 		if err := n.noteStored(t.Context(), &session{}, endless, &r); err != nil {

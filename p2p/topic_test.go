@@ -53,12 +53,12 @@ func TestG10_GarbageOnTheTopicAndTheSenderIsShutOut(t *testing.T) {
 	x := rawPeer(t, kx)
 	topic := joinRaw(t, a, x)
 	r := newFake(kx, policy)
-	good := pack([]Outgoing{r.put([]byte("v"), "/good")}, policy)[0]
+	good := pack([]record.Outgoing{r.put([]byte("v"), "/good")}, policy)[0]
 	if err := topic.Publish(t.Context(), good); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, func() bool { return a.holds("/good") == 1 }, "a member's block is taken")
-	stray := pack([]Outgoing{r.put([]byte("v"), "/stray")}, policy)[0]
+	stray := pack([]record.Outgoing{r.put([]byte("v"), "/stray")}, policy)[0]
 	e := record.Entry{Kind: record.KindPut, Path: "/not/named"}
 	for i := range limits.Violations {
 		b := append([]byte{byte(i)}, stray[1:]...)
@@ -89,8 +89,8 @@ func TestTopicCarriesBlocksOfMembersOnly(t *testing.T) {
 	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kx)}}
 	a := start(t, "a", newFake(ka, policy), Options{})
 	topic := joinRaw(t, a, rawPeer(t, kx))
-	for _, o := range []Outgoing{newFake(stranger, policy).put([]byte("v"), "/stranger"), newFake(kx, policy).put([]byte("v"), "/member")} {
-		if err := topic.Publish(t.Context(), pack([]Outgoing{o}, policy)[0]); err != nil {
+	for _, o := range []record.Outgoing{newFake(stranger, policy).put([]byte("v"), "/stranger"), newFake(kx, policy).put([]byte("v"), "/member")} {
+		if err := topic.Publish(t.Context(), pack([]record.Outgoing{o}, policy)[0]); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -116,18 +116,18 @@ func TestForgedBlocksAreNotRelayed(t *testing.T) {
 		}
 		bundle := b.Encode()
 		bundle[len(bundle)-1] ^= 1
-		forged := Outgoing{Block: record.EncodeBlock(b.Links, b.Priority, bundle)}
+		forged := record.Outgoing{Block: record.EncodeBlock(b.Links, b.Priority, bundle)}
 		for _, tc := range []struct {
 			name string
 			from peer.ID
-			o    Outgoing
+			o    record.Outgoing
 			want pubsub.ValidationResult
 		}{
 			{"forged", x, forged, pubsub.ValidationReject},
 			{"forged, from its origin", origin, forged, pubsub.ValidationAccept},
 			{"relayed", x, good, pubsub.ValidationAccept},
 		} {
-			m := &pubsub.Message{Message: &pb.Message{Data: pack([]Outgoing{tc.o}, policy)[0]}}
+			m := &pubsub.Message{Message: &pb.Message{Data: pack([]record.Outgoing{tc.o}, policy)[0]}}
 			if got := a.node.validate(t.Context(), tc.from, m); got != tc.want {
 				t.Fatalf("%s: %v, want %v", tc.name, got, tc.want)
 			}
@@ -191,7 +191,7 @@ func TestMessageSentToAllIsNotRelayed(t *testing.T) {
 		{"another member says so", sentToAll, other, pubsub.ValidationAccept},
 		{"any other nonce", "none", origin.self.PeerID(), pubsub.ValidationAccept},
 	} {
-		m := &pubsub.Message{Message: &pb.Message{Data: pack([]Outgoing{origin.put([]byte("v"), "/p")}, policy)[0]}}
+		m := &pubsub.Message{Message: &pb.Message{Data: pack([]record.Outgoing{origin.put([]byte("v"), "/p")}, policy)[0]}}
 		copy(m.Data, tc.nonce)
 		if got := a.node.validate(t.Context(), tc.from, m); got != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
@@ -203,7 +203,7 @@ func TestMessageSentToAllIsTaken(t *testing.T) {
 	keys, policy := testMembers(t, 2)
 	a := start(t, "a", newFake(keys[0], policy), Options{})
 	topic := joinRaw(t, a, rawPeer(t, keys[1])) // it answers no sync
-	m := pack([]Outgoing{newFake(keys[1], policy).put([]byte("v"), "/p")}, policy)[0]
+	m := pack([]record.Outgoing{newFake(keys[1], policy).put([]byte("v"), "/p")}, policy)[0]
 	copy(m, sentToAll)
 	if err := topic.Publish(t.Context(), m); err != nil {
 		t.Fatal(err)
