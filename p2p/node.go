@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -112,8 +113,10 @@ type Node struct {
 	wantsSignal  signal           // the replica wants entries or chunks
 	chunkPeers   limits.Semaphore // held for each peer that is asked for chunks
 	received     atomic.Int64     // bytes of frames and messages
-	changed      atomic.Int64     // uptime when the replica got its last block
-	past         pastDigests
+
+	changed atomic.Int64                        // uptime when the replica got its last block
+	latest  atomic.Pointer[[32]byte]            // its digest then
+	past    *lru.Cache[[32]byte, time.Duration] // the digests before, each with the uptime until which it was ours
 
 	policyChanges atomic.Int64
 	textsNow      atomic.Pointer[textsDigest]
@@ -164,6 +167,7 @@ func New(o Options) (*Node, error) {
 	n := &Node{
 		o: o, log: o.Log, self: record.KeyOf(o.Key), lines: newLogLimiter(),
 		outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes), seen: newSeenBlocks(), waiting: newWaitingHosts(),
+		past:       must(lru.New[[32]byte, time.Duration](pastDigests)),
 		dialSignal: newSignal(), bookSignal: newSignal(), policySignal: newSignal(), syncSignal: newSignal(),
 		wantsSignal: newSignal(), swapping: make(limits.Semaphore, 1), comparing: make(chan struct{}, 1), chunkPeers: make(limits.Semaphore, chunkPeers),
 		sessions: map[peer.ID]*session{}, removing: map[peer.ID]bool{}, needed: map[record.PublicKey]int{}, dialErrors: map[peer.ID]string{},

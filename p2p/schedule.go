@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"slices"
-	"sync"
 	"time"
 
 	"syncagent/crdtstore/fault"
@@ -20,6 +18,7 @@ const (
 	quietEnough   = 250 * time.Millisecond       // without a new block: gossip has settled, and a digest that differs means something
 	maxQuietWait  = 3 * time.Second              // for that
 	pastDigestTTL = maxQuietWait + 2*time.Second // a peer that is behind for longer is synced with
+	pastDigests   = 256                          // that are remembered
 	syncRetryMin  = 2 * time.Second
 	syncRetryMax  = 30 * time.Second
 	gapDelay      = 20 * time.Millisecond // missing blocks may be on their way
@@ -230,7 +229,10 @@ func (n *Node) noteSync(s *session, r synced, err error) {
 // noteBlocks notes that the replica has got a block.
 func (n *Node) noteBlocks() {
 	n.changed.Store(int64(uptime()))
-	n.past.add(n.replica.BlockDigest())
+	digest := n.replica.BlockDigest()
+	if before := n.latest.Swap(&digest); before != nil {
+		n.past.Add(*before, uptime())
+	}
 }
 
 // quietFor returns how long the replica has got no block.
@@ -239,33 +241,9 @@ func (n *Node) quietFor() time.Duration { return uptime() - time.Duration(n.chan
 // holdsAllOf reports whether we hold all that a peer with this digest has: it is ours, or was a moment ago. While writes go on, some are
 // always on their way, so the digests of two members differ. A sync would find nothing then, and costs bytes for each chain.
 func (n *Node) holdsAllOf(digest [32]byte) bool {
-	return digest == n.replica.BlockDigest() || n.past.has(digest)
-}
-
-// pastDigests are the digests that blocks of the last seconds changed. It is safe for concurrent use.
-type pastDigests struct {
-	mu     sync.Mutex
-	latest [32]byte
-	before [256]pastDigest // a ring
-	next   int
-}
-
-type pastDigest struct {
-	digest [32]byte
-	until  time.Duration // uptime
-}
-
-func (p *pastDigests) add(digest [32]byte) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.before[p.next] = pastDigest{p.latest, uptime()}
-	p.next = (p.next + 1) % len(p.before)
-	p.latest = digest
-}
-
-func (p *pastDigests) has(digest [32]byte) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	since := uptime() - pastDigestTTL
-	return slices.ContainsFunc(p.before[:], func(d pastDigest) bool { return d.digest == digest && d.until > since })
+	if digest == n.replica.BlockDigest() {
+		return true
+	}
+	until, had := n.past.Peek(digest)
+	return had && uptime()-until < pastDigestTTL
 }

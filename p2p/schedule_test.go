@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -149,4 +150,30 @@ func TestWriteCostsTheSameInALargeNetwork(t *testing.T) {
 	if notified != hintPeers {
 		t.Errorf("%d members get a hint", notified)
 	}
+}
+
+// TestDigestOfAMomentAgoNeedsNoSync: while writes go on, a peer is always a little behind. That counts from the next block on,
+// however long the digest was ours, and only for a while.
+func TestDigestOfAMomentAgoNeedsNoSync(t *testing.T) {
+	r := newFake(testKey(t), nil)
+	n, err := New(Options{Key: r.key})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	n.replica = r
+	synctest.Test(t, func(t *testing.T) {
+		n.noteBlocks()
+		before := r.BlockDigest()
+		time.Sleep(time.Hour)
+		r.put([]byte("v"), "/x")
+		n.noteBlocks()
+		if !n.holdsAllOf(before) || n.holdsAllOf([32]byte{1}) {
+			t.Error("the digest before the last block needs a sync, or an unknown one does not")
+		}
+		time.Sleep(pastDigestTTL)
+		if n.holdsAllOf(before) || !n.holdsAllOf(r.BlockDigest()) {
+			t.Error("a peer that stays behind needs no sync, or an equal one does")
+		}
+	})
 }
