@@ -96,10 +96,14 @@ func transportOf(a ma.Multiaddr) string {
 
 // target is a bootstrap address.
 type target struct {
-	text string
-	addr ma.Multiaddr // without /p2p
-	id   peer.ID      // empty if any peer there will do
+	text  string
+	addr  ma.Multiaddr // without /p2p
+	id    peer.ID      // empty if any peer there will do
+	found peer.ID      // then: who answered there last
 }
+
+// peer returns who is at the address, as far as that is known.
+func (t target) peer() peer.ID { return cmp.Or(t.id, t.found) }
 
 // parseTarget reads a bootstrap address. Only by TCP a peer can be asked for its ID.
 func parseTarget(s string) (target, error) {

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
@@ -36,6 +35,7 @@ const (
 	deadAfter    = 5 // attempts without success, after which a peer is dialled by TCP, if it can be
 	deadAnyway   = 8 // but each so many times by QUIC, too
 	dialLookEach = time.Second
+	dialForget   = 10 * time.Minute // without an attempt, then a peer is forgotten: it is connected, or a former member
 )
 
 // dialer remembers the attempts. One goroutine owns it; the attempts run in goroutines of their own and report to it.
@@ -53,8 +53,7 @@ type dialState struct {
 	backoff time.Duration
 	last    time.Time // end of the last attempt
 	next    time.Time
-	fails   int     // attempts in a row without success
-	found   peer.ID // who answered there last
+	fails   int // attempts in a row without success
 	warned  bool
 }
 
@@ -99,7 +98,7 @@ func (n *Node) dialLoop(ctx context.Context) {
 		}
 		soonest := time.Now().Add(dialLookEach)
 		for _, c := range n.wanted(d) {
-			due := c.due(n.gate.refusals(c.found).refusing)
+			due := c.due(n.gate.refusals(c.peer()).refusing)
 			switch {
 			case c.busy:
 			case due.After(time.Now()):
@@ -135,7 +134,6 @@ func (n *Node) wanted(d *dialer) []candidate {
 		return nil
 	}
 	n.mu.Lock()
-	targets := slices.Clone(n.targets)
 	needed := slices.Collect(maps.Keys(n.needed))
 	n.mu.Unlock()
 	by := n.policyChanges.Load() // the hash of the policy would not do: an older text may revoke a member
@@ -149,22 +147,18 @@ func (n *Node) wanted(d *dialer) []candidate {
 			members = append(members, k)
 		}
 	}
-	d.prune(targets)
+	maps.DeleteFunc(d.states, func(_ string, st *dialState) bool { return !st.busy && time.Since(st.last) > dialForget })
 	var out []candidate
-	for _, t := range targets {
-		st := d.state(t.text)
-		id := cmp.Or(t.id, st.found)
-		if id == "" || n.host.Network().Connectedness(id) != network.Connected {
-			out = append(out, candidate{t, []ma.Multiaddr{t.addr}, st})
+	for _, t := range n.gate.bootstrap() {
+		if !n.isConnected(t.peer()) {
+			out = append(out, candidate{t, []ma.Multiaddr{t.addr}, d.state(t.text)})
 		}
 	}
 	for _, k := range members {
 		id := k.PeerID()
-		r, ok := n.book.get(id)
-		if !ok || len(r.addrs) == 0 || n.host.Network().Connectedness(id) == network.Connected {
-			continue
+		if r, _ := n.book.get(id); len(r.addrs) > 0 && !n.isConnected(id) {
+			out = append(out, candidate{target{text: id.String(), id: id}, r.addrs, d.state(id.String())})
 		}
-		out = append(out, candidate{target{text: id.String(), id: id}, r.addrs, d.state(id.String())})
 	}
 	slices.SortStableFunc(out, func(a, b candidate) int { return a.last.Compare(b.last) })
 	return out
@@ -188,19 +182,6 @@ func (d *dialer) state(key string) *dialState {
 		d.states[key] = st
 	}
 	return st
-}
-
-// prune forgets peers that were not dialled for long, so that the map does not grow with all former members.
-func (d *dialer) prune(keep []target) {
-	if len(d.states) < 4*maxPeers {
-		return
-	}
-	for key, st := range d.states {
-		pinned := slices.ContainsFunc(keep, func(t target) bool { return t.text == key })
-		if !pinned && !st.busy && time.Since(st.last) > time.Minute {
-			delete(d.states, key)
-		}
-	}
 }
 
 // dial makes one attempt. The peer ID behind an address that names none is looked up each time: addresses move.
@@ -228,7 +209,7 @@ func (n *Node) dial(ctx context.Context, c candidate) dialResult {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	r.err = n.host.Connect(ctx, peer.AddrInfo{ID: r.id, Addrs: addrs})
-	if n.host.Network().Connectedness(r.id) == network.Connected {
+	if n.isConnected(r.id) {
 		r.err = nil // the peer dialled us meanwhile, or is too busy to say which protocols it has
 	}
 	return r
@@ -263,11 +244,10 @@ func (n *Node) noteDial(d *dialer, r dialResult) {
 	st := r.of.dialState
 	d.active--
 	st.busy = false
-	st.found = cmp.Or(r.id, st.found)
 	if now.Sub(st.last) > redialReset {
 		st.backoff = redialMin
 	}
-	n.noteDialError(st.found, r.err)
+	n.noteDialError(cmp.Or(r.id, r.of.found), r.err)
 	var delay time.Duration
 	delay, st.backoff = redialAfter(st.backoff)
 	st.fails++

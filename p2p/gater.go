@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,11 +35,11 @@ const (
 // gater is the allow-list that every connection has to pass, in both directions.
 type gater struct {
 	n      *Node
+	opened atomic.Bool // the node has its replica, and with it the policy
 	paused atomic.Bool
 
 	mu      sync.Mutex
-	rights  func() record.Rights // nil until the replica is there
-	pinned  map[string]peer.ID   // by bootstrap address; without one, the peer that answered there last
+	targets []target // the bootstrap addresses, whose peers are pinned
 	hangUps map[peer.ID]hangUps
 }
 
@@ -48,36 +49,30 @@ type hangUps struct {
 	refusing time.Time // since when it has done so hangUpsToLog times; zero: it has not
 }
 
+// admits reports whether anybody may connect now.
+func (g *gater) admits() bool { return g.opened.Load() && !g.paused.Load() }
+
 // role returns what the policy in force and the configuration let a peer do.
 func (g *gater) role(p peer.ID) role {
-	g.mu.Lock()
-	rights := g.rights
-	g.mu.Unlock()
-	if rights == nil || g.paused.Load() || g.n.limits.Banned(p) {
+	k, err := record.PublicKeyOf(p)
+	if err != nil || !g.admits() || g.n.limits.Banned(p) {
 		return stranger
 	}
-	if k, err := record.PublicKeyOf(p); err != nil {
-		return stranger
-	} else if rights().Member(k) {
+	if g.n.replica.Rights().Member(k) { // first: members are asked for with each message, and the list may be long
 		return member
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, id := range g.pinned { // not before: members are asked for with each message, and the list may be long
-		if id == p {
-			return bootstrap
-		}
+	if slices.ContainsFunc(g.targets, func(t target) bool { return t.peer() == p }) {
+		return bootstrap
 	}
 	return stranger
 }
 
 // refused notes a peer that is no member, and logs how it can be admitted.
 func (g *gater) refused(p peer.ID, addr ma.Multiaddr) {
-	g.mu.Lock()
-	rights := g.rights
-	g.mu.Unlock()
 	// Without a policy nobody is a member: that says nothing about the peer.
-	if rights == nil || g.paused.Load() || rights().Serial() == 0 {
+	if !g.admits() || g.n.replica.Rights().Serial() == 0 {
 		return
 	}
 	key, err := record.PublicKeyOf(p)
@@ -90,13 +85,6 @@ func (g *gater) refused(p peer.ID, addr ma.Multiaddr) {
 	}
 	g.n.log.Warn("host refused, it is no member", "peer", p, "addr", addr,
 		"hint", "to admit it: syncagent acl admit 'identity NAME "+p.String()+"'")
-}
-
-// open begins to admit peers by the policy.
-func (g *gater) open(rights func() record.Rights) {
-	g.mu.Lock()
-	g.rights = rights
-	g.mu.Unlock()
 }
 
 // hungUp counts that a peer closed the connection before it said hello. If it keeps doing so, the line that admits this
@@ -161,33 +149,41 @@ func (g *gater) logOtherNetwork(p peer.ID, network record.NetworkID) {
 	}
 }
 
-// pinAll replaces the configured bootstrap addresses.
-func (g *gater) pinAll(targets []target) {
+// setBootstrap replaces the bootstrap addresses. At those that stay, the peers that were found stay pinned.
+func (g *gater) setBootstrap(targets []target) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	before := g.pinned
-	g.pinned = map[string]peer.ID{}
-	for _, t := range targets {
-		g.pinned[t.text] = cmp.Or(t.id, before[t.text])
+	for i, t := range targets {
+		if j := slices.IndexFunc(g.targets, func(old target) bool { return old.text == t.text }); j >= 0 {
+			targets[i].found = g.targets[j].found
+		}
 	}
+	g.targets = targets
 }
 
-// pin notes who answered at a bootstrap address without a peer ID.
+// bootstrap returns a copy of the bootstrap addresses.
+func (g *gater) bootstrap() []target {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.Clone(g.targets)
+}
+
+// pin notes who answered at a bootstrap address without a peer ID, unless the address was removed meanwhile.
 func (g *gater) pin(addr string, id peer.ID) {
 	g.mu.Lock()
-	g.pinned[addr] = id
-	g.mu.Unlock()
+	defer g.mu.Unlock()
+	for i, t := range g.targets {
+		if t.text == addr {
+			g.targets[i].found = id
+		}
+	}
 }
 
 func (g *gater) InterceptPeerDial(p peer.ID) bool { return g.role(p) != stranger }
 
 func (g *gater) InterceptAddrDial(peer.ID, ma.Multiaddr) bool { return true }
 
-func (g *gater) InterceptAccept(network.ConnMultiaddrs) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.rights != nil && !g.paused.Load()
-}
+func (g *gater) InterceptAccept(network.ConnMultiaddrs) bool { return g.admits() }
 
 func (g *gater) InterceptSecured(dir network.Direction, p peer.ID, addrs network.ConnMultiaddrs) bool {
 	if g.role(p) != stranger || fault.Planted("admit-strangers") {

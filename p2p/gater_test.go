@@ -139,3 +139,25 @@ func TestHangUpsAreCountedTogether(t *testing.T) {
 		t.Errorf("%d of 40000", got)
 	}
 }
+
+// TestRemovedBootstrapAddressPinsNobody: the list may be replaced while an address is asked who answers there. The peers at the
+// addresses that stay remain pinned.
+func TestRemovedBootstrapAddressPinsNobody(t *testing.T) {
+	const stays, goes = "127.0.0.1:1", "127.0.0.1:2"
+	n, err := New(Options{Key: testKey(t), Bootstrap: []string{stays, goes}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	n.replica = newFake(n.o.Key, &fakePolicy{Number: 1})
+	n.gate.opened.Store(true)
+	early, late := record.KeyOf(testKey(t)).PeerID(), record.KeyOf(testKey(t)).PeerID()
+	n.gate.pin(stays, early)
+	if err := n.SetBootstrap([]string{stays}); err != nil {
+		t.Fatal(err)
+	}
+	n.gate.pin(goes, late)
+	if n.gate.role(early) != bootstrap || n.gate.role(late) != stranger {
+		t.Errorf("roles: %d at the address that stays, %d at the removed one", n.gate.role(early), n.gate.role(late))
+	}
+}

@@ -122,7 +122,6 @@ type Node struct {
 	textsNow      atomic.Pointer[textsDigest]
 
 	mu       sync.Mutex
-	targets  []target
 	sessions map[peer.ID]*session
 	indirect map[record.PublicKey]*session // members that are reached over others, each with a session for questions
 	searched time.Time                     // when they were looked for
@@ -173,7 +172,7 @@ func New(o Options) (*Node, error) {
 		sessions: map[peer.ID]*session{}, removing: map[peer.ID]bool{}, needed: map[record.PublicKey]int{}, dialErrors: map[peer.ID]string{},
 	}
 	n.limits = limits.New(o.PeerBytes, func(name string) { n.stats.limited.WithLabelValues(name).Inc() })
-	n.gate = &gater{n: n, pinned: map[string]peer.ID{}, hangUps: map[peer.ID]hangUps{}}
+	n.gate = &gater{n: n, hangUps: map[peer.ID]hangUps{}}
 	var listenOn []ma.Multiaddr
 	for _, s := range o.Listen {
 		a, err := parseListen(s)
@@ -232,10 +231,7 @@ func (n *Node) SetBootstrap(addrs []string) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	n.gate.pinAll(targets)
-	n.mu.Lock()
-	n.targets = targets
-	n.mu.Unlock()
+	n.gate.setBootstrap(targets)
 	n.dialSignal.notify()
 	n.policySignal.notify()
 	return nil
@@ -274,7 +270,7 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 		ConnectedF:    func(_ network.Network, c network.Conn) { go n.closeOlder(ctx, c); n.connected(ctx, c.RemotePeer()) },
 		DisconnectedF: func(_ network.Network, c network.Conn) { n.disconnected(c.RemotePeer()) },
 	})
-	n.gate.open(r.Rights)
+	n.gate.opened.Store(true)
 
 	var loops sync.WaitGroup // none of them can fail: what goes wrong with a peer is tried again
 	defer loops.Wait()

@@ -45,9 +45,7 @@ func (n *Node) joinLoop(ctx context.Context) {
 		if n.replica.Rights().Member(n.self) || n.Paused() {
 			continue
 		}
-		n.mu.Lock()
-		targets := slices.Clone(n.targets)
-		n.mu.Unlock()
+		targets := n.gate.bootstrap()
 		rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
 		refusal, met := "", 0
 		for _, t := range targets {
@@ -170,13 +168,11 @@ func (n *Node) absentPeers() (peers []peer.ID) {
 func (n *Node) offerPolicy(ctx context.Context, p peer.ID) error {
 	known, _ := n.book.get(p)
 	addrs := slices.Clip(known.addrs)
-	n.mu.Lock()
-	for _, t := range n.targets {
+	for _, t := range n.gate.bootstrap() {
 		if t.id == p || t.id == "" {
 			addrs = append(addrs, t.addr)
 		}
 	}
-	n.mu.Unlock()
 	err := fmt.Errorf("%s has no address for TCP", p)
 	for _, a := range addrs {
 		if transportOf(a) != "tcp" {
