@@ -82,11 +82,10 @@ func redialAfter(bound time.Duration) (delay, next time.Duration) {
 // dialLoop dials all peers that should be connected and are not.
 func (n *Node) dialLoop(ctx context.Context) {
 	d := &dialer{states: map[string]*dialState{}, seed: maphash.MakeSeed()}
-	results := make(chan dialResult, maxDialing)
+	results := make(chan dialResult, maxDialing) // with room for all attempts, so that none waits
 	var running sync.WaitGroup
 	defer running.Wait()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
+	var next time.Duration // until the first back-off is over
 	for {
 		select {
 		case <-ctx.Done():
@@ -94,30 +93,21 @@ func (n *Node) dialLoop(ctx context.Context) {
 		case r := <-results:
 			n.noteDial(d, r)
 		case <-n.dialSignal:
-		case <-timer.C:
+		case <-time.After(next):
 		}
-		soonest := time.Now().Add(dialLookEach)
+		next = dialLookEach
 		for _, c := range n.wanted(d) {
-			due := c.due(n.gate.refusals(c.peer()).refusing)
+			wait := time.Until(c.due(n.gate.refusals(c.peer()).refusing))
 			switch {
 			case c.busy:
-			case due.After(time.Now()):
-				if due.Before(soonest) {
-					soonest = due
-				}
+			case wait > 0:
+				next = min(next, wait)
 			case d.active < maxDialing:
 				c.busy = true
 				d.active++
-				running.Go(func() {
-					r := n.dial(ctx, c)
-					select {
-					case results <- r:
-					case <-ctx.Done():
-					}
-				})
+				running.Go(func() { results <- n.dial(ctx, c) })
 			}
 		}
-		timer.Reset(time.Until(soonest))
 	}
 }
 
