@@ -16,8 +16,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/core/sec"
-	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
-	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 	ma "github.com/multiformats/go-multiaddr"
@@ -178,14 +176,16 @@ func (n *Node) resolve(ctx context.Context, a ma.Multiaddr) ([]string, error) {
 func Answering(ctx context.Context, key ed25519.PrivateKey, network, to string) (record.PublicKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	ask := func(ctx context.Context, key ed25519.PrivateKey, to string) (peer.ID, error) {
-		id, _, err := probe(ctx, key, to)
-		return id, err
+	priv, err := crypto.UnmarshalEd25519PrivateKey(key)
+	if err != nil {
+		return record.PublicKey{}, err
 	}
+	var id peer.ID
 	if network == "udp" {
-		ask = probeQUIC
+		id, err = probeQUIC(ctx, priv, to)
+	} else {
+		id, _, err = probe(ctx, priv, to)
 	}
-	id, err := ask(ctx, key, to)
 	if err != nil {
 		return record.PublicKey{}, err
 	}
@@ -193,12 +193,8 @@ func Answering(ctx context.Context, key ed25519.PrivateKey, network, to string) 
 }
 
 // probeQUIC returns the ID of the peer that answers at host:port by QUIC.
-func probeQUIC(ctx context.Context, key ed25519.PrivateKey, to string) (peer.ID, error) {
-	priv, err := crypto.UnmarshalEd25519PrivateKey(key)
-	if err != nil {
-		return "", err
-	}
-	me, err := libp2ptls.NewIdentity(priv)
+func probeQUIC(ctx context.Context, key crypto.PrivKey, to string) (peer.ID, error) {
+	me, err := libp2ptls.NewIdentity(key)
 	if err != nil {
 		return "", err
 	}
@@ -216,7 +212,7 @@ func probeQUIC(ctx context.Context, key ed25519.PrivateKey, to string) (peer.ID,
 // probe returns the ID of the peer that answers at host:port by TCP, by a handshake that accepts any identity. It proves only
 // that the peer holds the key; trust comes from the policy. The handshake shows our own key, so that a peer that refuses us
 // logs the right one. A host that takes the connection is there, and may be busy.
-func probe(ctx context.Context, key ed25519.PrivateKey, to string) (id peer.ID, at ma.Multiaddr, err error) {
+func probe(ctx context.Context, key crypto.PrivKey, to string) (id peer.ID, at ma.Multiaddr, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	s, err := secured(ctx, key, to, noise.ID)
@@ -231,12 +227,8 @@ func probe(ctx context.Context, key ed25519.PrivateKey, to string) (id peer.ID, 
 // secured connects to host:port by TCP and noise, and takes any peer that answers there.
 // The protocol is the name under which the peer offers it.
 // The connection ends with ctx's deadline, which must be there.
-func secured(ctx context.Context, key ed25519.PrivateKey, to string, proto protocol.ID) (_ sec.SecureConn, err error) {
-	priv, err := crypto.UnmarshalEd25519PrivateKey(key)
-	if err != nil {
-		return nil, err
-	}
-	secure, err := noise.New(proto, priv, []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}})
+func secured(ctx context.Context, key crypto.PrivKey, to string, proto protocol.ID) (_ sec.SecureConn, err error) {
+	secure, err := noise.New(proto, key, muxers)
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,6 @@ package p2p
 
 import (
 	"bytes"
-	"crypto/ed25519"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -133,18 +132,14 @@ func (b *book) get(id peer.ID) (addrRecord, bool) {
 
 // signOwn keeps a new record of our own addresses if they changed, and reports whether they did. It is newer than the last one
 // even if the clock was set back. If there are more than fit, those that connections use come first, then those of the last record.
-func (b *book) signOwn(key ed25519.PrivateKey, self peer.ID, addrs []ma.Multiaddr, inUse func(ma.Multiaddr) bool) (changed bool, err error) {
+func (b *book) signOwn(key crypto.PrivKey, self peer.ID, addrs []ma.Multiaddr, inUse func(ma.Multiaddr) bool) (changed bool, err error) {
 	old, known := b.get(self)
 	addrs = mostUseful(addrs, old.addrs, inUse)
 	if known && sameAddrs(old.addrs, addrs) {
 		return false, nil
 	}
-	priv, err := crypto.UnmarshalEd25519PrivateKey(key)
-	if err != nil {
-		return false, fmt.Errorf("sign address record: %w", err)
-	}
 	r := &peer.PeerRecord{PeerID: self, Addrs: addrs, Seq: max(uint64(time.Now().UnixNano()), old.seq+1)}
-	env, err := envelope.Seal(r, priv)
+	env, err := envelope.Seal(r, key)
 	if err != nil {
 		return false, fmt.Errorf("sign address record: %w", err)
 	}

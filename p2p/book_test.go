@@ -25,7 +25,7 @@ func TestBook(t *testing.T) {
 	id := record.KeyOf(key).PeerID()
 	one, two := []ma.Multiaddr{ma.StringCast("/ip4/10.0.0.1/tcp/1")}, []ma.Multiaddr{ma.StringCast("/ip4/10.0.0.2/tcp/2")}
 	sign := func(addrs []ma.Multiaddr) (changed bool) {
-		changed, err := b.signOwn(key, id, addrs, func(ma.Multiaddr) bool { return false })
+		changed, err := b.signOwn(libraryKey(key), id, addrs, func(ma.Multiaddr) bool { return false })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -104,7 +104,7 @@ func TestAddressesThatWorkAreKept(t *testing.T) {
 	lan := ma.StringCast("/ip4/192.168.9.3/tcp/1")
 	addrs = append(addrs, lan)
 	told := func(inUse ma.Multiaddr) (changed, hasLAN bool) {
-		changed, err := b.signOwn(key, id, addrs, inUse.Equal)
+		changed, err := b.signOwn(libraryKey(key), id, addrs, inUse.Equal)
 		if err != nil {
 			t.Fatal(err)
 		}

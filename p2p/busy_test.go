@@ -84,7 +84,7 @@ func TestCopyFindsABusyOriginal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := known.signOwn(key, original.self.PeerID(), []ma.Multiaddr{busy(t, original)}, nil); err != nil {
+	if _, err := known.signOwn(libraryKey(key), original.self.PeerID(), []ma.Multiaddr{busy(t, original)}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := known.save(); err != nil {

@@ -215,7 +215,7 @@ func (n *Node) findPeer(ctx context.Context, a ma.Multiaddr) (id peer.ID, at ma.
 	var self peer.ID
 	var errs []error
 	for _, place := range places {
-		id, at, err := probe(ctx, n.o.Key, place)
+		id, at, err := probe(ctx, n.key, place)
 		switch {
 		case err != nil:
 			errs = append(errs, err)

@@ -96,7 +96,7 @@ func TestNewAddressesAreTold(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := b.signOwn(of.key, of.self.PeerID(), []ma.Multiaddr{moved}, nil); err != nil {
+		if _, err := b.signOwn(libraryKey(of.key), of.self.PeerID(), []ma.Multiaddr{moved}, nil); err != nil {
 			t.Fatal(err)
 		}
 		r, _ := b.get(of.self.PeerID())
@@ -365,7 +365,7 @@ func TestDeadMembersHoldUpNoLiveOne(t *testing.T) {
 			t.Fatal(err)
 		}
 		id := record.KeyOf(key).PeerID()
-		if _, err := own.signOwn(key, id, addrs, nil); err != nil {
+		if _, err := own.signOwn(libraryKey(key), id, addrs, nil); err != nil {
 			t.Fatal(err)
 		}
 		r, _ := own.get(id)
@@ -382,4 +382,12 @@ func TestDeadMembersHoldUpNoLiveOne(t *testing.T) {
 	}
 	a := start(t, "a", newFake(ka, policy), Options{PeersFile: file})
 	eventually(t, func() bool { return connectedPeers(a) == 1 }, "the two that are up find each other")
+}
+
+// TestUnspecifiedBootstrapAddressIsThisHost: libp2p dials no such address, so it is given the one that answered.
+func TestUnspecifiedBootstrapAddressIsThisHost(t *testing.T) {
+	keys, policy := testMembers(t, 2)
+	a := start(t, "a", newFake(keys[0], policy), Options{})
+	b := start(t, "b", newFake(keys[1], policy), Options{Bootstrap: []string{strings.Replace(hostPortOf(t, a), "127.0.0.1", "0.0.0.0", 1)}})
+	eventuallyIn(t, 20*time.Second, func() bool { return connectedPeers(b) == 1 }, "b connects")
 }

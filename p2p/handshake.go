@@ -53,15 +53,18 @@ type notTakenError string
 
 func (e notTakenError) Error() string { return string(e) }
 
+// meetStranger says and takes what follows once a stranger has proved its key.
+type meetStranger func(context.Context, sec.SecureConn) error
+
 // handshake is the side of the member, which is dialled.
 type handshake struct {
 	*noise.Transport
 	rate     *rate.Limiter
 	work     chan struct{}
-	exchange func(context.Context, sec.SecureConn) error
+	exchange meetStranger
 }
 
-func newHandshake(key crypto.PrivKey, exchange func(context.Context, sec.SecureConn) error) (*handshake, error) {
+func newHandshake(key crypto.PrivKey, exchange meetStranger) (*handshake, error) {
 	t, err := noise.New(protoHandshake, key, nil)
 	return &handshake{t, rate.NewLimiter(rate.Every(strangersEvery), strangersAtOnce), make(chan struct{}, strangersInFlight), exchange}, err
 }
@@ -138,7 +141,7 @@ func (n *Node) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiaddr) err
 	}
 	err = fmt.Errorf("%s has no address", a)
 	for _, place := range places {
-		s, dialErr := secured(ctx, n.o.Key, place, protoHandshake)
+		s, dialErr := secured(ctx, n.key, place, protoHandshake)
 		if dialErr != nil {
 			err = dialErr
 			continue

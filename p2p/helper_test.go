@@ -16,10 +16,12 @@ import (
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/core/sec"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
@@ -56,6 +58,11 @@ func testKey(t testing.TB) ed25519.PrivateKey {
 		t.Fatal(err)
 	}
 	return key
+}
+
+// libraryKey returns a key as libp2p takes it.
+func libraryKey(key ed25519.PrivateKey) crypto.PrivKey {
+	return must(crypto.UnmarshalEd25519PrivateKey(key))
 }
 
 // agent is a running node with its replica.
@@ -207,7 +214,7 @@ func (l *lines) logger() *slog.Logger {
 // rawPeer returns a libp2p host that is no agent and keeps none of our rules.
 func rawPeer(t *testing.T, key ed25519.PrivateKey) host.Host {
 	t.Helper()
-	h, err := newHost(key, nil, "raw", nil, nil, &Node{waiting: newWaitingHosts()})
+	h, err := newHost(libraryKey(key), nil, "raw", nil, nil, func(context.Context, sec.SecureConn) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

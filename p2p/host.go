@@ -2,7 +2,6 @@ package p2p
 
 import (
 	"context"
-	"crypto/ed25519"
 	"crypto/hkdf"
 	"crypto/sha256"
 	"errors"
@@ -55,11 +54,7 @@ func SetLibraryLog(h slog.Handler) { gologshim.SetDefaultHandler(h) }
 //
 // The parts are put together here and not by the root package of libp2p. That would link all its transports and their tables,
 // which each call of the command line would pay for.
-func newHost(key ed25519.PrivateKey, gate connmgr.ConnectionGater, version string, metrics prometheus.Registerer, quicOptions []quicreuse.Option, n *Node) (host.Host, error) {
-	priv, err := crypto.UnmarshalEd25519PrivateKey(key)
-	if err != nil {
-		return nil, fmt.Errorf("read identity key: %w", err)
-	}
+func newHost(key crypto.PrivKey, gate connmgr.ConnectionGater, version string, metrics prometheus.Registerer, quicOptions []quicreuse.Option, meet meetStranger) (host.Host, error) {
 	resources, err := newResources()
 	if err != nil {
 		return nil, fmt.Errorf("set resource limits: %w", err)
@@ -76,11 +71,11 @@ func newHost(key ed25519.PrivateKey, gate connmgr.ConnectionGater, version strin
 		busOptions = append(busOptions, eventbus.WithMetricsTracer(eventbus.NewMetricsTracer(eventbus.WithRegisterer(metrics))))
 	}
 	bus := eventbus.NewBus(busOptions...)
-	sw, err := newSwarm(priv, gate, resources, bus, metrics)
+	sw, err := newSwarm(key, gate, resources, bus, metrics)
 	if err != nil {
 		return nil, fmt.Errorf("make libp2p swarm: %w", err)
 	}
-	if err := addTransports(sw, priv, gate, resources, metrics, quicOptions, n); err != nil {
+	if err := addTransports(sw, key, gate, resources, metrics, quicOptions, meet); err != nil {
 		return nil, fmt.Errorf("add transports: %w", err)
 	}
 	h, err := basichost.NewHost(sw, &basichost.HostOpts{
@@ -154,9 +149,11 @@ func byTransport(addrs []ma.Multiaddr) (byTCP, byQUIC []ma.Multiaddr) {
 	return byTCP, byQUIC
 }
 
+// muxers carry the streams of a connection by TCP.
+var muxers = []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
+
 // addTransports adds TCP, with TLS or Noise and yamux, and QUIC.
-func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionGater, resources network.ResourceManager, metrics prometheus.Registerer, more []quicreuse.Option, n *Node) error {
-	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
+func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionGater, resources network.ResourceManager, metrics prometheus.Registerer, more []quicreuse.Option, meet meetStranger) error {
 	overTLS, err := libp2ptls.New(libp2ptls.ID, key, muxers)
 	if err != nil {
 		return err
@@ -165,11 +162,7 @@ func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionG
 	if err != nil {
 		return err
 	}
-	n.relayed, err = noise.New(protoRelay, key, nil)
-	if err != nil {
-		return err
-	}
-	strangers, err := newHandshake(key, n.handshakeAsMember)
+	strangers, err := newHandshake(key, meet)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -85,6 +86,7 @@ const (
 type Node struct {
 	o        Options
 	log      *slog.Logger
+	key      crypto.PrivKey // Options.Key, as libp2p takes it
 	self     record.PublicKey
 	host     host.Host
 	gate     *gater
@@ -152,7 +154,8 @@ func New(o Options) (*Node, error) {
 	if o.Report == nil {
 		o.Report = func(record.PublicKey) []byte { return nil }
 	}
-	if len(o.Key) != ed25519.PrivateKeySize {
+	key, err := crypto.UnmarshalEd25519PrivateKey(o.Key)
+	if err != nil || len(o.Key) != ed25519.PrivateKeySize { // libp2p also takes a longer form
 		return nil, errors.New("identity key is missing")
 	}
 	if len(o.Name) > maxNameLen || !printable(o.Name) {
@@ -164,7 +167,7 @@ func New(o Options) (*Node, error) {
 	zEncoder()
 	zDecoder()
 	n := &Node{
-		o: o, log: o.Log, self: record.KeyOf(o.Key), lines: newLogLimiter(),
+		o: o, log: o.Log, key: key, self: record.KeyOf(o.Key), lines: newLogLimiter(),
 		outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes), seen: newSeenBlocks(), waiting: newWaitingHosts(),
 		past:       must(lru.New[[32]byte, time.Duration](pastDigests)),
 		dialSignal: newSignal(), bookSignal: newSignal(), policySignal: newSignal(), syncSignal: newSignal(),
@@ -191,7 +194,6 @@ func New(o Options) (*Node, error) {
 	if err := n.SetBootstrap(o.Bootstrap); err != nil {
 		return nil, err
 	}
-	var err error
 	n.lookup = net.DefaultResolver.LookupIP
 	n.book, err = openBook(o.PeersFile)
 	if err != nil {
@@ -201,7 +203,11 @@ func New(o Options) (*Node, error) {
 	if o.Libp2pMetrics {
 		libp2pMetrics = o.Registerer
 	}
-	n.host, err = newHost(o.Key, n.gate, o.Version, libp2pMetrics, o.QUIC, n)
+	n.relayed, err = noise.New(protoRelay, key, nil)
+	if err != nil {
+		return nil, err
+	}
+	n.host, err = newHost(key, n.gate, o.Version, libp2pMetrics, o.QUIC, n.handshakeAsMember)
 	if err != nil {
 		return nil, err
 	}
@@ -367,7 +373,7 @@ func (n *Node) refreshAddrs() (changed bool, err error) {
 			}
 		}
 	}
-	return n.book.signOwn(n.o.Key, n.self.PeerID(), addrs, used)
+	return n.book.signOwn(n.key, n.self.PeerID(), addrs, used)
 }
 
 // usedIPs returns the addresses of this host from which its packets reach the connected peers. Connections by QUIC do not know

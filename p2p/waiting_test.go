@@ -54,7 +54,7 @@ func TestG10_NamesOfStrangers(t *testing.T) {
 	eventually(t, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), handshakeTimeout)
 		defer cancel()
-		s, err := secured(ctx, testKey(t), place, protoHandshake)
+		s, err := secured(ctx, libraryKey(testKey(t)), place, protoHandshake)
 		if err == nil {
 			_ = s.Close()
 		}
@@ -189,7 +189,7 @@ func secureConn(t *testing.T, key ed25519.PrivateKey, to ma.Multiaddr) net.Conn 
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := secured(ctx, key, place, protoHandshake)
+	s, err := secured(ctx, libraryKey(key), place, protoHandshake)
 	if err != nil {
 		t.Fatal(err)
 	}
