@@ -214,16 +214,9 @@ func (n *Node) serveRelayed(ctx context.Context, f *frames) error {
 	if err != nil {
 		return err
 	}
-	used := n.limits.Of(c.RemotePeer())
-	if !used.OpenStream() {
-		return errors.New("the relayed member has too many streams")
-	}
-	defer used.CloseStream()
 	s := newSession(key, member)
 	s.relayed = true
-	err = n.accept(ctx, s, newFrames(c, n.chargeFrame(ctx, s)), protoRelay, member, n.serveMember)
-	n.penalize(s, err)
-	return ofAnotherPeer(err)
+	return ofAnotherPeer(n.accept(ctx, s, c, protoRelay, member, n.serveMember))
 }
 
 // ofAnotherPeer returns err so that it does not count as a violation by the peer whose stream it ends.

@@ -29,26 +29,27 @@ func (n *Node) handle(ctx context.Context, proto protocol.ID, least role, serve 
 			return
 		}
 		defer n.handlers.Done()
-		used := n.limits.Of(p)
-		if !used.OpenStream() {
-			_ = st.Reset()
-			return
-		}
-		defer used.CloseStream()
 		stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
 		defer stop()
-		err := n.accept(ctx, s, newFrames(st, n.chargeFrame(ctx, s)), proto, least, serve)
+		err := n.accept(ctx, s, st, proto, least, serve)
 		if err == nil || errors.Is(err, io.EOF) {
 			_ = st.Close()
 			return
 		}
 		_ = st.Reset()
 		n.log.Debug("stream ended", "peer", p, "protocol", proto, "err", err)
-		n.penalize(s, err)
 	})
 }
 
-func (n *Node) accept(ctx context.Context, s *session, f *frames, proto protocol.ID, least role, serve func(context.Context, *session, *frames) error) error {
+// accept serves a stream that the peer opened, directly or over others. If the error is the peer's fault, it counts a violation.
+func (n *Node) accept(ctx context.Context, s *session, st rawStream, proto protocol.ID, least role, serve func(context.Context, *session, *frames) error) (err error) {
+	used := n.limits.Of(s.id)
+	if !used.OpenStream() {
+		return errors.New("the peer has too many streams")
+	}
+	defer used.CloseStream()
+	defer func() { n.penalize(s, err) }()
+	f := newFrames(st, n.chargeFrame(ctx, s))
 	if n.gate.role(s.id) < least {
 		return f.write(frameRefuse, []byte("not a member"))
 	}

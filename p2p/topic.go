@@ -251,8 +251,8 @@ func (n *Node) gossipLoop(ctx context.Context, s *session) {
 // origin returns the session to ask for missing blocks that a message names. It is the origin's if that is connected,
 // because a peer that relays a message may not hold the block itself yet.
 func (n *Node) origin(from *session, g *gossip) *session {
-	origin := n.session(g.blocks[0].Origin.PeerID())
-	if origin == nil || origin.role != member {
+	origin := n.memberSession(g.blocks[0].Origin)
+	if origin == nil {
 		return from
 	}
 	origin.mu.Lock()
