@@ -39,42 +39,48 @@ const (
 
 // joinLoop makes handshakes with members for as long as this host is none. They learn its name, and take its invitation if it has one.
 func (n *Node) joinLoop(ctx context.Context) {
-	refused := false
-	for delay := joinRetry / 3; pause.For(ctx, delay); {
-		delay = joinRetry
-		if n.replica.Rights().Member(n.self) || n.Paused() {
-			continue
+	var next time.Time
+	var refusal string // the message of the alarm
+	for delay := joinRetry / 3; pause.For(ctx, delay); delay = joinRetry {
+		raised := refusal != ""
+		if !n.replica.Rights().Member(n.self) && !n.Paused() && !time.Now().Before(next) {
+			next, refusal = n.join(ctx)
 		}
-		targets := n.gate.bootstrap()
-		rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
-		refusal, met := "", 0
-		for _, t := range targets {
-			err := n.handshakeWith(ctx, t.id, t.addr)
-			if n.replica.Rights().Member(n.self) {
-				delay, refusal = joinRetry, ""
-				n.dialSignal.notify()
-				break
-			}
-			n.log.Debug("still no member", "addr", t.text, "err", err)
-			var why notTakenError
-			if errors.As(err, &why) {
-				refusal = t.text + ": " + why.Error()
-			}
-			if err == nil || errors.Is(err, errOlderPeer) || refusal != "" {
-				delay = joinAgain
-			}
-			if err == nil {
-				met++
-			}
-			if met == joinHandshakes {
-				break
-			}
+		if n.replica.Rights().Member(n.self) { // by a handshake, or an admin has admitted it
+			next, refusal = time.Time{}, ""
 		}
-		refused = refused || refusal != ""
-		if refused {
+		if raised || refusal != "" {
 			n.o.Alarm(AlarmInvitation, refusal)
 		}
 	}
+}
+
+// join makes handshakes at the bootstrap addresses. It returns when to do so again, and why the invitation was not taken.
+func (n *Node) join(ctx context.Context) (next time.Time, refusal string) {
+	targets := n.gate.bootstrap()
+	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
+	met := 0
+	for _, t := range targets {
+		err := n.handshakeWith(ctx, t.id, t.addr)
+		if n.replica.Rights().Member(n.self) {
+			n.dialSignal.notify()
+			break
+		}
+		n.log.Debug("still no member", "addr", t.text, "err", err)
+		if why, ok := errors.AsType[notTakenError](err); ok {
+			refusal = t.text + ": " + why.Error()
+		}
+		if err == nil || errors.Is(err, errOlderPeer) || refusal != "" {
+			next = time.Now().Add(joinAgain)
+		}
+		if err == nil {
+			met++
+		}
+		if met == joinHandshakes {
+			break
+		}
+	}
+	return next, refusal
 }
 
 // offerLoop shows the policy in force to members that keep refusing this host, and raises an alarm about those that still do.

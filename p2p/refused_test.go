@@ -3,6 +3,7 @@ package p2p
 import (
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -181,4 +182,24 @@ func TestRetiredHostDoesNotBlameTheMembers(t *testing.T) {
 	if first := <-alarms; first != "other" {
 		t.Errorf("the %s host raised the alarm", first)
 	}
+}
+
+// TestAdmissionEndsTheAlarmOfAnInvitation: the invitation of a host has ended, so an admin admits it by its key. It learns that
+// on an ordinary connection, not in a handshake.
+func TestAdmissionEndsTheAlarmOfAnInvitation(t *testing.T) {
+	t.Parallel()
+	keys, both := testMembers(t, 2)
+	member := start(t, "member", newFake(keys[0], &fakePolicy{Keys: both.Keys[:1]}), Options{})
+	ended := newFake(keys[1], &fakePolicy{})
+	ended.first = []byte("ended")
+	var raised atomic.Bool
+	host := start(t, "ended", ended, Options{Bootstrap: member.node.Addrs(), Alarm: func(code, message string) {
+		if code == AlarmInvitation {
+			raised.Store(message != "")
+		}
+	}})
+	eventually(t, raised.Load, "the host says that its invitation is not taken")
+	member.setPolicy(both)
+	eventually(t, func() bool { return host.Rights().Member(host.self) }, "it is admitted")
+	eventuallyIn(t, 5*joinRetry, func() bool { return !raised.Load() }, "the alarm ends")
 }
