@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -19,26 +20,27 @@ func (n *Node) charge(ctx context.Context, s *session, bytes int) {
 	}
 }
 
-// chargeFrame returns what is called with each frame that comes from a peer. It holds up the stream while the peer is over
-// its limit. Some greetings and signs of life always pass: a peer over its limit is slow, not dead.
-func (n *Node) chargeFrame(ctx context.Context, s *session) func(kind byte, bytes int) {
-	return func(kind byte, bytes int) {
+// takeFrame returns what is called with each frame that comes from a peer. It charges the peer, which holds up the stream while
+// the peer is over its limit, and unpacks the payload. Some greetings and signs of life always pass: a peer over its limit is slow,
+// not dead.
+func (n *Node) takeFrame(ctx context.Context, s *session) func(kind byte, payload []byte) ([]byte, error) {
+	return func(kind byte, payload []byte) ([]byte, error) {
 		s.touch()
+		bytes := frameHeader + len(payload)
 		n.received.Add(int64(bytes))
 		if (kind == frameHello || kind >= frameDigest && kind <= frameView) && bytes <= smallPayload && n.limits.Of(s.id).AllowSign() {
-			return
+			return payload, nil
 		}
 		n.charge(ctx, s, bytes)
+		if !slices.Contains(packedFrames, kind) {
+			return payload, nil
+		}
+		raw, err := decompress(payload)
+		if len(raw) > len(payload) {
+			n.charge(ctx, s, len(raw)-len(payload)) // a megabyte of zeros is a few bytes on the wire
+		}
+		return raw, err
 	}
-}
-
-// unpack decompresses a payload and charges the peer for what it grows by: a megabyte of zeros is a few bytes on the wire.
-func (n *Node) unpack(ctx context.Context, s *session, payload []byte) ([]byte, error) {
-	raw, err := decompress(payload)
-	if err == nil && len(raw) > len(payload) {
-		n.charge(ctx, s, len(raw)-len(payload))
-	}
-	return raw, err
 }
 
 // penalize counts a violation by the peer if err says that it sent something invalid.

@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -163,5 +164,23 @@ func TestG10_VectorsThatNoPullUses(t *testing.T) {
 	}
 	if held := a.node.session(x.self.PeerID()).remembered.Load(); held > maxVector*vectorFrame {
 		t.Errorf("%d positions are remembered", held)
+	}
+}
+
+// TestUnpackedBytesAreCharged: each of these frames is a few bytes on the wire, and more than its sender may have us unpack.
+func TestUnpackedBytesAreCharged(t *testing.T) {
+	n, err := New(Options{Key: testKey(t), PeerBytes: 1 << 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // so that the test does not wait for the limit
+	zeros := make([]byte, 1<<20)
+	for i, kind := range []byte{frameVector, frameParcels, frameAnswers, framePush, framePolicy} {
+		take := n.takeFrame(ctx, newSession(record.KeyOf(testKey(t)), member))
+		if raw, err := take(kind, compress(zeros)); err != nil || len(raw) != len(zeros) || limited(t, n, "bytes") != i+1 {
+			t.Errorf("frame %d: %d bytes, %v, limited %d times", kind, len(raw), err, limited(t, n, "bytes"))
+		}
 	}
 }

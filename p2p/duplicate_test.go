@@ -59,8 +59,8 @@ func TestDuplicate(t *testing.T) {
 	seen := a.node.seen
 	old := block(a.put([]byte("v"), "/old").Block)
 	pushed := a.put([]byte("v"), "/pushed")
-	push := compress(appendParcel(nil, record.Parcel{Block: pushed.Block}))
-	if _, err := a.node.readParcels(t.Context(), a.node.members()[0], push); err != nil {
+	push := appendParcel(nil, record.Parcel{Block: pushed.Block})
+	if _, err := a.node.readParcels(push); err != nil {
 		t.Fatal(err)
 	}
 	own := a.put([]byte("v"), "/own")

@@ -124,11 +124,7 @@ func (n *Node) readAnswers(ctx context.Context, s *session, f *frames, wants []r
 		if err != nil {
 			return here, err
 		}
-		raw, err := n.unpack(ctx, s, payload)
-		if err != nil {
-			return here, err
-		}
-		answers, err := parseAnswers(raw)
+		answers, err := parseAnswers(payload)
 		if err != nil {
 			return here, err
 		}
@@ -178,7 +174,7 @@ func (n *Node) serveWants(ctx context.Context, s *session, f *frames, payload []
 
 // takePush hands a fresh block and its entries, or entries alone, to the replica.
 func (n *Node) takePush(ctx context.Context, s *session, payload []byte) error {
-	parcels, err := n.readParcels(ctx, s, payload)
+	parcels, err := n.readParcels(payload)
 	if err != nil {
 		return err
 	}

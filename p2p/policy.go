@@ -226,14 +226,10 @@ func (n *Node) readPolicies(ctx context.Context, s *session, f *frames) ([][32]b
 		case frameHave:
 			return parseHaves(payload)
 		case framePolicy:
-			text, err := n.unpack(ctx, s, payload)
-			if err != nil {
-				return nil, err
-			}
 			if delay := n.limits.Of(s.id).ReservePolicy(); delay > 0 {
 				pause.For(ctx, delay)
 			}
-			if err := n.replica.OfferPolicy(ctx, s.key, text); err != nil && ctx.Err() == nil && n.lines.allow(aboutPolicy, s.id) {
+			if err := n.replica.OfferPolicy(ctx, s.key, payload); err != nil && ctx.Err() == nil && n.lines.allow(aboutPolicy, s.id) {
 				n.log.Warn("policy from a peer not taken", "peer", s.id, "err", err)
 			}
 		}

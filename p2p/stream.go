@@ -49,7 +49,7 @@ func (n *Node) accept(ctx context.Context, s *session, st rawStream, proto proto
 	}
 	defer used.CloseStream()
 	defer func() { n.penalize(s, err) }()
-	f := newFrames(st, n.chargeFrame(ctx, s))
+	f := newFrames(st, n.takeFrame(ctx, s))
 	if n.gate.role(s.id) < least {
 		return f.write(frameRefuse, []byte("not a member"))
 	}
@@ -94,7 +94,7 @@ func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f
 		}
 		_ = st.Close() // what was written is still sent
 	}
-	f = newFrames(st, n.chargeFrame(ctx, s))
+	f = newFrames(st, n.takeFrame(ctx, s))
 	err = f.write(frameHello, n.hello(proto != protoEntry).encode())
 	if err != nil {
 		done(err)
