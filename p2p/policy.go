@@ -43,19 +43,6 @@ func (n *Node) texts() [32]byte {
 	return sum
 }
 
-// sendTexts sends the digest of our policy texts, if it changed since the peer was told, or anyway.
-func (n *Node) sendTexts(s *session, f *frames, anyway bool) error {
-	ours := n.texts()
-	s.mu.Lock()
-	known := s.textsSent == ours
-	s.textsSent = ours
-	s.mu.Unlock()
-	if known && !anyway {
-		return nil
-	}
-	return f.write(frameTexts, ours[:])
-}
-
 // noteTexts takes the digest of a peer's policy texts.
 func (s *session) noteTexts(payload []byte) error {
 	if len(payload) != 32 {
