@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -385,4 +386,32 @@ func (c *leaving) Err() error {
 		return context.Canceled
 	}
 	return nil
+}
+
+// TestG1_CompactionKeepsAWriteThatComesMeanwhile: a write that comes after the compaction has begun to read stands in a chain that is
+// replaced, so the new chain has to repeat it.
+func TestG1_CompactionKeepsAWriteThatComesMeanwhile(t *testing.T) {
+	t.Parallel()
+	n, nodes := overwritten(t, "a")
+	a := nodes[0]
+	ctx := &interrupting{Context: t.Context(), do: sync.OnceFunc(func() { a.put("/late", "v") })}
+	if _, err := a.Compact(ctx); err != nil {
+		t.Fatal(err)
+	}
+	c := n.start("c", nil)
+	c.pull(a)
+	if got := c.tree(); got != "/late=v /x=x49 /y=y49 " {
+		t.Errorf("a new host shows %s", got)
+	}
+}
+
+// interrupting is a context that does something at each look at it.
+type interrupting struct {
+	context.Context
+	do func()
+}
+
+func (c *interrupting) Err() error {
+	c.do()
+	return c.Context.Err()
 }

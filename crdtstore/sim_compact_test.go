@@ -27,10 +27,7 @@ func (n *simNode) compact() {
 		return <-r.Done
 	}
 	n.sim.tracef("compact %s", n.name)
-	needed, err := s.compactor.Needed(context.Background())
-	if err == nil {
-		err = s.compactor.Renew(do, needed)
-	}
+	err := s.compactor.Renew(context.Background(), do)
 	n.stays = errors.Is(err, ErrHistoryStays)
 	if err == nil || n.stays {
 		_, err = s.compactor.Sweep(do)

@@ -116,7 +116,7 @@ func (c *Compactor) replace(ctx context.Context, do Run, now bool) error {
 	if err != nil || now && h.Bytes == h.Needed || !now && !c.worthReplacing(h) {
 		return err
 	}
-	if err := c.Renew(do, needed); err != nil {
+	if err := c.Renew(ctx, do); err != nil {
 		h.Stays = err.Error()
 		c.last.Store(&h)
 		return err

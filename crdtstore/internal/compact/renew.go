@@ -2,6 +2,7 @@ package compact
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -37,8 +38,8 @@ func (c *Compactor) ownChains(d *chain.State) (chains []ownChain) {
 	return chains
 }
 
-// Renew replaces all own chains. What it has published is needed no longer.
-func (c *Compactor) Renew(do Run, needed *Needed) error {
+// Renew replaces all own chains. It ends them before it looks at what is needed: a write that came between the two would be lost.
+func (c *Compactor) Renew(ctx context.Context, do Run) error {
 	var chains []ownChain
 	err := do(func(t *apply.Turn) error {
 		if stays := c.mayRenew(); stays != nil {
@@ -48,6 +49,10 @@ func (c *Compactor) Renew(do Run, needed *Needed) error {
 		return t.EndChain()
 	})
 	if err != nil || len(chains) == 0 {
+		return err
+	}
+	needed, err := c.Needed(ctx)
+	if err != nil {
 		return err
 	}
 	v := c.loop.DB.View()
