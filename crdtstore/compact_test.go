@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
 )
 
@@ -414,4 +415,41 @@ type interrupting struct {
 func (c *interrupting) Err() error {
 	c.do()
 	return c.Context.Err()
+}
+
+// TestCompactionInWindows: the size of the windows changes nothing, even if two of them have the same write.
+func TestCompactionInWindows(t *testing.T) {
+	t.Parallel()
+	for _, writes := range []int{1, 7, 1000} {
+		n, nodes := overwritten(t, "a")
+		a := nodes[0]
+		a.compactor.WindowWrites = writes
+		before, err := a.Measure(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		turns := 0
+		err = a.compactor.Renew(t.Context(), func(do func(*apply.Turn) error) error {
+			turns++
+			if turns == 3 { // it has ended the chain and repeated the writes
+				return ErrClosed
+			}
+			return a.loop.RunTask(t.Context(), do)
+		})
+		if !errors.Is(err, ErrClosed) {
+			t.Fatalf("the renewal was not cut off: %v", err)
+		}
+		if h, err := a.Measure(t.Context()); err != nil || h.Needed != before.Needed || h.Bytes != before.Bytes+before.Needed {
+			t.Errorf("windows of %d: %+v with two copies, %+v with one: %v", writes, h, before, err)
+		}
+		left := a.compact()
+		if h, err := a.Measure(t.Context()); err != nil || h.Bytes != before.Needed || left > 4 {
+			t.Errorf("windows of %d: %d blocks and %+v are left, want %d bytes: %v", writes, left, h, before.Needed, err)
+		}
+		c := n.start("c", nil)
+		c.pull(a)
+		if want := "/x=x49 /y=y49 "; a.tree() != want || c.tree() != want {
+			t.Errorf("windows of %d: the host shows %s, a new one %s", writes, a.tree(), c.tree())
+		}
+	}
 }

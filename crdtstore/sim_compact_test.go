@@ -27,6 +27,7 @@ func (n *simNode) compact() {
 		return <-r.Done
 	}
 	n.sim.tracef("compact %s", n.name)
+	s.compactor.WindowWrites = 5
 	err := s.compactor.Renew(context.Background(), do)
 	n.stays = errors.Is(err, ErrHistoryStays)
 	if err == nil || n.stays {

@@ -2,7 +2,8 @@
 // replaced (renew.go). Every agent that receives the marks drops those chains (sweep.go). compact.go says when.
 //
 // The long reads happen in the caller's goroutine. The apply loop makes the changes, in short turns with pauses between them, so a
-// compaction may take minutes and delays no write for long.
+// compaction may take minutes and delays no write for long. It looks at one window of blocks at a time (window.go), so its memory
+// does not grow with the store.
 package compact
 
 import (
@@ -41,9 +42,11 @@ type History struct {
 	Stays    string    // why the others cannot go; empty: they go as soon as they are too many
 }
 
-// Compactor compacts the chains of one store. Needed, Renew and Sweep are the steps of Compact; all other methods are safe for
+// Compactor compacts the chains of one store. Renew and Sweep are the steps of Compact; all other methods are safe for
 // concurrent use.
 type Compactor struct {
+	WindowWrites int // a window ends with the block that fills it; tests make it small
+
 	loop     *apply.Loop
 	peers    peers
 	caughtUp atomic.Int64            // agent time at which the last complete sync began, Unix milliseconds
@@ -55,7 +58,7 @@ type Compactor struct {
 
 // New returns the compactor of a loop's store.
 func New(loop *apply.Loop) (*Compactor, error) {
-	c := &Compactor{loop: loop, swept: make(map[chain.ID]uint64)}
+	c := &Compactor{WindowWrites: windowWrites, loop: loop, swept: make(map[chain.ID]uint64)}
 	v := loop.DB.View()
 	defer v.Close()
 	return c, c.peers.load(v)
@@ -73,11 +76,7 @@ func (c *Compactor) Last() History {
 func (c *Compactor) Measure(ctx context.Context) (History, error) {
 	c.compacting.Lock()
 	defer c.compacting.Unlock()
-	needed, err := c.Needed(ctx)
-	if err != nil {
-		return History{}, err
-	}
-	return c.measure(ctx, needed)
+	return c.measure(ctx)
 }
 
 // Compact replaces the own chains if that frees enough or, with now set, anything. Then it drops all that is replaced, and returns
@@ -108,11 +107,7 @@ func (c *Compactor) Compact(ctx context.Context, now bool) (dropped int64, err e
 
 // replace replaces the own chains, if that frees enough or, with now set, anything.
 func (c *Compactor) replace(ctx context.Context, do Run, now bool) error {
-	needed, err := c.Needed(ctx)
-	if err != nil {
-		return err
-	}
-	h, err := c.measure(ctx, needed)
+	h, err := c.measure(ctx)
 	if err != nil || now && h.Bytes == h.Needed || !now && !c.worthReplacing(h) {
 		return err
 	}
@@ -136,22 +131,25 @@ func (c *Compactor) historyShare() int64 {
 }
 
 // measure adds up the own chains. It ends with ctx.
-func (c *Compactor) measure(ctx context.Context, needed *Needed) (History, error) {
+func (c *Compactor) measure(ctx context.Context) (History, error) {
 	h := History{Measured: c.loop.Clock.Time()}
 	c.loop.Made.Store(0)
-	v := c.loop.DB.View()
-	defer v.Close()
-	err := c.eachOwn(v, c.ownChains(c.loop.Chains.Load()), func(w *record.Write) error {
-		h.Bytes += int64(w.Size())
-		if needed.has(shortID(w.ID())) {
-			h.Needed += int64(w.Size())
-		}
-		return ctx.Err()
+	err := c.eachOwn(c.ownChains(c.loop.Chains.Load()), c.rules(), ctx.Err, func(needed, others []*record.Write) error {
+		h.Needed += sizeOf(needed)
+		h.Bytes += sizeOf(needed) + sizeOf(others)
+		return nil
 	})
 	if err == nil {
 		c.last.Store(&h)
 	}
 	return h, err
+}
+
+func sizeOf(writes []*record.Write) (size int64) {
+	for _, w := range writes {
+		size += int64(w.Size())
+	}
+	return size
 }
 
 // worthReplacing reports whether to replace the own chains: that frees more than half of what stays, and more than this

@@ -1,61 +1,88 @@
 package compact
 
 import (
-	"context"
-	"encoding/binary"
-
+	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
 
-// Needed are the writes that still count, of whatever origin: this agent holds something of them, or nothing has
-// replaced them.
-type Needed struct {
-	ids        map[uint64]struct{}
-	generation uint64 // of the policy that judged them
+// rules returns the present time and policy. One pass judges all its windows by the same rules.
+func (c *Compactor) rules() *view.Rules {
+	policy := c.loop.Policy()
+	return &view.Rules{Now: c.loop.Clock.Milli(), Allowed: func(sl *view.Slot) bool { return policy.Allowed(sl.Author, sl.Tags, sl.Version) }}
 }
 
-// shortID returns the first bytes of a write's ID. They are enough where a coincidence costs some bytes.
-func shortID(id record.ID) uint64 { return binary.BigEndian.Uint64(id[:]) }
-
-func (n *Needed) has(short uint64) bool {
-	_, ok := n.ids[short]
-	return ok
-}
-
-// Needed finds the writes that still count, in one pass over all slots. It ends with ctx.
-func (c *Compactor) Needed(ctx context.Context) (*Needed, error) {
+// eachOwn calls fn for each block of own chains, with its writes that are still needed and with the others, but without marks. After a
+// renewal that was cut off, two chains have a write: only the first copy is needed. eachOwn calls alive for every row that it reads, and
+// ends with its error.
+func (c *Compactor) eachOwn(chains []span, r *view.Rules, alive func() error, fn func(needed, others []*record.Write) error) error {
 	v := c.loop.DB.View()
 	defer v.Close()
-	force := c.loop.InForce()
-	if force == nil {
-		return &Needed{}, nil
+	var earlier []span
+	return c.eachWindow(v, chains, func(*record.Block) error { return alive() }, func(w *window) error {
+		if err := c.flagNeeded(v, w, r, alive); err != nil {
+			return err
+		}
+		err := eachBlock(v, earlier, func(b *record.Block) error {
+			for _, write := range b.Writes {
+				w.set(write.ID(), false)
+			}
+			return alive()
+		})
+		if err != nil {
+			return err
+		}
+		earlier = append(earlier, w.spans...)
+		return eachBlock(v, w.spans, func(b *record.Block) error {
+			if err := alive(); err != nil {
+				return err
+			}
+			return fn(c.takeNeeded(w, b))
+		})
+	})
+}
+
+// takeNeeded splits the writes of a block by their flags, and clears the flags.
+func (c *Compactor) takeNeeded(w *window, b *record.Block) (needed, others []*record.Write) {
+	for _, write := range b.Writes {
+		switch id := write.ID(); {
+		case write.Marks(c.loop.Network) != nil:
+		case w.flagged(id):
+			w.set(id, false)
+			needed = append(needed, write)
+		default:
+			others = append(others, write)
+		}
 	}
-	n := &Needed{ids: make(map[uint64]struct{}), generation: force.Generation}
-	r := view.Rules{Now: c.loop.Clock.Milli(), Allowed: func(sl *view.Slot) bool { return force.Policy.Allowed(sl.Author, sl.Tags, sl.Version) }}
+	return needed, others
+}
+
+// flagNeeded flags the writes that still count, in one pass over all slots: this agent holds something of them, or nothing has
+// replaced them.
+func (c *Compactor) flagNeeded(v disk.View, w *window, r *view.Rules, alive func() error) error {
 	var path record.Tag
 	var lone record.Version // of an old delete, if the path has shown no other slot yet
 	replaced := false       // by an allowed and due slot above
 	// The highest slot of a path comes first.
-	err := schema.ScanSlots(v, nil, nil, true, func(_ []byte, sl *view.Slot) (bool, error) {
-		if ctx.Err() != nil {
-			return false, ctx.Err()
+	return schema.ScanSlots(v, nil, nil, true, func(_ []byte, sl *view.Slot) (bool, error) {
+		if err := alive(); err != nil {
+			return false, err
 		}
 		key, version := sl.PathKey(), sl.Version
 		first := key != path
 		if first {
 			path, replaced, lone = key, false, record.Version{}
 		} else if !lone.IsZero() {
-			n.ids[shortID(lone.Write)] = struct{}{} // it hides this one
+			w.set(lone.Write, true) // it hides this one
 			lone = record.Version{}
 		}
 		if record.IsSighting(sl.Tags) { // an admission counts for ever, and of the heartbeats the last one that is due
 			seen, ok := sl.Sighting(c.loop.Network)
 			heartbeat := ok && seen.By == seen.Host
 			if !heartbeat || !replaced {
-				n.ids[shortID(version.Write)] = struct{}{}
+				w.set(version.Write, true)
 			}
 			replaced = replaced || heartbeat && r.Due(version)
 			return true, nil
@@ -72,9 +99,8 @@ func (c *Compactor) Needed(ctx context.Context) (*Needed, error) {
 				return true, nil
 			}
 		}
-		n.ids[shortID(version.Write)] = struct{}{}
+		w.set(version.Write, true)
 		replaced = replaced || r.Due(version) && r.Allowed(sl)
 		return true, nil
 	})
-	return n, err
 }

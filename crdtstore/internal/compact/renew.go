@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"slices"
 
-	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/chain"
-	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
 
@@ -21,42 +20,33 @@ import (
 // Run has the apply loop do something in a turn of its own.
 type Run func(do func(*apply.Turn) error) error
 
-// ownChain is the part of an own chain that is not replaced yet.
-type ownChain struct {
-	id        chain.ID
-	from, end uint64
-}
-
 // ownChains returns the own chains with blocks that are not replaced, the oldest first.
-func (c *Compactor) ownChains(d *chain.State) (chains []ownChain) {
+func (c *Compactor) ownChains(d *chain.State) (chains []span) {
 	for id, end := range d.Ends {
 		if replaced := d.Marks[id].Seq; id.Origin == c.loop.Self && end.Seq > replaced {
-			chains = append(chains, ownChain{id, replaced + 1, end.Seq})
+			chains = append(chains, span{id, replaced + 1, end.Seq})
 		}
 	}
-	slices.SortFunc(chains, func(a, b ownChain) int { return cmp.Compare(a.id.Incarnation, b.id.Incarnation) })
+	slices.SortFunc(chains, func(a, b span) int { return cmp.Compare(a.id.Incarnation, b.id.Incarnation) })
 	return chains
 }
 
 // Renew replaces all own chains. It ends them before it looks at what is needed: a write that came between the two would be lost.
 func (c *Compactor) Renew(ctx context.Context, do Run) error {
-	var chains []ownChain
+	var chains []span
+	var rules *view.Rules
+	var generation uint64 // of the policy in rules
 	err := do(func(t *apply.Turn) error {
 		if stays := c.mayRenew(); stays != nil {
 			return t.Refuse(stays)
 		}
 		chains = c.ownChains(c.loop.Chains.Load())
+		rules, generation = c.rules(), c.loop.InForce().Generation
 		return t.EndChain()
 	})
 	if err != nil || len(chains) == 0 {
 		return err
 	}
-	needed, err := c.Needed(ctx)
-	if err != nil {
-		return err
-	}
-	v := c.loop.DB.View()
-	defer v.Close()
 	var next apply.NextBlock
 	flush := func() error {
 		writes := next.Writes
@@ -69,18 +59,18 @@ func (c *Compactor) Renew(ctx context.Context, do Run) error {
 			return err
 		})
 	}
-	err = c.eachOwn(v, chains, func(w *record.Write) error {
-		short := shortID(w.ID())
-		if !needed.has(short) || fault.Planted("renew-less") && short%8 == 0 {
-			return nil
-		}
-		delete(needed.ids, short) // after a renewal that was cut off, two chains have a write
-		if !next.Fits(w) {
-			if err := flush(); err != nil {
-				return err
+	err = c.eachOwn(chains, rules, ctx.Err, func(needed, _ []*record.Write) error {
+		for _, w := range needed {
+			if fault.Planted("renew-less") && shortID(w.ID())%8 == 0 {
+				continue
 			}
+			if !next.Fits(w) {
+				if err := flush(); err != nil {
+					return err
+				}
+			}
+			next.Add(w)
 		}
-		next.Add(w)
 		return nil
 	})
 	if err == nil {
@@ -95,29 +85,8 @@ func (c *Compactor) Renew(ctx context.Context, do Run) error {
 	}
 	return do(func(t *apply.Turn) error {
 		fault.Point("history.renewed")
-		return t.MarkChains(marks, needed.generation)
+		return t.MarkChains(marks, generation)
 	})
-}
-
-// eachOwn calls fn for the writes in own chains, but not for marks.
-func (c *Compactor) eachOwn(v disk.View, chains []ownChain, fn func(*record.Write) error) error {
-	for _, own := range chains {
-		err := schema.EachBlock(v, own.id, own.from, own.end, func(b *record.Block) error {
-			for _, w := range b.Writes {
-				if w.Marks(c.loop.Network) != nil {
-					continue
-				}
-				if err := fn(w); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // mayRenew reports why this agent cannot say which of its writes count, or should not, and nil if it can.

@@ -7,7 +7,6 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/chain"
-	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
 
@@ -38,15 +37,32 @@ func (c *Compactor) Sweep(do Run) (freed int64, err error) {
 }
 
 func (c *Compactor) sweepChain(do Run, v disk.View, id chain.ID, replaced uint64) (freed int64, err error) {
-	elsewhere, err := c.writesElsewhere(v, id, replaced)
-	if err != nil {
-		return 0, err
+	left, relayed := false, false
+	read := func(b *record.Block) error {
+		relayed = relayed || slices.ContainsFunc(b.Writes, func(w *record.Write) bool { return w.Sig != nil })
+		return nil
 	}
-	isElsewhere := func(write record.ID) bool {
-		_, found := slices.BinarySearch(elsewhere, shortID(write))
-		return found
+	err = c.eachWindow(v, []span{{id, 1, replaced}}, read, func(w *window) error {
+		if err := c.flagElsewhere(v, w, id.Origin, relayed); err != nil {
+			return err
+		}
+		size, stays, err := c.sweepWindow(do, v, *w)
+		freed, left = freed+size, left || stays
+		return err
+	})
+	if err != nil || left {
+		return freed, err
 	}
-	left := false
+	err = do(func(t *apply.Turn) error { t.DropChain(id, replaced); return nil })
+	if err == nil {
+		c.swept[id] = replaced
+	}
+	return freed, err
+}
+
+// sweepWindow drops the blocks of a window, but not the flagged writes. It reports whether a block is left. It takes a copy of the
+// window, because a turn may come after it has returned.
+func (c *Compactor) sweepWindow(do Run, v disk.View, w window) (freed int64, left bool, err error) {
 	var piece []*record.Block
 	rows := 0
 	flush := func() error {
@@ -54,7 +70,7 @@ func (c *Compactor) sweepChain(do Run, v disk.View, id chain.ID, replaced uint64
 		piece, rows = nil, 0
 		return do(func(t *apply.Turn) error {
 			for _, b := range blocks {
-				dropped, err := t.DropBlock(b, isElsewhere, c.caughtUp.Load())
+				dropped, err := t.DropBlock(b, w.flagged, c.caughtUp.Load())
 				if err != nil {
 					return err
 				}
@@ -66,7 +82,7 @@ func (c *Compactor) sweepChain(do Run, v disk.View, id chain.ID, replaced uint64
 			return nil
 		})
 	}
-	err = schema.EachBlock(v, id, 1, replaced, func(b *record.Block) error {
+	err = eachBlock(v, w.spans, func(b *record.Block) error {
 		piece = append(piece, b)
 		rows += 2 + b.SlotCount()
 		if rows < dropRows {
@@ -77,45 +93,26 @@ func (c *Compactor) sweepChain(do Run, v disk.View, id chain.ID, replaced uint64
 	if err == nil {
 		err = flush()
 	}
-	if err != nil || left {
-		return freed, err
-	}
-	err = do(func(t *apply.Turn) error { t.DropChain(id, replaced); return nil })
-	if err == nil {
-		c.swept[id] = replaced
-	}
-	return freed, err
+	return freed, left, err
 }
 
-// writesElsewhere returns the first bytes of the IDs of writes that other chains hold, in ascending order. Only writes that
-// clients signed stand in chains of several origins.
-func (c *Compactor) writesElsewhere(v disk.View, of chain.ID, replaced uint64) (found []uint64, err error) {
-	relayed := false
-	err = schema.EachBlock(v, of, 1, replaced, func(b *record.Block) error {
-		relayed = relayed || slices.ContainsFunc(b.Writes, func(w *record.Write) bool { return w.Sig != nil })
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
+// flagElsewhere flags the writes of an origin's window that blocks hold which are not replaced. Only writes that clients signed stand in
+// chains of several origins; relayed says whether the window may have any.
+func (c *Compactor) flagElsewhere(v disk.View, w *window, origin record.PublicKey, relayed bool) error {
+	var others []span
 	d := c.loop.Chains.Load()
 	for id, end := range d.Ends {
 		from := d.Marks[id].Seq + 1
-		if id.Origin != of.Origin && !relayed || end.Seq < from {
-			continue
-		}
-		err := schema.EachBlock(v, id, from, end.Seq, func(b *record.Block) error {
-			for _, w := range b.Writes {
-				if id.Origin == of.Origin || w.Sig != nil {
-					found = append(found, shortID(w.ID()))
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
+		if (id.Origin == origin || relayed) && end.Seq >= from {
+			others = append(others, span{id, from, end.Seq})
 		}
 	}
-	slices.Sort(found)
-	return found, nil
+	return eachBlock(v, others, func(b *record.Block) error {
+		for _, write := range b.Writes {
+			if b.Origin == origin || write.Sig != nil {
+				w.set(write.ID(), true)
+			}
+		}
+		return nil
+	})
 }
