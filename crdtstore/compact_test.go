@@ -453,3 +453,41 @@ func TestCompactionInWindows(t *testing.T) {
 		}
 	}
 }
+
+// TestCompactionCounts: each step says how far it is, and nothing is left of that afterwards.
+func TestCompactionCounts(t *testing.T) {
+	t.Parallel()
+	_, nodes := overwritten(t, "a")
+	a := nodes[0]
+	last := map[string]CompactProgress{}
+	look := func() {
+		p := a.Compacting()
+		last[p.Doing] = p
+	}
+	if _, err := a.Measure(&interrupting{t.Context(), look}); err != nil || a.Compacting() != (CompactProgress{}) {
+		t.Fatalf("%+v after a measurement: %v", a.Compacting(), err)
+	}
+	do := func(turn func(*apply.Turn) error) error {
+		look()
+		return a.loop.RunTask(t.Context(), turn)
+	}
+	if err := a.compactor.Renew(t.Context(), do); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := a.compactor.Sweep(do); err != nil {
+		t.Fatal(err)
+	}
+	const blocks = 102 // that overwritten makes
+	if p := last["measuring"]; p.Done < blocks {
+		t.Errorf("measuring ended at %+v", p)
+	}
+	for _, step := range []string{"rewriting", "dropping"} {
+		if p := last[step]; p.Done != blocks || p.Total != blocks {
+			t.Errorf("%s ended at %+v, want %d blocks", step, p, blocks)
+		}
+	}
+	a.compact()
+	if p := a.Compacting(); p != (CompactProgress{}) {
+		t.Errorf("%+v after a compaction", p)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"syncagent/crdtstore/internal/compact"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/pause"
 )
@@ -36,6 +37,12 @@ func (s *Store) keepCompacted(ctx context.Context) {
 func (s *Store) Compact(ctx context.Context) (dropped int64, err error) {
 	return s.compactor.Compact(ctx, true)
 }
+
+// CompactProgress says how far a measurement or a compaction is.
+type CompactProgress = compact.Progress
+
+// Compacting returns how far the measurement or compaction is that runs now, whoever began it.
+func (s *Store) Compacting() CompactProgress { return s.compactor.Progress() }
 
 // History returns what was found last.
 func (s *Store) History() History { return s.compactor.Last() }

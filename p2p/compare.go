@@ -182,13 +182,17 @@ func parseListed(payload []byte) ([]Placed, error) {
 }
 
 // Compare returns the paths at which a peer shows another version than this agent, among those that both may read by
-// the policies of both. What changes meanwhile may count as a difference.
-func (n *Node) Compare(ctx context.Context, peer record.PublicKey) (c Comparison, err error) {
+// the policies of both. What changes meanwhile may count as a difference. It tells read whenever this agent or the peer has read
+// some more entries; the two take turns, twice at most.
+func (n *Node) Compare(ctx context.Context, peer record.PublicKey, read func(there bool, entries int)) (c Comparison, err error) {
 	s, err := n.reach(ctx, peer)
 	if err != nil {
 		return c, err
 	}
-	ours, err := n.sumUp(peer, ctx.Err)
+	ours, err := n.sumUp(peer, func() error {
+		read(false, keepAliveEvery)
+		return ctx.Err()
+	})
 	if err != nil {
 		return c, err
 	}
@@ -200,7 +204,15 @@ func (n *Node) Compare(ctx context.Context, peer record.PublicKey) (c Comparison
 	if err := f.write(frameCompare, nil); err != nil {
 		return c, err
 	}
+	onRead := f.onRead
+	f.onRead = func(kind byte, payload []byte) ([]byte, error) {
+		if kind == frameListed { // before the buckets, it is a keep-alive
+			read(true, keepAliveEvery)
+		}
+		return onRead(kind, payload)
+	}
 	payload, err := f.await(frameCompare, limits.Compare)
+	f.onRead = onRead
 	if err != nil {
 		return c, err
 	}
@@ -224,19 +236,20 @@ func (n *Node) Compare(ctx context.Context, peer record.PublicKey) (c Comparison
 		}
 	}
 	if listed > 0 {
-		c.Paths, err = n.listDifferences(f, peer, choice)
+		c.Paths, err = n.listDifferences(f, peer, choice, read)
 	}
 	return c, err
 }
 
 // listDifferences compares the chosen buckets path by path.
-func (n *Node) listDifferences(f *frames, peer record.PublicKey, choice []byte) (found []Difference, err error) {
+func (n *Node) listDifferences(f *frames, peer record.PublicKey, choice []byte, read func(there bool, entries int)) (found []Difference, err error) {
 	chosen := func(path string) bool { i, _ := n.bucketOf(path); return choice[i/8]&(1<<(i%8)) != 0 }
 	if err := f.write(frameCompare, choice); err != nil {
 		return nil, err
 	}
 	here := map[string]record.Version{}
 	if _, err := n.o.Listing(peer, func(e Placed) error {
+		read(false, 1)
 		if chosen(e.Path) {
 			here[e.Path] = e.Version
 		}
@@ -256,6 +269,7 @@ func (n *Node) listDifferences(f *frames, peer record.PublicKey, choice []byte) 
 		if err != nil {
 			return nil, err
 		}
+		read(true, len(list))
 		total += len(list)
 		if total > 4*maxListed {
 			return nil, frameError("more entries than were asked for")

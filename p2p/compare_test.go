@@ -57,7 +57,7 @@ func TestCompare(t *testing.T) {
 		lb.of[path] = la.of[path]
 	}
 	la.of["/private/a"], lb.of["/private/b"] = record.Version{HLC: 1}, record.Version{HLC: 2}
-	c, err := a.node.Compare(t.Context(), b.self)
+	c, err := a.node.Compare(t.Context(), b.self, func(bool, int) {})
 	if err != nil || len(c.Paths) > 0 || !c.SameBlocks || !c.SamePolicy || !c.Settled || c.Here != 3000 || c.There != 3000 || c.Withheld != 1 {
 		t.Fatalf("equal: %+v, %v", c, err)
 	}
@@ -84,12 +84,12 @@ func TestCompare(t *testing.T) {
 			want[path] = d
 		}
 	}
-	c, err = a.node.Compare(t.Context(), b.self)
+	c, err = a.node.Compare(t.Context(), b.self, func(bool, int) {})
 	sorted := slices.SortedFunc(maps.Values(want), func(x, y Difference) int { return strings.Compare(x.Path, y.Path) })
 	if err != nil || c.More || !reflect.DeepEqual(append([]Difference(nil), c.Paths...), sorted) {
 		t.Errorf("seed %d: %v\nfound %v\nwant  %v", seed, err, c.Paths, sorted)
 	}
-	if _, err := a.node.Compare(t.Context(), record.KeyOf(testKey(t))); err == nil {
+	if _, err := a.node.Compare(t.Context(), record.KeyOf(testKey(t)), func(bool, int) {}); err == nil {
 		t.Error("a stranger is compared")
 	}
 }
@@ -162,7 +162,7 @@ func TestG10_ComparisonThatIsNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-begun
-	if _, err := b.node.Compare(t.Context(), a.self); err != nil {
+	if _, err := b.node.Compare(t.Context(), a.self, func(bool, int) {}); err != nil {
 		t.Errorf("beside a comparison that is not read: %v", err)
 	}
 	select {
@@ -194,5 +194,23 @@ func TestG10_CompareGarbage(t *testing.T) {
 		if list, err := parseListed(bad); err == nil && len(list) > 0 {
 			t.Errorf("%.20x is read", bad)
 		}
+	}
+}
+
+// TestCompareCounts holds that the caller hears of both passes of both sides.
+func TestCompareCounts(t *testing.T) {
+	ka, kb := testKey(t), testKey(t)
+	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}
+	la, lb := shelf{of: map[string]record.Version{}}, shelf{of: map[string]record.Version{}}
+	for i := range keepAliveEvery {
+		la.of[fmt.Sprint("/k/", i)], lb.of[fmt.Sprint("/k/", i)] = record.Version{HLC: 1}, record.Version{HLC: 2}
+	}
+	a := start(t, "a", newFake(ka, policy), Options{Listing: la.list})
+	b := start(t, "b", newFake(kb, policy), Options{Listing: lb.list, Bootstrap: a.node.Addrs()})
+	eventually(t, func() bool { return connectedPeers(a) == 1 }, "connected")
+	read := map[bool]int{}
+	_, err := a.node.Compare(t.Context(), b.self, func(there bool, entries int) { read[there] += entries })
+	if err != nil || read[false] != 2*keepAliveEvery || read[true] != 2*keepAliveEvery {
+		t.Errorf("%d entries were read here and %d there: %v", read[false], read[true], err)
 	}
 }

@@ -54,7 +54,7 @@ func TestQuestionsOverOthers(t *testing.T) {
 		if err != nil || !p.Done(StageTriggered) {
 			t.Errorf("progress of %s: %+v, %v", b.name, p, err)
 		}
-		c, err := a.node.Compare(ctx, b.self)
+		c, err := a.node.Compare(ctx, b.self, func(bool, int) {})
 		if err != nil || c.Here != 2 || len(c.Paths) != 2 || c.Paths[1].Path != "/only/"+b.name {
 			t.Errorf("comparison with %s: %+v, %v", b.name, c, err)
 		}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"sync"
 
 	"connectrpc.com/connect"
 
@@ -16,8 +17,35 @@ const (
 	maxDifferences     = 10_000
 )
 
+// comparison counts the values that one side has read in its present turn.
+type comparison struct {
+	values int64 // that this agent shows
+
+	mu    sync.Mutex
+	there bool // it is the peer's turn
+	done  int64
+}
+
+func (c *comparison) read(there bool, values int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if there != c.there {
+		c.there, c.done = there, 0
+	}
+	c.done += int64(values)
+}
+
+func (c *comparison) progress() *apiv1.ProgressResponse {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.there {
+		return &apiv1.ProgressResponse{Doing: "reading the peer", Unit: "values", Done: c.done}
+	}
+	return &apiv1.ProgressResponse{Doing: "reading this host", Unit: "values", Done: c.done, Total: c.values}
+}
+
 // Compare lists where a peer shows something else.
-func (k *kv) Compare(ctx context.Context, r *connect.Request[apiv1.CompareRequest]) (*connect.Response[apiv1.CompareResponse], error) {
+func (s *service) Compare(ctx context.Context, r *connect.Request[apiv1.CompareRequest]) (*connect.Response[apiv1.CompareResponse], error) {
 	peer, err := record.ParsePublicKey(r.Msg.GetPeerId())
 	if err != nil {
 		return nil, badRequest("peer_id: %v", err)
@@ -29,15 +57,18 @@ func (k *kv) Compare(ctx context.Context, r *connect.Request[apiv1.CompareReques
 	if limit < 0 || limit > maxDifferences {
 		return nil, badRequest("limit: want at most %d", maxDifferences)
 	}
-	c, err := k.Peers.Compare(ctx, peer)
+	running := &comparison{values: s.Store.Stats().Entries}
+	s.comparisons.Store(r.Msg.GetPeerId(), running)
+	defer s.comparisons.CompareAndDelete(r.Msg.GetPeerId(), running)
+	c, err := s.Options.Peers.Compare(ctx, peer, running.read)
 	if err != nil {
-		names := labels{policy: k.store.Policy()}
+		names := labels{policy: s.Store.Policy()}
 		return nil, &api.Error{Code: api.CodeUnreachable, Err: err, Message: "compare with " + names.name(peer) + ": " + err.Error(), Hint: "syncagent hosts lists the connected hosts"}
 	}
 	out := &apiv1.CompareResponse{SameBlocks: c.SameBlocks, SamePolicy: c.SamePolicy, Settled: c.Settled, Here: c.Here, There: c.There,
 		Withheld: c.Withheld, Differences: int64(len(c.Paths)), More: c.More}
 	list := c.Paths[:min(limit, len(c.Paths))]
-	reasons, err := k.explain(ctx, peer, list)
+	reasons, err := s.explain(ctx, peer, list)
 	if err != nil {
 		return nil, err
 	}

@@ -24,9 +24,13 @@ type otherNetwork struct {
 	reached map[string]p2p.Reached
 	more    bool
 	away    bool
+	reading func(read func(there bool, entries int)) // may be nil
 }
 
-func (n *otherNetwork) Compare(context.Context, record.PublicKey) (p2p.Comparison, error) {
+func (n *otherNetwork) Compare(_ context.Context, _ record.PublicKey, read func(bool, int)) (p2p.Comparison, error) {
+	if n.reading != nil {
+		n.reading(read)
+	}
 	if n.away {
 		return p2p.Comparison{}, errors.New("not connected")
 	}
@@ -87,6 +91,40 @@ func TestCompareSaysWhy(t *testing.T) {
 	if _, err := compare(0); ErrorOf(err).Code != api.CodeUnreachable {
 		t.Errorf("away: %v", err)
 	}
+}
+
+// TestProgress holds that a comparison counts each side's turn from 0 for as long as it runs, apart from other work.
+func TestProgress(t *testing.T) {
+	n := &otherNetwork{}
+	s := startServer(t, func(s *Server) { s.kv.Peers = n })
+	if _, err := s.client.KV.Put(t.Context(), put("/a", "v")); err != nil {
+		t.Fatal(err)
+	}
+	expect := func(peer, want string) {
+		r, err := s.client.Storage.Progress(t.Context(), connect.NewRequest(&apiv1.ProgressRequest{PeerId: peer}))
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		if got := fmt.Sprintf("%s: %d/%d %s", r.Msg.GetDoing(), r.Msg.GetDone(), r.Msg.GetTotal(), r.Msg.GetUnit()); got != want {
+			t.Errorf("progress of %q is %q, want %q", peer, got, want)
+		}
+	}
+	const nothing = ": 0/0 "
+	peer := samplePeers["web2"]
+	n.reading = func(read func(bool, int)) {
+		read(false, 1)
+		expect(peer, "reading this host: 1/1 values")
+		read(true, 2)
+		read(true, 3)
+		expect(peer, "reading the peer: 5/0 values")
+		expect("another", nothing)
+		expect("", "dropping: 3/7 blocks")
+	}
+	if _, err := s.client.Agent.Compare(t.Context(), connect.NewRequest(&apiv1.CompareRequest{PeerId: peer})); err != nil {
+		t.Fatal(err)
+	}
+	expect(peer, nothing)
 }
 
 // TestG7_ListingLeavesOutWhatOneMayNotRead holds that a member learns of no path that it may not read.

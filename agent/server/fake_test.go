@@ -435,6 +435,10 @@ func (f *fakeStore) Compact(ctx context.Context) (dropped int64, err error) {
 	}
 }
 
+func (f *fakeStore) Compacting() crdtstore.CompactProgress {
+	return crdtstore.CompactProgress{Doing: "dropping", Unit: "blocks", Done: 3, Total: 7}
+}
+
 func (f *fakeStore) ResetClock(context.Context) (crdtstore.ClockReset, error) {
 	return crdtstore.ClockReset{}, nil
 }

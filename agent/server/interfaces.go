@@ -42,6 +42,7 @@ type Store interface {
 	Measure(ctx context.Context) (crdtstore.History, error)
 	// Compact returns how many bytes went from this host.
 	Compact(ctx context.Context) (dropped int64, err error)
+	Compacting() crdtstore.CompactProgress
 	ResetClock(ctx context.Context) (crdtstore.ClockReset, error)
 	Backup(ctx context.Context, reader record.PublicKey, head crdtstore.BackupHead, w io.Writer, progress func(done, total int64)) (crdtstore.BackupHead, error)
 }
@@ -76,7 +77,7 @@ type Peers interface {
 	Paused() bool
 	Addrs() []string
 	// Compare compares what both sides show and may read.
-	Compare(ctx context.Context, peer record.PublicKey) (p2p.Comparison, error)
+	Compare(ctx context.Context, peer record.PublicKey, read func(there bool, entries int)) (p2p.Comparison, error)
 	// Follow asks a peer how far it is until all is at the stage, something holds it up, or ctx ends.
 	Follow(ctx context.Context, peer record.PublicKey, of []p2p.Placed, want p2p.Stage) (p2p.Progress, error)
 	// Waiting returns the hosts that tried to connect and are no members.

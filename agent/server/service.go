@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -21,7 +22,8 @@ import (
 // service serves all services but KV and Writes.
 type service struct {
 	*kv
-	started time.Time
+	started     time.Time
+	comparisons sync.Map // the *comparison that runs, by peer ID; of several with one peer, the latest
 }
 
 // ready reports whether the agent can take requests of all kinds.
@@ -208,6 +210,19 @@ func (s *service) Compact(ctx context.Context, r *connect.Request[apiv1.CompactR
 		}
 	}
 	return respond(answer, err)
+}
+
+// Progress serves how far the compaction or a comparison is. Its answer names no path.
+func (s *service) Progress(_ context.Context, r *connect.Request[apiv1.ProgressRequest]) (*connect.Response[apiv1.ProgressResponse], error) {
+	if r.Msg.GetPeerId() == "" {
+		p := s.Store.Compacting()
+		return connect.NewResponse(&apiv1.ProgressResponse{Doing: p.Doing, Unit: p.Unit, Done: p.Done, Total: p.Total}), nil
+	}
+	running, _ := s.comparisons.Load(r.Msg.GetPeerId())
+	if c, ok := running.(*comparison); ok {
+		return connect.NewResponse(c.progress()), nil
+	}
+	return connect.NewResponse(&apiv1.ProgressResponse{}), nil
 }
 
 func ownHistory(h crdtstore.History) *apiv1.OwnHistory {

@@ -27,7 +27,7 @@ much it frees; with --dry-run it only prints that.`
 
 func (c *cli) runCompact(ctx context.Context, _ []string, o compactOptions) error {
 	compact := func(doing string, dryRun bool) (*apiv1.CompactResponse, error) {
-		defer c.busy(doing)()
+		defer c.agentProgress(ctx, doing, "")()
 		return askWithin(ctx, c.timeout, c.agent().Storage.Compact, &apiv1.CompactRequest{DryRun: dryRun})
 	}
 	r, err := compact("measuring", true)

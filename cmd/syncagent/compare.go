@@ -66,7 +66,7 @@ func (c *cli) compareWith(ctx context.Context, peer string) error {
 }
 
 func (c *cli) comparePaths(ctx context.Context, p *apiv1.Peer) (*apiv1.CompareResponse, error) {
-	defer c.busy("comparing")()
+	defer c.agentProgress(ctx, "comparing", p.GetPeerId())()
 	return askWithin(ctx, c.timeout, c.agent().Agent.Compare, &apiv1.CompareRequest{PeerId: p.GetPeerId()})
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/sync/pause"
 )
 
@@ -31,6 +32,43 @@ func (c *cli) newProgress(doing, unit string) *progress {
 
 // busy is newProgress for a request in which nothing can be counted.
 func (c *cli) busy(doing string) (end func()) { return c.newProgress(doing, "").end }
+
+// agentProgress is newProgress for a request that the agent counts: the comparison with a peer or, without one, a compaction.
+func (c *cli) agentProgress(ctx context.Context, doing, peerID string) (end func()) {
+	bar := c.newProgress(doing, "")
+	if bar == nil {
+		return bar.end
+	}
+	agent := c.agent()
+	ctx, cancel := context.WithCancel(ctx)
+	var polls sync.WaitGroup
+	polls.Go(func() {
+		bar.follow(ctx, func() (*apiv1.ProgressResponse, error) {
+			return ask(ctx, c, agent.Storage.Progress, &apiv1.ProgressRequest{PeerId: peerID})
+		})
+	})
+	return func() {
+		cancel()
+		polls.Wait()
+	}
+}
+
+// follow shows what poll returns until ctx ends, and then ends p. Each step gets a progress of its own, for its rate. Without an answer
+// the line stays as it is: an older agent does not count, and the request itself reports other errors.
+func (p *progress) follow(ctx context.Context, poll func() (*apiv1.ProgressResponse, error)) {
+	for pause.For(ctx, progressEvery/2) {
+		r, err := poll()
+		if err != nil || r.GetDoing() == "" {
+			continue
+		}
+		if r.GetDoing() != p.doing || r.GetUnit() != p.unit || r.GetDone() < p.done.Load() {
+			p.end()
+			p = startProgress(p.w, r.GetDoing(), r.GetUnit())
+		}
+		p.at(int(r.GetDone()), int(r.GetTotal()))
+	}
+	p.end()
+}
 
 // startProgress prints by the clock, so that the line also changes while the agent looks for the next thing to count.
 func startProgress(w io.Writer, doing, unit string) *progress {

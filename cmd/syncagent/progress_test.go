@@ -1,10 +1,15 @@
 package main
 
 import (
+	"context"
+	"errors"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	apiv1 "syncagent/agent/api/v1"
 )
 
 func TestProgress(t *testing.T) {
@@ -46,4 +51,33 @@ func TestProgressPrintsByTheClock(t *testing.T) {
 			t.Errorf("printed %q, want %q", got, want)
 		}
 	})
+}
+
+// The line shows the steps that the agent counts. With an older agent it shows the time.
+func TestProgressFollowsTheAgent(t *testing.T) {
+	for want, steps := range map[string][]*apiv1.ProgressResponse{
+		`\|measuring: 5 rows, .*\|dropping: 3 of 7 blocks, [^|]* left\|$`: {
+			{Doing: "measuring", Unit: "rows", Done: 5}, {}, {Doing: "dropping", Unit: "blocks", Done: 3, Total: 7},
+		},
+		`\|measuring: 8 rows, 10/s\|$`: { // the same step again
+			{Doing: "measuring", Unit: "rows", Done: 90}, {Doing: "measuring", Unit: "rows", Done: 90}, {Doing: "measuring", Unit: "rows", Done: 8},
+		},
+		`^\|compacting, 1s.*\|compacting, 2s\|$`: {nil, nil, nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var out strings.Builder
+			began := time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second-time.Millisecond)
+			defer cancel()
+			startProgress(&out, "compacting", "").follow(ctx, func() (*apiv1.ProgressResponse, error) {
+				if step := steps[time.Since(began)/time.Second]; step != nil {
+					return step, nil
+				}
+				return nil, errors.ErrUnsupported
+			})
+			if got := strings.ReplaceAll(out.String(), "\r\033[K", "|"); !regexp.MustCompile(want).MatchString(got) {
+				t.Errorf("printed %q, want %s", got, want)
+			}
+		})
+	}
 }

@@ -3126,6 +3126,122 @@ func (x *CompactResponse) GetDroppedBytes() int64 {
 	return 0
 }
 
+type ProgressRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The comparison with this peer. Empty: the compaction.
+	PeerId        string `protobuf:"bytes,1,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProgressRequest) Reset() {
+	*x = ProgressRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProgressRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProgressRequest) ProtoMessage() {}
+
+func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
+func (*ProgressRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *ProgressRequest) GetPeerId() string {
+	if x != nil {
+		return x.PeerId
+	}
+	return ""
+}
+
+// ProgressResponse is empty if nothing runs. Each step counts from 0.
+type ProgressResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The step and what it counts, such as "dropping" and "blocks". The words are for people, and may change.
+	Doing string `protobuf:"bytes,1,opt,name=doing,proto3" json:"doing,omitempty"`
+	Unit  string `protobuf:"bytes,2,opt,name=unit,proto3" json:"unit,omitempty"`
+	Done  int64  `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
+	// 0: unknown.
+	Total         int64 `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProgressResponse) Reset() {
+	*x = ProgressResponse{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProgressResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProgressResponse) ProtoMessage() {}
+
+func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
+func (*ProgressResponse) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *ProgressResponse) GetDoing() string {
+	if x != nil {
+		return x.Doing
+	}
+	return ""
+}
+
+func (x *ProgressResponse) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *ProgressResponse) GetDone() int64 {
+	if x != nil {
+		return x.Done
+	}
+	return 0
+}
+
+func (x *ProgressResponse) GetTotal() int64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
 // Index is one of the configuration.
 type Index struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3144,7 +3260,7 @@ type Index struct {
 
 func (x *Index) Reset() {
 	*x = Index{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3156,7 +3272,7 @@ func (x *Index) String() string {
 func (*Index) ProtoMessage() {}
 
 func (x *Index) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3169,7 +3285,7 @@ func (x *Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Index.ProtoReflect.Descriptor instead.
 func (*Index) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Index) GetName() string {
@@ -3225,7 +3341,7 @@ type Alarm struct {
 
 func (x *Alarm) Reset() {
 	*x = Alarm{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3237,7 +3353,7 @@ func (x *Alarm) String() string {
 func (*Alarm) ProtoMessage() {}
 
 func (x *Alarm) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3250,7 +3366,7 @@ func (x *Alarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alarm.ProtoReflect.Descriptor instead.
 func (*Alarm) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Alarm) GetCode() string {
@@ -3322,7 +3438,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3334,7 +3450,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3347,7 +3463,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Peer) GetPeerId() string {
@@ -3467,7 +3583,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3479,7 +3595,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3492,7 +3608,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Mirror) GetPrefix() string {
@@ -3603,7 +3719,7 @@ type Trigger struct {
 
 func (x *Trigger) Reset() {
 	*x = Trigger{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3615,7 +3731,7 @@ func (x *Trigger) String() string {
 func (*Trigger) ProtoMessage() {}
 
 func (x *Trigger) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3628,7 +3744,7 @@ func (x *Trigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trigger.ProtoReflect.Descriptor instead.
 func (*Trigger) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Trigger) GetPath() string {
@@ -3688,7 +3804,7 @@ type PeersRequest struct {
 
 func (x *PeersRequest) Reset() {
 	*x = PeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3700,7 +3816,7 @@ func (x *PeersRequest) String() string {
 func (*PeersRequest) ProtoMessage() {}
 
 func (x *PeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3713,7 +3829,7 @@ func (x *PeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersRequest.ProtoReflect.Descriptor instead.
 func (*PeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
 }
 
 type PeersResponse struct {
@@ -3726,7 +3842,7 @@ type PeersResponse struct {
 
 func (x *PeersResponse) Reset() {
 	*x = PeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3738,7 +3854,7 @@ func (x *PeersResponse) String() string {
 func (*PeersResponse) ProtoMessage() {}
 
 func (x *PeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3751,7 +3867,7 @@ func (x *PeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersResponse.ProtoReflect.Descriptor instead.
 func (*PeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PeersResponse) GetPeers() []*Peer {
@@ -3776,7 +3892,7 @@ type PausePeersRequest struct {
 
 func (x *PausePeersRequest) Reset() {
 	*x = PausePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3788,7 +3904,7 @@ func (x *PausePeersRequest) String() string {
 func (*PausePeersRequest) ProtoMessage() {}
 
 func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3801,7 +3917,7 @@ func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersRequest.ProtoReflect.Descriptor instead.
 func (*PausePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
 }
 
 type PausePeersResponse struct {
@@ -3812,7 +3928,7 @@ type PausePeersResponse struct {
 
 func (x *PausePeersResponse) Reset() {
 	*x = PausePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3824,7 +3940,7 @@ func (x *PausePeersResponse) String() string {
 func (*PausePeersResponse) ProtoMessage() {}
 
 func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3837,7 +3953,7 @@ func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersResponse.ProtoReflect.Descriptor instead.
 func (*PausePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
 }
 
 type ResumePeersRequest struct {
@@ -3848,7 +3964,7 @@ type ResumePeersRequest struct {
 
 func (x *ResumePeersRequest) Reset() {
 	*x = ResumePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +3976,7 @@ func (x *ResumePeersRequest) String() string {
 func (*ResumePeersRequest) ProtoMessage() {}
 
 func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +3989,7 @@ func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersRequest.ProtoReflect.Descriptor instead.
 func (*ResumePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
 }
 
 type ResumePeersResponse struct {
@@ -3884,7 +4000,7 @@ type ResumePeersResponse struct {
 
 func (x *ResumePeersResponse) Reset() {
 	*x = ResumePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3896,7 +4012,7 @@ func (x *ResumePeersResponse) String() string {
 func (*ResumePeersResponse) ProtoMessage() {}
 
 func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3909,7 +4025,7 @@ func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersResponse.ProtoReflect.Descriptor instead.
 func (*ResumePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
 }
 
 type ResetMirrorRequest struct {
@@ -3924,7 +4040,7 @@ type ResetMirrorRequest struct {
 
 func (x *ResetMirrorRequest) Reset() {
 	*x = ResetMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3936,7 +4052,7 @@ func (x *ResetMirrorRequest) String() string {
 func (*ResetMirrorRequest) ProtoMessage() {}
 
 func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3949,7 +4065,7 @@ func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResetMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ResetMirrorRequest) GetName() string {
@@ -3981,7 +4097,7 @@ type ResetMirrorResponse struct {
 
 func (x *ResetMirrorResponse) Reset() {
 	*x = ResetMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3993,7 +4109,7 @@ func (x *ResetMirrorResponse) String() string {
 func (*ResetMirrorResponse) ProtoMessage() {}
 
 func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4006,7 +4122,7 @@ func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ResetMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ResetMirrorResponse) GetDir() string {
@@ -4050,7 +4166,7 @@ type ConfirmMirrorRequest struct {
 
 func (x *ConfirmMirrorRequest) Reset() {
 	*x = ConfirmMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4062,7 +4178,7 @@ func (x *ConfirmMirrorRequest) String() string {
 func (*ConfirmMirrorRequest) ProtoMessage() {}
 
 func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4075,7 +4191,7 @@ func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ConfirmMirrorRequest) GetName() string {
@@ -4106,7 +4222,7 @@ type ConfirmMirrorResponse struct {
 
 func (x *ConfirmMirrorResponse) Reset() {
 	*x = ConfirmMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4118,7 +4234,7 @@ func (x *ConfirmMirrorResponse) String() string {
 func (*ConfirmMirrorResponse) ProtoMessage() {}
 
 func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4131,7 +4247,7 @@ func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ConfirmMirrorResponse) GetRemovals() int64 {
@@ -4163,7 +4279,7 @@ type IDRequest struct {
 
 func (x *IDRequest) Reset() {
 	*x = IDRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4175,7 +4291,7 @@ func (x *IDRequest) String() string {
 func (*IDRequest) ProtoMessage() {}
 
 func (x *IDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4188,7 +4304,7 @@ func (x *IDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRequest.ProtoReflect.Descriptor instead.
 func (*IDRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
 }
 
 type IDResponse struct {
@@ -4203,7 +4319,7 @@ type IDResponse struct {
 
 func (x *IDResponse) Reset() {
 	*x = IDResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4215,7 +4331,7 @@ func (x *IDResponse) String() string {
 func (*IDResponse) ProtoMessage() {}
 
 func (x *IDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4228,7 +4344,7 @@ func (x *IDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDResponse.ProtoReflect.Descriptor instead.
 func (*IDResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *IDResponse) GetName() string {
@@ -4260,7 +4376,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4272,7 +4388,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4285,7 +4401,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
 }
 
 type ReloadResponse struct {
@@ -4304,7 +4420,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4316,7 +4432,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4329,7 +4445,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -4368,7 +4484,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4380,7 +4496,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4393,7 +4509,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
 }
 
 type ScrubResponse struct {
@@ -4404,7 +4520,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4416,7 +4532,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4429,7 +4545,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
 }
 
 type ResetClockRequest struct {
@@ -4440,7 +4556,7 @@ type ResetClockRequest struct {
 
 func (x *ResetClockRequest) Reset() {
 	*x = ResetClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4452,7 +4568,7 @@ func (x *ResetClockRequest) String() string {
 func (*ResetClockRequest) ProtoMessage() {}
 
 func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4465,7 +4581,7 @@ func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockRequest.ProtoReflect.Descriptor instead.
 func (*ResetClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
 }
 
 type ResetClockResponse struct {
@@ -4482,7 +4598,7 @@ type ResetClockResponse struct {
 
 func (x *ResetClockResponse) Reset() {
 	*x = ResetClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4494,7 +4610,7 @@ func (x *ResetClockResponse) String() string {
 func (*ResetClockResponse) ProtoMessage() {}
 
 func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4507,7 +4623,7 @@ func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockResponse.ProtoReflect.Descriptor instead.
 func (*ResetClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ResetClockResponse) GetBackS() float64 {
@@ -4539,7 +4655,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4551,7 +4667,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4564,7 +4680,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
 }
 
 type BackupResponse struct {
@@ -4586,7 +4702,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4598,7 +4714,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4611,7 +4727,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -4664,7 +4780,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4676,7 +4792,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4689,7 +4805,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
 }
 
 type ShowResponse struct {
@@ -4707,7 +4823,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4719,7 +4835,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4732,7 +4848,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ShowResponse) GetSigned() []byte {
@@ -4773,7 +4889,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4785,7 +4901,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4798,7 +4914,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ApplyRequest) GetSigned() []byte {
@@ -4819,7 +4935,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4831,7 +4947,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4844,7 +4960,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ApplyResponse) GetSerial() uint64 {
@@ -4869,7 +4985,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4881,7 +4997,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4894,7 +5010,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
 }
 
 type LogResponse struct {
@@ -4906,7 +5022,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4918,7 +5034,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4931,7 +5047,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *LogResponse) GetTexts() []*PolicyText {
@@ -4960,7 +5076,7 @@ type PolicyText struct {
 
 func (x *PolicyText) Reset() {
 	*x = PolicyText{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4972,7 +5088,7 @@ func (x *PolicyText) String() string {
 func (*PolicyText) ProtoMessage() {}
 
 func (x *PolicyText) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4985,7 +5101,7 @@ func (x *PolicyText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyText.ProtoReflect.Descriptor instead.
 func (*PolicyText) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *PolicyText) GetSigned() []byte {
@@ -5047,7 +5163,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5059,7 +5175,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5072,7 +5188,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PreviewRequest) GetText() []byte {
@@ -5093,7 +5209,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5105,7 +5221,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5118,7 +5234,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *PreviewResponse) GetChanges() []*PathChange {
@@ -5148,7 +5264,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5160,7 +5276,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5173,7 +5289,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -5213,7 +5329,7 @@ type PathChange struct {
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5225,7 +5341,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5238,7 +5354,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *PathChange) GetPath() string {
@@ -5281,7 +5397,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5409,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5422,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -5332,7 +5448,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5344,7 +5460,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5357,7 +5473,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -5379,7 +5495,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5391,7 +5507,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5404,7 +5520,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -5435,7 +5551,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5447,7 +5563,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5460,7 +5576,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -5495,7 +5611,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5507,7 +5623,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5520,7 +5636,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -5560,7 +5676,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5572,7 +5688,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5585,7 +5701,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -5665,7 +5781,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5677,7 +5793,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5690,7 +5806,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -5745,7 +5861,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5757,7 +5873,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5770,7 +5886,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -5818,7 +5934,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5830,7 +5946,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5843,7 +5959,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -5878,7 +5994,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5890,7 +6006,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5903,7 +6019,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -5932,7 +6048,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5944,7 +6060,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5957,7 +6073,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -5984,7 +6100,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5996,7 +6112,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6009,7 +6125,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -6028,7 +6144,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6040,7 +6156,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6053,7 +6169,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -6084,7 +6200,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6096,7 +6212,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6109,7 +6225,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Host) GetName() string {
@@ -6193,7 +6309,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6205,7 +6321,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6218,7 +6334,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -6327,7 +6443,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6339,7 +6455,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6352,7 +6468,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -6453,7 +6569,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6465,7 +6581,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6478,7 +6594,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -6515,7 +6631,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6527,7 +6643,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6540,7 +6656,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -6576,7 +6692,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6588,7 +6704,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6601,7 +6717,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -6640,7 +6756,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6652,7 +6768,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6665,7 +6781,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -6711,7 +6827,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6723,7 +6839,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6736,7 +6852,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -6792,7 +6908,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6804,7 +6920,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6817,7 +6933,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -6860,7 +6976,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6872,7 +6988,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6885,7 +7001,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -6966,7 +7082,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6978,7 +7094,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6991,7 +7107,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 type WaitingResponse struct {
@@ -7004,7 +7120,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7016,7 +7132,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7029,7 +7145,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -7054,7 +7170,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7066,7 +7182,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7079,7 +7195,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -7120,7 +7236,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7132,7 +7248,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7181,7 +7297,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7193,7 +7309,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7501,7 +7617,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x0fCompactResponse\x129\n" +
 	"\vown_history\x18\x01 \x01(\v2\x18.syncagent.v1.OwnHistoryR\n" +
 	"ownHistory\x12#\n" +
-	"\rdropped_bytes\x18\x02 \x01(\x03R\fdroppedBytes\"~\n" +
+	"\rdropped_bytes\x18\x02 \x01(\x03R\fdroppedBytes\"*\n" +
+	"\x0fProgressRequest\x12\x17\n" +
+	"\apeer_id\x18\x01 \x01(\tR\x06peerId\"f\n" +
+	"\x10ProgressResponse\x12\x14\n" +
+	"\x05doing\x18\x01 \x01(\tR\x05doing\x12\x12\n" +
+	"\x04unit\x18\x02 \x01(\tR\x04unit\x12\x12\n" +
+	"\x04done\x18\x03 \x01(\x03R\x04done\x12\x14\n" +
+	"\x05total\x18\x04 \x01(\x03R\x05total\"~\n" +
 	"\x05Index\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\x03R\aentries\x12\x16\n" +
@@ -7858,9 +7981,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\vResetMirror\x12 .syncagent.v1.ResetMirrorRequest\x1a!.syncagent.v1.ResetMirrorResponse\"\x06\xa2\xbb\x18\x02\b\x03\x12_\n" +
 	"\fReportMirror\x12!.syncagent.v1.ReportMirrorRequest\x1a\".syncagent.v1.ReportMirrorResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x012O\n" +
 	"\x06Writes\x12E\n" +
-	"\x04Many\x12\x19.syncagent.v1.ManyRequest\x1a\x1a.syncagent.v1.ManyResponse\"\x06\xa2\xbb\x18\x02\b\x012Y\n" +
+	"\x04Many\x12\x19.syncagent.v1.ManyRequest\x1a\x1a.syncagent.v1.ManyResponse\"\x06\xa2\xbb\x18\x02\b\x012\xae\x01\n" +
 	"\aStorage\x12N\n" +
-	"\aCompact\x12\x1c.syncagent.v1.CompactRequest\x1a\x1d.syncagent.v1.CompactResponse\"\x06\xa2\xbb\x18\x02\b\x032\xa5\x01\n" +
+	"\aCompact\x12\x1c.syncagent.v1.CompactRequest\x1a\x1d.syncagent.v1.CompactResponse\"\x06\xa2\xbb\x18\x02\b\x03\x12S\n" +
+	"\bProgress\x12\x1d.syncagent.v1.ProgressRequest\x1a\x1e.syncagent.v1.ProgressResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x012\xa5\x01\n" +
 	"\x05Fleet\x12J\n" +
 	"\x05Hosts\x12\x1a.syncagent.v1.HostsRequest\x1a\x1b.syncagent.v1.HostsResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x01\x12P\n" +
 	"\aWaiting\x12\x1c.syncagent.v1.WaitingRequest\x1a\x1d.syncagent.v1.WaitingResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x012\x89\x03\n" +
@@ -7885,7 +8009,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 103)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 105)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(EventType)(0),                     // 1: syncagent.v1.EventType
@@ -7931,152 +8055,154 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*OwnHistory)(nil),                 // 41: syncagent.v1.OwnHistory
 	(*CompactRequest)(nil),             // 42: syncagent.v1.CompactRequest
 	(*CompactResponse)(nil),            // 43: syncagent.v1.CompactResponse
-	(*Index)(nil),                      // 44: syncagent.v1.Index
-	(*Alarm)(nil),                      // 45: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 46: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 47: syncagent.v1.Mirror
-	(*Trigger)(nil),                    // 48: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 49: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 50: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 51: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 52: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 53: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 54: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 55: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 56: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 57: syncagent.v1.ConfirmMirrorRequest
-	(*ConfirmMirrorResponse)(nil),      // 58: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 59: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 60: syncagent.v1.IDResponse
-	(*ReloadRequest)(nil),              // 61: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 62: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 63: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 64: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 65: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 66: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 67: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 68: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 69: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 70: syncagent.v1.ShowResponse
-	(*ApplyRequest)(nil),               // 71: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 72: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 73: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 74: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 75: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 76: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 77: syncagent.v1.PreviewResponse
-	(*LivePaths)(nil),                  // 78: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 79: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 80: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 81: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 82: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 83: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 84: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 85: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 86: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 87: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 88: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 89: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 90: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 91: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 92: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 93: syncagent.v1.Host
-	(*HostReport)(nil),                 // 94: syncagent.v1.HostReport
-	(*ReportMirrorRequest)(nil),        // 95: syncagent.v1.ReportMirrorRequest
-	(*WaitingValue)(nil),               // 96: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 97: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 98: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 99: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 100: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 101: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 102: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 103: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 104: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 105: syncagent.v1.WaitingHost
-	nil,                                // 106: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 107: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 108: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 109: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 110: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 111: google.protobuf.MethodOptions
+	(*ProgressRequest)(nil),            // 44: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 45: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 46: syncagent.v1.Index
+	(*Alarm)(nil),                      // 47: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 48: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 49: syncagent.v1.Mirror
+	(*Trigger)(nil),                    // 50: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 51: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 52: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 53: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 54: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 55: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 56: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 57: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 58: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 59: syncagent.v1.ConfirmMirrorRequest
+	(*ConfirmMirrorResponse)(nil),      // 60: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 61: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 62: syncagent.v1.IDResponse
+	(*ReloadRequest)(nil),              // 63: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 64: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 65: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 66: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 67: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 68: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 69: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 70: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 71: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 72: syncagent.v1.ShowResponse
+	(*ApplyRequest)(nil),               // 73: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 74: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 75: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 76: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 77: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 78: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 79: syncagent.v1.PreviewResponse
+	(*LivePaths)(nil),                  // 80: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 81: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 82: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 83: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 84: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 85: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 86: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 87: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 88: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 89: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 90: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 91: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 92: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 93: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 94: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 95: syncagent.v1.Host
+	(*HostReport)(nil),                 // 96: syncagent.v1.HostReport
+	(*ReportMirrorRequest)(nil),        // 97: syncagent.v1.ReportMirrorRequest
+	(*WaitingValue)(nil),               // 98: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 99: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 100: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 101: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 102: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 103: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 104: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 105: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 106: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 107: syncagent.v1.WaitingHost
+	nil,                                // 108: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 109: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 110: syncagent.v1.KnownResponse.Answer
+	(*timestamppb.Timestamp)(nil),      // 111: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 112: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 113: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	5,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	109, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	109, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	110, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	111, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	111, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	112, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	8,   // 4: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	9,   // 5: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	10,  // 6: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
 	11,  // 7: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
 	15,  // 8: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
 	12,  // 9: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	83,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	85,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	7,   // 11: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	106, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	107, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	108, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	110, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	108, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	109, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	110, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	112, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 16: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	22,  // 17: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 18: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	110, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	112, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	22,  // 20: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	88,  // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	90,  // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	29,  // 22: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
 	7,   // 23: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
 	7,   // 24: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
 	38,  // 25: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
 	1,   // 26: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
 	7,   // 27: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	45,  // 28: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	46,  // 29: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	47,  // 30: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	48,  // 31: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	44,  // 32: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	47,  // 28: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	48,  // 29: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	49,  // 30: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	50,  // 31: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	46,  // 32: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	41,  // 33: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	109, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	111, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	41,  // 35: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	109, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	46,  // 37: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	109, // 38: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	75,  // 39: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	109, // 40: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	79,  // 41: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	78,  // 42: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	111, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	48,  // 37: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	111, // 38: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	77,  // 39: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	111, // 40: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	81,  // 41: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	80,  // 42: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	7,   // 43: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	7,   // 44: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	109, // 45: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	82,  // 46: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	111, // 45: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	84,  // 46: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	7,   // 47: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	86,  // 48: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	88,  // 48: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
 	2,   // 49: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
 	3,   // 50: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
 	8,   // 51: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
 	28,  // 52: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	88,  // 53: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	90,  // 53: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	7,   // 54: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	110, // 55: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	93,  // 56: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	112, // 55: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	95,  // 56: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	4,   // 57: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	94,  // 58: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	45,  // 59: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	105, // 60: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	47,  // 61: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	48,  // 62: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	102, // 63: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	100, // 64: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	96,  // 65: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	101, // 66: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	99,  // 67: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	97,  // 68: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	55,  // 69: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	56,  // 70: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	83,  // 71: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	105, // 72: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	109, // 73: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	96,  // 58: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	47,  // 59: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	107, // 60: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	49,  // 61: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	50,  // 62: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	104, // 63: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	102, // 64: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	98,  // 65: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	103, // 66: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	101, // 67: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	99,  // 68: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	57,  // 69: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	58,  // 70: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	85,  // 71: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	107, // 72: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	111, // 73: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
 	7,   // 74: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	111, // 75: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	113, // 75: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
 	6,   // 76: syncagent.v1.rule:type_name -> syncagent.v1.Rule
 	8,   // 77: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
 	30,  // 78: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
@@ -8090,72 +8216,74 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	25,  // 86: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
 	26,  // 87: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
 	28,  // 88: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	87,  // 89: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	89,  // 90: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	89,  // 89: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	91,  // 90: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
 	23,  // 91: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
 	18,  // 92: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
 	39,  // 93: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	49,  // 94: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	51,  // 95: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	53,  // 96: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	59,  // 97: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	61,  // 98: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	57,  // 99: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	84,  // 100: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	63,  // 101: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	65,  // 102: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	67,  // 103: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	55,  // 104: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	95,  // 105: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	51,  // 94: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	53,  // 95: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	55,  // 96: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	61,  // 97: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	63,  // 98: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	59,  // 99: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	86,  // 100: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	65,  // 101: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	67,  // 102: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	69,  // 103: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	57,  // 104: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	97,  // 105: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
 	13,  // 106: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
 	42,  // 107: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	91,  // 108: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	103, // 109: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	69,  // 110: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	71,  // 111: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	73,  // 112: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	76,  // 113: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	80,  // 114: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	12,  // 115: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	31,  // 116: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	33,  // 117: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	35,  // 118: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	12,  // 119: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	12,  // 120: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	37,  // 121: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	17,  // 122: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	21,  // 123: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	12,  // 124: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	27,  // 125: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	12,  // 126: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	12,  // 127: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	90,  // 128: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	24,  // 129: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	19,  // 130: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	40,  // 131: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	50,  // 132: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	52,  // 133: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	54,  // 134: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	60,  // 135: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	62,  // 136: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	58,  // 137: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	85,  // 138: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	64,  // 139: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	66,  // 140: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	68,  // 141: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	56,  // 142: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	98,  // 143: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	14,  // 144: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	43,  // 145: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	92,  // 146: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	104, // 147: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	70,  // 148: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	72,  // 149: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	74,  // 150: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	77,  // 151: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	81,  // 152: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	115, // [115:153] is the sub-list for method output_type
-	77,  // [77:115] is the sub-list for method input_type
+	44,  // 108: syncagent.v1.Storage.Progress:input_type -> syncagent.v1.ProgressRequest
+	93,  // 109: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	105, // 110: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	71,  // 111: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	73,  // 112: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	75,  // 113: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	78,  // 114: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	82,  // 115: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	12,  // 116: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	31,  // 117: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	33,  // 118: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	35,  // 119: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	12,  // 120: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	12,  // 121: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	37,  // 122: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	17,  // 123: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	21,  // 124: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	12,  // 125: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	27,  // 126: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	12,  // 127: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	12,  // 128: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	92,  // 129: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	24,  // 130: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	19,  // 131: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	40,  // 132: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	52,  // 133: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	54,  // 134: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	56,  // 135: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	62,  // 136: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	64,  // 137: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	60,  // 138: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	87,  // 139: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	66,  // 140: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	68,  // 141: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	70,  // 142: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	58,  // 143: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	100, // 144: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	14,  // 145: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	43,  // 146: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	45,  // 147: syncagent.v1.Storage.Progress:output_type -> syncagent.v1.ProgressResponse
+	94,  // 148: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	106, // 149: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	72,  // 150: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	74,  // 151: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	76,  // 152: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	79,  // 153: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	83,  // 154: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	116, // [116:155] is the sub-list for method output_type
+	77,  // [77:116] is the sub-list for method input_type
 	76,  // [76:77] is the sub-list for extension type_name
 	75,  // [75:76] is the sub-list for extension extendee
 	0,   // [0:75] is the sub-list for field type_name
@@ -8179,15 +8307,15 @@ func file_agent_api_v1_syncagent_proto_init() {
 		(*WriteResult_Written)(nil),
 		(*WriteResult_Error)(nil),
 	}
-	file_agent_api_v1_syncagent_proto_msgTypes[40].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[42].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[44].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   103,
+			NumMessages:   105,
 			NumExtensions: 1,
 			NumServices:   7,
 		},

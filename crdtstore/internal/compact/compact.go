@@ -54,6 +54,9 @@ type Compactor struct {
 
 	compacting sync.Mutex
 	swept      map[chain.ID]uint64 // the last replaced block of chains of which no such block is here; compacting guards it
+
+	counting sync.Mutex // guards progress
+	progress Progress
 }
 
 // New returns the compactor of a loop's store.
@@ -76,6 +79,7 @@ func (c *Compactor) Last() History {
 func (c *Compactor) Measure(ctx context.Context) (History, error) {
 	c.compacting.Lock()
 	defer c.compacting.Unlock()
+	defer c.begin(Progress{})
 	return c.measure(ctx)
 }
 
@@ -84,6 +88,7 @@ func (c *Compactor) Measure(ctx context.Context) (History, error) {
 func (c *Compactor) Compact(ctx context.Context, now bool) (dropped int64, err error) {
 	c.compacting.Lock()
 	defer c.compacting.Unlock()
+	defer c.begin(Progress{})
 	do := c.paced(ctx)
 	if err := do(c.peers.store); err != nil {
 		return 0, err
@@ -100,6 +105,7 @@ func (c *Compactor) Compact(ctx context.Context, now bool) (dropped int64, err e
 		return dropped, err
 	}
 	if dropped > historyKept/4 || now && dropped > 0 {
+		c.begin(Progress{Doing: "freeing disk space"})
 		err = c.loop.DB.Reclaim(ctx)
 	}
 	return dropped, cmp.Or(err, stays)
@@ -134,7 +140,12 @@ func (c *Compactor) historyShare() int64 {
 func (c *Compactor) measure(ctx context.Context) (History, error) {
 	h := History{Measured: c.loop.Clock.Time()}
 	c.loop.Made.Store(0)
-	err := c.eachOwn(c.ownChains(c.loop.Chains.Load()), c.rules(), ctx.Err, func(needed, others []*record.Write) error {
+	c.begin(Progress{Doing: "measuring", Unit: "rows"})
+	alive := func() error {
+		c.count()
+		return ctx.Err()
+	}
+	err := c.eachOwn(c.ownChains(c.loop.Chains.Load()), c.rules(), alive, func(needed, others []*record.Write) error {
 		h.Needed += sizeOf(needed)
 		h.Bytes += sizeOf(needed) + sizeOf(others)
 		return nil

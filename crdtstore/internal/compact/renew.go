@@ -47,6 +47,11 @@ func (c *Compactor) Renew(ctx context.Context, do Run) error {
 	if err != nil || len(chains) == 0 {
 		return err
 	}
+	step := Progress{Doing: "rewriting", Unit: "blocks"}
+	for _, own := range chains {
+		step.Total += int64(own.end - own.from + 1)
+	}
+	c.begin(step)
 	var next apply.NextBlock
 	flush := func() error {
 		writes := next.Writes
@@ -60,6 +65,7 @@ func (c *Compactor) Renew(ctx context.Context, do Run) error {
 		})
 	}
 	err = c.eachOwn(chains, rules, ctx.Err, func(needed, _ []*record.Write) error {
+		c.count()
 		for _, w := range needed {
 			if fault.Planted("renew-less") && shortID(w.ID())%8 == 0 {
 				continue

@@ -24,6 +24,11 @@ func (c *Compactor) Sweep(do Run) (freed int64, err error) {
 	if err != nil || len(chains) == 0 {
 		return 0, err
 	}
+	step := Progress{Doing: "dropping", Unit: "blocks"}
+	for id, replaced := range chains {
+		step.Total += int64(replaced - swept[id]) // too many if an earlier sweep dropped a part of them
+	}
+	c.begin(step)
 	v := c.loop.DB.View()
 	defer v.Close()
 	for id, replaced := range chains {
@@ -83,6 +88,7 @@ func (c *Compactor) sweepWindow(do Run, v disk.View, w window) (freed int64, lef
 		})
 	}
 	err = eachBlock(v, w.spans, func(b *record.Block) error {
+		c.count()
 		piece = append(piece, b)
 		rows += 2 + b.SlotCount()
 		if rows < dropRows {

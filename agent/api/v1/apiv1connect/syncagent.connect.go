@@ -112,6 +112,8 @@ const (
 	WritesManyProcedure = "/syncagent.v1.Writes/Many"
 	// StorageCompactProcedure is the fully-qualified name of the Storage's Compact RPC.
 	StorageCompactProcedure = "/syncagent.v1.Storage/Compact"
+	// StorageProgressProcedure is the fully-qualified name of the Storage's Progress RPC.
+	StorageProgressProcedure = "/syncagent.v1.Storage/Progress"
 	// FleetHostsProcedure is the fully-qualified name of the Fleet's Hosts RPC.
 	FleetHostsProcedure = "/syncagent.v1.Fleet/Hosts"
 	// FleetWaitingProcedure is the fully-qualified name of the Fleet's Waiting RPC.
@@ -1164,6 +1166,8 @@ func (UnimplementedWritesHandler) Many(context.Context, *connect.Request[v1.Many
 type StorageClient interface {
 	// Compact has this agent replace its history now instead of when it weighs too much, and drop what others have replaced.
 	Compact(context.Context, *connect.Request[v1.CompactRequest]) (*connect.Response[v1.CompactResponse], error)
+	// Progress says how far a Compact or a Compare is that runs now. Call it while you wait for their answer.
+	Progress(context.Context, *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error)
 }
 
 // NewStorageClient constructs a client for the syncagent.v1.Storage service. By default, it uses
@@ -1183,12 +1187,19 @@ func NewStorageClient(httpClient connect.HTTPClient, baseURL string, opts ...con
 			connect.WithSchema(storageMethods.ByName("Compact")),
 			connect.WithClientOptions(opts...),
 		),
+		progress: connect.NewClient[v1.ProgressRequest, v1.ProgressResponse](
+			httpClient,
+			baseURL+StorageProgressProcedure,
+			connect.WithSchema(storageMethods.ByName("Progress")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // storageClient implements StorageClient.
 type storageClient struct {
-	compact *connect.Client[v1.CompactRequest, v1.CompactResponse]
+	compact  *connect.Client[v1.CompactRequest, v1.CompactResponse]
+	progress *connect.Client[v1.ProgressRequest, v1.ProgressResponse]
 }
 
 // Compact calls syncagent.v1.Storage.Compact.
@@ -1196,10 +1207,17 @@ func (c *storageClient) Compact(ctx context.Context, req *connect.Request[v1.Com
 	return c.compact.CallUnary(ctx, req)
 }
 
+// Progress calls syncagent.v1.Storage.Progress.
+func (c *storageClient) Progress(ctx context.Context, req *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error) {
+	return c.progress.CallUnary(ctx, req)
+}
+
 // StorageHandler is an implementation of the syncagent.v1.Storage service.
 type StorageHandler interface {
 	// Compact has this agent replace its history now instead of when it weighs too much, and drop what others have replaced.
 	Compact(context.Context, *connect.Request[v1.CompactRequest]) (*connect.Response[v1.CompactResponse], error)
+	// Progress says how far a Compact or a Compare is that runs now. Call it while you wait for their answer.
+	Progress(context.Context, *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error)
 }
 
 // NewStorageHandler builds an HTTP handler from the service implementation. It returns the path on
@@ -1215,10 +1233,18 @@ func NewStorageHandler(svc StorageHandler, opts ...connect.HandlerOption) (strin
 		connect.WithSchema(storageMethods.ByName("Compact")),
 		connect.WithHandlerOptions(opts...),
 	)
+	storageProgressHandler := connect.NewUnaryHandler(
+		StorageProgressProcedure,
+		svc.Progress,
+		connect.WithSchema(storageMethods.ByName("Progress")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/syncagent.v1.Storage/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case StorageCompactProcedure:
 			storageCompactHandler.ServeHTTP(w, r)
+		case StorageProgressProcedure:
+			storageProgressHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -1230,6 +1256,10 @@ type UnimplementedStorageHandler struct{}
 
 func (UnimplementedStorageHandler) Compact(context.Context, *connect.Request[v1.CompactRequest]) (*connect.Response[v1.CompactResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Storage.Compact is not implemented"))
+}
+
+func (UnimplementedStorageHandler) Progress(context.Context, *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Storage.Progress is not implemented"))
 }
 
 // FleetClient is a client for the syncagent.v1.Fleet service.

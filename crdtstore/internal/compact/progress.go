@@ -1,0 +1,28 @@
+package compact
+
+// Progress says how far a measurement or a compaction is with its present step. It is zero while none runs.
+type Progress struct {
+	Doing, Unit string // for people, such as "dropping" and "blocks"
+	Done, Total int64  // a total of 0 is unknown
+}
+
+// Progress returns how far the measurement or compaction is that runs now.
+func (c *Compactor) Progress() Progress {
+	c.counting.Lock()
+	defer c.counting.Unlock()
+	return c.progress
+}
+
+// begin starts the count of the next step.
+func (c *Compactor) begin(step Progress) {
+	c.counting.Lock()
+	defer c.counting.Unlock()
+	c.progress = step
+}
+
+// count notes that one more unit is done.
+func (c *Compactor) count() {
+	c.counting.Lock()
+	defer c.counting.Unlock()
+	c.progress.Done++
+}
