@@ -74,6 +74,51 @@ func TestPast(t *testing.T) {
 	}
 }
 
+// TestBeforeDelete holds which value a deleted path had last.
+func TestBeforeDelete(t *testing.T) {
+	n := newTestNet(t, 1)
+	a := n.start("a", nil)
+	a.apply(n.openPolicy())
+	write := func(ops ...Op) {
+		for _, op := range ops {
+			n.clock.advance(time.Minute) // the history has one version of each half minute
+			if _, err := a.Write(t.Context(), []Op{op}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	put := func(path, value string) Op { return Op{Path: path, Value: []byte(value)} }
+	remove := func(path string) Op { return Op{Path: path, Delete: true} }
+	expiring := func(path string) Op {
+		return Op{Path: path, Value: []byte("short"), Expires: time.UnixMilli(n.clock.wall).Add(time.Hour)}
+	}
+	write(put("/d/long-ago", "v"), remove("/d/long-ago"))
+	n.clock.advance(8 * 24 * time.Hour)
+	a.forgetsOld()
+	write(put("/d/once", "old"), put("/d/once", "last"), remove("/d/once"))
+	write(put("/d/twice", "last"), remove("/d/twice"), remove("/d/twice"))
+	write(put("/d/back", "old"), remove("/d/back"), put("/d/back", "new"))
+	write(put("/d/expired", "old"), expiring("/d/expired"))
+	write(put("/d/would-have-expired", "old"), expiring("/d/would-have-expired"), remove("/d/would-have-expired"))
+	write(remove("/d/never"), put("/other", "v"), remove("/other"))
+	n.clock.advance(2 * time.Hour)
+	a.forgetsOld()
+
+	snap, err := a.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snap.Close()
+	var got []string
+	err = snap.BeforeDelete("/d", func(i Item) error {
+		got = append(got, fmt.Sprintf("%s=%s %d", i.Path, i.Value, i.Size))
+		return nil
+	})
+	if want := []string{"/d/long-ago= -1", "/d/never= -1", "/d/once=last 4", "/d/twice=last 4"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("%q, want %q: %v", got, want, err)
+	}
+}
+
 // TestLongListIsInOrder lists more paths than are read at a time, with more bytes than are held for them.
 func TestLongListIsInOrder(t *testing.T) {
 	n := newTestNet(t, 1)

@@ -203,6 +203,10 @@ func (s *fakeSnapshot) Deleted(prefix string, fn func(crdtstore.Item) error) err
 	return nil
 }
 
+func (s *fakeSnapshot) BeforeDelete(prefix string, fn func(crdtstore.Item) error) error {
+	return s.Deleted(prefix, func(i crdtstore.Item) error { return fn(s.last(i.Path, i.Version.HLC-1)[i.Path]) })
+}
+
 func (s *fakeSnapshot) Changed(prefix string, since time.Time, fn func(crdtstore.Item) error) error {
 	now, then := s.last(prefix, math.MaxUint64), map[string]crdtstore.Item{} // its clock starts at 1970
 	if since.UnixMilli() >= 0 {

@@ -54,6 +54,7 @@ type Snapshot interface {
 	Names(prefix string, fn func(crdtstore.Item) error) error
 	Count(prefix string) (int64, error)
 	Deleted(prefix string, fn func(crdtstore.Item) error) error
+	BeforeDelete(prefix string, fn func(crdtstore.Item) error) error
 	Changed(prefix string, since time.Time, fn func(crdtstore.Item) error) error
 	Version(path string, v record.Version) (crdtstore.Item, error)
 	History(path string, values bool) ([]crdtstore.Item, error)

@@ -146,13 +146,13 @@ func (k *kv) list(ctx context.Context, r *apiv1.ListRequest, send func(*apiv1.Li
 	}
 	since := r.GetChangedSince()
 	kinds := 0
-	for _, kind := range []bool{indexed, r.GetDeleted(), since != 0, r.GetNames(), len(r.GetPaths()) > 0} {
+	for _, kind := range []bool{indexed, r.GetDeleted(), r.GetBeforeDelete(), since != 0, r.GetNames(), len(r.GetPaths()) > 0} {
 		if kind {
 			kinds++
 		}
 	}
 	if kinds > 1 || r.GetNames() && r.GetValues() {
-		return badRequest("deleted, changed_since, index, names and paths exclude each other, and names has no values")
+		return badRequest("deleted, before_delete, changed_since, index, names and paths exclude each other, and names has no values")
 	}
 	if len(r.GetPaths()) > api.MaxListed {
 		return badRequest("paths: want at most %d, not %d", api.MaxListed, len(r.GetPaths()))
@@ -180,6 +180,10 @@ func (k *kv) list(ctx context.Context, r *apiv1.ListRequest, send func(*apiv1.Li
 	case r.GetDeleted():
 		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
 			return b.Deleted(b.prefix, b.seen(ctx, fn))
+		}
+	case r.GetBeforeDelete():
+		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
+			return b.BeforeDelete(b.prefix, b.seen(ctx, fn))
 		}
 	case since != 0:
 		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {

@@ -46,6 +46,8 @@ func TestPastIsNarrowed(t *testing.T) {
 	}{
 		{"deleted", s.client, &apiv1.ListRequest{Deleted: true}, []string{"/certs/gone", "/secret/gone"}},
 		{"deleted, narrow", narrow, &apiv1.ListRequest{Deleted: true}, []string{"/certs/gone"}},
+		{"before delete", s.client, &apiv1.ListRequest{BeforeDelete: true}, []string{"/certs/gone", "/secret/gone"}},
+		{"before delete, narrow", narrow, &apiv1.ListRequest{BeforeDelete: true}, []string{"/certs/gone"}},
 		{"changed", s.client, &apiv1.ListRequest{ChangedSince: -1}, []string{"/certs/gone", "/certs/here", "/secret/gone", "/secret/here"}},
 		{"changed, narrow", narrow, &apiv1.ListRequest{ChangedSince: -1}, []string{"/certs/gone", "/certs/here"}},
 		{"named", s.client, &apiv1.ListRequest{Paths: []string{"/secret/here", "/certs/none", "/certs/gone", "/certs/here"}}, []string{"/secret/here", "/certs/here"}},
@@ -57,6 +59,7 @@ func TestPastIsNarrowed(t *testing.T) {
 	}
 	for name, r := range map[string]*apiv1.ListRequest{
 		"two kinds at once":  {Deleted: true, ChangedSince: 1},
+		"before and after":   {Deleted: true, BeforeDelete: true},
 		"outside the prefix": {Prefix: "/certs", Paths: []string{"/secret/here"}},
 		"no path":            {Paths: []string{"certs/here"}},
 		"too many":           {Paths: slices.Repeat([]string{"/certs/here"}, api.MaxListed+1)},

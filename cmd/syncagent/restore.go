@@ -196,6 +196,17 @@ func (r *restorer) confirmDeletes(ctx context.Context, prefix string, at time.Ti
 func (r *restorer) restoreDeleted(ctx context.Context, prefix string) error {
 	r.bar = r.newProgress("restoring", "paths")
 	defer r.bar.end()
+	_, err := r.agent.Entries(ctx, &apiv1.ListRequest{Prefix: prefix, BeforeDelete: true, Values: true}, func(e *apiv1.Entry) error {
+		return r.restoreEntry(ctx, e)
+	})
+	if e := api.ErrorOf(err); e != nil && e.Message == api.UnknownField && r.restored+r.lost == 0 {
+		return r.restoreByHistory(ctx, prefix)
+	}
+	return err
+}
+
+// restoreByHistory is restoreDeleted for an older agent, with a request for each path.
+func (r *restorer) restoreByHistory(ctx context.Context, prefix string) error {
 	_, err := r.agent.Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: true}, func(e *apiv1.Entry) error {
 		if e.GetExpires() != nil {
 			return nil

@@ -2262,7 +2262,10 @@ type ListRequest struct {
 	Names bool `protobuf:"varint,7,opt,name=names,proto3" json:"names,omitempty"`
 	// Only these paths, at most 1024, all of them below the prefix. What is not shown or cannot be read is left out: Get says why.
 	// Without the others, except values.
-	Paths         []string `protobuf:"bytes,8,rep,name=paths,proto3" json:"paths,omitempty"`
+	Paths []string `protobuf:"bytes,8,rep,name=paths,proto3" json:"paths,omitempty"`
+	// Instead, what was deleted, as it was before: dropped where this agent no longer holds the content. What has expired is left out.
+	// Without the others, except values.
+	BeforeDelete  bool `protobuf:"varint,9,opt,name=before_delete,json=beforeDelete,proto3" json:"before_delete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2351,6 +2354,13 @@ func (x *ListRequest) GetPaths() []string {
 		return x.Paths
 	}
 	return nil
+}
+
+func (x *ListRequest) GetBeforeDelete() bool {
+	if x != nil {
+		return x.BeforeDelete
+	}
+	return false
 }
 
 type ListResponse struct {
@@ -7546,7 +7556,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rwithout_value\x18\x02 \x01(\bR\fwithoutValue\"8\n" +
 	"\vGetResponse\x12)\n" +
-	"\x05entry\x18\x01 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\xdf\x01\n" +
+	"\x05entry\x18\x01 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\x84\x02\n" +
 	"\vListRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06values\x18\x02 \x01(\bR\x06values\x12\x14\n" +
@@ -7556,7 +7566,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\adeleted\x18\x05 \x01(\bR\adeleted\x12#\n" +
 	"\rchanged_since\x18\x06 \x01(\x03R\fchangedSince\x12\x14\n" +
 	"\x05names\x18\a \x01(\bR\x05names\x12\x14\n" +
-	"\x05paths\x18\b \x03(\tR\x05paths\"U\n" +
+	"\x05paths\x18\b \x03(\tR\x05paths\x12#\n" +
+	"\rbefore_delete\x18\t \x01(\bR\fbeforeDelete\"U\n" +
 	"\fListResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.syncagent.v1.EntryR\aentries\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"&\n" +
