@@ -11,6 +11,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 )
@@ -105,5 +106,44 @@ func TestFailedWaitShowsTheAlarmOfAHostThatLacksTheWrite(t *testing.T) {
 	err = w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{{Name: "web3", PeerId: "3", Paths: 1}}}, "")
 	if got := strings.Join(strings.Fields(stderr.String()), " "); err == nil || !strings.HasSuffix(got, "web3 no no no disk-full: 0 MiB free") {
 		t.Errorf("%v: %s", err, got)
+	}
+}
+
+// A mirror can fail without any command, so the hint must fit both.
+func TestFailedWaitBlamesNoCommand(t *testing.T) {
+	w := &writer{cli: &cli{output: "json"}, wait: &apiv1.WaitRequest{Stage: apiv1.Stage_STAGE_MIRRORED}}
+	full := &apiv1.HostProgress{Name: "web3", Stage: apiv1.Stage_STAGE_STORED, Error: "mirror /a: no space left on device"}
+	e := api.ErrorOf(w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{full}}, ""))
+	if !strings.Contains(e.Message, "failed on web3") || strings.Contains(e.Hint, "command") {
+		t.Errorf("%s; hint: %s", e.Message, e.Hint)
+	}
+}
+
+// allDone is an agent whose writes have all arrived.
+type allDone struct {
+	apiv1connect.UnimplementedKVHandler
+}
+
+func (allDone) Wait(context.Context, *connect.Request[apiv1.WaitRequest]) (*connect.Response[apiv1.WaitResponse], error) {
+	return connect.NewResponse(&apiv1.WaitResponse{Done: true}), nil
+}
+
+// After --timeout only the first write is still asked for. Without the flag all are.
+func TestWaitEndsAfterTheTimeout(t *testing.T) {
+	_, handler := apiv1connect.NewKVHandler(allDone{})
+	socket := serveAt(t, handler)
+	for _, c := range []struct {
+		timeout time.Duration
+		write   int
+		fails   bool
+	}{{time.Minute, 1, false}, {time.Minute, 2, true}, {0, 2, false}} {
+		w, err := (&cli{socket: socket, timeout: c.timeout}).newWriter(t.Context(), writeOptions{wait: "all"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = w.awaitWrite(t.Context(), write{"v", []string{"/a"}}, c.write, time.Now().Add(-time.Second))
+		if (err != nil) != c.fails || c.fails && api.CodeOf(err) != api.CodeReplicas {
+			t.Errorf("--timeout %s, write %d: %v", c.timeout, c.write, err)
+		}
 	}
 }
