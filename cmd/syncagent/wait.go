@@ -134,12 +134,6 @@ func (w *writer) await(ctx context.Context) error {
 
 // awaitWrite waits for write number n of the command.
 func (w *writer) awaitWrite(ctx context.Context, one write, n int, deadline time.Time) error {
-	// The agent takes up to a second after the timeout, and would do so for each write that is left. Without --timeout nobody relies on
-	// the end, so a long import succeeds as long as its writes prove finished.
-	if n > 1 && w.cli.timeout > 0 && time.Now().After(deadline) {
-		return api.Errorf("replicas", "stored, but the timeout came before write %d of %d was confirmed", n, w.waits).
-			WithHint("give a longer --timeout; `syncagent hosts PATH` shows the progress")
-	}
 	left := max(time.Until(deadline), time.Millisecond)
 	if w.cli.timeout == 0 && w.wait.GetStage() == apiv1.Stage_STAGE_TRIGGERED {
 		left = 0 // the agent knows how long the hosts delay their commands

@@ -118,32 +118,3 @@ func TestFailedWaitBlamesNoCommand(t *testing.T) {
 		t.Errorf("%s; hint: %s", e.Message, e.Hint)
 	}
 }
-
-// allDone is an agent whose writes have all arrived.
-type allDone struct {
-	apiv1connect.UnimplementedKVHandler
-}
-
-func (allDone) Wait(context.Context, *connect.Request[apiv1.WaitRequest]) (*connect.Response[apiv1.WaitResponse], error) {
-	return connect.NewResponse(&apiv1.WaitResponse{Done: true}), nil
-}
-
-// After --timeout only the first write is still asked for. Without the flag all are.
-func TestWaitEndsAfterTheTimeout(t *testing.T) {
-	_, handler := apiv1connect.NewKVHandler(allDone{})
-	socket := serveAt(t, handler)
-	for _, c := range []struct {
-		timeout time.Duration
-		write   int
-		fails   bool
-	}{{time.Minute, 1, false}, {time.Minute, 2, true}, {0, 2, false}} {
-		w, err := (&cli{socket: socket, timeout: c.timeout}).newWriter(t.Context(), writeOptions{wait: "all"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		err = w.awaitWrite(t.Context(), write{"v", []string{"/a"}}, c.write, time.Now().Add(-time.Second))
-		if (err != nil) != c.fails || c.fails && api.CodeOf(err) != api.CodeReplicas {
-			t.Errorf("--timeout %s, write %d: %v", c.timeout, c.write, err)
-		}
-	}
-}
