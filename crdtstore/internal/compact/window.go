@@ -1,7 +1,7 @@
 package compact
 
 import (
-	"encoding/binary"
+	"bytes"
 	"slices"
 
 	"syncagent/crdtstore/disk"
@@ -10,7 +10,7 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// windowWrites bounds the memory of a compaction, which is 9 bytes for each write of a window. Each window costs a pass over the store.
+// windowWrites bounds the memory of a compaction, which is 17 bytes for each write of a window. Each window costs a pass over the store.
 const windowWrites = 1 << 18
 
 // span is a part of a chain: the blocks with these numbers and all between them.
@@ -31,22 +31,26 @@ func eachBlock(v disk.View, spans []span, fn func(*record.Block) error) error {
 // window is some consecutive blocks, with a flag for each of their writes. A pass over the store sets the flags.
 type window struct {
 	spans []span
-	ids   []uint64 // short IDs of the writes, ascending, each once
-	flags []bool   // as ids
+	ids   []shortID // of the writes, ascending, each once
+	flags []bool    // as ids
 }
 
-// shortID returns the first bytes of a write's ID. They are enough where a coincidence costs some bytes.
-func shortID(id record.ID) uint64 { return binary.BigEndian.Uint64(id[:]) }
+// shortID is the first half of a write's ID. A quarter would not do: of two needed writes that share it, one would be lost.
+type shortID [16]byte
+
+func short(id record.ID) shortID { return shortID(id[:]) }
+
+func compareShort(a, b shortID) int { return bytes.Compare(a[:], b[:]) }
 
 // set sets the flag of a write. It ignores writes outside the window.
 func (w *window) set(write record.ID, flag bool) {
-	if i, found := slices.BinarySearch(w.ids, shortID(write)); found {
+	if i, found := slices.BinarySearchFunc(w.ids, short(write), compareShort); found {
 		w.flags[i] = flag
 	}
 }
 
 func (w *window) flagged(write record.ID) bool {
-	i, found := slices.BinarySearch(w.ids, shortID(write))
+	i, found := slices.BinarySearchFunc(w.ids, short(write), compareShort)
 	return found && w.flags[i]
 }
 
@@ -55,7 +59,7 @@ func (w *window) flagged(write record.ID) bool {
 func (c *Compactor) eachWindow(v disk.View, spans []span, read func(*record.Block) error, fn func(*window) error) error {
 	var w window
 	flush := func() error {
-		slices.Sort(w.ids)
+		slices.SortFunc(w.ids, compareShort)
 		w.ids = slices.Compact(w.ids)
 		w.flags = make([]bool, len(w.ids))
 		err := fn(&w)
@@ -74,7 +78,7 @@ func (c *Compactor) eachWindow(v disk.View, spans []span, read func(*record.Bloc
 			}
 			last = b.Seq
 			for _, write := range b.Writes {
-				w.ids = append(w.ids, shortID(write.ID()))
+				w.ids = append(w.ids, short(write.ID()))
 			}
 			return read(b)
 		})
