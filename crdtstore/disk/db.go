@@ -107,7 +107,9 @@ func startBadger(dir string, memtable int64, log *slog.Logger) (*badger.DB, erro
 	}
 	forgetLogs(dir)
 	guardFiles(dir)
-	db, err := badger.OpenManaged(badger.DefaultOptions(dir).
+	o := badger.DefaultOptions(dir)
+	o.TableSizeMultiplier = 1 // with larger tables on each level, the memory of a merge would grow with the store
+	db, err := badger.OpenManaged(o.
 		WithSyncWrites(false). // Sync does it for many commits at once
 		WithMemTableSize(memtable).
 		WithNumMemtables(max(2, len(waiting))). // how many can wait to become tables; a start must not wait for that
