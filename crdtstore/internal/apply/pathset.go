@@ -3,7 +3,7 @@ package apply
 import "syncagent/crdtstore/record"
 
 // pathSet knows which paths have slots, so that a put to a new path reads nothing: to look for rows that are not there
-// is the most expensive read of the store. It holds 8 bytes of each path key in memory, some 15 MB for a million paths.
+// is the most expensive read of the store. It holds 8 bytes of each path key in memory, some 25 MB for a million paths.
 // If two paths share these bytes, that costs one needless read.
 type pathSet map[[8]byte]struct{}
 

@@ -5,11 +5,12 @@ import (
 	"math/bits"
 
 	"syncagent/crdtstore/record"
+	"syncagent/crdtstore/record/wire"
 )
 
 // DigestTerm is what one visible entry adds to the view digest.
 func DigestTerm(path string, v record.Version, entry record.ID) [32]byte {
-	b := make([]byte, 0, 2+len(path)+record.VersionSize+len(entry))
+	b := make([]byte, 0, wire.OnStack)
 	b = be.AppendUint16(b, uint16(len(path)))
 	b = append(b, path...)
 	b = v.Append(b)

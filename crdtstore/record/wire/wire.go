@@ -32,6 +32,9 @@ const (
 
 var be = binary.BigEndian
 
+// OnStack is the capacity of buffers that are only hashed. It is a constant so that they need no allocation, unless a path is long.
+const OnStack = 256
+
 // PeerPrefix begins the libp2p peer ID of every Ed25519 key: identity multihash, its length, and as protobuf the type of
 // the key and its length. What follows is the key.
 const PeerPrefix = "\x00\x24\x08\x01\x12\x20"
@@ -61,7 +64,7 @@ func Tag(network [32]byte, prefix string) [16]byte { return tagOf(tagged(network
 
 // tagged returns what the tag of a path is a hash of. Its prefixes have the same beginning.
 func tagged(network [32]byte, path string) []byte {
-	b := append(make([]byte, 0, 50+len(path)), "syncagent path v1\n"...)
+	b := append(make([]byte, 0, OnStack), "syncagent path v1\n"...)
 	return append(append(b, network[:]...), path...)
 }
 
@@ -116,7 +119,7 @@ func (e *Entry) AppendStub(b []byte) []byte {
 
 // ID names the entry by its content.
 func (e *Entry) ID() [32]byte {
-	return sha256.Sum256(e.AppendStub(append(make([]byte, 0, 100+len(e.Path)), entryContext...)))
+	return sha256.Sum256(e.AppendStub(append(make([]byte, 0, OnStack), entryContext...)))
 }
 
 const entryContext = "syncagent entry v1\n"
