@@ -20,6 +20,7 @@ type Client struct {
 	Mirrors apiv1connect.MirrorsClient
 	Fleet   apiv1connect.FleetClient
 	Storage apiv1connect.StorageClient
+	Work    apiv1connect.WorkClient
 	Writes  apiv1connect.WritesClient
 
 	queue  *queue
@@ -70,6 +71,7 @@ func DialTargets(targets ...Target) (*Client, error) {
 		Mirrors: apiv1connect.NewMirrorsClient(h, anyAgent, options...),
 		Fleet:   apiv1connect.NewFleetClient(h, anyAgent, options...),
 		Storage: apiv1connect.NewStorageClient(h, anyAgent, options...),
+		Work:    apiv1connect.NewWorkClient(h, anyAgent, options...),
 		Writes:  apiv1connect.NewWritesClient(h, anyAgent, options...),
 		queue:   &queue{},
 		http:    h,

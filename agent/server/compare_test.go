@@ -101,7 +101,7 @@ func TestProgress(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect := func(peer, want string) {
-		r, err := s.client.Storage.Progress(t.Context(), connect.NewRequest(&apiv1.ProgressRequest{PeerId: peer}))
+		r, err := s.client.Work.Progress(t.Context(), connect.NewRequest(&apiv1.ProgressRequest{PeerId: peer}))
 		if err != nil {
 			t.Error(err)
 			return

@@ -112,7 +112,7 @@ var expected = map[string]struct{ in, sent string }{
 	"/syncagent.v1.Mirrors/ResetMirror":  {"control owner", `{}`},
 	"/syncagent.v1.Mirrors/ReportMirror": {"control owner", `{}`},
 	"/syncagent.v1.Storage/Compact":      {"control owner", `{}`},
-	"/syncagent.v1.Storage/Progress":     {anyCaller, `{}`},
+	"/syncagent.v1.Work/Progress":        {anyCaller, `{}`},
 	"/syncagent.v1.Agent/Backup":         {"auditor owner", `{}`},
 	"/syncagent.v1.Agent/Compare":        {"auditor owner", `{}`},
 

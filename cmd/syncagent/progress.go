@@ -44,7 +44,7 @@ func (c *cli) agentProgress(ctx context.Context, doing, peerID string) (end func
 	var polls sync.WaitGroup
 	polls.Go(func() {
 		bar.follow(ctx, func() (*apiv1.ProgressResponse, error) {
-			return ask(ctx, c, agent.Storage.Progress, &apiv1.ProgressRequest{PeerId: peerID})
+			return ask(ctx, c, agent.Work.Progress, &apiv1.ProgressRequest{PeerId: peerID})
 		})
 	})
 	return func() {

@@ -7992,9 +7992,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\vResetMirror\x12 .syncagent.v1.ResetMirrorRequest\x1a!.syncagent.v1.ResetMirrorResponse\"\x06\xa2\xbb\x18\x02\b\x03\x12_\n" +
 	"\fReportMirror\x12!.syncagent.v1.ReportMirrorRequest\x1a\".syncagent.v1.ReportMirrorResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x012O\n" +
 	"\x06Writes\x12E\n" +
-	"\x04Many\x12\x19.syncagent.v1.ManyRequest\x1a\x1a.syncagent.v1.ManyResponse\"\x06\xa2\xbb\x18\x02\b\x012\xae\x01\n" +
+	"\x04Many\x12\x19.syncagent.v1.ManyRequest\x1a\x1a.syncagent.v1.ManyResponse\"\x06\xa2\xbb\x18\x02\b\x012Y\n" +
 	"\aStorage\x12N\n" +
-	"\aCompact\x12\x1c.syncagent.v1.CompactRequest\x1a\x1d.syncagent.v1.CompactResponse\"\x06\xa2\xbb\x18\x02\b\x03\x12S\n" +
+	"\aCompact\x12\x1c.syncagent.v1.CompactRequest\x1a\x1d.syncagent.v1.CompactResponse\"\x06\xa2\xbb\x18\x02\b\x032[\n" +
+	"\x04Work\x12S\n" +
 	"\bProgress\x12\x1d.syncagent.v1.ProgressRequest\x1a\x1e.syncagent.v1.ProgressResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x012\xa5\x01\n" +
 	"\x05Fleet\x12J\n" +
 	"\x05Hosts\x12\x1a.syncagent.v1.HostsRequest\x1a\x1b.syncagent.v1.HostsResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x01\x12P\n" +
@@ -8246,7 +8247,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	97,  // 105: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
 	13,  // 106: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
 	42,  // 107: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	44,  // 108: syncagent.v1.Storage.Progress:input_type -> syncagent.v1.ProgressRequest
+	44,  // 108: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
 	93,  // 109: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
 	105, // 110: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
 	71,  // 111: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
@@ -8285,7 +8286,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	100, // 144: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
 	14,  // 145: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
 	43,  // 146: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	45,  // 147: syncagent.v1.Storage.Progress:output_type -> syncagent.v1.ProgressResponse
+	45,  // 147: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
 	94,  // 148: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
 	106, // 149: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
 	72,  // 150: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
@@ -8328,7 +8329,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			NumEnums:      6,
 			NumMessages:   105,
 			NumExtensions: 1,
-			NumServices:   7,
+			NumServices:   8,
 		},
 		GoTypes:           file_agent_api_v1_syncagent_proto_goTypes,
 		DependencyIndexes: file_agent_api_v1_syncagent_proto_depIdxs,

@@ -36,6 +36,8 @@ const (
 	WritesName = "syncagent.v1.Writes"
 	// StorageName is the fully-qualified name of the Storage service.
 	StorageName = "syncagent.v1.Storage"
+	// WorkName is the fully-qualified name of the Work service.
+	WorkName = "syncagent.v1.Work"
 	// FleetName is the fully-qualified name of the Fleet service.
 	FleetName = "syncagent.v1.Fleet"
 	// PolicyName is the fully-qualified name of the Policy service.
@@ -112,8 +114,8 @@ const (
 	WritesManyProcedure = "/syncagent.v1.Writes/Many"
 	// StorageCompactProcedure is the fully-qualified name of the Storage's Compact RPC.
 	StorageCompactProcedure = "/syncagent.v1.Storage/Compact"
-	// StorageProgressProcedure is the fully-qualified name of the Storage's Progress RPC.
-	StorageProgressProcedure = "/syncagent.v1.Storage/Progress"
+	// WorkProgressProcedure is the fully-qualified name of the Work's Progress RPC.
+	WorkProgressProcedure = "/syncagent.v1.Work/Progress"
 	// FleetHostsProcedure is the fully-qualified name of the Fleet's Hosts RPC.
 	FleetHostsProcedure = "/syncagent.v1.Fleet/Hosts"
 	// FleetWaitingProcedure is the fully-qualified name of the Fleet's Waiting RPC.
@@ -1166,8 +1168,6 @@ func (UnimplementedWritesHandler) Many(context.Context, *connect.Request[v1.Many
 type StorageClient interface {
 	// Compact has this agent replace its history now instead of when it weighs too much, and drop what others have replaced.
 	Compact(context.Context, *connect.Request[v1.CompactRequest]) (*connect.Response[v1.CompactResponse], error)
-	// Progress says how far a Compact or a Compare is that runs now. Call it while you wait for their answer.
-	Progress(context.Context, *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error)
 }
 
 // NewStorageClient constructs a client for the syncagent.v1.Storage service. By default, it uses
@@ -1187,19 +1187,12 @@ func NewStorageClient(httpClient connect.HTTPClient, baseURL string, opts ...con
 			connect.WithSchema(storageMethods.ByName("Compact")),
 			connect.WithClientOptions(opts...),
 		),
-		progress: connect.NewClient[v1.ProgressRequest, v1.ProgressResponse](
-			httpClient,
-			baseURL+StorageProgressProcedure,
-			connect.WithSchema(storageMethods.ByName("Progress")),
-			connect.WithClientOptions(opts...),
-		),
 	}
 }
 
 // storageClient implements StorageClient.
 type storageClient struct {
-	compact  *connect.Client[v1.CompactRequest, v1.CompactResponse]
-	progress *connect.Client[v1.ProgressRequest, v1.ProgressResponse]
+	compact *connect.Client[v1.CompactRequest, v1.CompactResponse]
 }
 
 // Compact calls syncagent.v1.Storage.Compact.
@@ -1207,17 +1200,10 @@ func (c *storageClient) Compact(ctx context.Context, req *connect.Request[v1.Com
 	return c.compact.CallUnary(ctx, req)
 }
 
-// Progress calls syncagent.v1.Storage.Progress.
-func (c *storageClient) Progress(ctx context.Context, req *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error) {
-	return c.progress.CallUnary(ctx, req)
-}
-
 // StorageHandler is an implementation of the syncagent.v1.Storage service.
 type StorageHandler interface {
 	// Compact has this agent replace its history now instead of when it weighs too much, and drop what others have replaced.
 	Compact(context.Context, *connect.Request[v1.CompactRequest]) (*connect.Response[v1.CompactResponse], error)
-	// Progress says how far a Compact or a Compare is that runs now. Call it while you wait for their answer.
-	Progress(context.Context, *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error)
 }
 
 // NewStorageHandler builds an HTTP handler from the service implementation. It returns the path on
@@ -1233,18 +1219,10 @@ func NewStorageHandler(svc StorageHandler, opts ...connect.HandlerOption) (strin
 		connect.WithSchema(storageMethods.ByName("Compact")),
 		connect.WithHandlerOptions(opts...),
 	)
-	storageProgressHandler := connect.NewUnaryHandler(
-		StorageProgressProcedure,
-		svc.Progress,
-		connect.WithSchema(storageMethods.ByName("Progress")),
-		connect.WithHandlerOptions(opts...),
-	)
 	return "/syncagent.v1.Storage/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case StorageCompactProcedure:
 			storageCompactHandler.ServeHTTP(w, r)
-		case StorageProgressProcedure:
-			storageProgressHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -1258,8 +1236,76 @@ func (UnimplementedStorageHandler) Compact(context.Context, *connect.Request[v1.
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Storage.Compact is not implemented"))
 }
 
-func (UnimplementedStorageHandler) Progress(context.Context, *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Storage.Progress is not implemented"))
+// WorkClient is a client for the syncagent.v1.Work service.
+type WorkClient interface {
+	// Progress says how far a Compact or a Compare is that runs now. Call it while you wait for their answer.
+	Progress(context.Context, *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error)
+}
+
+// NewWorkClient constructs a client for the syncagent.v1.Work service. By default, it uses the
+// Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
+// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
+// connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewWorkClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) WorkClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	workMethods := v1.File_agent_api_v1_syncagent_proto.Services().ByName("Work").Methods()
+	return &workClient{
+		progress: connect.NewClient[v1.ProgressRequest, v1.ProgressResponse](
+			httpClient,
+			baseURL+WorkProgressProcedure,
+			connect.WithSchema(workMethods.ByName("Progress")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// workClient implements WorkClient.
+type workClient struct {
+	progress *connect.Client[v1.ProgressRequest, v1.ProgressResponse]
+}
+
+// Progress calls syncagent.v1.Work.Progress.
+func (c *workClient) Progress(ctx context.Context, req *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error) {
+	return c.progress.CallUnary(ctx, req)
+}
+
+// WorkHandler is an implementation of the syncagent.v1.Work service.
+type WorkHandler interface {
+	// Progress says how far a Compact or a Compare is that runs now. Call it while you wait for their answer.
+	Progress(context.Context, *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error)
+}
+
+// NewWorkHandler builds an HTTP handler from the service implementation. It returns the path on
+// which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewWorkHandler(svc WorkHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	workMethods := v1.File_agent_api_v1_syncagent_proto.Services().ByName("Work").Methods()
+	workProgressHandler := connect.NewUnaryHandler(
+		WorkProgressProcedure,
+		svc.Progress,
+		connect.WithSchema(workMethods.ByName("Progress")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/syncagent.v1.Work/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case WorkProgressProcedure:
+			workProgressHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedWorkHandler returns CodeUnimplemented from all methods.
+type UnimplementedWorkHandler struct{}
+
+func (UnimplementedWorkHandler) Progress(context.Context, *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Work.Progress is not implemented"))
 }
 
 // FleetClient is a client for the syncagent.v1.Fleet service.
