@@ -399,7 +399,7 @@ func (nd *node) fetchChunks(from *node) (n int) {
 	}
 }
 
-// chunksMaintained waits until the turns have taken what follows from chunks that came or were lost, and unused files are gone.
+// chunksMaintained waits until the apply loop has handled new and lost chunks, and then removes unused files.
 func (nd *node) chunksMaintained() {
 	nd.t.Helper()
 	for again := true; again; again = nd.loop.Wants.AnyAgain() {

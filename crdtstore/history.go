@@ -41,7 +41,7 @@ func (s *Store) Compact(ctx context.Context) (dropped int64, err error) {
 // CompactProgress says how far a measurement or a compaction is.
 type CompactProgress = compact.Progress
 
-// Compacting returns how far the measurement or compaction is that runs now, whoever began it.
+// Compacting returns the progress of the running measurement or compaction.
 func (s *Store) Compacting() CompactProgress { return s.compactor.Progress() }
 
 // History returns what was found last.

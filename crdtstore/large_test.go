@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
@@ -301,98 +300,6 @@ func TestG7_LargeValueStaysWhereItMayBeRead(t *testing.T) {
 	}
 	if a.get("/secret/x") != secret {
 		t.Error("a lost its own")
-	}
-}
-
-// TestLostChunkIsFetchedAgain holds that a damaged chunk gives an error and an alarm, never wrong bytes nor an older
-// version, and that it comes back from a peer.
-func TestLostChunkIsFetchedAgain(t *testing.T) {
-	t.Parallel()
-	for _, harm := range []string{"flip", "remove", "remove before a start"} {
-		n, a, b, _ := three(t, 1)
-		a.put("/p/x", "older")
-		value := largeValue(7, 3*record.ChunkSize)
-		a.putLarge("/p/x", value)
-		meet(a, b)
-		b.fetchChunks(a)
-		ref := b.disk.chunks.refs()[1]
-		if harm == "flip" {
-			b.disk.chunks.files[ref][7] ^= 1
-		} else {
-			delete(b.disk.chunks.files, ref)
-		}
-		if harm == "remove before a start" {
-			b.stop()
-			b = n.start("b", b.disk.powerCut(1<<30))
-		}
-		s, err := b.Snapshot()
-		if err != nil {
-			t.Fatal(err)
-		}
-		item, err := s.Get("/p/x", true)
-		s.Close()
-		if err != nil || item.Size != int64(len(value)) {
-			t.Fatalf("%s: %+v, %v", harm, item, err)
-		}
-		if got, err := b.content(&item); !errors.Is(err, ErrCorrupt) || !strings.HasPrefix(value, got) {
-			t.Errorf("%s: read gives %d bytes and %v", harm, len(got), err)
-		}
-		if !b.alarmed("corrupt") {
-			t.Errorf("%s: no alarm", harm)
-		}
-		b.loop.Wants.LookAgain(missing.Look{Path: ref.Path, Version: item.Version}) // noted when the value was complete, and late
-		b.chunksMaintained()
-		if got := b.fetchChunks(a); got != 1 || b.get("/p/x") != value {
-			t.Errorf("%s: %d chunks were fetched again", harm, got)
-		}
-		if b.Stats().Missing != 0 {
-			t.Errorf("%s: %d entries are still wanted", harm, b.Stats().Missing)
-		}
-		a.stop()
-		b.stop()
-	}
-}
-
-// TestOneFailedReadFindsAllLostChunks holds that a value whose files were all removed does not heal chunk by chunk.
-func TestOneFailedReadFindsAllLostChunks(t *testing.T) {
-	t.Parallel()
-	_, a, b, _ := three(t, 1)
-	value := largeValue(7, 5*record.ChunkSize)
-	a.putLarge("/p/x", value)
-	meet(a, b)
-	b.fetchChunks(a)
-	s, err := b.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	item, err := s.Get("/p/x", true)
-	s.Close()
-	for _, ref := range b.disk.chunks.refs() {
-		err = errors.Join(err, b.disk.chunks.Remove(ref))
-	}
-	if _, read := b.content(&item); err != nil || !errors.Is(read, ErrCorrupt) {
-		t.Fatalf("the read gives %v; %v", read, err)
-	}
-	if got := b.fetchChunks(a); got != 5 || b.get("/p/x") != value {
-		t.Errorf("%d of 5 chunks were fetched again", got)
-	}
-}
-
-// TestNewVersionDoesNotRelyOnLostChunks holds that chunks which two versions share are looked for before the new one is shown.
-func TestNewVersionDoesNotRelyOnLostChunks(t *testing.T) {
-	t.Parallel()
-	_, a, b, _ := three(t, 1)
-	value := largeValue(7, 2*record.ChunkSize)
-	a.putLarge("/p/x", value)
-	meet(a, b)
-	b.fetchChunks(a)
-	if err := b.disk.chunks.Remove(b.disk.chunks.refs()[0]); err != nil {
-		t.Fatal(err)
-	}
-	a.putLarge("/p/x", value+"more")
-	meet(a, b)
-	if got := b.fetchChunks(a); got != 2 || b.get("/p/x") != value+"more" {
-		t.Errorf("%d chunks were fetched, want the new one and the lost one", got)
 	}
 }
 

@@ -53,7 +53,7 @@ type notTakenError string
 
 func (e notTakenError) Error() string { return string(e) }
 
-// meetStranger says and takes what follows once a stranger has proved its key.
+// meetStranger runs the exchange with a stranger that has proved its key.
 type meetStranger func(context.Context, sec.SecureConn) error
 
 // handshake is the side of the member, which is dialled.

@@ -254,7 +254,7 @@ func (s *Store) Sweep(sync func() error, views func() (closed func() bool)) erro
 	return err
 }
 
-// KeepUnpinned leaves the files that nobody pins at present: no Sweep removes them, unless they are pinned and unpinned again.
+// KeepUnpinned cancels the removal of all files that were unpinned so far.
 func (s *Store) KeepUnpinned() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -2263,8 +2263,8 @@ type ListRequest struct {
 	// Only these paths, at most 1024, all of them below the prefix. What is not shown or cannot be read is left out: Get says why.
 	// Without the others, except values.
 	Paths []string `protobuf:"bytes,8,rep,name=paths,proto3" json:"paths,omitempty"`
-	// Instead, what was deleted, as it was before: dropped where this agent no longer holds the content. What has expired is left out.
-	// Without the others, except values.
+	// List deleted paths instead, each with its last value. If this agent no longer holds that value, the entry is marked as dropped.
+	// Expired values are left out. Of the other options, only values can be combined with this one.
 	BeforeDelete  bool `protobuf:"varint,9,opt,name=before_delete,json=beforeDelete,proto3" json:"before_delete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

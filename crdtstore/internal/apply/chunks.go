@@ -9,10 +9,10 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// This file is the part that turns have in large values: slots pin their chunks, and are judged by whether these are here. Turns
-// neither read nor write chunks; package chunks knows which are here.
+// This file handles large values in a turn. A slot pins its chunks, and is held once they are all here. Turns neither read nor
+// write chunks; they ask package chunks.
 
-// lostAfter is for how many milliseconds other agents may take to send a lost chunk before the value counts as lost.
+// lostAfter is how long a value may lack a chunk before the alarm value-lost is raised, in milliseconds.
 const lostAfter = 5 * 60_000
 
 // hold gives a slot its entry. The chunks are pinned before anybody looks for them, so that none is removed or comes in vain.
@@ -28,7 +28,7 @@ func (t *Turn) release(s *view.Slot) {
 	s.Unchunk()
 }
 
-// checkChunks finds out whether all chunks of a slot are here. From then on it is held.
+// checkChunks sets Partial if a chunk of the slot is not here, and clears Lacking once all are.
 func (t *Turn) checkChunks(s *view.Slot) {
 	s.Partial = s.Chunked && !t.loop.Chunks.Has(s.PathKey(), s.Chunks...)
 	if s.Lacking && !s.Partial {

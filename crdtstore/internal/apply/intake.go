@@ -50,8 +50,8 @@ func (t *Turn) due() error {
 	})
 }
 
-// takeAgain marks some of the paths that the list of what is missing wants judged again. They do not count for the size of the
-// turn: a write that was postponed for its size must find the turn empty.
+// takeAgain marks the next paths that were queued by LookAgain. They do not add to the size of the turn: a write that was postponed
+// for its size must find the turn empty.
 func (t *Turn) takeAgain() error {
 	for size := 0; size < turnBytes/2; {
 		at, ok := t.loop.Wants.NextAgain()

@@ -14,9 +14,8 @@ func (c *Compactor) rules() *view.Rules {
 	return &view.Rules{Now: c.loop.Clock.Milli(), Allowed: func(sl *view.Slot) bool { return policy.Allowed(sl.Author, sl.Tags, sl.Version) }}
 }
 
-// eachOwn calls fn for each block of own chains, with its writes that are still needed and with the others, but without marks. After a
-// renewal that was cut off, two chains have a write: only the first copy is needed. eachOwn calls alive for every row that it reads, and
-// ends with its error.
+// eachOwn calls fn for each block of the given chains, with its needed writes and its other writes. It skips marks. An interrupted
+// renewal leaves a write in two chains; only the first copy counts as needed. eachOwn calls alive for every row, and stops if that fails.
 func (c *Compactor) eachOwn(chains []span, r *view.Rules, alive func() error, fn func(needed, others []*record.Write) error) error {
 	v := c.loop.DB.View()
 	defer v.Close()

@@ -1,12 +1,12 @@
 package compact
 
-// Progress says how far a measurement or a compaction is with its present step. It is zero while none runs.
+// Progress describes the present step of a measurement or compaction. It is zero while none runs.
 type Progress struct {
 	Doing, Unit string // for people, such as "dropping" and "blocks"
 	Done, Total int64  // a total of 0 is unknown
 }
 
-// Progress returns how far the measurement or compaction is that runs now.
+// Progress returns the progress of the running measurement or compaction.
 func (c *Compactor) Progress() Progress {
 	c.counting.Lock()
 	defer c.counting.Unlock()

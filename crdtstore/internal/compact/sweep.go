@@ -102,8 +102,8 @@ func (c *Compactor) sweepWindow(do Run, v disk.View, w window) (freed int64, lef
 	return freed, left, err
 }
 
-// flagElsewhere flags the writes of an origin's window that blocks hold which are not replaced. Only writes that clients signed stand in
-// chains of several origins; relayed says whether the window may have any.
+// flagElsewhere flags the writes of a window that also stand in a block which is not replaced. Only writes that clients signed can stand
+// in chains of other origins; relayed says whether the window may have any.
 func (c *Compactor) flagElsewhere(v disk.View, w *window, origin record.PublicKey, relayed bool) error {
 	var others []span
 	d := c.loop.Chains.Load()

@@ -47,7 +47,7 @@ func Reader(files *chunks.Store, v disk.View) view.Reader {
 	}
 }
 
-// LoadSlot reads a slot and what its entry says. It returns nil if the slot is not held.
+// LoadSlot reads a slot and parses its entry. It returns nil if there is no such slot.
 func LoadSlot(files *chunks.Store, v disk.View, key record.Tag, version record.Version) (*view.Slot, error) {
 	sl, err := schema.ReadSlot(v, key, version)
 	if err != nil || sl == nil {

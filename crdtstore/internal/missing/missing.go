@@ -1,8 +1,8 @@
-// Package missing knows what this agent may read and does not have. There is one kind of that: a slot whose value is not all here,
-// whether its entry or a chunk has not come yet, or a chunk was lost (List). The write of such a slot may have to wait (Writes).
+// Package missing tracks the values that this agent may read but does not have. List holds their slots: the entry or a chunk has
+// not arrived, or a chunk was lost. Writes holds the writes that wait for such a slot.
 //
-// What is missing follows from slots, chunk files and policy, so the List has no rows: a start finds it again. The store tells it
-// about every change, and asks it what to ask a member for.
+// The List is not stored. Each start rebuilds it from the slots, the chunk files and the policy. The store then reports every change
+// to it, and gets from it the requests to send to members.
 //
 // All methods of List are safe for concurrent use. They hold its lock, for which the apply loop waits: so each looks at a
 // bounded number of slots. One goroutine uses Writes.

@@ -47,7 +47,7 @@ func (r *Rules) Holds(s *Slot) bool {
 	return s.Holds() || s.Lacking && (s.Over(r.Now) || fault.Planted("show-lacking"))
 }
 
-// Shows reports whether a path shows a slot, unless it shows a higher one.
+// Shows reports whether a slot can be shown. A path shows the highest such slot.
 func (r *Rules) Shows(s *Slot) bool {
 	return r.Holds(s) && r.Reads(s) && r.Allowed(s) && r.Due(s.Version) && r.Ready(s.Version.Write)
 }

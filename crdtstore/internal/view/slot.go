@@ -155,7 +155,7 @@ func Decode(path record.Tag, v record.Version, value []byte) (*Slot, error) {
 	return s, nil
 }
 
-// Reader returns the bytes of a slot's entry that does not lie in its row, unchecked.
+// Reader returns the bytes of a slot's entry, unchecked. It is called only if the slot has no Data.
 type Reader func(*Slot) ([]byte, error)
 
 // Content is what is held for a slot: its entry, or the stub of it.

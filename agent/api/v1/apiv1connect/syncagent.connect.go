@@ -1238,7 +1238,7 @@ func (UnimplementedStorageHandler) Compact(context.Context, *connect.Request[v1.
 
 // WorkClient is a client for the syncagent.v1.Work service.
 type WorkClient interface {
-	// Progress says how far a Compact or a Compare is that runs now. Call it while you wait for their answer.
+	// Progress reports the progress of a running Compact or Compare. Call it while you wait for their answer.
 	Progress(context.Context, *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error)
 }
 
@@ -1274,7 +1274,7 @@ func (c *workClient) Progress(ctx context.Context, req *connect.Request[v1.Progr
 
 // WorkHandler is an implementation of the syncagent.v1.Work service.
 type WorkHandler interface {
-	// Progress says how far a Compact or a Compare is that runs now. Call it while you wait for their answer.
+	// Progress reports the progress of a running Compact or Compare. Call it while you wait for their answer.
 	Progress(context.Context, *connect.Request[v1.ProgressRequest]) (*connect.Response[v1.ProgressResponse], error)
 }
 
