@@ -25,6 +25,7 @@ func (t *Turn) conclude(ended ended) error {
 	l.reported.Store(l.counters.Feed)
 	l.Chains.Update(t.changes)
 	l.stats.Store(l.newStats())
+	l.alarmLost(t.now - lostAfter)
 	fault.Point("turn.before-acknowledge")
 	if !fault.Planted("acknowledge-first") {
 		t.acknowledge()
@@ -43,7 +44,6 @@ func (t *Turn) conclude(ended ended) error {
 		l.Callbacks.OnCommit(t.out)
 		fault.Point("turn.after-publish")
 	}
-	l.alarmLost(t.now - lostAfter)
 	if len(t.feed) > 0 {
 		l.subscribers.notify()
 	}
