@@ -172,9 +172,9 @@ func (c *cli) networkForOrder(ctx context.Context, paths *spool) (network record
 	return network, err == nil
 }
 
-// inOrderOfStore calls fn for paths in the order in which the agents of a network store them, which is that of their keys. Then an agent
-// reads each block of its disk once. Keys are hashes, so equal ranges of them have about as many paths: each pass over the spool sorts one
-// range of about perPass paths.
+// inOrderOfStore calls fn for paths in the order in which the agents of a network read them: by their keys, from the highest down. Then an
+// agent steps from each path to the next, and reads each block of its disk once. Keys are hashes, so equal ranges of them have about as many
+// paths: each pass over the spool sorts one range of about perPass paths.
 func inOrderOfStore(network record.NetworkID, paths *spool, perPass int, fn func(path string) error) error {
 	type keyed struct {
 		key  record.Tag
@@ -186,7 +186,7 @@ func inOrderOfStore(network record.NetworkID, paths *spool, perPass int, fn func
 		sorted = sorted[:0]
 		err := paths.each(func(path string) error {
 			key := network.PathKey(path)
-			if uint64(binary.BigEndian.Uint32(key[:]))*passes>>32 == pass {
+			if uint64(binary.BigEndian.Uint32(key[:]))*passes>>32 == passes-1-pass {
 				sorted = append(sorted, keyed{key, path})
 			}
 			return nil
@@ -194,7 +194,7 @@ func inOrderOfStore(network record.NetworkID, paths *spool, perPass int, fn func
 		if err != nil {
 			return err
 		}
-		slices.SortFunc(sorted, func(a, b keyed) int { return bytes.Compare(a.key[:], b.key[:]) })
+		slices.SortFunc(sorted, func(a, b keyed) int { return bytes.Compare(b.key[:], a.key[:]) })
 		for _, one := range sorted {
 			if err := fn(one.path); err != nil {
 				return err

@@ -33,7 +33,7 @@ func TestManyPathsAreDeletedInTheOrderOfTheStore(t *testing.T) {
 	}
 	if !slices.IsSortedFunc(paths, func(a, b string) int {
 		x, y := network.PathKey(a), network.PathKey(b)
-		return bytes.Compare(x[:], y[:])
+		return bytes.Compare(y[:], x[:])
 	}) {
 		t.Error("the agent would read each block of its disk many times")
 	}

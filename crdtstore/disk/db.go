@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +17,6 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/table"
-	"github.com/dgraph-io/badger/v4/y"
 )
 
 // DB is ordered rows in a directory. All methods are safe for concurrent use.
@@ -241,95 +239,6 @@ func (db *DB) Reclaim(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// dbView keeps the iterators it made: to make one costs more than a seek.
-type dbView struct {
-	db       *DB
-	at       uint64
-	txn      *badger.Txn
-	up, down []*badger.Iterator // idle ones
-}
-
-func (v *dbView) iterator(down bool) *badger.Iterator {
-	idle := &v.up
-	if down {
-		idle = &v.down
-	}
-	if n := len(*idle); n > 0 {
-		it := (*idle)[n-1]
-		*idle = (*idle)[:n-1]
-		return it
-	}
-	o := badger.DefaultIteratorOptions
-	o.PrefetchValues = false // values lie beside their keys
-	o.Reverse = down
-	return v.txn.NewIterator(o)
-}
-
-func (v *dbView) idle(it *badger.Iterator, down bool) {
-	if down {
-		v.down = append(v.down, it)
-	} else {
-		v.up = append(v.up, it)
-	}
-}
-
-func (v *dbView) Get(key []byte) ([]byte, bool, error) {
-	item, err := v.txn.Get(key)
-	if errors.Is(err, badger.ErrKeyNotFound) {
-		return nil, false, nil
-	}
-	if err != nil {
-		return nil, false, readError(err)
-	}
-	value, err := item.ValueCopy(nil)
-	if err != nil {
-		return nil, false, readError(err)
-	}
-	return value, true, nil
-}
-
-func readError(err error) error {
-	if errors.Is(err, y.ErrChecksumMismatch) {
-		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
-	}
-	return fmt.Errorf("read store: %w", err)
-}
-
-func (v *dbView) Scan(prefix, start []byte, down bool, fn func(key, value []byte) (bool, error)) error {
-	it := v.iterator(down)
-	defer v.idle(it, down)
-	switch {
-	case start == nil && down:
-		start = append(bytes.Clone(prefix), bytes.Repeat([]byte{0xff}, 128)...)
-	case start == nil:
-		start = prefix
-	}
-	for it.Seek(start); it.ValidForPrefix(prefix); it.Next() {
-		item, more := it.Item(), false
-		err := item.Value(func(value []byte) (err error) {
-			more, err = fn(item.Key(), value)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		if !more {
-			return nil
-		}
-	}
-	return nil
-}
-
-func (v *dbView) Close() {
-	for _, it := range append(v.up, v.down...) {
-		it.Close()
-	}
-	v.txn.Discard()
-	if needed, risen := v.db.times.leave(v.at); risen {
-		v.db.badger.SetDiscardTs(needed)
 	}
 }
 
