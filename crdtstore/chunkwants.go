@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/chunks"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/record"
 )
@@ -66,7 +65,7 @@ func (s *Store) ServeChunk(reader record.PublicKey, w record.ChunkWant) record.A
 	if err != nil || sl == nil || !slices.Contains(sl.Chunks, w.Chunk) {
 		return record.Answer{}
 	}
-	if !s.Policy().MayRead(reader, s.network.Tags(sl.Path)) && !fault.Planted("serve-anybody") {
+	if !s.Policy().MayRead(reader, s.network.Tags(sl.Path)) {
 		return record.Answer{Status: record.Denied}
 	}
 	ref := chunks.Ref{Path: w.PathKey, ID: w.Chunk}

@@ -18,7 +18,7 @@ import (
 // failpoints returns the named steps of this package.
 func failpoints(t *testing.T) []string {
 	t.Helper()
-	points, _, err := fault.Find(".")
+	points, err := fault.Find(".")
 	if err != nil || len(points) == 0 {
 		t.Fatalf("no failpoints: %v", err)
 	}

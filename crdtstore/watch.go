@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
@@ -195,7 +194,7 @@ func (w *watch) next(ctx context.Context) (bool, error) {
 // read returns the events of the next row that has any. lost means that the row of the cursor is gone, or was written
 // by another run than the cursor says.
 func (w *watch) read(n *Snapshot) (events []Event, more, lost bool, err error) {
-	if w.number > n.counters.Feed || n.runOf(w.number) != w.run && !fault.Planted("trust-cursor") {
+	if w.number > n.counters.Feed || n.runOf(w.number) != w.run {
 		return nil, false, true, nil
 	}
 	for w.number < n.reported && len(events) == 0 {

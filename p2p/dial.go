@@ -19,7 +19,6 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/quic-go/quic-go"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 )
 
@@ -245,9 +244,6 @@ func (n *Node) noteDial(d *dialer, r dialResult) {
 		st.fails = 0
 	}
 	st.last, st.next = now, now.Add(delay)
-	if fault.Planted("no-redial") {
-		st.next = now.Add(24 * time.Hour)
-	}
 	switch {
 	case r.self:
 		st.next = now.Add(selfRetry)

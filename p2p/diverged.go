@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 )
 
@@ -64,7 +63,7 @@ func (n *Node) divergence() string {
 	var found []string
 	for _, s := range n.members() {
 		s.mu.Lock()
-		blocks := s.sameRounds >= sameRounds && !fault.Planted("diverge-silently")
+		blocks := s.sameRounds >= sameRounds
 		view := s.viewDiverged
 		s.mu.Unlock()
 		switch {

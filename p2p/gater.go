@@ -13,7 +13,6 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 )
 
@@ -186,7 +185,7 @@ func (g *gater) InterceptAddrDial(peer.ID, ma.Multiaddr) bool { return true }
 func (g *gater) InterceptAccept(network.ConnMultiaddrs) bool { return g.admits() }
 
 func (g *gater) InterceptSecured(dir network.Direction, p peer.ID, addrs network.ConnMultiaddrs) bool {
-	if g.role(p) != stranger || fault.Planted("admit-strangers") {
+	if g.role(p) != stranger {
 		return true
 	}
 	if dir == network.DirInbound {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/p2p/limits"
 	"syncagent/sync/pause"
 )
@@ -86,7 +85,7 @@ func (n *Node) reconcile(ctx context.Context) {
 	var changed, removed []*session
 	n.mu.Lock()
 	for id, s := range n.sessions {
-		if n.gate.role(id) != s.role && !fault.Planted("keep-connections") {
+		if n.gate.role(id) != s.role {
 			delete(n.sessions, id) // a second connection may come up while we close the first
 			if n.beginRemoval(s) {
 				removed = append(removed, s)

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/limits"
 )
@@ -52,9 +51,6 @@ func (n *Node) noteDigest(s *session, payload []byte) (ask bool, err error) {
 	d, err := parseDigestNote(payload)
 	if err != nil {
 		return false, err
-	}
-	if fault.Planted("no-sync") {
-		return d.Ask, nil
 	}
 	lacksNothing := n.holdsAllOf(d.Digest)
 	serial := n.replica.Rights().Serial()

@@ -12,7 +12,6 @@ import (
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/limits"
 )
@@ -75,7 +74,7 @@ func (n *Node) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
 }
 
 func (n *Node) memberOnly(p peer.ID) error {
-	if n.gate.role(p) != member && !fault.Planted("anybody-on-topic") {
+	if n.gate.role(p) != member {
 		return errors.New("not a member")
 	}
 	return nil

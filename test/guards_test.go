@@ -1,7 +1,6 @@
 package test
 
 import (
-	"encoding/json"
 	"flag"
 	"os"
 	"os/exec"
@@ -41,9 +40,9 @@ var guards = []guard{
 		"TestG6_G10_AttacksByBlocks", "under_the_tags_of_another"},
 	{"entry has its ID", "crdtstore/record/parcel.go", `if f.id == id {`, `if true {`,
 		"TestG6_G10_AttacksByBlocks", "as_the_answer_to_a_want"},
-	{"rights of the author", "crdtstore/internal/apply/turn.go", `return fault.Planted("anybody-writes") || t.policy.Allowed(s.Author, s.Tags, s.Version)`,
+	{"rights of the author", "crdtstore/internal/apply/turn.go", `return t.policy.Allowed(s.Author, s.Tags, s.Version)`,
 		`return true`, "TestG6_G10_AttacksByBlocks|TestG6_AttacksByPolicies", ""},
-	{"time far ahead", "crdtstore/internal/view/resolve.go", `return v.HLC.Milli() <= r.Now+DueAhead.Milliseconds() ||`, `return true ||`,
+	{"time far ahead", "crdtstore/internal/view/resolve.go", `return v.HLC.Milli() <= r.Now+DueAhead.Milliseconds()`, `return true`,
 		"TestG6_G10_AttacksByBlocks", "time_far_ahead"},
 	// How hosts join by an invitation.
 	{"end of an invitation", "acl/invite.go", `s.At.Milli() <= invitations[s.By][0].Until.UnixMilli()`, `true`,
@@ -100,9 +99,9 @@ var guards = []guard{
 		"TestG6_AttacksByPolicies", "twelve_policies"},
 
 	// What is asked for.
-	{"right to an entry asked for", "crdtstore/serve.go", `case !p.MayRead(reader, s.network.Tags(c.Path)) && !fault.Planted("serve-anybody"):`, `case c.Entry == nil && fault.Planted(""):`,
+	{"right to an entry asked for", "crdtstore/serve.go", `case !p.MayRead(reader, s.network.Tags(c.Path)):`, `case c.Entry == nil && p == nil:`,
 		"TestG7_AttacksByAsking", "by_ID,_as_a_member"},
-	{"right to entries that go along", "crdtstore/serve.go", `if !policy().MayRead(reader, w.Slots[i].Tags) && !fault.Planted("serve-anybody") {`, `if false {`,
+	{"right to entries that go along", "crdtstore/serve.go", `if !policy().MayRead(reader, w.Slots[i].Tags) {`, `if false {`,
 		"TestG7_AttacksByAsking", "by_sync"},
 	{"no byte of what is not for us", "crdtstore/internal/apply/turn.go", `if !own && !t.policy.MayRead(t.loop.Self, s.Tags) {`, `if false {`,
 		"TestG7_BlindAgentHoldsNoByte", ""},
@@ -122,7 +121,7 @@ var guards = []guard{
 		"TestG6_AttacksByClients", "reserved_path"},
 
 	// Who connects.
-	{"strangers are closed", "p2p/gater.go", `if g.role(p) != stranger || fault.Planted("admit-strangers") {`, `if !fault.Planted("") {`, "TestStrangerIsRefused", ""},
+	{"strangers are closed", "p2p/gater.go", `if g.role(p) != stranger {`, `if true {`, "TestStrangerIsRefused", ""},
 	{"members only on streams", "p2p/stream.go", `if n.gate.role(s.id) < least {`, `if false {`,
 		"TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly", ""},
 	{"members' blocks only on the topic", "p2p/topic.go", `if !rights.Member(b.Origin) {`, `if !rights.Member(b.Origin) && false {`, "TestTopicCarriesBlocksOfMembersOnly", "a stranger's block came by the topic"},
@@ -130,7 +129,7 @@ var guards = []guard{
 		return err
 	}
 	defer s.Leave()`, ``, "TestPeerIsServedOneAtATime", "requests of one peer were answered at a time"},
-	{"members only on the topic", "p2p/topic.go", `if n.gate.role(p) != member && !fault.Planted("anybody-on-topic") {`, `if fault.Planted("") {`, "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly", "reached a peer that is no member"},
+	{"members only on the topic", "p2p/topic.go", `if n.gate.role(p) != member {`, `if false {`, "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly", "reached a peer that is no member"},
 	{"one network", "p2p/stream.go", `if h.Network != n.o.Network {`, `if false {`,
 		"TestOtherNetworkIsRefused", ""},
 	{"removed members hear no gossip", "p2p/publish.go", `			n.reconcile(ctx)`, ``, "TestRemovedMemberHearsNoGossip", "no member any more"},
@@ -140,7 +139,7 @@ var guards = []guard{
 `, ``, "TestG10_ComparisonThatIsNotRead", ""},
 	{"who sends nothing new is given up", "p2p/pull.go", `} else if uptime()-r.lastNew > limits.Fruitless {`, `} else if false {`,
 		"TestPeerThatSendsNothingNewIsGivenUp", ""},
-	{"removed members are closed", "p2p/policy.go", `if n.gate.role(id) != s.role && !fault.Planted("keep-connections") {`, `if n.gate.role(id) != s.role && fault.Planted("") {`,
+	{"removed members are closed", "p2p/policy.go", `if n.gate.role(id) != s.role {`, `if n.gate.role(id) != s.role && false {`,
 		"TestRemovedMemberThatDoesNotListen", ""},
 	{"removed members are told", "p2p/close.go", `if err := n.swapOn(ctx, s, f); err != nil {`, `if err := ctx.Err(); err != nil {`,
 		"TestMemberRemovedWhileConnected", "told"},
@@ -221,23 +220,7 @@ func TestGuards(t *testing.T) {
 
 // takeOut runs the attacks without the guard.
 func (g guard) takeOut(t *testing.T, code string, packages []string) {
-	dir := t.TempDir()
-	changed := filepath.Join(dir, "changed.go")
-	if err := os.WriteFile(changed, []byte(strings.Replace(code, g.has, g.without, 1)), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	file, err := filepath.Abs(filepath.Join("..", g.file))
-	if err != nil {
-		t.Fatal(err)
-	}
-	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {file: changed}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	list := filepath.Join(dir, "overlay.json")
-	if err := os.WriteFile(list, overlay, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	list := overlay(t, map[string]string{g.file: strings.Replace(code, g.has, g.without, 1)})
 	cmd := exec.Command("go", "test", "-vet=off", "-count=1", "-timeout=5m", "-overlay", list, "-run", "^("+g.attacks+")$")
 	cmd.Args = append(cmd.Args, packages...)
 	cmd.Dir = ".."

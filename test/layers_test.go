@@ -44,7 +44,7 @@ var below = map[string][]string{
 	"crdtstore":           {"crdtstore", "crdtstore/internal", "crdtstore/disk", "crdtstore/chunks", "acl", "crdtstore/record", "crdtstore/fault", "sync/pause"},
 	"crdtstore/internal":  {"crdtstore/internal", "crdtstore/disk", "crdtstore/chunks", "acl", "crdtstore/record", "crdtstore/fault", "sync/pause"},
 	"crdtstore/disk":      {"crdtstore/disk", "crdtstore/fault"},
-	"crdtstore/chunks":    {"crdtstore/disk", "crdtstore/record", "crdtstore/fault", "sync/pause"},
+	"crdtstore/chunks":    {"crdtstore/disk", "crdtstore/record", "sync/pause"},
 	"crdtstore/record":    {"crdtstore/record"},
 	"crdtstore/fault":     {},
 	"p2p":                 {"p2p", "p2p/limits", "crdtstore/record", "crdtstore/fault", "sync/pause"},

@@ -1,100 +1,123 @@
-//go:build faults
-
 package test
 
 import (
+	"encoding/json"
+	"flag"
+	"go/parser"
+	"go/token"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
-
-	"syncagent/crdtstore/fault"
 )
 
-// plantable names, for every fault that the simulation of the store does not look for, the test that has to find it.
-var plantable = []struct{ fault, dir, test string }{
-	{"acknowledge-first", "test/e2e", "TestG1_Kill9DuringPuts"},
-	{"admit-strangers", "p2p", "TestStrangerIsRefused"},
-	{"anybody-on-topic", "p2p", "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly"},
-	{"bell-lost", "crdtstore", "TestWatchTellsStateThenChanges"},
-	{"diverge-silently", "p2p", "TestDivergenceIsReported"},
-	{"drop-held", "crdtstore", "TestReplacedValueStaysAsLongAsItIsShown"},
-	{"forget-marks", "sync/mirror", "TestG9_TriggerMarkSurvivesAStopBetweenFileAndRun"},
-	{"keep-connections", "p2p", "TestRemovedMemberHearsNoGossip"},
-	{"mirror-wake-lost", "sync/mirror", "TestRunFollowsChanges"},
-	{"mode-not-set", "sync/mirror", "TestModes"},
-	{"no-redial", "p2p", "TestRedialAfterRestart"},
-	{"no-retry", "sync/trigger", "TestFailureIsRepeatedWithWhatCameMeanwhile"},
-	{"no-sync", "p2p", "TestConvergeBySync"},
-	{"rename-before-journal", "sync/mirror", "TestG8_G9_CrashAtEveryOperation"},
-	{"repeat-unsynced", "crdtstore", "TestG1_RepeatedRelayIsOnDisk"},
-	{"trust-root", "sync/mirror", "TestG8_RootSwappedWhileRunning"},
-}
+var plant = flag.Bool("plant", false, "plant every bug and require that its test finds it; minutes")
 
-// TestPlantedFaultsAreFound builds the tests of each package once with the seam for faults, and runs the named test
-// twice: it has to pass as it is, and to fail with the fault.
+// TestPlantedFaultsAreFound inserts all bugs into copies of the sources, each behind a switch. With -plant it builds the tests of each
+// package once from these, and runs the test of each bug twice: it has to pass as it is, and to fail with the bug.
 func TestPlantedFaultsAreFound(t *testing.T) {
+	sources := withBugs(t)
+	if !*plant {
+		return
+	}
+	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -overlay="+overlay(t, sources)) // also for tests that build the program
 	binaries, bin := map[string]string{}, t.TempDir()
 	passes := map[string]bool{}
-	for _, p := range plantable {
-		t.Run(p.fault, func(t *testing.T) {
-			if binaries[p.dir] == "" {
-				binaries[p.dir] = build(t, bin, p.dir)
+	for _, b := range bugs {
+		t.Run(b.name, func(t *testing.T) {
+			f := b.foundBy
+			if binaries[f.dir] == "" {
+				binaries[f.dir] = build(t, bin, f.dir)
 			}
-			if !passes[p.test] {
-				if out, ok := runPlanted(binaries[p.dir], p.dir, p.test, "", "3m"); !ok {
-					t.Fatalf("%s fails without a fault:\n%s", p.test, end(out))
+			if !passes[f.test] {
+				if out, ok := by(f.dir, f.test).run(binaries[f.dir], "", "3m"); !ok {
+					t.Fatalf("%s fails without a bug:\n%s", f.test, end(out))
 				}
-				passes[p.test] = true
+				passes[f.test] = true
 			}
-			out, ok := runPlanted(binaries[p.dir], p.dir, p.test, p.fault, "90s")
+			limit := "90s"
+			if f.flags != nil {
+				limit = "0" // the seeds are the limit
+			}
+			out, ok := f.run(binaries[f.dir], b.name, limit)
 			waits := strings.Contains(out, "panic: test timed out") // for what does not come any more: found, too
-			if ok || !waits && !strings.Contains(out, "--- FAIL: "+p.test) {
-				t.Errorf("%s does not find it:\n%s", p.test, end(out))
+			if ok || !waits && !strings.Contains(out, "--- FAIL: "+f.test) {
+				t.Errorf("%s does not find it:\n%s", f.test, end(out))
 			}
 		})
 	}
 }
 
+var packageClause = regexp.MustCompile(`(?m)^package \w+$`)
+
+// withBugs returns the files that the bugs change, with all changes.
+func withBugs(t *testing.T) (sources map[string]string) {
+	sources = map[string]string{}
+	for _, b := range bugs {
+		for _, e := range b.edits {
+			if sources[e.file] == "" {
+				code, err := os.ReadFile(filepath.Join("..", e.file))
+				if err != nil {
+					t.Fatal(err)
+				}
+				sources[e.file] = packageClause.ReplaceAllString(string(code), `$0; import bug "syncagent/crdtstore/fault"`)
+			}
+			if n := strings.Count(sources[e.file], e.has); n != 1 {
+				t.Errorf("%s: %s has this text %d times, want once: %s", b.name, e.file, n, e.has)
+			}
+			with := strings.NewReplacer("SAME", e.has, "BUG", "bug.Planted("+strconv.Quote(b.name)+")").Replace(e.with)
+			sources[e.file] = strings.Replace(sources[e.file], e.has, with, 1)
+			if _, err := parser.ParseFile(token.NewFileSet(), e.file, sources[e.file], 0); err != nil {
+				t.Fatalf("%s: %v", b.name, err)
+			}
+		}
+	}
+	return sources
+}
+
+// overlay returns a file for the flag -overlay of go, with which it compiles these sources in place of those in the repository.
+func overlay(t *testing.T, sources map[string]string) string {
+	dir, replace := t.TempDir(), map[string]string{}
+	for name, code := range sources {
+		file, err := filepath.Abs(filepath.Join("..", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		replace[file] = filepath.Join(dir, strings.ReplaceAll(name, "/", "-"))
+		if err := os.WriteFile(replace[file], []byte(code), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	text, err := json.Marshal(map[string]map[string]string{"Replace": replace})
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := filepath.Join(dir, "overlay.json")
+	if err := os.WriteFile(list, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return list
+}
+
 func build(t *testing.T, bin, dir string) (binary string) {
 	t.Helper()
 	binary = filepath.Join(bin, strings.ReplaceAll(dir, "/", "-")+".test")
-	if out, err := exec.Command("go", "test", "-c", "-tags", "faults", "-o", binary, "../"+dir).CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-tags", "faults", "-o", binary, "../"+dir).CombinedOutput(); err != nil {
 		t.Fatalf("build the tests of %s: %v\n%s", dir, err, out)
 	}
 	return binary
 }
 
-// runPlanted runs one test with a fault, or none.
-func runPlanted(binary, dir, test, name, limit string) (out string, passed bool) {
-	cmd := exec.Command(binary, "-test.run", "^"+test+"$", "-test.v", "-test.timeout", limit)
-	cmd.Dir = filepath.Join("..", dir)
-	cmd.Env = append(os.Environ(), "SYNCAGENT_FAULT="+name)
+// run runs the test with a bug switched on, or none.
+func (f finder) run(binary, bug, limit string) (out string, passed bool) {
+	cmd := exec.Command(binary, append([]string{"-test.run", "^" + f.test + "$", "-test.v", "-test.timeout", limit}, f.flags...)...)
+	cmd.Dir = filepath.Join("..", f.dir)
+	cmd.Env = append(os.Environ(), "SYNCAGENT_FAULT="+bug)
 	b, err := cmd.CombinedOutput()
-	return string(b), err == nil && strings.Contains(string(b), "--- PASS: "+test)
+	return string(b), err == nil && strings.Contains(string(b), "--- PASS: "+f.test)
 }
 
 func end(out string) string { return out[max(0, len(out)-4000):] }
-
-// TestEveryFaultIsLookedFor holds that a fault that can be planted is in a table: that above, or the simulation's.
-func TestEveryFaultIsLookedFor(t *testing.T) {
-	_, faults, err := fault.Find("..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	simulated, err := os.ReadFile("../crdtstore/sim_faults_test.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	known := func(name string) bool { return strings.Contains(string(simulated), `"`+name+`":`) }
-	for _, name := range faults {
-		if listed := slices.ContainsFunc(plantable, func(p struct{ fault, dir, test string }) bool { return p.fault == name }); listed == known(name) {
-			t.Errorf("%s: in one table, not in none and not in two", name)
-		}
-	}
-	if len(faults) < 30 {
-		t.Errorf("%d faults only", len(faults))
-	}
-}

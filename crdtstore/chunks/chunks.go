@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/pause"
 )
@@ -278,7 +277,7 @@ func (s *Store) removeIdle(ref Ref) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, again := s.idle[ref]
-	if again || s.pins[ref] > 0 || fault.Planted("keep-chunks") {
+	if again || s.pins[ref] > 0 {
 		return nil
 	}
 	delete(s.stored, ref)

@@ -54,11 +54,8 @@ func Point(name string) {
 // OnPoint has fn called at every step; nil ends that. Not while anything runs that comes by a step.
 func OnPoint(fn func(name string)) { onPoint = fn }
 
-// Planted reports whether this fault was planted.
+// Planted reports whether this fault was planted. Only the code that test/planted_test.go inserts calls it.
 func Planted(name string) bool { return name == planted }
-
-// Plant plants a fault, none with "". Not while anything runs that may ask for it.
-func Plant(name string) { planted = name }
 
 // ClockOffset is by how much the wall clock is off.
 func ClockOffset() time.Duration { return offset }

@@ -73,12 +73,10 @@ func (s *session) place(files []staged) error {
 	if renames {
 		fault.Point("mirror.staged")
 		// From here on a crash finishes forward: recovery renames what is still beside its target.
-		if !fault.Planted("rename-before-journal") {
-			if err := s.j.append(n); err != nil {
-				return errors.Join(err, s.discard(files))
-			}
-			n = line{}
+		if err := s.j.append(n); err != nil {
+			return errors.Join(err, s.discard(files))
 		}
+		n = line{}
 		fault.Point("mirror.noted")
 		for _, f := range files {
 			if f.temp == "" {
@@ -124,7 +122,7 @@ func (s *session) recordOutcome(n line, o outcome, files []staged) error {
 	}
 	for _, c := range changes {
 		for _, t := range s.m.o.Triggers.Covering(c.Path) {
-			if !slices.Contains(o.Due, t) && !fault.Planted("forget-marks") {
+			if !slices.Contains(o.Due, t) {
 				o.Due = append(o.Due, t)
 			}
 		}

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/pause"
 )
@@ -219,9 +218,6 @@ func (b *inbox) put(c Change) error {
 		b.ready[c.Path] = c
 	}
 	b.open = nil
-	if fault.Planted("mirror-wake-lost") {
-		return nil
-	}
 	pause.Wake(b.wake)
 	return nil
 }

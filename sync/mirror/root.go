@@ -281,9 +281,6 @@ func (r *root) makeMarker(id string) error {
 
 // check returns an error unless the open root is still the one at its path, with its marker.
 func (r *root) check() error {
-	if fault.Planted("trust-root") {
-		return nil
-	}
 	open, err := r.r.Stat()
 	if err != nil {
 		return fmt.Errorf("check mirror: %w", err)

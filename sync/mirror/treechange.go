@@ -14,7 +14,6 @@ import (
 	"strings"
 	"syscall"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 )
 
@@ -60,7 +59,7 @@ func (t *tree) stage(temp string, w want, r io.Reader) (f file, b base, err erro
 	}
 	sum := sha256.New()
 	b.size, err = io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(f, sum)}, struct{ io.Reader }{r}, t.buffer())
-	if err == nil && !fault.Planted("mode-not-set") {
+	if err == nil {
 		err = setAttrs(f, t.owner, t.group, w.mode)
 	}
 	if err == nil && w.version.HLC != 0 { // that of a template tells no time

@@ -437,7 +437,7 @@ func (t *state) record(b batch, res Result, stopped, limitAttempts bool) (seen b
 		t.failures++
 	}
 	last := t.spec.Attempts > 0 && t.failures >= t.spec.Attempts && !errors.Is(res.Err, errNoUser) // who may come yet
-	if limitAttempts && last && !stopped || fault.Planted("no-retry") {
+	if limitAttempts && last && !stopped {
 		t.status.LastError += ", given up"
 		t.failures = 0
 		return true

@@ -35,7 +35,7 @@ var after = map[string]string{"mirror.recovered": "mirror.renamed", "commit.take
 // TestFailpointsOfAnAgent lets a real agent die at every named step of the product while it replicates, mirrors, rebuilds
 // or rewrites its store, or is restored from a backup. The next start must bring everything right: what was acknowledged, files, triggers.
 func TestFailpointsOfAnAgent(t *testing.T) {
-	points, _, err := fault.Find("../..")
+	points, err := fault.Find("../..")
 	if err != nil {
 		t.Fatal(err)
 	}

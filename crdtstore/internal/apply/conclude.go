@@ -27,9 +27,7 @@ func (t *Turn) conclude(ended ended) error {
 	l.stats.Store(l.newStats())
 	l.alarmLost(t.now - lostAfter)
 	fault.Point("turn.before-acknowledge")
-	if !fault.Planted("acknowledge-first") {
-		t.acknowledge()
-	}
+	t.acknowledge()
 	fault.Point("turn.after-acknowledge")
 	for _, r := range ended.ingests {
 		r.finish(nil)
@@ -57,8 +55,8 @@ func (t *Turn) conclude(ended ended) error {
 func (t *Turn) mustSync() bool {
 	l := t.loop
 	_, mono := l.Clock.Now()
-	own := len(t.local) > 0 || t.made || t.then != nil || len(t.repeats) > 0 && !fault.Planted("repeat-unsynced")
-	if (!own || fault.Planted("acknowledge-unsynced")) && mono-l.lastSync < syncWithin {
+	own := len(t.local) > 0 || t.made || t.then != nil || len(t.repeats) > 0
+	if !own && mono-l.lastSync < syncWithin {
 		return false
 	}
 	l.unsynced, l.lastSync = false, mono

@@ -3,7 +3,6 @@ package apply
 import (
 	"slices"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
@@ -69,7 +68,7 @@ func (t *Turn) DropBlock(b *record.Block, elsewhere func(write record.ID) bool, 
 		if err != nil {
 			return false, err
 		}
-		if stays, err := t.stay(slots, t.chains.Marks[chain.Of(b)], caughtUp); err != nil || stays && !fault.Planted("drop-held") {
+		if stays, err := t.stay(slots, t.chains.Marks[chain.Of(b)], caughtUp); err != nil || stays {
 			return false, err
 		}
 		gone = append(gone, slots)

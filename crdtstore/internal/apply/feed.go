@@ -19,9 +19,6 @@ func (t *Turn) writeFeed() error {
 	if len(t.feed) == 0 {
 		return nil
 	}
-	if fault.Planted("feed-overflow") {
-		t.feed = t.feed[:min(len(t.feed), 2)]
-	}
 	slices.SortFunc(t.feed, func(a, b schema.FeedItem) int {
 		if a.Version == b.Version { // none
 			return cmp.Compare(a.Path, b.Path)
@@ -65,9 +62,6 @@ func (x *subscribers) add() (changed <-chan struct{}, cancel func()) {
 }
 
 func (x *subscribers) notify() {
-	if fault.Planted("bell-lost") {
-		return
-	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for c := range x.all {

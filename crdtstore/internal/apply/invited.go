@@ -6,7 +6,6 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
@@ -86,7 +85,7 @@ func (l *Loop) judgesNoRow(p *acl.Policy) (bool, error) {
 
 // noteUnknownAuthor notes that a write is held whose author the policy does not know.
 func (t *Turn) noteUnknownAuthor(author record.PublicKey, tags []record.Tag) {
-	if !t.policy.Known(author) && !record.IsSighting(tags) && !fault.Planted("forget-strangers") {
+	if !t.policy.Known(author) && !record.IsSighting(tags) {
 		t.rows.Set(schema.UnknownAuthorKey(author[:]), nil)
 	}
 }

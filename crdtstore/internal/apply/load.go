@@ -139,9 +139,7 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 	if err != nil {
 		return err
 	}
-	if !fault.Planted("agent-time-back") {
-		l.Clock.Set(l.counters.AgentTime)
-	}
+	l.Clock.Set(l.counters.AgentTime)
 	if err := l.loadPolicies(v); err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
@@ -23,10 +22,8 @@ func (l *Loop) loadUnready(v disk.View) error {
 		if err != nil {
 			return false, err
 		}
-		if !fault.Planted("forget-unready") {
-			l.unready.Add(u)
-			l.Wants.LookAgain(missing.Look{Path: u.Path()})
-		}
+		l.unready.Add(u)
+		l.Wants.LookAgain(missing.Look{Path: u.Path()})
 		return true, nil
 	})
 }

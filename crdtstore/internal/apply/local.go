@@ -3,7 +3,6 @@ package apply
 import (
 	"fmt"
 
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
@@ -50,9 +49,7 @@ func (t *Turn) put(req *Write) error {
 			return err
 		}
 		if top != nil {
-			if !fault.Planted("write-below") {
-				hlc = max(hlc, top.Version.HLC.Next())
-			}
+			hlc = max(hlc, top.Version.HLC.Next())
 		}
 		if err := t.precondition(op, p, rules); err != nil {
 			return err

@@ -9,7 +9,6 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
@@ -73,11 +72,7 @@ func (t *Turn) takePolicy(p *acl.Signed) error {
 	}
 	t.rows.Set(schema.PolicyKey(p.Serial, p.Hash), p.Encode())
 	t.rows.Set(schema.TakenKey(p.Hash), schema.U64(uint64(t.now)))
-	all := kept
-	if fault.Planted("forget-revocations") {
-		all = []*acl.Signed{in}
-	}
-	policy, err := l.Judge(in, all)
+	policy, err := l.Judge(in, kept)
 	if err != nil {
 		return err
 	}

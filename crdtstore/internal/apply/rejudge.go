@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"syncagent/acl"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
@@ -41,9 +40,6 @@ type passed struct {
 // rejudge judges the next paths by the policy in force. The place reached is stored with the turn.
 func (t *Turn) rejudge() error {
 	c := &t.loop.counters
-	if fault.Planted("skip-rejudge") {
-		c.Judged = c.Generation
-	}
 	if !c.Judging() {
 		return nil
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
@@ -294,22 +293,21 @@ func (t *Turn) setTimer(ms int64, path record.Tag) {
 	t.loop.wakeAt(ms)
 }
 
-// shownBefore reads the view row of a path, as it was before the turn.
-func (t *Turn) shownBefore(p *pathState, path string) (r schema.Shown, there bool, err error) {
+// shownBefore reads the view row of a path, as it was before the turn. Without a row it returns the zero value.
+func (t *Turn) shownBefore(p *pathState, path string) (none schema.Shown, err error) {
 	if p.isNew {
-		return r, false, nil
+		return none, nil
 	}
 	value, there, err := t.view.Get(schema.ShownKey(path))
 	if err != nil || !there {
-		return r, false, err
+		return none, err
 	}
-	r, err = schema.DecodeShown(value)
-	return r, true, err
+	return schema.DecodeShown(value)
 }
 
 // show updates the view row of a path to what is shown, and with it digest, count and feed.
 func (t *Turn) show(p *pathState, path string, shown *view.Slot) error {
-	old, had, err := t.shownBefore(p, path)
+	old, err := t.shownBefore(p, path)
 	if err != nil {
 		return err
 	}
@@ -317,7 +315,7 @@ func (t *Turn) show(p *pathState, path string, shown *view.Slot) error {
 	if shown != nil {
 		now = schema.Shown{Version: shown.Version, Visible: shown.Visible(t.now)}
 	}
-	if now == old || fault.Planted("hlc-only") && had && now.Version.HLC == old.Version.HLC {
+	if now == old {
 		return nil
 	}
 	c := &t.loop.counters
@@ -326,9 +324,7 @@ func (t *Turn) show(p *pathState, path string, shown *view.Slot) error {
 		if err != nil {
 			return err
 		}
-		if !fault.Planted("digest-drift") {
-			c.ViewDigest = schema.SubDigest(c.ViewDigest, schema.DigestTerm(path, old.Version, entry))
-		}
+		c.ViewDigest = schema.SubDigest(c.ViewDigest, schema.DigestTerm(path, old.Version, entry))
 		c.Entries--
 	}
 	if now.Visible {

@@ -99,12 +99,6 @@ func (t *Turn) finishAndStore() error {
 func (t *Turn) commit() error {
 	l := t.loop
 	t.countSegments()
-	if fault.Planted("acknowledge-first") {
-		t.acknowledge()
-	}
-	if err := t.plantedCommit(); err != nil {
-		return err
-	}
 	fault.Point("turn.before-commit")
 	if err := l.commit(t.rows); err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/missing"
@@ -73,11 +72,9 @@ func (l *Loop) newTurn() *Turn {
 func (t *Turn) rules() *view.Rules {
 	return &view.Rules{
 		Now: t.now, History: t.loop.History, Voided: t.loop.counters.Voided,
-		Allowed: func(s *view.Slot) bool {
-			return fault.Planted("anybody-writes") || t.policy.Allowed(s.Author, s.Tags, s.Version)
-		},
-		Reads: func(s *view.Slot) bool { return t.policy.MayRead(t.loop.Self, s.Tags) },
-		Ready: func(id record.ID) bool { return t.loop.unready.Get(id) == nil || fault.Planted("show-unready") },
+		Allowed: func(s *view.Slot) bool { return t.policy.Allowed(s.Author, s.Tags, s.Version) },
+		Reads:   func(s *view.Slot) bool { return t.policy.MayRead(t.loop.Self, s.Tags) },
+		Ready:   func(id record.ID) bool { return t.loop.unready.Get(id) == nil },
 	}
 }
 

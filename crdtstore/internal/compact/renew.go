@@ -67,9 +67,6 @@ func (c *Compactor) Renew(ctx context.Context, do Run) error {
 	err = c.eachOwn(chains, rules, ctx.Err, func(needed, _ []*record.Write) error {
 		c.count()
 		for _, w := range needed {
-			if fault.Planted("renew-less") && w.ID()[0]%8 == 0 {
-				continue
-			}
 			if !next.Fits(w) {
 				if err := flush(); err != nil {
 					return err

@@ -6,12 +6,10 @@ package view
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
-	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 )
 
@@ -39,12 +37,12 @@ type Rules struct {
 
 // Due reports whether a version is dated so that it may be shown now.
 func (r *Rules) Due(v record.Version) bool {
-	return v.HLC.Milli() <= r.Now+DueAhead.Milliseconds() || fault.Planted("show-early")
+	return v.HLC.Milli() <= r.Now+DueAhead.Milliseconds()
 }
 
 // Holds reports whether nothing of a slot's entry is waited for. The chunks of an expired one are not.
 func (r *Rules) Holds(s *Slot) bool {
-	return s.Holds() || s.Lacking && (s.Over(r.Now) || fault.Planted("show-lacking"))
+	return s.Holds() || s.Lacking && s.Over(r.Now)
 }
 
 // Shows reports whether a slot can be shown. A path shows the highest such slot.
@@ -68,13 +66,9 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 	var above *Slot // nearest allowed and due slot above the present one
 	authors := make(map[record.PublicKey]bool)
 	older := 0 // kept superseded versions
-	if fault.Planted("winner-by-author") {
-		slots = slices.Clone(slots)
-		slices.SortStableFunc(slots, func(a, b *Slot) int { return record.CompareKeys(b.Author, a.Author) })
-	}
 	for _, s := range slots {
 		reads := r.Reads(s)
-		if s.Has() && !reads && (!s.Own || fault.Planted("drop-own")) && !fault.Planted("keep-unreadable") {
+		if s.Has() && !reads && !s.Own {
 			out.Drops = append(out.Drops, s) // the right to read was withdrawn
 			continue
 		}
