@@ -26,7 +26,7 @@ type DB struct {
 	memtable int64 // bytes
 	logs     logs
 	buffers  buffers
-	pages    pages       // commits guards it
+	pages    *pages
 	valueLog atomic.Bool // a value went to badger's value log and may not be synced
 	times    timestamps
 	merging  chan struct{} // holds an element while Reclaim merges tables, and for good once Close has begun

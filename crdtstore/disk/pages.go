@@ -15,7 +15,9 @@ import (
 // of them counts as memory of the process, hundreds of megabytes while rows stream in. The kernel has these pages in its cache:
 // to give them back costs little, and so does it to map one again.
 type pages struct {
-	levels   []level
+	levels []level
+
+	mu       sync.Mutex // is held during a release, and for good after stop
 	released time.Time
 }
 
@@ -25,10 +27,14 @@ type level struct {
 	tables *[]*table.Table
 }
 
-// releaseEvery is how often pages are given back while rows are written.
-const releaseEvery = 250 * time.Millisecond
+// Pages are given back while rows are written, and while a view reads much. Single reads keep theirs: they may need them again.
+const (
+	releaseEvery = 250 * time.Millisecond
+	muchRead     = 1 << 20 // bytes
+)
 
-func pagesOf(db *badger.DB) (p pages) {
+func pagesOf(db *badger.DB) *pages {
+	p := new(pages)
 	levels := reflect.ValueOf(db).Elem().FieldByName("lc").Elem().FieldByName("levels")
 	for i := range levels.Len() {
 		l := levels.Index(i).Elem()
@@ -42,6 +48,10 @@ func pagesOf(db *badger.DB) (p pages) {
 
 // release gives the pages back if it is time.
 func (p *pages) release() {
+	if !p.mu.TryLock() {
+		return
+	}
+	defer p.mu.Unlock()
 	if time.Since(p.released) < releaseEvery {
 		return
 	}
@@ -54,3 +64,6 @@ func (p *pages) release() {
 	}
 	p.released = time.Now()
 }
+
+// stop ends all releases. It comes before badger unmaps its tables: their addresses may then belong to other memory.
+func (p *pages) stop() { p.mu.Lock() }

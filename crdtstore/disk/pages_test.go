@@ -51,3 +51,38 @@ func mappedTables(t *testing.T, dir string) (total int) {
 	}
 	return total
 }
+
+func TestViewsThatReadMuchReleasePages(t *testing.T) {
+	const rows, size = 100, muchRead / 10
+	dir := t.TempDir()
+	db := openTestBadger(t, dir)
+	for i := range byte(rows) {
+		r := NewRows()
+		r.Set([]byte{i}, make([]byte, size))
+		if err := db.Commit(r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := db.Close(); err != nil { // makes tables
+		t.Fatal(err)
+	}
+	db = openTestBadger(t, dir)
+	defer db.Close() //nolint:errcheck // the test is over
+	v := db.View()
+	defer v.Close()
+	check := func(how string, err error) {
+		if kB := mappedTables(t, dir); err != nil || kB > rows*size/1024/2 {
+			t.Errorf("after %s %d kB of tables are mapped: %v", how, kB, err)
+		}
+	}
+	check("a scan", v.Scan(nil, nil, false, func(_, _ []byte) (bool, error) {
+		db.pages.released = time.Time{}
+		return true, nil
+	}))
+	var err error
+	for i := byte(0); i < rows && err == nil; i++ {
+		db.pages.released = time.Time{}
+		_, _, err = v.Get([]byte{i})
+	}
+	check("single reads", err)
+}

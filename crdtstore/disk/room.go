@@ -79,6 +79,7 @@ func (db *DB) Close() error {
 	case <-time.After(mergePatience):
 		return fmt.Errorf("tables are being merged: %w", ErrLeftOpen)
 	}
+	db.pages.stop()
 	var err error
 	go func() { err = db.badger.Close(); close(db.closed) }()
 	look := time.NewTicker(100 * time.Millisecond)

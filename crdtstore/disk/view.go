@@ -15,6 +15,7 @@ type dbView struct {
 	at       uint64
 	txn      *badger.Txn
 	up, down []*cursor // idle ones
+	read     int       // bytes since pages were given back
 }
 
 func (v *dbView) Get(key []byte) ([]byte, bool, error) {
@@ -29,7 +30,17 @@ func (v *dbView) Get(key []byte) ([]byte, bool, error) {
 	if err != nil {
 		return nil, false, readError(err)
 	}
+	v.count(key, value)
 	return value, true, nil
+}
+
+// count notes that a row was read, so that a view which reads the whole store does not keep all of it in memory.
+func (v *dbView) count(key, value []byte) {
+	v.read += len(key) + len(value)
+	if v.read >= muchRead {
+		v.read = 0
+		v.db.pages.release()
+	}
 }
 
 func readError(err error) error {
@@ -60,6 +71,7 @@ func (v *dbView) Scan(prefix, start []byte, down bool, fn func(key, value []byte
 	for c.seek(start); c.it.ValidForPrefix(prefix); c.next() {
 		item, more := c.it.Item(), false
 		err := item.Value(func(value []byte) (err error) {
+			v.count(item.Key(), value)
 			more, err = fn(item.Key(), value)
 			return err
 		})
