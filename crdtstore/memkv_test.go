@@ -21,6 +21,8 @@ type memKV struct {
 	commitN int
 	// before is called before every commit and sync; an error is what the disk answers.
 	before func(what string) error
+	// onScan is called before every scan.
+	onScan func(prefix, start []byte)
 	chunks *memChunks
 	views  map[*memView]bool // open ones
 	lacks  disk.Room         // how much less room there is
@@ -167,6 +169,9 @@ func (v *memView) Get(key []byte) ([]byte, bool, error) {
 }
 
 func (v *memView) Scan(prefix, start []byte, down bool, fn func(key, value []byte) (bool, error)) error {
+	if v.disk.onScan != nil {
+		v.disk.onScan(prefix, start)
+	}
 	var failed error
 	visit := func(r memRow) bool {
 		if !bytes.HasPrefix(r.key, prefix) {

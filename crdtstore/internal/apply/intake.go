@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -30,10 +31,12 @@ func (t *Turn) due() error {
 	}
 	l.wake = 0
 	n := 0
-	return t.view.Scan([]byte{'t'}, nil, false, func(k, _ []byte) (bool, error) {
+	// Not from the first row t on: the scan would pass all deleted ones again, until badger merges them away.
+	return t.view.Scan([]byte{'t'}, l.firstTimer, false, func(k, _ []byte) (bool, error) {
 		if len(k) != 25 {
 			return false, fmt.Errorf("%w: timer row", disk.ErrCorrupt)
 		}
+		l.firstTimer = bytes.Clone(k)
 		if ms := int64(binary.BigEndian.Uint64(k[1:])); ms > t.now || n >= turnPaths || t.size > turnBytes/2 {
 			l.wakeAt(ms)
 			return false, nil

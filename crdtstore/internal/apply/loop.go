@@ -114,7 +114,8 @@ type memory struct {
 	queue               queue
 	counters            schema.Counters
 	known               pathSet
-	wake                int64 // agent time at which the next row t is due, 0: none known
+	wake                int64  // agent time at which the next row t is due, 0: none known
+	firstTimer          []byte // no row t lies before this key; nil: unknown
 	segments            segments
 	lastPaths, lastRows int // of the last turn; the next one makes room for as many
 

@@ -289,7 +289,11 @@ func (t *Turn) schedule(p *pathState) {
 
 // setTimer has a path judged again at an agent time.
 func (t *Turn) setTimer(ms int64, path record.Tag) {
-	t.rows.Set(schema.TimerKey(ms, path), nil)
+	key := schema.TimerKey(ms, path)
+	t.rows.Set(key, nil)
+	if bytes.Compare(key, t.loop.firstTimer) < 0 {
+		t.loop.firstTimer = key
+	}
 	t.loop.wakeAt(ms)
 }
 
