@@ -22,7 +22,8 @@ func swapBench(t *testing.T) *bench {
 	return b
 }
 
-// seen reads the files as a program does that goes by their names; links that lead nowhere are listed.
+// seen reads the files as a program does that goes by their names; links that lead nowhere are listed. So is what cannot be read:
+// a running mirror may move the generation away meanwhile.
 func (b *bench) seen() map[string]string {
 	b.t.Helper()
 	got := map[string]string{}
@@ -41,7 +42,8 @@ func (b *bench) seen() map[string]string {
 		}
 		tree, err := readTree(at)
 		if err != nil {
-			b.t.Fatal(err)
+			got[e.Name()] = err.Error()
+			continue
 		}
 		for p, text := range tree {
 			got[e.Name()+"/"+p] = text
@@ -49,7 +51,7 @@ func (b *bench) seen() map[string]string {
 		if info, err := os.Stat(at); err == nil && info.Mode().IsRegular() {
 			text, err := os.ReadFile(at)
 			if err != nil {
-				b.t.Fatal(err)
+				text = []byte(err.Error())
 			}
 			got[e.Name()] = string(text)
 		}
