@@ -38,7 +38,7 @@ func (nd *node) verified(lacking int) {
 }
 
 // TestVerifyFindsDamagedChunks holds that a chunk which rots unread is found and fetched again, and that a value which
-// nobody can give back is an alarm until it is put anew.
+// no agent has any more raises an alarm until it is written again.
 func TestVerifyFindsDamagedChunks(t *testing.T) {
 	t.Parallel()
 	n, a, b, value := twoWithALargeValue(t, 3)
@@ -101,7 +101,7 @@ func TestVerifyFindsDamagedChunks(t *testing.T) {
 	b.fetchChunks(a)
 	b.verified(0)
 	if b.alarmed("value-lost") || b.get("/p/x") != value {
-		t.Error("it was put anew, and the alarm stays, or the value is not read")
+		t.Error("after a new put the alarm stays, or the value cannot be read")
 	}
 }
 

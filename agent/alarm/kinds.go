@@ -59,7 +59,7 @@ var Kinds = []Kind{
 	{codeClock, "this host's clock, or agent time, differs from that of other hosts by more than five minutes: writes are refused, unless the message says that they continue",
 		"fix the time service of this host; if agent time is still ahead when the clock is right, run syncagent doctor --reset-clock", false},
 	{"corrupt", "stored data no longer matches its hash",
-		"check the disk. If the message says \"fetched again\", the agent repairs it by itself, and a restart then ends the alarm. " +
+		"check the disk. If the message says \"fetched again\", the repair is automatic; restart the agent later to clear the alarm. " +
 			"Otherwise stop the agent, rename `data_dir/store` to `store.old`, and start it: it fetches everything from the other hosts", true},
 	{"value-lost", "a part of a large value is damaged or missing here, and no other agent has it: the value cannot be read",
 		"start a host that may still have it, write the value again, or export it from a backup (syncagent export --backup)", false},

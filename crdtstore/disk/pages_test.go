@@ -86,3 +86,16 @@ func TestViewsThatReadMuchReleasePages(t *testing.T) {
 	}
 	check("single reads", err)
 }
+
+// After Close, the addresses of the tables may belong to other memory, which a release would set to zero.
+func TestNoPagesAreReleasedAfterClose(t *testing.T) {
+	db := openTestBadger(t, t.TempDir())
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	db.pages.released = time.Time{}
+	db.pages.release()
+	if !db.pages.released.IsZero() {
+		t.Error("pages were released")
+	}
+}

@@ -31,7 +31,7 @@ func (t *Turn) due() error {
 	}
 	l.wake = 0
 	n := 0
-	// Not from the first row t on: the scan would pass all deleted ones again, until badger merges them away.
+	// A scan from the beginning would pass all deleted timers again: badger keeps them until its next merge.
 	return t.view.Scan([]byte{'t'}, l.firstTimer, false, func(k, _ []byte) (bool, error) {
 		if len(k) != 25 {
 			return false, fmt.Errorf("%w: timer row", disk.ErrCorrupt)

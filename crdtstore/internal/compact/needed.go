@@ -15,7 +15,7 @@ func (c *Compactor) rules() *view.Rules {
 }
 
 // eachOwn calls fn for each block of the given chains, with its needed writes and its other writes. It skips marks. An interrupted
-// renewal leaves a write in two chains; only the first copy counts as needed. eachOwn calls alive for every row, and stops if that fails.
+// renewal leaves a write in two chains; only the first copy counts as needed. It calls alive after each row: an error ends the scan.
 func (c *Compactor) eachOwn(chains []span, r *view.Rules, alive func() error, fn func(needed, others []*record.Write) error) error {
 	v := c.loop.DB.View()
 	defer v.Close()
