@@ -4,7 +4,6 @@ import (
 	"flag"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -15,176 +14,175 @@ var takeOut = flag.Bool("guards", false, "take every guard out and require that 
 // guard is a check that an attack meets, and how it looks when it is taken out.
 type guard struct {
 	name    string
-	file    string // from the top of the repository
-	has     string // the guard, as it stands in the file, once
+	has     quote
 	without string
 	attacks string // tests that must fail without it, as for go test -run
 	names   string // part of what the failing test prints; empty: any failure will do
 }
 
-// guards lists the guards of the security promises. A change that moves one moves its row.
+// guards lists the guards of the security promises. A change that rewrites one rewrites its row.
 var guards = []guard{
 	// What a block brings.
-	{"origin's signature", "crdtstore/record/bundle.go", `all := append(make([]signature, 0, 1), signature{u.Origin, bundleContext, u.signedHash(links), u.Sig})`, `all := []signature(nil)`,
+	{"origin's signature", `all := append(make([]signature, 0, 1), signature{u.Origin, bundleContext, u.signedHash(links), u.Sig})`, `all := []signature(nil)`,
 		"TestG6_G10_AttacksByBlocks", "origin_forged"},
-	{"author's signature", "crdtstore/record/bundle.go", `if w.Sig != nil {`, `if false {`,
+	{"author's signature", `crdtstore/record/bundle.go: if w.Sig != nil {`, `if false {`,
 		"TestG6_G10_AttacksByBlocks", "author_forged"},
-	{"signatures checked together", "crdtstore/ingest.go", `if record.VerifyTogether(s.network, blocks) {`, `if record.VerifyTogether(s.network, blocks) || true {`,
+	{"signatures checked together", `if record.VerifyTogether(s.network, blocks) {`, `if record.VerifyTogether(s.network, blocks) || true {`,
 		"TestG6_ForgedAmongOthers", ""},
-	{"network in what is signed", "crdtstore/record/wire/wire.go", `b = append(b, network[:]...)
+	{"network in what is signed", `b = append(b, network[:]...)
 	return append(b, hash[:]...)`, `return append(b, hash[:]...)`,
 		"TestG6_G10_AttacksByBlocks", "another_network"},
-	{"links in what the origin signs", "crdtstore/record/bundle.go", `base := LinksDigest(links)`, `base := LinksDigest(nil)`,
+	{"links in what the origin signs", `base := LinksDigest(links)`, `base := LinksDigest(nil)`,
 		"TestG10_WrappedBundleIsRefused", ""},
-	{"tags fit the entry's path", "crdtstore/internal/apply/turn.go", `if !slices.Equal(e.Tags(t.loop.Network), s.Tags) {`, `if false {`,
+	{"tags fit the entry's path", `if !slices.Equal(e.Tags(t.loop.Network), s.Tags) {`, `if false {`,
 		"TestG6_G10_AttacksByBlocks", "under_the_tags_of_another"},
-	{"entry has its ID", "crdtstore/record/parcel.go", `if f.id == id {`, `if true {`,
+	{"entry has its ID", `if f.id == id {`, `if true {`,
 		"TestG6_G10_AttacksByBlocks", "as_the_answer_to_a_want"},
-	{"rights of the author", "crdtstore/internal/apply/turn.go", `return t.policy.Allowed(s.Author, s.Tags, s.Version)`,
+	{"rights of the author", `return t.policy.Allowed(s.Author, s.Tags, s.Version)`,
 		`return true`, "TestG6_G10_AttacksByBlocks|TestG6_AttacksByPolicies", ""},
-	{"time far ahead", "crdtstore/internal/view/resolve.go", `return v.HLC.Milli() <= r.Now+DueAhead.Milliseconds()`, `return true`,
+	{"time far ahead", `return v.HLC.Milli() <= r.Now+DueAhead.Milliseconds()`, `return true`,
 		"TestG6_G10_AttacksByBlocks", "time_far_ahead"},
 	// How hosts join by an invitation.
-	{"end of an invitation", "acl/invite.go", `s.At.Milli() <= invitations[s.By][0].Until.UnixMilli()`, `true`,
+	{"end of an invitation", `s.At.Milli() <= invitations[s.By][0].Until.UnixMilli()`, `true`,
 		"TestInvitedHosts", "after_the_end"},
-	{"the text wins over invitations", "acl/invite.go", `named[key] || `, `named[key] && false || `,
+	{"the text wins over invitations", `named[key] || `, `named[key] && false || `,
 		"TestInvitedHosts", "former"},
-	{"an invitation is for the host that shows it", "crdtstore/invited.go", `seen.Host != host || b.Origin != host || `, `(seen.Host != host || b.Origin != host) && false || `,
+	{"an invitation is for the host that shows it", `seen.Host != host || b.Origin != host || `, `(seen.Host != host || b.Origin != host) && false || `,
 		"TestG10_OnlyAdmissionsAreTakenOfStrangers", "blocks were stored"},
-	{"number of invited hosts", "crdtstore/invited.go", `if live >= by[0].Hosts {`, `if false {`,
+	{"number of invited hosts", `if live >= by[0].Hosts {`, `if false {`,
 		"TestInvitationsNotTaken", "full"},
-	{"segments . and ..", "crdtstore/record/path.go", `case s == "." || s == "..":`, `case false:`,
+	{"segments . and ..", `case s == "." || s == "..":`, `case false:`,
 		"TestG6_G10_AttacksByBlocks", "path_with_"},
-	{"empty segments", "crdtstore/record/path.go", `case s == "":`, `case false:`,
+	{"empty segments", `case s == "":`, `case false:`,
 		"TestG6_G10_AttacksByBlocks", "empty_segment"},
-	{"UTF-8", "crdtstore/record/path.go", `case !utf8.ValidString(path):`, `case !utf8.ValidString(""):`,
+	{"UTF-8", `case !utf8.ValidString(path):`, `case !utf8.ValidString(""):`,
 		"TestG6_G10_AttacksByBlocks", "not_UTF-8"},
-	{"the previous block is known", "crdtstore/internal/apply/turn.go", `case b.Seq == 1:`, `case b.Seq > 0:`,
+	{"the previous block is known", `case b.Seq == 1:`, `case b.Seq > 0:`,
 		"TestG6_G10_AttacksByBlocks", "predecessor"},
-	{"the priority follows from the link", "crdtstore/record/block.go", `b.Links[0] == below && b.Priority`, `b.Links[0] == below && false && b.Priority`,
+	{"the priority follows from the link", `b.Links[0] == below && b.Priority`, `b.Links[0] == below && false && b.Priority`,
 		"TestG10_WrappedBundleIsRefused", "with another priority"},
-	{"nobody else ends the own chain", "crdtstore/internal/apply/ownchain.go", `if l.engine != nil && l.engine.Last != nil &&`, `if l.engine != nil && false &&`,
+	{"nobody else ends the own chain", `if l.engine != nil && l.engine.Last != nil &&`, `if l.engine != nil && false &&`,
 		"TestG1_RunningHostThatWasCloned", ""},
-	{"chains of a member", "crdtstore/chainlimit.go", `late = cost > 0 && !s.chainLimit.allow(from, cost, now)`, `late = cost > 0 && !s.chainLimit.allow(from, cost, now) && false`,
+	{"chains of a member", `late = cost > 0 && !s.chainLimit.allow(from, cost, now)`, `late = cost > 0 && !s.chainLimit.allow(from, cost, now) && false`,
 		"TestInventedOriginsAreTakenSlowly", ""},
-	{"marks of a member", "crdtstore/chainlimit.go", `return cost + marks/marksOfOne, nil`, `return cost, nil`,
+	{"marks of a member", `return cost + marks/marksOfOne, nil`, `return cost, nil`,
 		"TestG10_InventedMarksAreCharged", ""},
-	{"marks by the origin only", "crdtstore/record/mark.go", `if w.Sig != nil || len`, `if len`,
+	{"marks by the origin only", `if w.Sig != nil || len`, `if len`,
 		"TestMarksNeedTheirOrigin", "of a client"},
-	{"history stays until this agent is caught up", "crdtstore/internal/compact/renew.go", `case c.caughtUp.Load() < c.loop.Opened && len(policy.Members()) > 1:`, `case false:`,
+	{"history stays until this agent is caught up", `case c.caughtUp.Load() < c.loop.Opened && len(policy.Members()) > 1:`, `case false:`,
 		"TestHistoryStays", "no_other_member"},
-	{"history stays for earlier versions", "crdtstore/internal/compact/renew.go", `case !c.peers.gone(c.loop.Clock.Milli()) && policy.Format() < record.LastFormat:`, `case false:`,
+	{"history stays for earlier versions", `case !c.peers.gone(c.loop.Clock.Milli()) && policy.Format() < record.LastFormat:`, `case false:`,
 		"TestHistoryStays", "earlier_version"},
-	{"what builds on blocks put off", "crdtstore/chainlimit.go", `late := p.Block != nil && !p.Held && buildsOn(p.Block, out)`, `late := false`,
+	{"what builds on blocks put off", `late := p.Block != nil && !p.Held && buildsOn(p.Block, out)`, `late := false`,
 		"TestInventedOriginsAreTakenSlowly", ""},
-	{"forks are charged", "crdtstore/chainlimit.go", `return !held, err`, `return held && false, err`,
+	{"forks are charged", `return !held, err`, `return held && false, err`,
 		"TestForksAndIncarnationsAreCharged", ""},
-	{"the largest share gives way", "crdtstore/internal/incoming/incoming.go", `one.bytes > most.bytes ||`, `one.bytes < most.bytes ||`,
+	{"the largest share gives way", `one.bytes > most.bytes ||`, `one.bytes < most.bytes ||`,
 		"TestNobodyPushesOutWhatOthersBrought", ""},
-	{"a put is above what lies below the window", "crdtstore/internal/apply/paths.go", `if p.sees(s) {`, `if p.sees(s) || true {`,
+	{"a put is above what lies below the window", `if p.sees(s) {`, `if p.sees(s) || true {`,
 		"TestG3_PutAboveWhatLiesBelowTheWindow", ""},
 
 	// What a policy text brings.
-	{"admin's signature", "acl/signed.go", `if slices.Contains(admins, sig.Admin) && sig.Admin.Verify(policyContext, network, s.Hash, sig.Sig) {`,
+	{"admin's signature", `if slices.Contains(admins, sig.Admin) && sig.Admin.Verify(policyContext, network, s.Hash, sig.Sig) {`,
 		`if slices.Contains(admins, sig.Admin) {`, "TestG6_AttacksByPolicies", "changed_under_its_signature"},
-	{"pinned admins", "acl/signed.go", `if slices.Contains(admins, sig.Admin) && sig`, `if sig`,
+	{"pinned admins", `if slices.Contains(admins, sig.Admin) && sig`, `if sig`,
 		"TestG6_AttacksByPolicies", "signed_by_a_member"},
-	{"highest serial", "acl/signed.go", `if in == nil || s.Serial > in.Serial ||`, `if true ||`,
+	{"highest serial", `if in == nil || s.Serial > in.Serial ||`, `if true ||`,
 		"TestG6_AttacksByPolicies", "rollback"},
-	{"revocations of all texts", "acl/policy.go", `w != nil && !w.revoked && v.HLC`, `w != nil && v.HLC`,
+	{"revocations of all texts", `w != nil && !w.revoked && v.HLC`, `w != nil && v.HLC`,
 		"TestG6_AttacksByPolicies|TestG6_G10_AttacksByBlocks", "revo"},
-	{"retired keys end", "acl/policy.go", `v.HLC.Milli() <= w.until && `, ``,
+	{"retired keys end", `v.HLC.Milli() <= w.until && `, ``,
 		"TestG6_G10_AttacksByBlocks", "retired_key"},
-	{"texts with revocations are kept", "crdtstore/internal/apply/policy.go", `if p == in || i <= policiesKept || p.File.Revokes() {`, `if p == in || i <= policiesKept {`,
+	{"texts with revocations are kept", `if p == in || i <= policiesKept || p.File.Revokes() {`, `if p == in || i <= policiesKept {`,
 		"TestG6_AttacksByPolicies", "twelve_policies"},
 
 	// What is asked for.
-	{"right to an entry asked for", "crdtstore/serve.go", `case !p.MayRead(reader, s.network.Tags(c.Path)):`, `case c.Entry == nil && p == nil:`,
+	{"right to an entry asked for", `case !p.MayRead(reader, s.network.Tags(c.Path)):`, `case c.Entry == nil && p == nil:`,
 		"TestG7_AttacksByAsking", "by_ID,_as_a_member"},
-	{"right to entries that go along", "crdtstore/serve.go", `if !policy().MayRead(reader, w.Slots[i].Tags) {`, `if false {`,
+	{"right to entries that go along", `if !policy().MayRead(reader, w.Slots[i].Tags) {`, `if false {`,
 		"TestG7_AttacksByAsking", "by_sync"},
-	{"no byte of what is not for us", "crdtstore/internal/apply/turn.go", `if !own && !t.policy.MayRead(t.loop.Self, s.Tags) {`, `if false {`,
+	{"no byte of what is not for us", `if !own && !t.policy.MayRead(t.loop.Self, s.Tags) {`, `if false {`,
 		"TestG7_BlindAgentHoldsNoByte", ""},
 
 	// What a client brings.
-	{"entries fit a client's write", "crdtstore/internal/apply/request.go", `if e.ID() != w.Slots[i].Entry || !w.Slots[i].Matches(l.Network, e.Path) {`, `if false {`,
+	{"entries fit a client's write", `if e.ID() != w.Slots[i].Entry || !w.Slots[i].Matches(l.Network, e.Path) {`, `if false {`,
 		"TestG6_AttacksByClients", "another_entry"},
-	{"rights of a client", "crdtstore/internal/apply/relay.go", `if !t.policy.MayWrite(w.Author, w.Slots[i].Tags) || !t.policy.Allowed(w.Author, w.Slots[i].Tags, version) {`, `if false {`,
+	{"rights of a client", `if !t.policy.MayWrite(w.Author, w.Slots[i].Tags) || !t.policy.Allowed(w.Author, w.Slots[i].Tags, version) {`, `if false {`,
 		"TestG6_AttacksByClients", "outside_of_the_author"},
-	{"a client's write wins", "crdtstore/internal/apply/relay.go", `if top != nil && top.Version.Compare(version) > 0 && !past {`, `if top != nil && false && !past {`,
+	{"a client's write wins", `if top != nil && top.Version.Compare(version) > 0 && !past {`, `if top != nil && false && !past {`,
 		"TestG6_AttacksByClients", "older_than_what_is_shown"},
-	{"a client's write is not ahead", "crdtstore/internal/apply/relay.go", `if !rules.Due(version) {`, `if false {`,
+	{"a client's write is not ahead", `if !rules.Due(version) {`, `if false {`,
 		"TestG6_AttacksByClients", "from_far_ahead"},
-	{"a client's write is not from before the deletes that are known", "crdtstore/internal/apply/relay.go", `if age := t.now - w.HLC.Milli(); age > t.loop.Deletes.Milliseconds() {`, `if age := int64(0); age > 1 {`,
+	{"a client's write is not from before the deletes that are known", `if age := t.now - w.HLC.Milli(); age > t.loop.Deletes.Milliseconds() {`, `if age := int64(0); age > 1 {`,
 		"TestG6_AttacksByClients", "long_ago"},
-	{"rights of this agent", "crdtstore/internal/apply/local.go", `if !t.policy.MayWrite(t.loop.Self, tags) {`, `if false {`,
+	{"rights of this agent", `if !t.policy.MayWrite(t.loop.Self, tags) {`, `if false {`,
 		"TestG6_AttacksByClients", "reserved_path"},
 
 	// Who connects.
-	{"strangers are closed", "p2p/gater.go", `if g.role(p) != stranger {`, `if true {`, "TestStrangerIsRefused", ""},
-	{"members only on streams", "p2p/stream.go", `if n.gate.role(s.id) < least {`, `if false {`,
+	{"strangers are closed", `if g.role(p) != stranger {`, `if true {`, "TestStrangerIsRefused", ""},
+	{"members only on streams", `if n.gate.role(s.id) < least {`, `if false {`,
 		"TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly", ""},
-	{"members' blocks only on the topic", "p2p/topic.go", `if !rights.Member(b.Origin) {`, `if !rights.Member(b.Origin) && false {`, "TestTopicCarriesBlocksOfMembersOnly", "a stranger's block came by the topic"},
-	{"one answer at a time", "p2p/limits/semaphore.go", `	if err := s.Enter(ctx); err != nil {
+	{"members' blocks only on the topic", `if !rights.Member(b.Origin) {`, `if !rights.Member(b.Origin) && false {`, "TestTopicCarriesBlocksOfMembersOnly", "a stranger's block came by the topic"},
+	{"one answer at a time", `	if err := s.Enter(ctx); err != nil {
 		return err
 	}
 	defer s.Leave()`, ``, "TestPeerIsServedOneAtATime", "requests of one peer were answered at a time"},
-	{"members only on the topic", "p2p/topic.go", `if n.gate.role(p) != member {`, `if false {`, "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly", "reached a peer that is no member"},
-	{"one network", "p2p/stream.go", `if h.Network != n.o.Network {`, `if false {`,
+	{"members only on the topic", `if n.gate.role(p) != member {`, `if false {`, "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly", "reached a peer that is no member"},
+	{"one network", `if h.Network != n.o.Network {`, `if false {`,
 		"TestOtherNetworkIsRefused", ""},
-	{"removed members hear no gossip", "p2p/publish.go", `			n.reconcile(ctx)`, ``, "TestRemovedMemberHearsNoGossip", "no member any more"},
-	{"nothing is published to nobody", "p2p/publish.go", `if len(n.members()) == 0 {`, `if false {`, "TestNothingIsPublishedToNobody", "it published"},
-	{"a comparison waits for its reader alone", "p2p/compare.go", `		<-n.comparing
+	{"removed members hear no gossip", `			n.reconcile(ctx)`, ``, "TestRemovedMemberHearsNoGossip", "no member any more"},
+	{"nothing is published to nobody", `if len(n.members()) == 0 {`, `if false {`, "TestNothingIsPublishedToNobody", "it published"},
+	{"a comparison waits for its reader alone", `		<-n.comparing
 		defer func() { n.comparing <- struct{}{} }()
 `, ``, "TestG10_ComparisonThatIsNotRead", ""},
-	{"who sends nothing new is given up", "p2p/pull.go", `} else if uptime()-r.lastNew > limits.Fruitless {`, `} else if false {`,
+	{"who sends nothing new is given up", `} else if uptime()-r.lastNew > limits.Fruitless {`, `} else if false {`,
 		"TestPeerThatSendsNothingNewIsGivenUp", ""},
-	{"removed members are closed", "p2p/policy.go", `if n.gate.role(id) != s.role {`, `if n.gate.role(id) != s.role && false {`,
+	{"removed members are closed", `if n.gate.role(id) != s.role {`, `if n.gate.role(id) != s.role && false {`,
 		"TestRemovedMemberThatDoesNotListen", ""},
-	{"removed members are told", "p2p/close.go", `if err := n.swapOn(ctx, s, f); err != nil {`, `if err := ctx.Err(); err != nil {`,
+	{"removed members are told", `if err := n.swapOn(ctx, s, f); err != nil {`, `if err := ctx.Err(); err != nil {`,
 		"TestMemberRemovedWhileConnected", "told"},
-	{"duplicates are not relayed", "p2p/topic.go", `if duplicate, blame := n.duplicate(g, from); duplicate {`, `if duplicate, blame := n.duplicate(g, from); duplicate && false {`, "TestRepeatedGossipIsNotListenedTo", ""},
-	{"only an origin stops relays", "p2p/topic.go", ` && !g.relayedBy(from) {`, ` {`, "TestMessageSentToAllIsNotRelayed", "another member"},
-	{"forged blocks are not relayed", "p2p/topic.go", `b.Origin.PeerID() != from && g.parcels[i]`, `b == nil && g.parcels[i]`, "TestForgedBlocksAreNotRelayed", "forged"},
-	{"nobody carries what was not signed", "p2p/topic.go", `!isEntry || !named[id] {`, `!isEntry || !named[id] && false {`,
+	{"duplicates are not relayed", `if duplicate, blame := n.duplicate(g, from); duplicate {`, `if duplicate, blame := n.duplicate(g, from); duplicate && false {`, "TestRepeatedGossipIsNotListenedTo", ""},
+	{"only an origin stops relays", ` && !g.relayedBy(from) {`, ` {`, "TestMessageSentToAllIsNotRelayed", "another member"},
+	{"forged blocks are not relayed", `b.Origin.PeerID() != from && g.parcels[i]`, `b == nil && g.parcels[i]`, "TestForgedBlocksAreNotRelayed", "forged"},
+	{"nobody carries what was not signed", `!isEntry || !named[id] {`, `!isEntry || !named[id] && false {`,
 		"TestG10_GarbageOnTheTopicAndTheSenderIsShutOut", ""},
-	{"bytes of a member", "p2p/limits/member.go", `if delay <= 0 || delay == rate.InfDuration {`, `if true {`,
+	{"bytes of a member", `if delay <= 0 || delay == rate.InfDuration {`, `if true {`,
 		"TestGreedyPeerIsHeldUpAlone", ""},
-	{"length of a frame", "p2p/frame.go", `if n > most {`, `if false {`,
+	{"length of a frame", `if n > most {`, `if false {`,
 		"TestBrokenFrames", ""},
 
-	{"no byte of what its author may not write", "crdtstore/internal/apply/turn.go", `if !t.policy.Allowed(s.Author, s.Tags, s.Version) {
+	{"no byte of what its author may not write", `if !t.policy.Allowed(s.Author, s.Tags, s.Version) {
 			continue`, `if false {
 			continue`, "TestG6_UnauthorisedWriteIsNeverVisible", "stored a value"},
 
 	// What a crash leaves.
-	{"a split commit is undone", "crdtstore/disk/db.go", `if err := db.undoSplit(); err != nil {`, `if err := error(nil); err != nil {`,
+	{"a split commit is undone", `if err := db.undoSplit(); err != nil {`, `if err := error(nil); err != nil {`,
 		"TestG5_SplitCommitIsAllOrNothing", "killed at step"},
 
 	// Who calls the API.
-	{"values that drip in", "agent/server/stream.go", `c.left = min(c.left-time.Since(began)+time.Duration(bytes)*time.Second/minRate, c.timeout)`,
+	{"values that drip in", `c.left = min(c.left-time.Since(began)+time.Duration(bytes)*time.Second/minRate, c.timeout)`,
 		`c.left = c.timeout + time.Duration(bytes) + time.Since(began)`, "TestUploadThatDrips", ""},
-	{"rights of a caller to write", "agent/server/access/caller.go", `if !c.MayWrite(p, op.Path) {`, `if false {`, "TestCallerIsNarrowed", "put elsewhere"},
-	{"rights of a caller to read", "agent/server/kv.go", `return p.MayReadPath(k.Self, path) && access.CallerOf(ctx).MayRead(p, path)`,
+	{"rights of a caller to write", `if !c.MayWrite(p, op.Path) {`, `if false {`, "TestCallerIsNarrowed", "put elsewhere"},
+	{"rights of a caller to read", `return p.MayReadPath(k.Self, path) && access.CallerOf(ctx).MayRead(p, path)`,
 		`return p.MayReadPath(k.Self, path)`, "TestCallerIsNarrowed", "get of a neighbour"},
-	{"conditions tell nothing", "agent/server/access/caller.go", `if (op.IfVersion != nil || op.MustExist) && !c.MayRead(p, op.Path) {`, `if false {`,
+	{"conditions tell nothing", `if (op.IfVersion != nil || op.MustExist) && !c.MayRead(p, op.Path) {`, `if false {`,
 		"TestCallerIsNarrowed", "probe by a version"},
-	{"events of a narrowed watch", "agent/server/watcher.go", `!w.caller.MayRead(w.store.Policy(), path)`, `!w.caller.MayRead(w.store.Policy(), "/") && false`,
+	{"events of a narrowed watch", `!w.caller.MayRead(w.store.Policy(), path)`, `!w.caller.MayRead(w.store.Policy(), "/") && false`,
 		"TestWatchOfANarrowedCaller", ""},
-	{"control is for the agent's host", "agent/server/access/caller.go", `	if c.Control {`, `	if true {`, "TestCallersByTLS", ""},
-	{"certificate of a revoked identity", "agent/server/access/certificate.go", `case !inForce.Live(k):`, `case false:`, "TestClientCertificates", "a revoked identity"},
-	{"certificate that has expired", "agent/server/access/certificate.go", `if now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {`, `if now.Before(leaf.NotBefore) {`,
+	{"control is for the agent's host", `	if c.Control {`, `	if true {`, "TestCallersByTLS", ""},
+	{"certificate of a revoked identity", `case !inForce.Live(k):`, `case false:`, "TestClientCertificates", "a revoked identity"},
+	{"certificate that has expired", `if now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {`, `if now.Before(leaf.NotBefore) {`,
 		"TestClientCertificates", "an identity, expired"},
-	{"TLS 1.3 only", "agent/server/listen/tls.go", `MinVersion:             tls.VersionTLS13,`, `MinVersion: tls.VersionTLS12,`, "TestOtherProtocolsAtTheTLSPort", "TLS 1.2"},
-	{"users that no local rule is for", "agent/server/access/local.go", `if len(mine) == 0 {`, `if false {`, "TestLocalCaller", "refused"},
-	{"keys that others can read", "agent/keys/keys.go", `& 0o077; loose != 0 {`, `& 0o077; loose != 0 && false {`, "TestKeyFileModes", ""},
-	{"time that a client signs", "agent/client/sign.go", `ahead > signAhead {`, `ahead > signAhead && false {`, "TestWriteSigned", ""},
-	{"network that a client signs for", "agent/client/sign.go", `if s.network != "" && s.network != theirs {`, `if false {`, "TestWriteSigned", ""},
-	{"permit of an upload", "agent/server/relay.go", `if !inForce.MayWritePath(author, path) {`, `if false {`,
+	{"TLS 1.3 only", `MinVersion:             tls.VersionTLS13,`, `MinVersion: tls.VersionTLS12,`, "TestOtherProtocolsAtTheTLSPort", "TLS 1.2"},
+	{"users that no local rule is for", `if len(mine) == 0 {`, `if false {`, "TestLocalCaller", "refused"},
+	{"keys that others can read", `& 0o077; loose != 0 {`, `& 0o077; loose != 0 && false {`, "TestKeyFileModes", ""},
+	{"time that a client signs", `ahead > signAhead {`, `ahead > signAhead && false {`, "TestWriteSigned", ""},
+	{"network that a client signs for", `if s.network != "" && s.network != theirs {`, `if false {`, "TestWriteSigned", ""},
+	{"permit of an upload", `if !inForce.MayWritePath(author, path) {`, `if false {`,
 		"TestUploadsThatNobodyPermits", "outside of the author's paths"},
-	{"the permit is the author's", "agent/server/relay.go", `if !author.Verify(`, `if false && !author.Verify(`,
+	{"the permit is the author's", `if !author.Verify(`, `if false && !author.Verify(`,
 		"TestUploadsThatNobodyPermits", "under the name of another"},
-	{"the permit is of now", "agent/server/relay.go", `.Abs() > permitFits {`, `.Abs() > permitFits && false {`,
+	{"the permit is of now", `.Abs() > permitFits {`, `.Abs() > permitFits && false {`,
 		"TestUploadsThatNobodyPermits", "of an hour ago"},
 }
 
@@ -195,14 +193,12 @@ func TestGuards(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	sources := productSources(t)
 	for _, g := range guards {
 		t.Run(strings.ReplaceAll(g.name, " ", "_"), func(t *testing.T) {
-			code, err := os.ReadFile(filepath.Join("..", g.file))
+			file, text, err := g.has.find(sources)
 			if err != nil {
 				t.Fatal(err)
-			}
-			if n := strings.Count(string(code), g.has); n != 1 {
-				t.Fatalf("%s has this guard %d times, want once: %s", g.file, n, g.has)
 			}
 			var packages []string
 			for _, name := range regexp.MustCompile(`Test\w+`).FindAllString(g.attacks, -1) {
@@ -212,15 +208,15 @@ func TestGuards(t *testing.T) {
 				packages = append(packages, exist[name]...)
 			}
 			if *takeOut {
-				g.takeOut(t, string(code), packages)
+				g.takeOut(t, file, strings.Replace(sources[file], text, g.without, 1), packages)
 			}
 		})
 	}
 }
 
-// takeOut runs the attacks without the guard.
-func (g guard) takeOut(t *testing.T, code string, packages []string) {
-	list := overlay(t, map[string]string{g.file: strings.Replace(code, g.has, g.without, 1)})
+// takeOut runs the attacks with code, which lacks the guard, in the place of file.
+func (g guard) takeOut(t *testing.T, file, code string, packages []string) {
+	list := overlay(t, map[string]string{file: code})
 	cmd := exec.Command("go", "test", "-vet=off", "-count=1", "-timeout=5m", "-overlay", list, "-run", "^("+g.attacks+")$")
 	cmd.Args = append(cmd.Args, packages...)
 	cmd.Dir = ".."

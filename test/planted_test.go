@@ -54,23 +54,24 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 var packageClause = regexp.MustCompile(`(?m)^package \w+$`)
 
 // withBugs returns the files that the bugs change, with all changes.
-func withBugs(t *testing.T) (sources map[string]string) {
-	sources = map[string]string{}
+func withBugs(t *testing.T) map[string]string {
+	product, sources := productSources(t), map[string]string{}
 	for _, b := range bugs {
 		for _, e := range b.edits {
-			if sources[e.file] == "" {
-				code, err := os.ReadFile(filepath.Join("..", e.file))
-				if err != nil {
-					t.Fatal(err)
-				}
-				sources[e.file] = packageClause.ReplaceAllString(string(code), `$0; import bug "syncagent/crdtstore/fault"`)
+			file, text, err := e.has.find(product)
+			if err != nil {
+				t.Errorf("%s: %v", b.name, err)
+				continue
 			}
-			if n := strings.Count(sources[e.file], e.has); n != 1 {
-				t.Errorf("%s: %s has this text %d times, want once: %s", b.name, e.file, n, e.has)
+			if sources[file] == "" {
+				sources[file] = packageClause.ReplaceAllString(product[file], `$0; import bug "syncagent/crdtstore/fault"`)
 			}
-			with := strings.NewReplacer("SAME", e.has, "BUG", "bug.Planted("+strconv.Quote(b.name)+")").Replace(e.with)
-			sources[e.file] = strings.Replace(sources[e.file], e.has, with, 1)
-			if _, err := parser.ParseFile(token.NewFileSet(), e.file, sources[e.file], 0); err != nil {
+			if n := strings.Count(sources[file], text); n != 1 {
+				t.Errorf("%s: with the bugs before it, %s has this text %d times, want once: %s", b.name, file, n, text)
+			}
+			with := strings.NewReplacer("SAME", text, "BUG", "bug.Planted("+strconv.Quote(b.name)+")").Replace(e.with)
+			sources[file] = strings.Replace(sources[file], text, with, 1)
+			if _, err := parser.ParseFile(token.NewFileSet(), file, sources[file], 0); err != nil {
 				t.Fatalf("%s: %v", b.name, err)
 			}
 		}
