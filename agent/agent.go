@@ -30,8 +30,8 @@ import (
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/p2p"
-	"syncagent/sync/pause"
 )
 
 // guardInterval is how often the guards of package alarm look.

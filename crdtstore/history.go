@@ -7,7 +7,7 @@ import (
 
 	"syncagent/crdtstore/internal/compact"
 	"syncagent/crdtstore/record"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 // historyEvery is how often an agent looks whether its history is too large.

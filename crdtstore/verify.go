@@ -12,7 +12,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/p2p/limits"
-	"syncagent/sync/pause"
 )
 
 // charge counts bytes that a peer has us receive, unpack or serve, and waits while the peer is over its limit. The caller

@@ -8,8 +8,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/p2p/limits"
-	"syncagent/sync/pause"
 )
 
 func TestChunksAreFetchedOnce(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"syncagent/internal/pause"
 	"syncagent/p2p/limits"
-	"syncagent/sync/pause"
 )
 
 // reasonTimeout is how long a peer whose membership ended may take to read why its connections close. It is long enough for a busy

@@ -8,8 +8,8 @@ import (
 
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/p2p/limits"
-	"syncagent/sync/pause"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	ma "github.com/multiformats/go-multiaddr"
 
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 // A copied host has the identity, the data and the known addresses of its original. Together with the original it would write into

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/internal/pause"
 	"syncagent/p2p/limits"
-	"syncagent/sync/pause"
 )
 
 // In a large network a new policy would reach each host from all its neighbours at once. So members first tell each other by a

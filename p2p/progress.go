@@ -10,8 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/p2p/limits"
-	"syncagent/sync/pause"
 )
 
 // Stage is how far an agent is with a version of a path.

@@ -14,7 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 // A host makes the handshake of strangers (handshake.go) with members in three cases: while it is no member itself, when members keep

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 // signal wakes the one goroutine that waits for it. Notifications that come before it has woken up count as one, so it has to look at

@@ -8,7 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 const saveRest = 200 * time.Millisecond // between two times that the address book is saved: in a common start all records are new

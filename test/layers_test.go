@@ -20,10 +20,10 @@ import (
 const module = "syncagent/"
 
 // below lists, for every folder that holds packages, what of ours they may import. A folder stands for itself and all
-// below it; the longest match counts. This is the table of ARCHITECTURE.md.
+// below it; the longest match counts. This is the table of ARCHITECTURE.md. Every folder may import the leaves in internal.
 var below = map[string][]string{
-	"cmd/syncagent":       {"agent", "agent/alarm", "agent/api", "agent/backup", "agent/certs", "agent/config", "agent/doctor", "agent/keys", "agent/client", "agent/rollout", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/pause", "configs", "configs/usertext", "cmd/syncagent", "test/process", "agent/mirrors"},
-	"agent":               {"agent", "agent/agenttest", "agent/alarm", "agent/backup", "agent/config", "agent/doctor", "agent/internal/host", "agent/api", "agent/certs", "agent/client", "agent/keys", "agent/index", "agent/rollout", "agent/server", "agent/server/access", "agent/server/listen", "crdtstore", "p2p", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave", "configs", "configs/usertext", "sync/pause", "agent/mirrors", "agent/staging"},
+	"cmd/syncagent":       {"agent", "agent/alarm", "agent/api", "agent/backup", "agent/certs", "agent/config", "agent/doctor", "agent/keys", "agent/client", "agent/rollout", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "configs", "configs/usertext", "cmd/syncagent", "test/process", "agent/mirrors"},
+	"agent":               {"agent", "agent/agenttest", "agent/alarm", "agent/backup", "agent/config", "agent/doctor", "agent/internal/host", "agent/api", "agent/certs", "agent/client", "agent/keys", "agent/index", "agent/rollout", "agent/server", "agent/server/access", "agent/server/listen", "crdtstore", "p2p", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave", "configs", "configs/usertext", "agent/mirrors", "agent/staging"},
 	"agent/agenttest":     {"agent", "acl", "crdtstore/record"},
 	"agent/api":           {"agent/api", "configs/usertext"},
 	"agent/backup":        {"agent/api", "agent/config", "agent/keys", "agent/server", "acl", "crdtstore", "crdtstore/record"},
@@ -32,28 +32,29 @@ var below = map[string][]string{
 	"agent/config":        {"acl", "agent/api", "agent/keys", "agent/server/access", "agent/server/listen", "p2p", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave", "configs", "configs/usertext"},
 	"agent/client":        {"agent/client", "agent/agenttest", "agent/api", "agent/keys", "crdtstore/record", "configs/usertext"},
 	"agent/doctor":        {"agent/alarm", "agent/api", "agent/certs", "agent/client", "agent/config", "agent/keys", "agent/server", "agent/server/listen", "p2p", "acl", "crdtstore/record"},
-	"agent/internal/host": {"agent/config", "sync/pause"},
+	"agent/internal/host": {"agent/config"},
 	"agent/keys":          {"agent/api", "crdtstore/record", "configs/usertext"},
-	"agent/index":         {"agent/api", "crdtstore", "acl", "crdtstore/record", "sync/pause"},
-	"agent/mirrors":       {"acl", "agent/alarm", "agent/api", "agent/client", "agent/config", "agent/keys", "agent/rollout", "agent/server", "agent/server/access", "agent/staging", "crdtstore", "p2p", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave", "sync/pause"},
-	"agent/rollout":       {"agent/api", "agent/client", "crdtstore/record", "sync/pause", "sync/wave"},
+	"agent/index":         {"agent/api", "crdtstore", "acl", "crdtstore/record"},
+	"agent/mirrors":       {"acl", "agent/alarm", "agent/api", "agent/client", "agent/config", "agent/keys", "agent/rollout", "agent/server", "agent/server/access", "agent/staging", "crdtstore", "p2p", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave"},
+	"agent/rollout":       {"agent/api", "agent/client", "crdtstore/record", "sync/wave"},
 	"agent/staging":       {"agent/rollout", "agent/server", "crdtstore", "crdtstore/record"},
-	"agent/server":        {"agent/server", "agent/alarm", "agent/server/access", "agent/server/listen", "agent/index", "agent/api", "agent/client", "crdtstore", "p2p", "acl", "crdtstore/record", "sync/pause"},
+	"agent/server":        {"agent/server", "agent/alarm", "agent/server/access", "agent/server/listen", "agent/index", "agent/api", "agent/client", "crdtstore", "p2p", "acl", "crdtstore/record"},
 	"agent/server/access": {"configs/usertext", "agent/api", "crdtstore", "acl", "crdtstore/record"},
 	"agent/server/listen": {"agent/server/access", "agent/api", "agent/keys", "acl", "crdtstore/record", "configs/usertext"},
-	"crdtstore":           {"crdtstore", "crdtstore/internal", "crdtstore/disk", "crdtstore/chunks", "acl", "crdtstore/record", "crdtstore/fault", "sync/pause"},
-	"crdtstore/internal":  {"crdtstore/internal", "crdtstore/disk", "crdtstore/chunks", "acl", "crdtstore/record", "crdtstore/fault", "sync/pause"},
+	"crdtstore":           {"crdtstore", "crdtstore/internal", "crdtstore/disk", "crdtstore/chunks", "acl", "crdtstore/record", "crdtstore/fault"},
+	"crdtstore/internal":  {"crdtstore/internal", "crdtstore/disk", "crdtstore/chunks", "acl", "crdtstore/record", "crdtstore/fault"},
 	"crdtstore/disk":      {"crdtstore/disk", "crdtstore/fault"},
-	"crdtstore/chunks":    {"crdtstore/disk", "crdtstore/record", "sync/pause"},
+	"crdtstore/chunks":    {"crdtstore/disk", "crdtstore/record"},
 	"crdtstore/record":    {"crdtstore/record"},
 	"crdtstore/fault":     {},
-	"p2p":                 {"p2p", "p2p/limits", "crdtstore/record", "crdtstore/fault", "sync/pause"},
+	"p2p":                 {"p2p", "p2p/limits", "crdtstore/record", "crdtstore/fault"},
 	"p2p/limits":          {},
-	"sync/mirror":         {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault", "sync/pause"},
+	"sync/mirror":         {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault"},
 	"sync/pause":          {},
-	"sync/template":       {"sync/template", "sync/mirror", "crdtstore/record", "sync/pause"},
-	"sync/trigger":        {"sync/trigger", "crdtstore/record", "crdtstore/fault", "configs/usertext", "sync/pause"},
+	"sync/template":       {"sync/template", "sync/mirror", "crdtstore/record"},
+	"sync/trigger":        {"sync/trigger", "crdtstore/record", "crdtstore/fault", "configs/usertext"},
 	"sync/wave":           {},
+	"internal":            {},
 	"acl":                 {"acl", "crdtstore/record", "configs/usertext"},
 	"configs":             {},
 	"configs/usertext":    {},
@@ -78,7 +79,7 @@ var owners = []struct {
 }
 
 // topLevel lists the folders of the repository. Those without a package may hold no Go file.
-var topLevel = []string{".ci", "acl", "agent", "cmd", "configs", "crdtstore", "docs", "p2p", "sync", "test", "tools"}
+var topLevel = []string{".ci", "acl", "agent", "cmd", "configs", "crdtstore", "docs", "internal", "p2p", "sync", "test", "tools"}
 
 // ignored are folders that no commit holds. Modules of their own are left out, too.
 var ignored = []string{".git", "bin", "dist"}
@@ -156,7 +157,7 @@ func checkImport(dir string, imp *ast.ImportSpec) string {
 		return err.Error()
 	}
 	if ours, ok := strings.CutPrefix(name, module); ok {
-		if !slices.Contains(below[layerOf(dir)], layerOf(ours)) {
+		if !within(ours, "internal") && !slices.Contains(below[layerOf(dir)], layerOf(ours)) {
 			return fmt.Sprintf("%s may not import %s", dir, ours)
 		}
 		return ""
@@ -204,6 +205,8 @@ func TestLayersReports(t *testing.T) {
 		{"generated code", "agent/api/v1/a.go", "// Code generated by hand. DO NOT EDIT.\n\npackage v1", ""},
 		{"testdata", "acl/testdata/a.go", "nonsense", ""},
 
+		{"shared leaf", "crdtstore/a.go", doc + `import _ "syncagent/internal/pause"`, ""},
+		{"leaf that imports upwards", "internal/pause/a.go", doc + `import _ "syncagent/acl"`, "internal/pause may not import acl"},
 		{"upwards", "crdtstore/a.go", doc + `import _ "syncagent/agent"`, "crdtstore/a.go: crdtstore may not import agent"},
 		{"sideways", "p2p/a.go", doc + `import _ "syncagent/acl"`, "p2p/a.go: p2p may not import acl"},
 		{"store into network", "p2p/a.go", doc + `import _ "syncagent/crdtstore"`, "p2p may not import crdtstore"},

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/p2p"
-	"syncagent/sync/pause"
 )
 
 const (

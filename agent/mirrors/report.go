@@ -17,8 +17,8 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/server"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
-	"syncagent/sync/pause"
 	"syncagent/sync/template"
 	"syncagent/sync/trigger"
 )

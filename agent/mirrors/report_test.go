@@ -15,8 +15,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/client"
+	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
-	"syncagent/sync/pause"
 )
 
 // restartingAgent takes reports only while up is set. Its store always fails: a mirror that works would watch its directory, which

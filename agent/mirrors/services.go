@@ -21,9 +21,9 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/agent/server"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
-	"syncagent/sync/pause"
 )
 
 const (

@@ -24,9 +24,9 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
-	"syncagent/sync/pause"
 )
 
 const (

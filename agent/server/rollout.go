@@ -16,8 +16,8 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/p2p"
-	"syncagent/sync/pause"
 )
 
 const (

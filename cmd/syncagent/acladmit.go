@@ -17,7 +17,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 const (

@@ -22,8 +22,8 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
-	"syncagent/sync/pause"
 	"syncagent/sync/trigger"
 )
 

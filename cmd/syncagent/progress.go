@@ -9,7 +9,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 const progressEvery = 200 * time.Millisecond

@@ -19,8 +19,8 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
-	"syncagent/sync/pause"
 	"syncagent/sync/template"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 // Ref names a stored chunk. The versions of a path share chunks, two paths do not: otherwise anyone who knows a chunk's ID, or

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 const (

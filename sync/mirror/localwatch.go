@@ -15,7 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"syncagent/crdtstore/record"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 // localWatch collects which paths changed on disk. It may miss some, which the periodic check finds.

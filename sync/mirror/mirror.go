@@ -58,7 +58,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 	"syncagent/sync/trigger"
 )
 

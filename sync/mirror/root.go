@@ -15,7 +15,7 @@ import (
 	"syscall"
 
 	"syncagent/crdtstore/fault"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 // markerName is the file that guards the root of a mirror. Its one line is a comment for programs that read every file of a

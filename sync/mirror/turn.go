@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 // Turn says what to do about the change that waits, see Options.Waves.

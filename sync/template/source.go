@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
-	"syncagent/sync/pause"
 )
 
 const (

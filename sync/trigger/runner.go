@@ -15,7 +15,7 @@ import (
 
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 // Change is one path that changed on disk.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 // garbageBytes is how much garbage may gather between two collections.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 // Notify sends a state such as "READY=1" to the service manager, see sd_notify(3). Without one it does nothing.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 // On a full disk the store refuses everything from outside: local writes, and the blocks and entries of others. It

@@ -17,7 +17,7 @@ import (
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/record"
-	"syncagent/sync/pause"
+	"syncagent/internal/pause"
 )
 
 const (
