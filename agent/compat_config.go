@@ -7,7 +7,7 @@ import (
 	"syncagent/agent/config"
 )
 
-// The types of package config are in config_types.gen.go once more; these are the functions that earlier releases had.
+// The types of package config are in compat_config.gen.go once more; these are the functions that earlier releases had.
 
 // SystemConfig is where the configuration of the host's own agent lies.
 const SystemConfig = config.SystemFile
