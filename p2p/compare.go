@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p/limits"
 )
 
@@ -64,7 +65,7 @@ func (n *Node) bucketOf(path string) (i int, k record.Tag) {
 func (n *Node) sumUp(reader record.PublicKey, alive func() error) (b *shownBuckets, err error) {
 	b = &shownBuckets{note: n.viewNote()}
 	seen := 0
-	b.withheld, err = n.o.Listing(reader, func(e Placed) error {
+	b.withheld, err = n.o.Listing(reader, func(e progress.PathVersion) error {
 		seen++
 		if seen%keepAliveEvery == 0 {
 			if err := alive(); err != nil {
@@ -153,7 +154,7 @@ func (n *Node) answerCompare(s *session, f *frames, payload []byte) (seen int, e
 		part = part[:0]
 		return err
 	}
-	withheld, err := n.o.Listing(s.key, func(e Placed) error {
+	withheld, err := n.o.Listing(s.key, func(e progress.PathVersion) error {
 		seen++
 		if i, _ := n.bucketOf(e.Path); payload[i/8]&(1<<(i%8)) != 0 {
 			part = appendPlaced(part, e)
@@ -173,7 +174,7 @@ func (n *Node) answerCompare(s *session, f *frames, payload []byte) (seen int, e
 	return seen, write(frameDone, nil)
 }
 
-func parseListed(payload []byte) ([]Placed, error) {
+func parseListed(payload []byte) ([]progress.PathVersion, error) {
 	raw, err := decompress(payload)
 	if err != nil {
 		return nil, err
@@ -248,7 +249,7 @@ func (n *Node) listDifferences(f *frames, peer record.PublicKey, choice []byte, 
 		return nil, err
 	}
 	here := map[string]record.Version{}
-	if _, err := n.o.Listing(peer, func(e Placed) error {
+	if _, err := n.o.Listing(peer, func(e progress.PathVersion) error {
 		read(false, 1)
 		if chosen(e.Path) {
 			here[e.Path] = e.Version

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 )
 
 // shelf lists entries. Others may not read those below /private.
@@ -22,14 +23,14 @@ type shelf struct {
 	of map[string]record.Version
 }
 
-func (l *shelf) list(_ record.PublicKey, fn func(Placed) error) (withheld int64, err error) {
+func (l *shelf) list(_ record.PublicKey, fn func(progress.PathVersion) error) (withheld int64, err error) {
 	l.mu.Lock()
 	of := maps.Clone(l.of)
 	l.mu.Unlock()
 	for path, v := range of {
 		if record.Covers("/private", path) {
 			withheld++
-		} else if err := fn(Placed{path, v}); err != nil {
+		} else if err := fn(progress.PathVersion{Path: path, Version: v}); err != nil {
 			return 0, err
 		}
 	}
@@ -100,9 +101,9 @@ func TestComparisonSpeaksWhileItLooks(t *testing.T) {
 	ka, kx := testKey(t), testKey(t)
 	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kx)}}
 	received := make(chan struct{}, 1)
-	listing := func(_ record.PublicKey, fn func(Placed) error) (int64, error) {
+	listing := func(_ record.PublicKey, fn func(progress.PathVersion) error) (int64, error) {
 		for range keepAliveEvery {
-			if err := fn(Placed{"/a", record.Version{HLC: 1}}); err != nil {
+			if err := fn(progress.PathVersion{Path: "/a", Version: record.Version{HLC: 1}}); err != nil {
 				return 0, err
 			}
 		}
@@ -137,14 +138,14 @@ func TestG10_ComparisonThatIsNotRead(t *testing.T) {
 	ka, kb, kx := testKey(t), testKey(t), testKey(t)
 	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb), record.KeyOf(kx)}}
 	begun, ended := make(chan struct{}), make(chan struct{})
-	listing := func(reader record.PublicKey, fn func(Placed) error) (int64, error) {
+	listing := func(reader record.PublicKey, fn func(progress.PathVersion) error) (int64, error) {
 		if reader != record.KeyOf(kx) {
-			return 0, fn(Placed{"/shown", record.Version{HLC: 1}})
+			return 0, fn(progress.PathVersion{Path: "/shown", Version: record.Version{HLC: 1}})
 		}
 		close(begun)
 		defer close(ended)
 		for { // without an end: that it stalls does not depend on what a connection holds
-			e := Placed{"/a", record.Version{HLC: record.HLC(rand.Uint64())}}
+			e := progress.PathVersion{Path: "/a", Version: record.Version{HLC: record.HLC(rand.Uint64())}}
 			for i := range e.Version.Write {
 				e.Version.Write[i] = byte(rand.Uint64())
 			}

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 )
 
 func TestRedialAfterRestart(t *testing.T) {
@@ -284,7 +285,7 @@ func TestPeersSayWhyOneCannotBeReached(t *testing.T) {
 	eventually(t, func() bool { // an attempt that just reached a before it ended takes the fault back
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		_, err := b.node.Follow(ctx, a.self, nil, StageStored)
+		_, err := b.node.Follow(ctx, a.self, nil, progress.StageStored)
 		return err != nil && strings.Contains(err.Error(), "not connected: ")
 	}, "a follower gets the fault, too")
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 )
 
 func (r *fakeReplica) Deliver(_ context.Context, from record.PublicKey, parcels []record.Parcel) (func(context.Context) (record.Ingested, error), error) {
@@ -443,16 +444,16 @@ func (r *fakeReplica) holds(prefix string) int {
 
 // progress takes the clock of a version for a number of blocks: the version is there as soon as that many are. Paths below /none
 // have no mirror, and those below /bad are stuck.
-func (r *fakeReplica) progress(asker record.PublicKey, of []Placed, _ Stage) Progress {
-	p := Progress{Of: make([]Reached, len(of))}
+func (r *fakeReplica) progress(asker record.PublicKey, of []progress.PathVersion, _ progress.Stage) progress.Progress {
+	p := progress.Progress{Of: make([]progress.Reached, len(of))}
 	for i, q := range of {
 		switch {
 		case record.Covers("/bad", q.Path):
 			p.Fault = "fault of " + q.Path
 		case record.Covers("/none", q.Path):
-			p.Of[i] = Reached{Stage: StageStored, Unmirrored: true}
+			p.Of[i] = progress.Reached{Stage: progress.StageStored, Unmirrored: true}
 		case r.blockCount() >= int(q.Version.HLC):
-			p.Of[i] = Reached{Stage: StageTriggered, Shown: q.Version}
+			p.Of[i] = progress.Reached{Stage: progress.StageTriggered, Shown: q.Version}
 		}
 	}
 	return p

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 )
 
 // TestEveryParserIsFuzzed holds that no message of a peer is read by a parser that nobody fuzzes.
@@ -140,8 +141,8 @@ func FuzzViewNote(f *testing.F) {
 
 // FuzzProgress fuzzes questions how far a write is, and the same bytes as the answer to one about two writes.
 func FuzzProgress(f *testing.F) {
-	f.Add(encodeQuestion(StageMirrored, []Placed{{"/a", record.Version{HLC: 1}}, {"/b/c", record.Version{Index: 2}}}))
-	f.Add(encodeAnswer(Progress{Fault: "f", Of: []Reached{{Stage: StageStored, Unmirrored: true}, {Stage: StageTriggered, Shown: record.Version{HLC: 3}}}}))
+	f.Add(encodeQuestion(progress.StageMirrored, []progress.PathVersion{{Path: "/a", Version: record.Version{HLC: 1}}, {Path: "/b/c", Version: record.Version{Index: 2}}}))
+	f.Add(encodeAnswer(progress.Progress{Fault: "f", Of: []progress.Reached{{Stage: progress.StageStored, Unmirrored: true}, {Stage: progress.StageTriggered, Shown: record.Version{HLC: 3}}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if want, of, err := parseQuestion(b); err == nil && !bytes.Equal(encodeQuestion(want, of), b) {
 			t.Fatalf("%x is read as a question for %d of %v", b, want, of)

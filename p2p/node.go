@@ -25,6 +25,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p/limits"
 )
 
@@ -64,10 +65,10 @@ type Options struct {
 	Alarm func(code, message string)
 	// Progress returns how far this agent is with versions of paths, at least up to the stage want, and nothing about paths that
 	// asker may not read; nil answers no question. It is called often and must not wait.
-	Progress func(asker record.PublicKey, of []Placed, want Stage) Progress
+	Progress func(asker record.PublicKey, of []progress.PathVersion, want progress.Stage) progress.Progress
 	// Listing calls fn for every entry that this agent shows and reader may read, and returns the number of the others; nil lists
 	// nothing. An error of fn ends it.
-	Listing func(reader record.PublicKey, fn func(Placed) error) (withheld int64, err error)
+	Listing func(reader record.PublicKey, fn func(progress.PathVersion) error) (withheld int64, err error)
 	// Report returns what a member may know of the state of this agent, at most 256 KiB, in a form that p2p does not know; nil
 	// reports nothing. It must not wait.
 	Report func(asker record.PublicKey) []byte
@@ -146,10 +147,12 @@ func New(o Options) (*Node, error) {
 		o.Alarm = func(string, string) {}
 	}
 	if o.Progress == nil {
-		o.Progress = func(_ record.PublicKey, of []Placed, _ Stage) Progress { return Progress{Of: make([]Reached, len(of))} }
+		o.Progress = func(_ record.PublicKey, of []progress.PathVersion, _ progress.Stage) progress.Progress {
+			return progress.Progress{Of: make([]progress.Reached, len(of))}
+		}
 	}
 	if o.Listing == nil {
-		o.Listing = func(record.PublicKey, func(Placed) error) (int64, error) { return 0, nil }
+		o.Listing = func(record.PublicKey, func(progress.PathVersion) error) (int64, error) { return 0, nil }
 	}
 	if o.Report == nil {
 		o.Report = func(record.PublicKey) []byte { return nil }

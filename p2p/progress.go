@@ -4,62 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/progress"
 	"syncagent/p2p/limits"
 )
 
-// Stage is how far an agent is with a version of a path.
-type Stage byte
-
-// The stages, each of which includes those before it.
 const (
-	StageNone      Stage = iota
-	StageStored          // the write is on its disk, with all its entries that the agent may read
-	StageMirrored        // and in every mirror of its configuration that holds the path, the version or a later one
-	StageTriggered       // and every trigger of these mirrors has seen it in a run that succeeded
-)
-
-// Placed names a version of a path.
-type Placed struct {
-	Path    string
-	Version record.Version
-}
-
-// Reached says how far an agent is with one Placed.
-type Reached struct {
-	Stage      Stage
-	Unmirrored bool           // no mirror of its configuration holds the path
-	Shown      record.Version // the version that decides what the agent shows at the path; zero if there is none
-}
-
-// Progress says how far an agent is with several.
-type Progress struct {
-	Of    []Reached
-	Fault string // why one of them is stuck, such as a trigger that failed; empty if none is
-}
-
-// Done reports whether all have reached the stage. A path that no mirror holds needs to be stored only.
-func (p Progress) Done(want Stage) bool {
-	return !slices.ContainsFunc(p.Of, func(r Reached) bool {
-		return r.Stage < want && !(r.Unmirrored && r.Stage >= StageStored)
-	})
-}
-
-// decided reports whether no better answer can come.
-func (p Progress) decided(want Stage) bool { return p.Fault != "" || p.Done(want) }
-
-const (
-	maxPlaced     = 256
-	maxFault      = 300
-	progressHold  = 500 * time.Millisecond // a question is held open, then it is asked again: other questions may wait
-	progressLeast = 2 * time.Millisecond
-	progressMost  = 250 * time.Millisecond
+	maxPlaced    = 256
+	maxFault     = 300
+	progressHold = 500 * time.Millisecond // a question is held open, then it is asked again: other questions may wait
 
 	flagUnmirrored = 0x10
 )
@@ -75,21 +33,21 @@ var (
 // Follow asks a peer how far it is with at most 256 versions, again and again, until all have reached want, one is stuck, or ctx
 // ends. It returns the last answer, or an error if there was none. A peer that cannot be reached is dialled. With StageNone the
 // first answer is enough.
-func (n *Node) Follow(ctx context.Context, peer record.PublicKey, of []Placed, want Stage) (last Progress, err error) {
+func (n *Node) Follow(ctx context.Context, peer record.PublicKey, of []progress.PathVersion, want progress.Stage) (last progress.Progress, err error) {
 	question := encodeQuestion(want, of)
 	needed := false
 	err = errNoAnswer
-	for delay := progressLeast; ; delay = min(2*delay, progressMost) {
+	for delay := progress.MinPause; ; delay = min(2*delay, progress.MaxPause) {
 		s, failed := n.reach(ctx, peer)
 		if failed == nil {
-			var p Progress
+			var p progress.Progress
 			p, failed = n.askProgress(ctx, s, question, len(of))
 			if failed == nil {
 				last, err = p, nil
-				if p.decided(want) {
+				if p.Decided(want) {
 					return last, nil
 				}
-				delay = progressLeast // it held the question open
+				delay = progress.MinPause // it held the question open
 			}
 		} else if !needed {
 			needed = true
@@ -116,10 +74,10 @@ func (n *Node) unreachableError(peer record.PublicKey) error {
 }
 
 // askProgress asks one question about count versions.
-func (n *Node) askProgress(ctx context.Context, s *session, question []byte, count int) (p Progress, err error) {
+func (n *Node) askProgress(ctx context.Context, s *session, question []byte, count int) (p progress.Progress, err error) {
 	answer, err := n.ask(ctx, s, protoSync, frameProgress, question)
 	if err != nil {
-		return Progress{}, err
+		return progress.Progress{}, err
 	}
 	p, err = parseAnswer(answer, count)
 	n.penalize(s, err)
@@ -184,18 +142,10 @@ func (n *Node) serveProgress(ctx context.Context, s *session, f *frames, payload
 	for {
 		p := n.o.Progress(s.key, of, want)
 		passed := time.Since(began)
-		if p.decided(want) || passed >= progressHold || !pause.For(ctx, NextLook(passed, len(of))) {
+		if p.Decided(want) || passed >= progressHold || !pause.For(ctx, progress.NextLook(passed, len(of))) {
 			return f.write(frameProgress, encodeAnswer(p))
 		}
 	}
-}
-
-// NextLook returns how long to pause before the progress of some paths is read again. The pause grows with the time that has passed,
-// so a quick change is reported at once and a slow one costs little. It also grows with the number of paths, because each costs a
-// read of the store and of the mirror's directory.
-func NextLook(passed time.Duration, paths int) time.Duration {
-	const perPath = 400 * time.Microsecond
-	return min(max(passed/10, time.Duration(paths)*perPath, progressLeast), progressMost)
 }
 
 // need has a peer dialled until release is called, even if there are too many members to dial them all.
@@ -214,7 +164,7 @@ func (n *Node) need(peer record.PublicKey) (release func()) {
 	}
 }
 
-func encodeQuestion(want Stage, of []Placed) []byte {
+func encodeQuestion(want progress.Stage, of []progress.PathVersion) []byte {
 	b := []byte{byte(want)}
 	for _, p := range of {
 		b = appendPlaced(b, p)
@@ -222,17 +172,17 @@ func encodeQuestion(want Stage, of []Placed) []byte {
 	return b
 }
 
-func parseQuestion(b []byte) (want Stage, of []Placed, err error) {
+func parseQuestion(b []byte) (want progress.Stage, of []progress.PathVersion, err error) {
 	r := newReader(b)
-	want = Stage(r.U8())
-	if want > StageTriggered {
+	want = progress.Stage(r.U8())
+	if want > progress.StageTriggered {
 		r.Fail("unknown stage %d", want)
 	}
 	of, err = readAll(r, maxPlaced, placedFrom)
 	return want, of, err
 }
 
-func encodeAnswer(p Progress) []byte {
+func encodeAnswer(p progress.Progress) []byte {
 	b := appendBlob(nil, []byte(p.Fault[:min(len(p.Fault), maxFault)]))
 	for _, r := range p.Of {
 		flags := byte(r.Stage)
@@ -245,15 +195,15 @@ func encodeAnswer(p Progress) []byte {
 }
 
 // parseAnswer reads the answer to a question about count versions.
-func parseAnswer(b []byte, count int) (p Progress, err error) {
+func parseAnswer(b []byte, count int) (p progress.Progress, err error) {
 	r := newReader(b)
 	p.Fault = visible(r.Blob(maxFault))
 	for range count {
 		flags := r.U8()
-		if flags&^flagUnmirrored > byte(StageTriggered) {
+		if flags&^flagUnmirrored > byte(progress.StageTriggered) {
 			r.Fail("unknown flags %#x", flags)
 		}
-		p.Of = append(p.Of, Reached{Stage: Stage(flags &^ flagUnmirrored), Unmirrored: flags&flagUnmirrored != 0, Shown: versionFrom(&r)})
+		p.Of = append(p.Of, progress.Reached{Stage: progress.Stage(flags &^ flagUnmirrored), Unmirrored: flags&flagUnmirrored != 0, Shown: versionFrom(&r)})
 	}
 	return p, r.End()
 }

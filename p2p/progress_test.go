@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p/limits"
 )
 
@@ -18,13 +19,15 @@ func TestFollow(t *testing.T) {
 	hs := cluster(t, 3)
 	a, peers := hs[0], []record.PublicKey{hs[1].self, hs[2].self}
 	next := record.Version{HLC: record.HLC(a.blockCount() + 1)} // held as soon as there is one block more
-	placed := func(path string, v record.Version) []Placed { return []Placed{{path, v}} }
+	placed := func(path string, v record.Version) []progress.PathVersion {
+		return []progress.PathVersion{{Path: path, Version: v}}
+	}
 	var all sync.WaitGroup
 	for range 3 * limits.Questions {
 		for i, peer := range peers {
 			all.Go(func() {
-				p, err := a.node.Follow(t.Context(), peer, placed("/x", next), StageTriggered)
-				if err != nil || !p.Done(StageTriggered) || p.Of[0].Shown != next || hs[i+1].blockCount() < int(next.HLC) {
+				p, err := a.node.Follow(t.Context(), peer, placed("/x", next), progress.StageTriggered)
+				if err != nil || !p.Done(progress.StageTriggered) || p.Of[0].Shown != next || hs[i+1].blockCount() < int(next.HLC) {
 					t.Errorf("%+v, %v", p, err)
 				}
 			})
@@ -34,22 +37,22 @@ func TestFollow(t *testing.T) {
 	all.Wait()
 
 	never := record.Version{HLC: next.HLC + 100}
-	if p, err := a.node.Follow(t.Context(), peers[0], placed("/bad/x", never), StageStored); err != nil || p.Fault != "fault of /bad/x" {
+	if p, err := a.node.Follow(t.Context(), peers[0], placed("/bad/x", never), progress.StageStored); err != nil || p.Fault != "fault of /bad/x" {
 		t.Errorf("a fault: %+v, %v", p, err)
 	}
-	if p, err := a.node.Follow(t.Context(), peers[0], placed("/none", never), StageMirrored); err != nil || !p.Of[0].Unmirrored {
+	if p, err := a.node.Follow(t.Context(), peers[0], placed("/none", never), progress.StageMirrored); err != nil || !p.Of[0].Unmirrored {
 		t.Errorf("no mirror: %+v, %v", p, err)
 	}
-	if p, err := a.node.Follow(t.Context(), peers[0], placed("/x", never), StageNone); err != nil || p.Of[0].Stage != StageNone {
+	if p, err := a.node.Follow(t.Context(), peers[0], placed("/x", never), progress.StageNone); err != nil || p.Of[0].Stage != progress.StageNone {
 		t.Errorf("how it stands: %+v, %v", p, err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), progressHold+200*time.Millisecond)
 	defer cancel()
 	// The last answer is returned if there was time for one.
-	if p, err := a.node.Follow(ctx, peers[0], placed("/x", never), StageStored); ctx.Err() == nil || err == nil && p.Of[0].Stage != StageNone {
+	if p, err := a.node.Follow(ctx, peers[0], placed("/x", never), progress.StageStored); ctx.Err() == nil || err == nil && p.Of[0].Stage != progress.StageNone {
 		t.Errorf("time is over: %v, %+v, %v", ctx.Err(), p, err)
 	}
-	if _, err := a.node.Follow(ctx, record.KeyOf(testKey(t)), placed("/x", next), StageStored); err == nil {
+	if _, err := a.node.Follow(ctx, record.KeyOf(testKey(t)), placed("/x", next), progress.StageStored); err == nil {
 		t.Error("a stranger answered")
 	}
 }
@@ -57,10 +60,10 @@ func TestFollow(t *testing.T) {
 // TestG10_ProgressGarbage: a malformed question ends the stream.
 func TestG10_ProgressGarbage(t *testing.T) {
 	hs := cluster(t, 2)
-	good := encodeQuestion(StageStored, []Placed{{"/x", record.Version{}}})
+	good := encodeQuestion(progress.StageStored, []progress.PathVersion{{Path: "/x", Version: record.Version{}}})
 	for _, payload := range [][]byte{
-		nil, {9}, good[:len(good)-1], append(bytes.Clone(good), 0), encodeQuestion(StageStored, []Placed{{"x//y", record.Version{}}}),
-		encodeQuestion(StageStored, make([]Placed, maxPlaced+1)),
+		nil, {9}, good[:len(good)-1], append(bytes.Clone(good), 0), encodeQuestion(progress.StageStored, []progress.PathVersion{{Path: "x//y", Version: record.Version{}}}),
+		encodeQuestion(progress.StageStored, make([]progress.PathVersion, maxPlaced+1)),
 	} {
 		f := sneak(t, hs[1], hs[0], protoSync)
 		if err := f.write(frameProgress, payload); err != nil {
@@ -74,8 +77,8 @@ func TestG10_ProgressGarbage(t *testing.T) {
 
 // TestProgressAnswer: answers are read as they were written, and text of a peer cannot control a terminal.
 func TestProgressAnswer(t *testing.T) {
-	p := Progress{Fault: "a\x1b[2Jb\xff", Of: []Reached{
-		{Stage: StageMirrored, Shown: record.Version{HLC: 7, Index: 3}}, {Stage: StageStored, Unmirrored: true},
+	p := progress.Progress{Fault: "a\x1b[2Jb\xff", Of: []progress.Reached{
+		{Stage: progress.StageMirrored, Shown: record.Version{HLC: 7, Index: 3}}, {Stage: progress.StageStored, Unmirrored: true},
 	}}
 	got, err := parseAnswer(encodeAnswer(p), 2)
 	if err != nil || got.Fault != "a?[2Jb?" || got.Of[0] != p.Of[0] || got.Of[1] != p.Of[1] {
@@ -91,7 +94,7 @@ func TestProgressAnswer(t *testing.T) {
 // A look at many paths costs milliseconds, which a host that is busy mirroring them needs for that.
 func TestQuestionOfManyPathsTakesFewLooks(t *testing.T) {
 	looks := func(paths int) (n int) {
-		for passed := time.Duration(0); passed < progressHold; passed += NextLook(passed, paths) {
+		for passed := time.Duration(0); passed < progressHold; passed += progress.NextLook(passed, paths) {
 			n++
 		}
 		return n
@@ -99,7 +102,7 @@ func TestQuestionOfManyPathsTakesFewLooks(t *testing.T) {
 	if n := looks(maxPlaced); n > 10 {
 		t.Errorf("%d looks at %d paths", n, maxPlaced)
 	}
-	if first := NextLook(0, 1); first != progressLeast {
+	if first := progress.NextLook(0, 1); first != progress.MinPause {
 		t.Errorf("a single path waits for %s", first)
 	}
 }

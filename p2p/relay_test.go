@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p/limits"
 )
 
@@ -25,8 +26,8 @@ func chain(t *testing.T, n int) []*agent {
 		o := Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Announce: []string{"/ip4/127.0.0.1/tcp/1"}}
 		name := fmt.Sprintf("n%d", i)
 		o.Report = func(asker record.PublicKey) []byte { return []byte(name + " for " + asker.String()) }
-		o.Listing = func(_ record.PublicKey, fn func(Placed) error) (int64, error) {
-			return 0, errors.Join(fn(Placed{Path: "/all"}), fn(Placed{Path: "/only/" + name}))
+		o.Listing = func(_ record.PublicKey, fn func(progress.PathVersion) error) (int64, error) {
+			return 0, errors.Join(fn(progress.PathVersion{Path: "/all"}), fn(progress.PathVersion{Path: "/only/" + name}))
 		}
 		if i > 0 {
 			o.Bootstrap = []string{hs[i-1].node.host.Network().ListenAddresses()[0].String() + "/p2p/" + hs[i-1].self.String()}
@@ -50,8 +51,8 @@ func TestQuestionsOverOthers(t *testing.T) {
 		if got, err := a.node.Report(ctx, b.self); err != nil || string(got) != b.name+" for "+a.self.String() {
 			t.Errorf("report of %s: %q, %v", b.name, got, err)
 		}
-		p, err := a.node.Follow(ctx, b.self, []Placed{{"/x", record.Version{HLC: 1}}}, StageTriggered)
-		if err != nil || !p.Done(StageTriggered) {
+		p, err := a.node.Follow(ctx, b.self, []progress.PathVersion{{Path: "/x", Version: record.Version{HLC: 1}}}, progress.StageTriggered)
+		if err != nil || !p.Done(progress.StageTriggered) {
 			t.Errorf("progress of %s: %+v, %v", b.name, p, err)
 		}
 		c, err := a.node.Compare(ctx, b.self, func(bool, int) {})

@@ -11,6 +11,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/progress"
 )
 
 // Limits of what one frame may hold. They are part of the protocol.
@@ -155,12 +156,12 @@ func flagFrom(r *wire.Reader) bool {
 	return b == 1
 }
 
-func appendPlaced(b []byte, p Placed) []byte {
+func appendPlaced(b []byte, p progress.PathVersion) []byte {
 	return appendBlob(p.Version.Append(b), []byte(p.Path))
 }
 
-func placedFrom(r *wire.Reader) Placed {
-	p := Placed{Version: versionFrom(r), Path: string(r.Blob(record.MaxPath))}
+func placedFrom(r *wire.Reader) progress.PathVersion {
+	p := progress.PathVersion{Version: versionFrom(r), Path: string(r.Blob(record.MaxPath))}
 	if r.Err == nil && record.CheckPath(p.Path) != nil {
 		r.Fail("invalid path")
 	}

@@ -55,6 +55,7 @@ var below = map[string][]string{
 	"sync/trigger":        {"sync/trigger", "crdtstore/record", "crdtstore/fault", "configs/usertext"},
 	"sync/wave":           {},
 	"internal":            {},
+	"internal/progress":   {"crdtstore/record"},
 	"acl":                 {"acl", "crdtstore/record", "configs/usertext"},
 	"configs":             {},
 	"configs/usertext":    {},
