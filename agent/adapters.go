@@ -23,7 +23,7 @@ import (
 	"syncagent/p2p"
 )
 
-// ownNetwork is a p2p.Node as package server needs it.
+// ownNetwork is a p2p.Node as package fleet needs it.
 type ownNetwork struct{ *p2p.Node }
 
 func (n ownNetwork) Peers() []*apiv1.Peer {

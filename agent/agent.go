@@ -22,6 +22,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/doctor"
 	"syncagent/agent/index"
+	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/host"
 	"syncagent/agent/keys"
 	"syncagent/agent/mirrors"
@@ -226,11 +227,11 @@ func (r *running) openNode() error {
 		Log:       a.log.With("part", "network"), Registerer: r.metrics.registry, Libp2pMetrics: c.Metrics.Libp2p, Alarm: a.alarms.Set,
 		// Members ask while Run serves, when mirrors is set.
 		Progress: func(asker record.PublicKey, of []p2p.Placed, want p2p.Stage) p2p.Progress {
-			return r.members().Progress(asker, of, want)
+			return r.responder().Progress(asker, of, want)
 		},
-		Report: func(asker record.PublicKey) []byte { return r.members().Report(asker) },
+		Report: func(asker record.PublicKey) []byte { return r.responder().Report(asker) },
 		Listing: func(reader record.PublicKey, fn func(p2p.Placed) error) (int64, error) {
-			return r.members().Listing(reader, fn)
+			return r.responder().Listing(reader, fn)
 		},
 	})
 	if err != nil {
@@ -340,7 +341,7 @@ func (r *running) serveFront(ctx context.Context) error {
 func (r *running) newServer(ctx context.Context) *server.Server {
 	a, c := r.agent, &r.config
 	s := server.New(ctx, server.Options{
-		Members: r.members(), Name: c.AgentName(), Version: a.options.Version, Files: r.ownStore().Files(), Indexes: r.indexes,
+		Members: r.responder(), Name: c.AgentName(), Version: a.options.Version, Files: r.ownStore().Files(), Indexes: r.indexes,
 		DiskHangs: r.disk().Hangs, Now: r.store.AgentTime, Reload: a.reload, JoinToken: c.TokenFile(), PeersFile: c.PeersFile(),
 		Page: server.PageOptions{Socket: c.API.Socket, DataDir: c.DataDir, Token: r.api.Token},
 		Log:  a.log.With("part", "api"), Registry: r.metrics.registry,
@@ -352,9 +353,9 @@ func (r *running) newServer(ctx context.Context) *server.Server {
 	return s
 }
 
-// members answers other members, and has what the server reports about this agent.
-func (r *running) members() server.Members {
-	return server.Members{Self: record.KeyOf(r.agent.key), Network: r.agent.network, Store: r.ownStore(), Mirrors: r.mirrors,
+// responder answers other members, and describes this agent to the server.
+func (r *running) responder() fleet.Responder {
+	return fleet.Responder{Self: record.KeyOf(r.agent.key), Network: r.agent.network, Store: r.ownStore(), Mirrors: r.mirrors,
 		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL}
 }
 

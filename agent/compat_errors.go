@@ -5,7 +5,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/server"
+	"syncagent/agent/internal/kv"
 )
 
 // Programs of earlier releases name these types and compare these codes, so they stay defined in this package: by the rules of
@@ -76,7 +76,7 @@ func ErrorOf(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
 	}
-	return errorFrom(server.ErrorOf(err))
+	return errorFrom(kv.ErrorOf(err))
 }
 
 func errorFrom(e *api.Error) *Error {

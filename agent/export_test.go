@@ -5,7 +5,7 @@ import (
 
 	"syncagent/agent/client"
 	"syncagent/agent/config"
-	"syncagent/agent/server"
+	"syncagent/agent/internal/fleet"
 	"syncagent/agent/server/listen"
 )
 
@@ -18,6 +18,6 @@ func (a *Agent) Options() *Options              { return &a.options }
 func (a *Agent) Addrs() []string                { return a.running.node.Addrs() }
 func (a *Agent) HTTPAddr() string               { return a.running.http.Addr().String() }
 func (a *Agent) Listeners() *listen.Listeners   { return a.running.api }
-func (a *Agent) Members() server.Members        { return a.running.members() }
+func (a *Agent) Members() fleet.Responder       { return a.running.responder() }
 func (a *Agent) Registry() *prometheus.Registry { return a.running.metrics.registry }
 func (a *Agent) RetryMirrors()                  { a.running.mirrors.Retry() }

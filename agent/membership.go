@@ -12,7 +12,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/alarm"
 	"syncagent/agent/config"
-	"syncagent/agent/server"
+	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore/record"
 )
 
@@ -38,7 +38,7 @@ func (a *Agent) checkMembership(p *acl.Policy) {
 // howToAdmit returns the command that admits this host.
 func (a *Agent) howToAdmit() string {
 	c := a.currentConfig()
-	return server.HowToAdmit(c.AgentName(), record.KeyOf(a.key).String())
+	return fleet.HowToAdmit(c.AgentName(), record.KeyOf(a.key).String())
 }
 
 // takeFirstPolicy gives an agent that has no policy the one that init wrote beside its configuration.

@@ -19,7 +19,7 @@ import (
 func TestMirrorsReadAndWriteThePast(t *testing.T) {
 	t.Parallel()
 	a := startAgent(t, nil)
-	store := mirrors.Store{Client: a.client.Client()}
+	store := mirrors.Source{Client: a.client.Client()}
 	write := func(text string) (v record.Version) {
 		t.Helper()
 		if err := a.put("/p/a", text); err != nil {
@@ -83,7 +83,7 @@ func TestSignedEditThatLostIsNotShown(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		lost, err := mirrors.Store{Client: c}.Write(t.Context(), []mirror.Edit{edit})
+		lost, err := mirrors.Source{Client: c}.Write(t.Context(), []mirror.Edit{edit})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

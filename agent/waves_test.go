@@ -93,7 +93,7 @@ func TestWavesOfServices(t *testing.T) {
 			Prefix: "/certs", Dir: filepath.Join(dir, "certs"), StateDir: filepath.Join(dir, "state"),
 			Check: []string{"/bin/sh", "-c", `! grep -r bad "$SYNCAGENT_STAGED"`}, Waves: []string{"1", "all"}, Hold: time.Second,
 		}
-		m, err := mirror.New(mirrors.Store{Client: a.client.Client()}, o)
+		m, err := mirror.New(mirrors.Source{Client: a.client.Client()}, o)
 		if err != nil {
 			t.Fatal(err)
 		}

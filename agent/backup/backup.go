@@ -19,8 +19,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
+	"syncagent/agent/internal/kv"
 	"syncagent/agent/keys"
-	"syncagent/agent/server"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
@@ -146,7 +146,7 @@ func (b *Backup) List(ctx context.Context, c config.Config, prefix string, fn fu
 		}
 		content := s.Content(&i)
 		defer content.Close() //nolint:errcheck // only read
-		return fn(server.EntryOf(&i, s.Policy()), content)
+		return fn(kv.EntryOf(&i, s.Policy()), content)
 	})
 }
 

@@ -19,7 +19,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
-	"syncagent/agent/server"
+	"syncagent/agent/internal/fleet"
+	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
 )
 
@@ -30,7 +31,7 @@ const slightSkew = time.Second
 func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 	status, err := client.Agent.Status(ctx, connect.NewRequest(&apiv1.StatusRequest{}))
 	if err != nil {
-		e := server.ErrorOf(err)
+		e := kv.ErrorOf(err)
 		switch {
 		case e.Code != api.CodeUnreachable || errors.Is(err, fs.ErrPermission):
 		case d.config.File == config.SystemFile:
@@ -53,7 +54,7 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 	}
 	shown, err := client.Policy.Show(ctx, connect.NewRequest(&apiv1.ShowRequest{}))
 	if err != nil {
-		d.fail("policy", "", "%s", server.ErrorOf(err).Message)
+		d.fail("policy", "", "%s", kv.ErrorOf(err).Message)
 		return true
 	}
 	signed, err := acl.ParseSigned(shown.Msg.GetSigned())
@@ -135,9 +136,9 @@ func (d *diagnosis) peers(s *apiv1.StatusResponse, over map[string]bool) {
 		switch {
 		case over[p.GetPeerId()] && !p.GetConnected():
 		case !p.GetConnected():
-			away = append(away, server.PeerName(p))
+			away = append(away, fleet.PeerName(p))
 			if why == "" && p.GetError() != "" {
-				why = fmt.Sprintf("; %s: %s", server.PeerName(p), p.GetError())
+				why = fmt.Sprintf("; %s: %s", fleet.PeerName(p), p.GetError())
 			}
 		case p.GetEqual():
 			equal++
@@ -170,7 +171,7 @@ func (d *diagnosis) clocks(peers []*apiv1.Peer) {
 		}
 		skew := time.Duration(p.GetClockSkewMs() * float64(time.Millisecond)).Abs()
 		if skew > worst {
-			worst, name = skew, server.PeerName(p)
+			worst, name = skew, fleet.PeerName(p)
 		}
 	}
 	text := fmt.Sprintf("largest difference %s (%s)", worst.Round(time.Millisecond), name)
@@ -208,7 +209,7 @@ func (d *diagnosis) mirrors(s *apiv1.StatusResponse) {
 func (d *diagnosis) policy(s *apiv1.StatusResponse, p *acl.Policy) {
 	self, err := record.ParsePublicKey(s.GetPeerId())
 	if err != nil || !p.Member(self) {
-		d.fail("policy", server.HowToAdmit(s.GetName(), s.GetPeerId()), "%s is not a member in the policy with serial %d", s.GetName(), p.Serial())
+		d.fail("policy", fleet.HowToAdmit(s.GetName(), s.GetPeerId()), "%s is not a member in the policy with serial %d", s.GetName(), p.Serial())
 		return
 	}
 	readers := 0

@@ -18,8 +18,8 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
+	"syncagent/agent/internal/kv"
 	"syncagent/agent/keys"
-	"syncagent/agent/server"
 	"syncagent/agent/server/listen"
 	"syncagent/crdtstore/record"
 	"syncagent/p2p"
@@ -94,7 +94,7 @@ func (d *diagnosis) files() {
 	case errors.Is(err, fs.ErrPermission):
 		d.warn("identity", "run doctor as the agent's user", "%s cannot be read by this user", c.IdentityFile())
 	case err != nil:
-		e := server.ErrorOf(err)
+		e := kv.ErrorOf(err)
 		d.fail("identity", e.Hint, "%s", e.Message)
 	default:
 		d.ok("identity", "%s", c.IdentityFile())
@@ -182,7 +182,7 @@ func (d *diagnosis) disk(free uint64, known bool) {
 func (d *diagnosis) tls(now time.Time) {
 	c, tls := &d.config.API, listen.TLS(d.config.API.TLS)
 	if err := listen.CheckToken(c.TokenFile); err != nil && !errors.Is(err, fs.ErrPermission) {
-		e := server.ErrorOf(err)
+		e := kv.ErrorOf(err)
 		d.fail("token-file", e.Hint, "%s", e.Message)
 	}
 	if c.TLS.Listen == "" {
@@ -194,7 +194,7 @@ func (d *diagnosis) tls(now time.Time) {
 		d.warn("tls", "run doctor as the agent's user", "%v", err)
 		return
 	case err != nil:
-		e := server.ErrorOf(err)
+		e := kv.ErrorOf(err)
 		d.fail("tls", e.Hint, "%s", e.Message)
 		return
 	}

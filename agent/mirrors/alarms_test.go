@@ -27,7 +27,7 @@ func TestAlarmOfTwoTriggersWithOneCommand(t *testing.T) {
 	spec := func(name, env string) trigger.Spec {
 		return trigger.Spec{Name: name, Path: "/p", Command: `test "$OK" = yes`, Env: []string{"OK=" + env}, Timeout: time.Minute}
 	}
-	m, err := New(&config.MirrorConfig{Name: "m", Prefix: "/p", Dir: t.TempDir()}, Store{}, Setup{
+	m, err := New(&config.MirrorConfig{Name: "m", Prefix: "/p", Dir: t.TempDir()}, Source{}, Setup{
 		StateDir: t.TempDir(), Triggers: []trigger.Spec{spec("a", "no"), spec("b", "yes")}, Log: quiet(),
 	})
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
-	"syncagent/agent/server"
+	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
@@ -103,12 +103,12 @@ func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
 	if takesRollouts(mc.Mode) {
 		store = store.Files()
 	}
-	one, err := New(mc, Store{direct: server.NewDirect(store)}, setup)
+	one, err := New(mc, Source{direct: kv.NewDirect(store)}, setup)
 	if err != nil {
 		return nil, err
 	}
 	one.closed, one.rollouts = closed, store.Listed
-	one.turn = s.hosts.newTurn(mc.Waves, time.Duration(mc.Hold))
+	one.gate = s.hosts.newWaveGate(mc.Waves, time.Duration(mc.Hold))
 	return one, nil
 }
 
@@ -126,11 +126,11 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 		open.Owner, open.Group, open.FileMode = "", "", 0
 		tc, closed = &open, why
 	}
-	one, err := NewTemplate(tc, file, Store{direct: server.NewDirect(s.o.Store.Files())}, setup)
+	one, err := NewTemplate(tc, file, Source{direct: kv.NewDirect(s.o.Store.Files())}, setup)
 	if err != nil {
 		return nil, err
 	}
-	one.closed, one.turn = closed, s.hosts.newTurn(tc.Waves, time.Duration(tc.Hold))
+	one.closed, one.gate = closed, s.hosts.newWaveGate(tc.Waves, time.Duration(tc.Hold))
 	return one, nil
 }
 
@@ -164,8 +164,8 @@ func (g *group) run(ctx context.Context, caughtUp <-chan struct{}) error {
 		}
 		one.triggers.Changing(ctx) // no command of another one starts before its files are in place
 		all.Go(func() error { return one.run(ctx, caughtUp) })
-		if one.turn != nil {
-			all.Go(func() error { one.turn.run(ctx, one); return nil })
+		if one.gate != nil {
+			all.Go(func() error { one.gate.run(ctx, one); return nil })
 		}
 	}
 	return all.Wait()

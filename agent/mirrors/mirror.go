@@ -12,7 +12,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
-	"syncagent/agent/server"
+	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
@@ -32,7 +32,7 @@ type Mirror struct {
 	rollouts    func() []string        // returns the prefixes whose rollout its files show; nil: not known
 	log         *slog.Logger
 
-	turn   *turn                            // nil: the agent does not decide about its changes
+	gate   *waveGate                        // nil: the agent does not decide about its changes
 	madeOf map[string]record.Version        // values in the file of the template, see valuesOf
 	values atomic.Pointer[[]mirror.Planned] // that wait for other hosts
 }
@@ -134,7 +134,7 @@ func takesRollouts(mode string) bool {
 }
 
 // statePaused is the state of a mirror that the configuration keeps from running.
-const statePaused = mirror.State(server.MirrorPaused)
+const statePaused = mirror.State(fleet.MirrorPaused)
 
 // Status returns the status of the mirror, also if it does not run.
 func (one *Mirror) Status() mirror.Status {
@@ -163,7 +163,7 @@ func (one *Mirror) Status() mirror.Status {
 func (one *Mirror) run(ctx context.Context, caughtUp <-chan struct{}) error {
 	// An edit from before may be older than what others wrote, and a template must not be rendered from half a store. Nor must the first
 	// fill of a directory, which waits for no other host, be a part of the store.
-	if one.mode == string(mirror.ModeBoth) || one.template != nil || one.turn != nil {
+	if one.mode == string(mirror.ModeBoth) || one.template != nil || one.gate != nil {
 		select {
 		case <-caughtUp:
 		case <-ctx.Done():

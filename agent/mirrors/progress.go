@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"syncagent/agent/internal/fleet"
 	"syncagent/agent/rollout"
-	"syncagent/agent/server"
 	"syncagent/crdtstore/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -25,8 +25,8 @@ type question struct {
 	rollouts bool           // asks only the mirrors whose files take the steps of rollouts
 }
 
-// Progress implements server.Mirrors.
-func (s *Set) Progress(placed p2p.Placed, shown record.Version, visible bool) server.MirrorProgress {
+// Progress implements fleet.Mirrors.
+func (s *Set) Progress(placed p2p.Placed, shown record.Version, visible bool) fleet.MirrorProgress {
 	if _, _, staged := record.CutRollout(placed.Path); staged {
 		return s.rolloutProgress(placed)
 	}
@@ -34,7 +34,7 @@ func (s *Set) Progress(placed p2p.Placed, shown record.Version, visible bool) se
 }
 
 // progress returns how far the last of all mirrors is that hold a path.
-func (s *Set) progress(q question) server.MirrorProgress {
+func (s *Set) progress(q question) fleet.MirrorProgress {
 	all := s.services.progress(q)
 	for _, one := range s.current().list {
 		if !q.rollouts || takesRollouts(one.mode) {
@@ -45,26 +45,26 @@ func (s *Set) progress(q question) server.MirrorProgress {
 }
 
 // slowest returns the lower of two stages, with the first reason for it. What holds no file of the path does not count.
-func slowest(a, b server.MirrorProgress) server.MirrorProgress {
+func slowest(a, b fleet.MirrorProgress) fleet.MirrorProgress {
 	switch {
 	case !a.Mirrored:
 		return b
 	case !b.Mirrored:
 		return a
 	}
-	return server.MirrorProgress{Mirrored: true, Stage: min(a.Stage, b.Stage), Fault: cmp.Or(a.Fault, b.Fault)}
+	return fleet.MirrorProgress{Mirrored: true, Stage: min(a.Stage, b.Stage), Fault: cmp.Or(a.Fault, b.Fault)}
 }
 
-func (one *Mirror) progress(q question) (none server.MirrorProgress) {
+func (one *Mirror) progress(q question) (none fleet.MirrorProgress) {
 	s, failed, mirrored := one.file(q.Path, q.Version, q.visible)
 	runs := !one.paused && one.closed == ""
 	switch {
 	case !mirrored, one.template != nil && !runs: // a template has an alarm then; what it uses is not known
 		return none
 	case one.paused:
-		return server.MirrorProgress{Mirrored: true, Fault: "mirror " + one.title + ": it is paused"}
+		return fleet.MirrorProgress{Mirrored: true, Fault: "mirror " + one.title + ": it is paused"}
 	case !runs:
-		return server.MirrorProgress{Mirrored: true, Fault: "mirror " + one.title + notRunning + one.closed}
+		return fleet.MirrorProgress{Mirrored: true, Fault: "mirror " + one.title + notRunning + one.closed}
 	}
 	return stageOf(one.title, s, failed, q)
 }
@@ -96,9 +96,9 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (s mirror.P
 }
 
 // stageOf returns how far a mirror is that says s of a path. Failed is why the trigger for the version failed.
-func stageOf(title string, s mirror.Progress, failed string, q question) server.MirrorProgress {
-	at := func(stage p2p.Stage, fault string) server.MirrorProgress {
-		return server.MirrorProgress{Mirrored: true, Stage: stage, Fault: fault}
+func stageOf(title string, s mirror.Progress, failed string, q question) fleet.MirrorProgress {
+	at := func(stage p2p.Stage, fault string) fleet.MirrorProgress {
+		return fleet.MirrorProgress{Mirrored: true, Stage: stage, Fault: fault}
 	}
 	there := s.Version.Compare(q.Version) >= 0
 	if !q.visible { // then no file must be there
@@ -134,14 +134,14 @@ func targetsOf(list []p2p.Placed) []p2p.Placed {
 
 // rolloutProgress is Progress for a path of a rollout: how far the files are that it changes. The plan stands for those that it
 // removes.
-func (s *Set) rolloutProgress(placed p2p.Placed) server.MirrorProgress {
+func (s *Set) rolloutProgress(placed p2p.Placed) fleet.MirrorProgress {
 	if s.o.Store.HasLeft(placed.Path) {
-		return server.MirrorProgress{Mirrored: true, Stage: p2p.StageStored, Fault: "it took this change back when the policy did not allow it; begin another rollout"}
+		return fleet.MirrorProgress{Mirrored: true, Stage: p2p.StageStored, Fault: "it took this change back when the policy did not allow it; begin another rollout"}
 	}
 	if target, ok := rollout.Target(placed.Path); ok {
 		return s.progress(question{p2p.Placed{Path: target, Version: placed.Version}, record.Version{HLC: math.MaxUint64}, true, true})
 	}
-	all := server.MirrorProgress{}
+	all := fleet.MirrorProgress{}
 	for _, path := range s.removedBy(placed.Path) {
 		all = slowest(all, s.progress(question{Placed: p2p.Placed{Path: path}, rollouts: true}))
 	}

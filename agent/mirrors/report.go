@@ -15,7 +15,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
-	"syncagent/agent/server"
+	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
@@ -78,7 +78,7 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		}
 		answer, err := c.Mirrors.ReportMirror(ctx, connect.NewRequest(r))
 		r.Answers, r.Result = nil, nil
-		switch e := server.ErrorOf(err); {
+		switch e := kv.ErrorOf(err); {
 		case e == nil:
 		case ctx.Err() != nil:
 			continue
@@ -96,7 +96,7 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		}
 		if command := answer.Msg.GetCommand(); command != nil {
 			r.Result, err = one.do(ctx, command)
-			if e := server.ErrorOf(err); e != nil {
+			if e := kv.ErrorOf(err); e != nil {
 				r.Result.Error = &apiv1.ErrorInfo{Code: string(e.Code), Message: e.Message, Hint: e.Hint}
 			}
 		}

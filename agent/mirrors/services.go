@@ -18,8 +18,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
+	"syncagent/agent/internal/fleet"
 	"syncagent/agent/keys"
-	"syncagent/agent/server"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/p2p"
@@ -74,7 +74,7 @@ type service struct {
 	wake      chan struct{}                    // there are questions
 	command   *pendingCommand                  // nil: nobody wants anything
 	commands  uint64                           // how many there were
-	turn      *turn                            // nil: its changes do not wait for other hosts
+	gate      *waveGate                        // nil: its changes do not wait for other hosts
 	waiting   []mirror.Planned                 // for them
 }
 
@@ -216,13 +216,13 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting []mirror.Planned) 
 			return nil, &api.Error{Code: api.CodePrecondition, Message: "too many mirrors report already"}
 		}
 		one = &service{questions: map[string]*apiv1.MirrorQuestion{}, answers: map[string]mirrorAnswer{}, wake: make(chan struct{}, 1)}
-		one.turn = s.others.newTurn(r.GetWaves(), time.Duration(r.GetHoldMs())*time.Millisecond)
+		one.gate = s.others.newWaveGate(r.GetWaves(), time.Duration(r.GetHoldMs())*time.Millisecond)
 		s.list[r.GetId()] = one
 	}
 	one.serviceInfo = serviceInfo{m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses()}
 	one.status, one.triggers, one.seen, one.gone, one.waiting = m, r.GetTriggers(), time.Now(), time.Time{}, waiting
-	if one.turn != nil {
-		m.WavesMs = one.turn.duration().Milliseconds()
+	if one.gate != nil {
+		m.WavesMs = one.gate.duration().Milliseconds()
 	}
 	s.forget(m.GetDir()) // it is back
 	maps.DeleteFunc(one.answers, func(_ string, a mirrorAnswer) bool { return one.seen.Sub(a.at) > reportKept })
@@ -242,10 +242,10 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting []mirror.Planned) 
 
 // decide says whether the change that waits may go live; nil if none does.
 func (one *service) decide(ctx context.Context, waiting []mirror.Planned) *apiv1.MirrorTurn {
-	if one.turn == nil {
+	if one.gate == nil {
 		return nil
 	}
-	v := one.turn.look(ctx, waiting)
+	v := one.gate.look(ctx, waiting)
 	if len(waiting) == 0 {
 		return nil
 	}
@@ -400,11 +400,11 @@ func (s *services) allAnswered(list []p2p.Placed, since time.Time) bool {
 }
 
 // progress returns how far the last one of the mirrors is, by their last answers.
-func (s *services) progress(q question) (all server.MirrorProgress) {
+func (s *services) progress(q question) (all fleet.MirrorProgress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, one := range s.list {
-		a, name, at := one.answers[q.Path], one.status.GetName(), server.MirrorProgress{Mirrored: true}
+		a, name, at := one.answers[q.Path], one.status.GetName(), fleet.MirrorProgress{Mirrored: true}
 		holds := record.Covers(one.Prefix, q.Path) && !a.GetLeftOut()
 		if !one.gone.IsZero() {
 			holds = one.takes(q.Path)

@@ -2,7 +2,7 @@
 // their own.
 //
 // New and NewTemplate make a Mirror of its settings, whether they come from the configuration or from flags; build is the one place
-// where a setting takes effect. A Set runs those of the configuration. All of them read and write through a Store. A Mirror in another
+// where a setting takes effect. A Set runs those of the configuration. All of them read and write through a Source. A Mirror in another
 // process also reports to the agent, see Mirror.Report.
 //
 // So the agent knows all mirrors of its host. It raises their alarms, passes commands on, says how far they are with a value, and decides
@@ -50,7 +50,7 @@ type Options struct {
 }
 
 // Set has all mirrors of a host: those of the present configuration, which it runs, and those that report from processes of their own.
-// It replaces the first after a reload, and when the host has got something that some of them lacked. It implements server.Mirrors.
+// It replaces the first after a reload, and when the host has got something that some of them lacked. It implements fleet.Mirrors.
 type Set struct {
 	o        Options
 	hosts    *otherHosts

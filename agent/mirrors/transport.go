@@ -13,7 +13,7 @@ import (
 	"syncagent/agent/client"
 )
 
-// transport carries the calls of a Store to the agent: a server.Direct, which says what they do, or overHTTP.
+// transport carries the calls of a Source to the agent: a kv.Direct, which says what they do, or overHTTP.
 type transport interface {
 	Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*apiv1.Entry) error) (cursor string, err error)
 	Download(ctx context.Context, path, version string) (*apiv1.Entry, io.ReadCloser, error)

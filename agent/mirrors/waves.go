@@ -30,11 +30,11 @@ const (
 	failingBefore = time.Hour       // a host that has failed for so long before a change says nothing about it
 )
 
-// otherHosts are the other hosts of the network. A turn asks them what `put --wait` does.
+// otherHosts are the other hosts of the network. A waveGate asks them what `put --wait` does.
 type otherHosts struct{ Options }
 
-// turn finds out when a mirror may take a change, see package wave.
-type turn struct {
+// waveGate holds the changes of one mirror until enough other hosts have had them; see package wave.
+type waveGate struct {
 	*otherHosts
 	steps wave.Steps
 	hold  time.Duration
@@ -47,13 +47,13 @@ type turn struct {
 	until time.Time // when it is to be looked at again
 }
 
-// newTurn returns nil if the changes of a mirror wait for nobody.
-func (o *otherHosts) newTurn(steps []string, hold time.Duration) *turn {
+// newWaveGate returns nil if the changes of a mirror wait for nobody.
+func (o *otherHosts) newWaveGate(steps []string, hold time.Duration) *waveGate {
 	if len(steps) == 0 {
 		return nil
 	}
 	hold = cmp.Or(hold, defaultHold)
-	return &turn{otherHosts: o, steps: steps, hold: hold, wave: wave.NewTurn(steps, hold, o.place(o.Store.Self()))}
+	return &waveGate{otherHosts: o, steps: steps, hold: hold, wave: wave.NewTurn(steps, hold, o.place(o.Store.Self()))}
 }
 
 // place is the place of a host in the order of all.
@@ -62,12 +62,12 @@ func (o *otherHosts) place(host record.PublicKey) wave.ID {
 }
 
 // run decides about the changes of a mirror until ctx ends.
-func (t *turn) run(ctx context.Context, one *Mirror) {
+func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	for ctx.Err() == nil {
 		change := one.Waiting()
 		values := one.valuesOf(change)
 		one.values.Store(&values)
-		v := t.look(ctx, values)
+		v := g.look(ctx, values)
 		one.Decide(change, mirror.Turn{Take: v.Take, Held: v.Held, Why: v.Why})
 		select {
 		case <-one.Waits():
@@ -105,47 +105,47 @@ func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
 }
 
 // duration returns how long a good change takes until it is on all hosts.
-func (t *turn) duration() time.Duration {
-	rights := t.Store.Policy()
+func (g *waveGate) duration() time.Duration {
+	rights := g.Store.Policy()
 	if rights == nil {
 		return 0
 	}
-	return time.Duration(t.steps.Rounds(len(rights.Members()))) * (t.hold + wavesMargin)
+	return time.Duration(g.steps.Rounds(len(rights.Members()))) * (g.hold + wavesMargin)
 }
 
 // look decides about a change. With none it only notes who is connected.
-func (t *turn) look(ctx context.Context, change []mirror.Planned) wave.Verdict {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	of, err := t.awaited(change)
+func (g *waveGate) look(ctx context.Context, change []mirror.Planned) wave.Verdict {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	of, err := g.awaited(change)
 	if err != nil { // the agent stops
 		return wave.Verdict{Again: wavesIdle, Why: err.Error()}
 	}
 	now, asked := time.Now(), fmt.Sprint(of)
-	if asked == t.asked && now.Before(t.until) {
-		return t.last
+	if asked == g.asked && now.Before(g.until) {
+		return g.last
 	}
-	t.hosts = map[wave.ID]p2p.PeerStatus{}
-	for _, p := range t.Peers() {
+	g.hosts = map[wave.ID]p2p.PeerStatus{}
+	for _, p := range g.Peers() {
 		if p.Member && p.Connected {
-			t.hosts[t.place(p.Peer)] = p
+			g.hosts[g.place(p.Peer)] = p
 		}
 	}
-	connected := slices.Collect(maps.Keys(t.hosts))
+	connected := slices.Collect(maps.Keys(g.hosts))
 	if len(of) == 0 {
-		t.wave.Idle()
-		t.wave.See(now, connected)
-		t.last = wave.Verdict{Take: true, Again: wavesIdle}
+		g.wave.Idle()
+		g.wave.See(now, connected)
+		g.last = wave.Verdict{Take: true, Again: wavesIdle}
 	} else {
-		t.last = t.wave.Look(now, asked, connected, func(ids []wave.ID) map[wave.ID]wave.Answer { return t.ask(ctx, ids, of) })
-		if who, named := t.hosts[t.last.Who]; named {
-			t.last.Why = nameOf(who) + " " + t.last.Why
-		} else if t.last.Who != (wave.ID{}) {
-			t.last.Why = "a host that is not connected any more " + t.last.Why
+		g.last = g.wave.Look(now, asked, connected, func(ids []wave.ID) map[wave.ID]wave.Answer { return g.ask(ctx, ids, of) })
+		if who, named := g.hosts[g.last.Who]; named {
+			g.last.Why = nameOf(who) + " " + g.last.Why
+		} else if g.last.Who != (wave.ID{}) {
+			g.last.Why = "a host that is not connected any more " + g.last.Why
 		}
 	}
-	t.asked, t.until = asked, time.Now().Add(t.last.Again)
-	return t.last
+	g.asked, g.until = asked, time.Now().Add(g.last.Again)
+	return g.last
 }
 
 func nameOf(p p2p.PeerStatus) string { return cmp.Or(p.Alias, p.Name, p.Peer.String()) }
@@ -153,11 +153,11 @@ func nameOf(p p2p.PeerStatus) string { return cmp.Or(p.Alias, p.Name, p.Peer.Str
 // awaited returns those versions of a change in which other hosts can go first, the newest first. The others go live at once: what a
 // rollout shows or ends, for somebody looks after it; a return to an earlier version, since its author lost the right to write or a
 // rollout was taken back; and what somebody confirmed for all hosts.
-func (t *turn) awaited(change []mirror.Planned) (of []p2p.Placed, err error) {
+func (g *waveGate) awaited(change []mirror.Planned) (of []p2p.Placed, err error) {
 	if len(change) == 0 {
 		return nil, nil
 	}
-	snap, err := t.Store.Files().Snapshot()
+	snap, err := g.Store.Files().Snapshot()
 	if err != nil {
 		return nil, err
 	}
@@ -190,24 +190,24 @@ func (t *turn) awaited(change []mirror.Planned) (of []p2p.Placed, err error) {
 }
 
 // ask asks hosts how far they are with these versions, all at the same time.
-func (t *turn) ask(ctx context.Context, ids []wave.ID, of []p2p.Placed) map[wave.ID]wave.Answer {
+func (g *waveGate) ask(ctx context.Context, ids []wave.ID, of []p2p.Placed) map[wave.ID]wave.Answer {
 	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
 	defer cancel()
-	rights, answers := t.Store.Policy(), map[wave.ID]wave.Answer{}
+	rights, answers := g.Store.Policy(), map[wave.ID]wave.Answer{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, id := range ids {
-		host := t.hosts[id].Peer
+		host := g.hosts[id].Peer
 		readable := slices.DeleteFunc(slices.Clone(of), func(p p2p.Placed) bool { return !rights.MayReadPath(host, p.Path) })
 		all.Go(func() {
 			answer := wave.Answer{Kind: wave.Apart}
 			if len(readable) > 0 {
-				p, err := t.Follow(ctx, host, readable, p2p.StageNone)
+				p, err := g.Follow(ctx, host, readable, p2p.StageNone)
 				if err != nil {
 					return
 				}
 				answer = answerOf(p, readable)
-				if answer.Kind == wave.Refused && t.wasFailing(ctx, host, readable[0].Version) {
+				if answer.Kind == wave.Refused && g.wasFailing(ctx, host, readable[0].Version) {
 					answer.Kind = wave.Apart
 				}
 			}
@@ -221,8 +221,8 @@ func (t *turn) ask(ctx context.Context, ids []wave.ID, of []p2p.Placed) map[wave
 }
 
 // wasFailing reports whether the files or commands of a host have been failing since long before a version.
-func (t *turn) wasFailing(ctx context.Context, host record.PublicKey, v record.Version) bool {
-	answer, err := t.Report(ctx, host)
+func (g *waveGate) wasFailing(ctx context.Context, host record.PublicKey, v record.Version) bool {
+	answer, err := g.Report(ctx, host)
 	report := &apiv1.HostReport{}
 	if err != nil || proto.Unmarshal(answer, report) != nil {
 		return false

@@ -49,7 +49,7 @@ func (s *Server) challengeAnswer(ctx context.Context, token string) (answer stri
 	if !challengeToken.MatchString(token) {
 		return ""
 	}
-	ctx, cancel := s.kv.streaming(ctx)
+	ctx, cancel := s.values.UntilStop(ctx)
 	defer cancel()
 	ctx, cancelWait := context.WithTimeout(ctx, challengeWait)
 	defer cancelWait()
@@ -58,7 +58,7 @@ func (s *Server) challengeAnswer(ctx context.Context, token string) (answer stri
 		defer s.challenges.leave()
 	}
 	// Its error only says that the answer came, or did not.
-	_ = s.kv.store.Watch(ctx, crdtstore.WatchOptions{Prefixes: []string{challengePath + token}, Values: true}, func(e crdtstore.Event) error {
+	_ = s.service.Store.Watch(ctx, crdtstore.WatchOptions{Prefixes: []string{challengePath + token}, Values: true}, func(e crdtstore.Event) error {
 		text := strings.TrimSpace(string(e.Item.Value))
 		if thumbprint, ok := strings.CutPrefix(text, token+"."); ok && e.Item.Path == challengePath+token && keyThumbprint.MatchString(thumbprint) {
 			answer = text

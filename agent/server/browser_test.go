@@ -21,6 +21,7 @@ import (
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fake"
 	"syncagent/crdtstore/record"
 	"syncagent/p2p"
 )
@@ -55,11 +56,11 @@ func newBrowser(t *testing.T) context.Context {
 // without, a change that comes while it is open, and pictures in four forms, which stay in $SCREENSHOTS if that is set.
 func TestStatusPageInBrowser(t *testing.T) {
 	browser := newBrowser(t)
-	s := startServer(t, func(s *Server) { s.service.Options.Peers, s.service.Mirrors = &sampleNetwork{}, sampleMirrors{} })
+	s := startServerWith(t, func(o *Options) { o.Peers, o.Mirrors = &fake.SampleNetwork{}, fake.SampleMirrors{} })
 	s.page.Token = func() string { return "sesame" }
 	s.service.Alarms.Raise("mirror-failing", "nginx", "open /etc/nginx/conf.d/site.conf: read-only file system")
 	s.service.Alarms.Raise("disk-full", "", "less than 256MiB are free")
-	s.fake.clock = record.NewHLC(time.Now())
+	s.fake.Clock = record.NewHLC(time.Now())
 	change := func(path string) {
 		t.Helper()
 		if _, err := s.client.KV.Put(t.Context(), put(path, "never shown")); err != nil {
@@ -109,7 +110,7 @@ func TestStatusPageInBrowser(t *testing.T) {
 		}
 	}
 	n := newBigNetwork()
-	many := startServer(t, func(s *Server) { s.service.Options.Peers, s.service.Store.(*fakeStore).policy = n, n.policy(t) })
+	many := startServerWith(t, func(o *Options) { o.Peers, o.Store.(*fake.Store).InForce = n, n.policy(t) })
 	many.page.Token = s.page.Token
 	if err := chromedp.Do(browser, chromedp.Navigate(strings.Replace(many.plainServer(t), "http://", "http://x:sesame@", 1)+"/?names")); err != nil {
 		t.Fatal(err)
@@ -123,7 +124,7 @@ func TestStatusPageInBrowser(t *testing.T) {
 
 // bigNetwork has thirty other hosts, some of which have problems. The fourth has the longest name that a policy can give.
 type bigNetwork struct {
-	fakeNetwork
+	fake.Network
 	keys  []record.PublicKey
 	names []string
 }
@@ -206,33 +207,4 @@ func takePicture(browser context.Context, t *testing.T, file string, width int, 
 	if dark := r < 0x8000; dark != (theme == "dark") || picture.Bounds().Dx() != width {
 		t.Errorf("%s: background %x, %v: something is wider than the page, or has another theme", file, r, picture.Bounds())
 	}
-}
-
-// samplePeers are the peers of sampleNetwork.
-var samplePeers = map[string]string{
-	"web2": "12D3KooWQn4tENiQCvGnGqXJ5p3QT1RpfsoviHZKJfr2DfeQ168q",
-	"db1":  "12D3KooWPu3aQMyDpmz3keEdvgJERr1ttCjxnH68Vj3XdVQYZ9N5",
-	"db2":  "12D3KooWRm8rQMyDpmz3keEdvgJERr1ttCjxnH68Vj3XdVQYZ9N5",
-}
-
-// sampleNetwork and sampleMirrors are what a picture of the page shows.
-type sampleNetwork struct{ fakeNetwork }
-
-func (*sampleNetwork) Peers() []*apiv1.Peer {
-	ms := func(v float64) *float64 { return &v }
-	return []*apiv1.Peer{
-		{PeerId: samplePeers["web2"], Alias: "web2", Connected: true, Equal: true, RttMs: ms(0.4), ClockSkewMs: ms(38), PolicySerial: 42, Version: "0.1.0", Addr: "/ip4/10.0.0.12/udp/7424/quic-v1"},
-		{PeerId: samplePeers["db1"], Alias: "db1", Connected: true, Equal: true, RttMs: ms(12.25), ClockSkewMs: ms(-4), PolicySerial: 42, Version: "0.1.0", Addr: "/ip6/2001:db8::5/tcp/7424"},
-		{PeerId: samplePeers["db2"], Alias: "db2", Addr: "/dns4/db2/tcp/7424"},
-	}
-}
-
-type sampleMirrors struct{ noMirrors }
-
-func (sampleMirrors) Status() ([]*apiv1.Mirror, []*apiv1.Trigger) {
-	exit := int32(1)
-	return []*apiv1.Mirror{
-		{Name: "certs", Prefix: "/certs", Dir: "/etc/ssl/synced", State: "ok", Files: 12},
-		{Name: "nginx", Prefix: "/nginx", Dir: "/etc/nginx/conf.d", State: "failing", Files: 7, Pending: 1, LastError: "read-only file system"},
-	}, []*apiv1.Trigger{{Path: "/nginx", Command: "nginx -s reload", Runs: 4, LastExit: &exit, LastOutput: "unknown directive", SplayMs: 5000}}
 }

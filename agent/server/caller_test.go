@@ -12,30 +12,15 @@ import (
 
 	"connectrpc.com/connect"
 
-	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
+	"syncagent/agent/internal/fake"
+	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
-
-// onlyBelow are rights at prefixes, until the policy has another serial.
-type onlyBelow struct{ read, write, later []string }
-
-func covered(prefixes []string, path string) bool {
-	return slices.ContainsFunc(prefixes, func(p string) bool { return record.Covers(p, path) })
-}
-
-func (o onlyBelow) MayRead(p *acl.Policy, path string) bool {
-	if p.Serial() > 1 {
-		return covered(o.later, path)
-	}
-	return covered(o.read, path)
-}
-
-func (o onlyBelow) MayWrite(_ *acl.Policy, path string) bool { return covered(o.write, path) }
 
 // clientOf returns a client whose requests are those of c.
 func (s *testServer) clientOf(t *testing.T, c *access.Caller) *client.Client {
@@ -96,8 +81,8 @@ func TestCallerIsNarrowed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	version := s.fake.items["/hush/key"].Version.String()
-	c := s.clientOf(t, &access.Caller{Name: "test", Mark: "m", Rights: onlyBelow{read: []string{"/certs", "/hush/none"}, write: []string{"/certs", "/drop"}}})
+	version := s.fake.Items["/hush/key"].Version.String()
+	c := s.clientOf(t, &access.Caller{Name: "test", Mark: "m", Rights: fake.OnlyBelow{Read: []string{"/certs", "/hush/none"}, Write: []string{"/certs", "/drop"}}})
 	get := func(path string) error {
 		_, err := c.KV.Get(ctx, connect.NewRequest(&apiv1.GetRequest{Path: path}))
 		return err
@@ -223,7 +208,7 @@ func TestCallerIsNarrowed(t *testing.T) {
 	} {
 		got := ok
 		if test.err != nil {
-			got = ErrorOf(test.err).Code
+			got = kv.ErrorOf(test.err).Code
 		}
 		if got != test.code {
 			t.Errorf("%s: %q (%v), want %q", test.name, got, test.err, test.code)
@@ -250,7 +235,7 @@ func TestCallerIsNarrowed(t *testing.T) {
 	if err != nil || answers[0].String() != answers[1].String() {
 		t.Errorf("what may not be read, and nothing, are told apart: %v %v", answers, err)
 	}
-	if _, there := s.fake.items["/certs/2"]; there {
+	if _, there := s.fake.Items["/certs/2"]; there {
 		t.Error("half of a batch was written")
 	}
 }
@@ -261,7 +246,7 @@ func TestWatchOfANarrowedCaller(t *testing.T) {
 	if _, err := s.client.KV.Put(ctx, put("/gained/old", "v")); err != nil {
 		t.Fatal(err)
 	}
-	narrow := &access.Caller{Name: "test", Mark: "m", Rights: onlyBelow{read: []string{"/a", "/lost"}, later: []string{"/a", "/gained"}}}
+	narrow := &access.Caller{Name: "test", Mark: "m", Rights: fake.OnlyBelow{Read: []string{"/a", "/lost"}, Later: []string{"/a", "/gained"}}}
 	c := s.clientOf(t, narrow)
 	stream, err := c.KV.Watch(ctx, connect.NewRequest(&apiv1.WatchRequest{Prefixes: []string{"/"}, Values: true}))
 	if err != nil {
@@ -304,17 +289,17 @@ func TestWatchOfANarrowedCaller(t *testing.T) {
 	want("put /lost/1")
 
 	// The end of a write too large for one message is not for this caller: what it sees last still says that it is all.
-	large := make([]byte, streamBytes)
+	large := make([]byte, kv.StreamBytes)
 	if _, err := s.fake.Write(ctx, []crdtstore.Op{{Path: "/lost/1", Value: large}, {Path: "/lost/2", Value: large}, {Path: "/gained/5"}}); err != nil {
 		t.Fatal(err)
 	}
 	want("put /lost/1 more", "put /lost/2")
 
-	s.fake.mu.Lock()
-	s.fake.policy = testPolicy(2, "/")
-	s.fake.events = append(s.fake.events, crdtstore.Event{Type: crdtstore.EventPolicy})
-	s.fake.ring()
-	s.fake.mu.Unlock()
+	s.fake.Mu.Lock()
+	s.fake.InForce = fake.Policy(2, "/")
+	s.fake.Events = append(s.fake.Events, crdtstore.Event{Type: crdtstore.EventPolicy})
+	s.fake.Ring()
+	s.fake.Mu.Unlock()
 	want("policy", "reset", "put /a/1", "put /a/2", "put /gained/1", "put /gained/2", "put /gained/3", "put /gained/5", "put /gained/old", "synced")
 	write("/lost/2", "/gained/4")
 	want("put /gained/4")

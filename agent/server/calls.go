@@ -17,6 +17,8 @@ import (
 	"syncagent/agent/api/health/v1/healthv1connect"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/agent/internal/fleet"
+	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/access"
 )
 
@@ -29,8 +31,8 @@ func (s *Server) services() map[string]http.Handler {
 	all := map[string]http.Handler{}
 	add := func(prefix string, h http.Handler) { all[prefix] = h }
 	own := s.handlerOptions(ruleOf)
-	prefix, values := apiv1connect.NewKVHandler(s.kv, own)
-	_, files := apiv1connect.NewKVHandler(s.files, own)
+	prefix, values := apiv1connect.NewKVHandler(s.kvService(s.values), own)
+	_, files := apiv1connect.NewKVHandler(s.kvService(s.files), own)
 	add(prefix, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(api.FilesHeader) != "" {
 			files.ServeHTTP(w, r)
@@ -52,7 +54,7 @@ func (s *Server) services() map[string]http.Handler {
 	for _, prefix := range slices.Sorted(maps.Keys(all)) {
 		names = append(names, strings.Trim(prefix, "/"))
 	}
-	add(healthv1connect.NewHealthHandler(health{s.service.ready, s.kv.stop, names}, open))
+	add(healthv1connect.NewHealthHandler(health{s.service.ready, s.stop, names}, open))
 	for _, version := range []string{"v1", "v1alpha"} { // most tools still use v1alpha, which has the same messages
 		prefix := "/grpc.reflection." + version + ".ServerReflection/"
 		add(prefix, connect.NewBidiStreamHandler(prefix+"ServerReflectionInfo", reflection{names}.serve, open))
@@ -60,15 +62,17 @@ func (s *Server) services() map[string]http.Handler {
 	return all
 }
 
-// respond makes the answer of a call.
-func respond[T any](message *T, err error) (*connect.Response[T], error) {
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(message), nil
+// kvService serves the service KV. Wait and Rollout ask other hosts; all other calls need only this one.
+type kvService struct {
+	*kv.Service
+	*fleet.Querier
 }
 
-// handlerOptions are those of all calls.
+func (s *Server) kvService(values *kv.Service) kvService {
+	return kvService{values, fleet.NewQuerier(s.service.Members, s.service.Name, s.service.Version, values)}
+}
+
+// handlerOptions returns the options shared by all RPC handlers: the access check, the size limit and strict JSON.
 func (s *Server) handlerOptions(ruleOf func(connect.Spec) rule) connect.HandlerOption {
 	return connect.WithHandlerOptions(
 		connect.WithInterceptors(observer{s, ruleOf}),
@@ -126,8 +130,8 @@ type route struct {
 // routesBelow are the calls by plain HTTP, by the prefix of their URLs.
 func (s *Server) routesBelow() map[string]route {
 	return map[string]route{
-		rawPrefix:     {callers, func(w http.ResponseWriter, r *http.Request) { s.raw(w, r, s.kv.serveRaw) }},
-		listPrefix:    {callers, func(w http.ResponseWriter, r *http.Request) { s.raw(w, r, s.kv.serveList) }},
+		kv.RawPrefix:  {callers, func(w http.ResponseWriter, r *http.Request) { s.raw(w, r, s.serveRaw) }},
+		listPrefix:    {callers, func(w http.ResponseWriter, r *http.Request) { s.raw(w, r, s.serveList) }},
 		watchPrefix:   {callers, s.rawWatch},
 		profilePrefix: {control("a profile"), profile},
 	}

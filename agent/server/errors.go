@@ -11,48 +11,12 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore"
-	"syncagent/crdtstore/record"
+	"syncagent/agent/internal/kv"
 )
-
-// storeErrors are the codes for errors of the parts behind the API.
-var storeErrors = []struct {
-	is   error
-	code api.Code
-}{
-	{crdtstore.ErrNotFound, api.CodeNotFound},
-	{crdtstore.ErrNoPolicy, api.CodeNoPolicy},
-	{crdtstore.ErrDenied, api.CodeDenied},
-	{crdtstore.ErrPrecondition, api.CodePrecondition},
-	{crdtstore.ErrTooLarge, api.CodeTooLarge},
-	{crdtstore.ErrClock, api.CodeClock},
-	{crdtstore.ErrFormat, api.CodeOldVersion},
-	{crdtstore.ErrDiskFull, api.CodeDiskFull},
-	{crdtstore.ErrCorrupt, api.CodeCorrupt},
-	{crdtstore.ErrBadCursor, api.CodeBadCursor},
-	{crdtstore.ErrPolicy, api.CodeBadPolicy},
-	{crdtstore.ErrClosed, api.CodeStopping},
-}
-
-// ErrorOf is api.ErrorOf that also knows the errors of the parts behind the API.
-func ErrorOf(err error) *api.Error {
-	if e, ok := errors.AsType[*api.Error](err); ok {
-		return e
-	}
-	if e, ok := errors.AsType[*record.PathError](err); ok {
-		return &api.Error{Code: api.CodeBadPath, Message: e.Error(), Hint: api.CodeBadPath.Hint(), Err: err}
-	}
-	for _, e := range storeErrors {
-		if errors.Is(err, e.is) {
-			return &api.Error{Code: e.code, Message: err.Error(), Hint: e.code.Hint(), Err: err}
-		}
-	}
-	return api.ErrorOf(err)
-}
 
 // infoOf returns an error as callers get it.
 func infoOf(err error) *apiv1.ErrorInfo {
-	e := ErrorOf(err)
+	e := kv.ErrorOf(err)
 	return &apiv1.ErrorInfo{Code: string(e.Code), Message: e.Message, Hint: e.Hint}
 }
 
@@ -85,7 +49,7 @@ func checkMethod(r *http.Request, known ...string) error {
 		return nil
 	}
 	list := strings.Join(known, ", ")
-	return statusError{badRequest("method %s is not known here: want %s", r.Method, list), http.StatusBadRequest, list}
+	return statusError{kv.BadRequest("method %s is not known here: want %s", r.Method, list), http.StatusBadRequest, list}
 }
 
 // writeHTTPError answers a raw request with an error as JSON.

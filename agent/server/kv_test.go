@@ -14,6 +14,8 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fake"
+	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
@@ -57,7 +59,7 @@ func TestKVRoundTrip(t *testing.T) {
 		t.Error(err)
 	}
 	_, err = s.client.KV.Delete(ctx, connect.NewRequest(&apiv1.DeleteRequest{Path: "/a/b"}))
-	if ErrorOf(err).Code != api.CodeNotFound {
+	if kv.ErrorOf(err).Code != api.CodeNotFound {
 		t.Error(err)
 	}
 	_, err = s.client.KV.Delete(ctx, connect.NewRequest(&apiv1.DeleteRequest{Path: "/a/b", AllowMissing: true}))
@@ -69,9 +71,9 @@ func TestKVRoundTrip(t *testing.T) {
 // Every kind of refusal comes through the wire with its code, a message and where there should be one a hint.
 func TestKVErrors(t *testing.T) {
 	s, ctx := startServer(t), t.Context()
-	s.fake.policy = testPolicy(1, "/a", "/x", "/nothing")
-	s.fake.items["/x"] = crdtstore.Item{Path: "/x", Version: record.Version{HLC: 5}}
-	s.fake.items["/secret/there"] = crdtstore.Item{Path: "/secret/there", Version: record.Version{HLC: 5}}
+	s.fake.InForce = fake.Policy(1, "/a", "/x", "/nothing")
+	s.fake.Items["/x"] = crdtstore.Item{Path: "/x", Version: record.Version{HLC: 5}}
+	s.fake.Items["/secret/there"] = crdtstore.Item{Path: "/secret/there", Version: record.Version{HLC: 5}}
 	zero, big := uint32(0), uint32(0o1000)
 	get := func(path string) error {
 		_, err := s.client.KV.Get(ctx, connect.NewRequest(&apiv1.GetRequest{Path: path}))
@@ -132,28 +134,30 @@ func TestKVErrors(t *testing.T) {
 			if test.err == nil {
 				t.Fatal("no error")
 			}
-			e := ErrorOf(test.err)
+			e := kv.ErrorOf(test.err)
 			if e.Code != test.code || e.Message == "" {
 				t.Errorf("code %s, want %s: %v", e.Code, test.code, test.err)
 			}
 		})
 	}
-	s.fake.policy = nil
-	if e := ErrorOf(get("/a")); e.Code != api.CodeNoPolicy || e.Hint == "" {
+	s.fake.InForce = nil
+	if e := kv.ErrorOf(get("/a")); e.Code != api.CodeNoPolicy || e.Hint == "" {
 		t.Errorf("no policy: %+v", e)
 	}
-	s.fake.policy = testPolicy(1, "/")
-	for _, r := range storeErrors {
-		if errors.Is(r.is, context.Canceled) {
-			continue
-		}
-		s.fake.fail = fmt.Errorf("put: %w", r.is)
-		if e := ErrorOf(putting(&apiv1.PutRequest{Path: "/a"})); e.Code != r.code || e.Hint != r.code.Hint() {
-			t.Errorf("%v: %+v", r.is, e)
+	s.fake.InForce = fake.Policy(1, "/")
+	for is, code := range map[error]api.Code{
+		crdtstore.ErrNotFound: api.CodeNotFound, crdtstore.ErrNoPolicy: api.CodeNoPolicy, crdtstore.ErrDenied: api.CodeDenied,
+		crdtstore.ErrPrecondition: api.CodePrecondition, crdtstore.ErrTooLarge: api.CodeTooLarge, crdtstore.ErrClock: api.CodeClock,
+		crdtstore.ErrFormat: api.CodeOldVersion, crdtstore.ErrDiskFull: api.CodeDiskFull, crdtstore.ErrCorrupt: api.CodeCorrupt,
+		crdtstore.ErrBadCursor: api.CodeBadCursor, crdtstore.ErrPolicy: api.CodeBadPolicy, crdtstore.ErrClosed: api.CodeStopping,
+	} {
+		s.fake.Fail = fmt.Errorf("put: %w", is)
+		if e := kv.ErrorOf(putting(&apiv1.PutRequest{Path: "/a"})); e.Code != code || e.Hint != code.Hint() {
+			t.Errorf("%v: %+v", is, e)
 		}
 	}
-	s.fake.fail = errBroken
-	if e := ErrorOf(putting(&apiv1.PutRequest{Path: "/a"})); e.Code != api.CodeInternal {
+	s.fake.Fail = errBroken
+	if e := kv.ErrorOf(putting(&apiv1.PutRequest{Path: "/a"})); e.Code != api.CodeInternal {
 		t.Errorf("%+v", e)
 	}
 }
@@ -181,3 +185,5 @@ func (s *testServer) listError(ctx context.Context, prefix string) error {
 	}
 	return stream.Err()
 }
+
+var errBroken = errors.New("broken")

@@ -12,6 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"syncagent/agent/api"
+	"syncagent/agent/internal/fleet"
+	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/access"
 )
 
@@ -82,7 +84,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 	for i, m := range s.GetMirrors() {
 		metric("mirror_files", "Files of a mirror.", float64(m.GetFiles()), "mirror", publicName(m, i))
-		metric("mirror_failing", "1 when a mirror has an error.", asFloat(m.GetLastError() != "" && m.GetState() != MirrorPaused), "mirror", publicName(m, i))
+		metric("mirror_failing", "1 when a mirror has an error.", asFloat(m.GetLastError() != "" && m.GetState() != fleet.MirrorPaused), "mirror", publicName(m, i))
 	}
 	var runs, failing, pending float64
 	for _, t := range s.GetTriggers() {
@@ -105,7 +107,7 @@ func asFloat(b bool) float64 {
 // answered counts and logs a request. The log names neither values nor paths, so it has the text of an error only where
 // nothing else tells the reason.
 func (s *Server) answered(ctx context.Context, method string, stream bool, err error, took time.Duration) {
-	e, code := ErrorOf(err), "ok"
+	e, code := kv.ErrorOf(err), "ok"
 	if e != nil {
 		code = string(e.Code)
 	}

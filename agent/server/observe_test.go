@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/agent/internal/fake"
 	"syncagent/agent/server/access"
 )
 
@@ -25,7 +26,7 @@ func TestProfileAndRequestLog(t *testing.T) {
 			t.Errorf("%s %s: %s %.60s", method, path, r.Status, text)
 		}
 	}
-	narrow := s.clientOf(t, &access.Caller{Name: "narrow", Rights: onlyBelow{}})
+	narrow := s.clientOf(t, &access.Caller{Name: "narrow", Rights: fake.OnlyBelow{}})
 	if r, err := narrow.HTTP().Get("http://agent/debug/pprof/heap"); err != nil || r.StatusCode != http.StatusForbidden {
 		t.Errorf("a narrowed caller profiles: %v %v", r, err)
 	}

@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fleet"
 )
 
 // The page is one HTML document without outside references. It is complete without JavaScript, which only keeps it up to date.
@@ -172,7 +173,7 @@ func (v *pageView) judge() {
 }
 
 func peerView(p *apiv1.Peer) pageHost {
-	v := pageHost{Name: PeerName(p), ID: p.GetPeerId(), Version: p.GetVersion(), Addr: p.GetAddr(), State: "away", Level: "warn"}
+	v := pageHost{Name: fleet.PeerName(p), ID: p.GetPeerId(), Version: p.GetVersion(), Addr: p.GetAddr(), State: "away", Level: "warn"}
 	if !p.GetConnected() {
 		return v
 	}
@@ -212,7 +213,7 @@ func mirrorLevel(m *apiv1.Mirror) string {
 	switch m.GetState() {
 	case "ok", "starting", "syncing":
 		return "ok"
-	case MirrorPaused:
+	case fleet.MirrorPaused:
 		return "warn"
 	}
 	return "bad"

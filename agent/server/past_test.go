@@ -9,6 +9,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
+	"syncagent/agent/internal/fake"
 	"syncagent/agent/server/access"
 )
 
@@ -25,7 +26,7 @@ func TestPastIsNarrowed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	narrow := s.clientOf(t, &access.Caller{Name: "test", Mark: "m", Rights: onlyBelow{read: []string{"/certs"}}})
+	narrow := s.clientOf(t, &access.Caller{Name: "test", Mark: "m", Rights: fake.OnlyBelow{Read: []string{"/certs"}}})
 	list := func(c *client.Client, r *apiv1.ListRequest) ([]string, error) {
 		stream, err := c.KV.List(ctx, connect.NewRequest(r))
 		if err != nil {

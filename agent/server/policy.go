@@ -13,6 +13,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
@@ -99,7 +100,7 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 		return err
 	}
 	defer snap.Close()
-	l := labels{policy: s.Store.Policy()}
+	l := kv.Labels{Policy: s.Store.Policy()}
 	out := batched[apiv1.PreviewResponse]{stream: stream, message: &apiv1.PreviewResponse{}}
 	live, err := snap.Preview(ctx, next, func(c crdtstore.PathChange) error {
 		change := &apiv1.PathChange{Path: c.Path}
@@ -107,10 +108,10 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 			change.Lost = c.Lost.String()
 		}
 		if c.Now != nil {
-			change.Now = l.entry(c.Now)
+			change.Now = l.Entry(c.Now)
 		}
 		if c.Then != nil {
-			change.Then = l.entry(c.Then)
+			change.Then = l.Entry(c.Then)
 		}
 		out.message.Changes = append(out.message.Changes, change)
 		return out.added(len(c.Path))
@@ -134,12 +135,12 @@ func livePaths(prefix string, live map[string]acl.Live) *apiv1.LivePaths {
 func (s *service) Written(ctx context.Context, r *connect.Request[apiv1.WrittenRequest], stream *connect.ServerStream[apiv1.WrittenResponse]) error {
 	author, err := record.ParsePublicKey(r.Msg.GetAuthor())
 	if err != nil {
-		return badRequest("author: %v", err)
+		return kv.BadRequest("author: %v", err)
 	}
 	var since record.HLC
 	if t := r.Msg.GetSince(); t != nil {
 		if err := t.CheckValid(); err != nil {
-			return badRequest("since: not a valid time")
+			return kv.BadRequest("since: not a valid time")
 		}
 		since = record.NewHLC(t.AsTime())
 	}
@@ -148,14 +149,38 @@ func (s *service) Written(ctx context.Context, r *connect.Request[apiv1.WrittenR
 		return err
 	}
 	defer snap.Close()
-	l := labels{policy: s.Store.Policy()}
+	l := kv.Labels{Policy: s.Store.Policy()}
 	out := batched[apiv1.WrittenResponse]{stream: stream, message: &apiv1.WrittenResponse{}}
 	err = snap.Written(ctx, author, since, func(i crdtstore.Item, shown bool) error {
-		out.message.Entries = append(out.message.Entries, &apiv1.WrittenEntry{Entry: l.entry(&i), Shown: shown})
+		out.message.Entries = append(out.message.Entries, &apiv1.WrittenEntry{Entry: l.Entry(&i), Shown: shown})
 		return out.added(len(i.Path))
 	})
 	if err != nil {
 		return err
 	}
 	return out.flush()
+}
+
+// batched sends what is gathered in message when it has grown enough.
+type batched[T any] struct {
+	stream  *connect.ServerStream[T]
+	message *T
+	items   int
+	size    int
+}
+
+// added notes one more item in message, whose path has so many bytes.
+func (b *batched[T]) added(path int) error {
+	b.items++
+	b.size += 2*path + 512
+	if b.items < kv.StreamEntries && b.size < kv.StreamBytes {
+		return nil
+	}
+	return b.flush()
+}
+
+func (b *batched[T]) flush() error {
+	err := b.stream.Send(b.message)
+	b.message, b.items, b.size = new(T), 0, 0
+	return err
 }

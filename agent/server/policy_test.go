@@ -1,7 +1,6 @@
 package server
 
 import (
-	"crypto/ed25519"
 	"fmt"
 	"slices"
 	"testing"
@@ -12,34 +11,32 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fake"
+	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
 
-func clientKey(name byte) ed25519.PrivateKey {
-	return ed25519.NewKeyFromSeed([]byte{31: name})
-}
-
 func TestLog(t *testing.T) {
 	s := startServer(t)
-	admin := clientKey(1)
+	admin := fake.ClientKey(1)
 	var network record.NetworkID
 	network[0] = 7
-	s.fake.text = acl.Sign(fmt.Appendf(nil, "syncagent-policy 1\nnetwork %s\nserial 9\nrevoke %s\n", network, record.KeyOf(clientKey(2))), network, admin)
+	s.fake.Text = acl.Sign(fmt.Appendf(nil, "syncagent-policy 1\nnetwork %s\nserial 9\nrevoke %s\n", network, record.KeyOf(fake.ClientKey(2))), network, admin)
 	r, err := s.client.Policy.Log(t.Context(), connect.NewRequest(&apiv1.LogRequest{}))
 	if err != nil || len(r.Msg.GetTexts()) != 1 {
 		t.Fatalf("%v, %v", r, err)
 	}
 	got := r.Msg.GetTexts()[0]
 	if got.GetSerial() != 9 || got.GetRevokes() != 1 || got.GetInForce() || len(got.GetHash()) != 64 ||
-		len(got.GetSigners()) != 1 || got.GetSigners()[0] != record.KeyOf(admin).String() || string(got.GetSigned()) != string(s.fake.text) {
+		len(got.GetSigners()) != 1 || got.GetSigners()[0] != record.KeyOf(admin).String() || string(got.GetSigned()) != string(s.fake.Text) {
 		t.Errorf("%v", got)
 	}
 }
 
 func TestPreviewAndWritten(t *testing.T) {
 	s := startServer(t)
-	const paths = streamEntries + 1 // more than a message holds
+	const paths = kv.StreamEntries + 1 // more than a message holds
 	for i := range paths {
 		if _, err := s.fake.Write(t.Context(), []crdtstore.Op{{Path: fmt.Sprintf("/p/%d", i), Value: []byte("x")}}); err != nil {
 			t.Fatal(err)
@@ -68,7 +65,7 @@ func TestPreviewAndWritten(t *testing.T) {
 		t.Errorf("live paths: %q, want %q", live, want)
 	}
 	written, err := s.client.Policy.Written(t.Context(), connect.NewRequest(&apiv1.WrittenRequest{
-		Author: s.fake.self.String(), Since: timestamppb.New(record.HLC(5).Time()),
+		Author: s.fake.Self.String(), Since: timestamppb.New(record.HLC(5).Time()),
 	}))
 	if err != nil {
 		t.Fatal(err)
@@ -89,58 +86,13 @@ func TestPreviewAndWritten(t *testing.T) {
 		bad.Receive()
 		err = bad.Err()
 	}
-	if e := ErrorOf(err); e == nil || e.Code != api.CodeBadPolicy {
+	if e := kv.ErrorOf(err); e == nil || e.Code != api.CodeBadPolicy {
 		t.Errorf("a bad text: %v", err)
 	}
 }
 
-func TestRelay(t *testing.T) {
-	s := startServer(t)
-	var network record.NetworkID
-	network[0] = 7
-	s.kv.Network = network
-	clock, err := s.client.KV.Clock(t.Context(), connect.NewRequest(&apiv1.ClockRequest{Paths: []string{"/a"}}))
-	if err != nil || clock.Msg.GetNetwork() != network.String() {
-		t.Fatalf("clock: %v, %v", clock, err)
-	}
-	hlc, err := record.ParseHLC(clock.Msg.GetHlc())
-	if err != nil {
-		t.Fatal(err)
-	}
-	request := func(path string, sign bool) *apiv1.RelayRequest {
-		e := &record.Entry{Kind: record.KindPut, Path: path}
-		w := &record.Write{Author: record.KeyOf(clientKey(1)), HLC: hlc, Slots: []record.Slot{{Entry: e.ID(), Tags: network.Tags(path)}}}
-		if sign {
-			w.Sign(clientKey(1), network)
-		}
-		return &apiv1.RelayRequest{Write: w.Append(nil), Entries: [][]byte{e.Encode()}}
-	}
-	r, err := s.client.KV.Relay(t.Context(), connect.NewRequest(request("/a", true)))
-	if err != nil || r.Msg.GetPaths() != 1 || len(s.fake.relayed) != 1 || s.fake.relayed[0].Author != record.KeyOf(clientKey(1)) {
-		t.Fatalf("relay: %v, %v", r, err)
-	}
-	s.fake.fail = fmt.Errorf("%w: the signature does not fit", record.ErrFormat)
-	for name, c := range map[string]struct {
-		request *apiv1.RelayRequest
-		code    api.Code
-	}{
-		"unsigned":         {request("/a", false), api.CodeBadRequest},
-		"reserved":         {request("/.sys/a", true), api.CodeDenied},
-		"garbage":          {&apiv1.RelayRequest{Write: []byte("x")}, api.CodeBadRequest},
-		"garbage entry":    {&apiv1.RelayRequest{Write: request("/a", true).Write, Entries: [][]byte{{1}}}, api.CodeBadRequest},
-		"the store's word": {request("/a", true), api.CodeBadRequest},
-	} {
-		_, err := s.client.KV.Relay(t.Context(), connect.NewRequest(c.request))
-		if e := ErrorOf(err); e == nil || e.Code != c.code {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-	for _, paths := range [][]string{nil, {"/.sys/x"}, {"no path"}} {
-		if _, err := s.client.KV.Clock(t.Context(), connect.NewRequest(&apiv1.ClockRequest{Paths: paths})); err == nil {
-			t.Errorf("a time for %q", paths)
-		}
-	}
-	if len(s.fake.relayed) != 1 {
-		t.Error("a bad write reached the store")
-	}
+// signedPolicy returns a policy with a serial, signed by somebody.
+func signedPolicy(serial int) []byte {
+	network := record.NetworkID{1}
+	return acl.Sign(fmt.Appendf(nil, "syncagent-policy 1\nnetwork %s\nserial %d\n", network, serial), network, fake.ClientKey(1))
 }

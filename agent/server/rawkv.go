@@ -14,15 +14,14 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
 
-const rawPrefix = "/v1/kv"
-
 // rawPath returns the path that a raw request names.
 func rawPath(u *url.URL) (string, error) {
-	path, err := pathBelow(u, rawPrefix)
+	path, err := pathBelow(u, kv.RawPrefix)
 	if err != nil {
 		return "", err
 	}
@@ -56,7 +55,7 @@ func pathBelow(u *url.URL, prefix string) (string, error) {
 }
 
 // serveRaw answers GET, HEAD, PUT and DELETE of one path with raw bytes.
-func (k *kv) serveRaw(w http.ResponseWriter, r *http.Request) error {
+func (s *Server) serveRaw(w http.ResponseWriter, r *http.Request) error {
 	if err := checkMethod(r, http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete); err != nil {
 		return err
 	}
@@ -65,34 +64,34 @@ func (k *kv) serveRaw(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if r.URL.RawQuery != "" {
-		return badRequest("no query parameters are known here") // a typing error must not be a plain write
+		return kv.BadRequest("no query parameters are known here") // a typing error must not be a plain write
 	}
 	switch r.Method {
 	case http.MethodPut:
-		return k.rawPut(w, r, path)
+		return s.rawPut(w, r, path)
 	case http.MethodDelete:
-		op, err := opOfDelete(&apiv1.DeleteRequest{Path: path})
+		op, err := kv.OpOfDelete(&apiv1.DeleteRequest{Path: path})
 		if err == nil {
 			op.IfVersion, err = rawPrecondition(r)
 		}
 		if err != nil {
 			return err
 		}
-		return k.rawWrite(w, r, op)
+		return s.rawWrite(w, r, op)
 	}
-	return k.rawGet(w, r, path)
+	return s.rawGet(w, r, path)
 }
 
-func (k *kv) rawGet(w http.ResponseWriter, r *http.Request, path string) error {
-	item, err := k.get(r.Context(), path, r.Method == http.MethodGet)
+func (s *Server) rawGet(w http.ResponseWriter, r *http.Request, path string) error {
+	item, err := s.values.Item(r.Context(), path, r.Method == http.MethodGet)
 	if err != nil {
 		return err
 	}
-	content := k.store.Content(&item)
+	content := s.service.Store.Content(&item)
 	defer content.Close() //nolint:errcheck // read only
-	var l labels
-	l.policy = k.store.Policy()
-	e := l.entry(&item)
+	var l kv.Labels
+	l.Policy = s.service.Store.Policy()
+	e := l.Entry(&item)
 	h := w.Header()
 	h.Set("ETag", `"`+e.GetVersion()+`"`)
 	h.Set("Last-Modified", item.Version.HLC.Time().Format(http.TimeFormat))
@@ -140,12 +139,12 @@ func namesVersion(condition, version string) bool {
 // errCutOff says that an answer had begun when it failed: only by a broken connection can the caller still notice.
 var errCutOff = errors.New("answer is cut off")
 
-func (k *kv) rawPut(w http.ResponseWriter, r *http.Request, path string) error {
+func (s *Server) rawPut(w http.ResponseWriter, r *http.Request, path string) error {
 	if r.Header.Get("Content-Range") != "" {
-		return badRequest("Content-Range: a value is put as a whole, not in parts")
+		return kv.BadRequest("Content-Range: a value is put as a whole, not in parts")
 	}
 	if coding := r.Header.Get("Content-Encoding"); coding != "" && !strings.EqualFold(coding, "identity") {
-		return statusError{badRequest("Content-Encoding: send the value as it is, not packed by %q", coding), http.StatusUnsupportedMediaType, ""}
+		return statusError{kv.BadRequest("Content-Encoding: send the value as it is, not packed by %q", coding), http.StatusUnsupportedMediaType, ""}
 	}
 	put := &apiv1.PutRequest{Path: path}
 	if mode := r.Header.Get("X-Syncagent-Mode"); mode == "default" {
@@ -153,37 +152,37 @@ func (k *kv) rawPut(w http.ResponseWriter, r *http.Request, path string) error {
 	} else if mode != "" {
 		m, err := api.ParseMode(mode)
 		if err != nil {
-			return badRequest("X-Syncagent-Mode: %v", err)
+			return kv.BadRequest("X-Syncagent-Mode: %v", err)
 		}
 		put.Mode = new(uint32(m))
 	}
 	if ttl := r.Header.Get("X-Syncagent-TTL"); ttl != "" {
 		d, err := api.ParseDuration(ttl)
 		if err != nil || d <= 0 {
-			return badRequest("X-Syncagent-TTL: want a duration such as 90s or 7d, not %q", ttl)
+			return kv.BadRequest("X-Syncagent-TTL: want a duration such as 90s or 7d, not %q", ttl)
 		}
 		put.Expiry = &apiv1.PutRequest_Ttl{Ttl: durationpb.New(d)}
 	}
-	op, err := opOfPut(put, k.Now())
+	op, err := kv.OpOfPut(put, s.service.Now())
 	if err == nil {
 		op.IfVersion, err = rawPrecondition(r)
 	}
 	if err != nil {
 		return err
 	}
-	if err := k.mayCommit(r.Context(), []crdtstore.Op{op}); err != nil {
+	if err := s.values.CheckWrite(r.Context(), []crdtstore.Op{op}); err != nil {
 		return err // before the value comes
 	}
-	done, err := k.take(r.Context(), &op, largeBody{r.Context(), r.Body})
+	done, err := s.values.ReadValue(r.Context(), &op, largeBody{r.Context(), r.Body})
 	if err != nil {
 		return err
 	}
 	defer done()
-	return k.rawWrite(w, r, op)
+	return s.rawWrite(w, r, op)
 }
 
-func (k *kv) rawWrite(w http.ResponseWriter, r *http.Request, op crdtstore.Op) error {
-	v, err := k.commit(r.Context(), []crdtstore.Op{op})
+func (s *Server) rawWrite(w http.ResponseWriter, r *http.Request, op crdtstore.Op) error {
+	v, err := s.values.Commit(r.Context(), []crdtstore.Op{op})
 	if err != nil {
 		return err
 	}
@@ -199,15 +198,15 @@ func (k *kv) rawWrite(w http.ResponseWriter, r *http.Request, op crdtstore.Op) e
 func rawPrecondition(r *http.Request) (*record.Version, error) {
 	match, none := r.Header.Get("If-Match"), r.Header.Get("If-None-Match")
 	if none != "" && none != "*" {
-		return nil, badRequest("If-None-Match: only * is known")
+		return nil, kv.BadRequest("If-None-Match: only * is known")
 	}
 	if match != "" {
 		version, ok := strings.CutPrefix(match, `"`)
 		version, ok2 := strings.CutSuffix(version, `"`)
 		if !ok || !ok2 || version == "" {
-			return nil, badRequest("If-Match: want one version in quotes, as in ETag")
+			return nil, kv.BadRequest("If-Match: want one version in quotes, as in ETag")
 		}
 		match = version
 	}
-	return preconditionOf(match, none == "*")
+	return kv.PreconditionOf(match, none == "*")
 }

@@ -98,7 +98,7 @@ func TestRawKVConditionsAndCodings(t *testing.T) {
 // nothing behind.
 func TestRawPathsAreNotCleaned(t *testing.T) {
 	s := startServer(t)
-	s.fake.items["/b"] = crdtstore.Item{Path: "/b", Version: record.Version{HLC: 1}}
+	s.fake.Items["/b"] = crdtstore.Item{Path: "/b", Version: record.Version{HLC: 1}}
 	for target, want := range map[string]int{
 		"/v1/kv/b":          204,
 		"/v1/kv/%62":        204, // the same path, escaped
@@ -137,7 +137,7 @@ func TestRawPathsAreNotCleaned(t *testing.T) {
 		}
 		_ = conn.Close()
 	}
-	if len(s.fake.items) != 2 {
-		t.Errorf("the store has %d paths", len(s.fake.items))
+	if len(s.fake.Items) != 2 {
+		t.Errorf("the store has %d paths", len(s.fake.Items))
 	}
 }

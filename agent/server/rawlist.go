@@ -9,20 +9,21 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/kv"
 )
 
 const listPrefix = "/v1/list"
 
 // serveList answers GET /v1/list/PREFIX with the entries at and below a prefix, as JSON lines. ?values=true brings values along,
 // ?deleted=true lists what was deleted instead.
-func (k *kv) serveList(w http.ResponseWriter, r *http.Request) error {
+func (s *Server) serveList(w http.ResponseWriter, r *http.Request) error {
 	request, err := parseList(r)
 	if err != nil {
 		return err
 	}
 	started := false
 	lines := json.NewEncoder(w)
-	err = k.list(r.Context(), request, func(m *apiv1.ListResponse) error {
+	err = s.values.ListTo(r.Context(), request, func(m *apiv1.ListResponse) error {
 		if !started {
 			started = true
 			w.Header().Set("Content-Type", "application/x-ndjson")
@@ -53,13 +54,13 @@ func parseList(r *http.Request) (*apiv1.ListRequest, error) {
 	}
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return nil, badRequest("bad query")
+		return nil, kv.BadRequest("bad query")
 	}
 	out := &apiv1.ListRequest{Prefix: prefix}
 	for name, values := range q {
 		flag := map[string]*bool{"values": &out.Values, "deleted": &out.Deleted}[name]
 		if flag == nil || len(values) != 1 || !slices.Contains([]string{"true", "false"}, values[0]) {
-			return nil, badRequest("query parameter %q: only values=true and deleted=true are known", name)
+			return nil, kv.BadRequest("query parameter %q: only values=true and deleted=true are known", name)
 		}
 		*flag = values[0] == "true"
 	}

@@ -15,6 +15,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/kv"
 )
 
 const (
@@ -34,7 +35,7 @@ func isRawWatch(r *http.Request) bool {
 func (s *Server) rawWatch(w http.ResponseWriter, r *http.Request) {
 	start := time.Now()
 	line := &eventLine{w: w, events: acceptsEvents(r)}
-	err := s.kv.serveWatch(r, line)
+	err := s.serveWatch(r, line)
 	s.answered(r.Context(), "raw watch", true, err, time.Since(start))
 	if err != nil && r.Context().Err() == nil {
 		line.fail(err)
@@ -61,7 +62,7 @@ func parseWatch(r *http.Request) (*apiv1.WatchRequest, error) {
 	}
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return nil, badRequest("bad query")
+		return nil, kv.BadRequest("bad query")
 	}
 	out := &apiv1.WatchRequest{Since: r.Header.Get("Last-Event-ID")}
 	for name, values := range q {
@@ -69,7 +70,7 @@ func parseWatch(r *http.Request) (*apiv1.WatchRequest, error) {
 		case name == "prefix":
 			out.Prefixes = values
 		case len(values) != 1:
-			return nil, badRequest("query parameter %q: want it once", name)
+			return nil, kv.BadRequest("query parameter %q: want it once", name)
 		case name == "since":
 			if out.Since == "" { // a client that reconnects knows better than its first URL
 				out.Since = values[0]
@@ -79,7 +80,7 @@ func parseWatch(r *http.Request) (*apiv1.WatchRequest, error) {
 		case name == "durable" && slices.Contains([]string{"true", "false"}, values[0]):
 			out.Durable = values[0] == "true"
 		default:
-			return nil, badRequest("query parameter %q: only since, prefix, values=true and durable=true are known", name)
+			return nil, kv.BadRequest("query parameter %q: only since, prefix, values=true and durable=true are known", name)
 		}
 	}
 	if prefix != "" && prefix != "/" || len(out.Prefixes) == 0 {
@@ -88,7 +89,7 @@ func parseWatch(r *http.Request) (*apiv1.WatchRequest, error) {
 	return out, nil
 }
 
-func (k *kv) serveWatch(r *http.Request, line *eventLine) error {
+func (s *Server) serveWatch(r *http.Request, line *eventLine) error {
 	request, err := parseWatch(r)
 	if err != nil {
 		return err
@@ -98,8 +99,8 @@ func (k *kv) serveWatch(r *http.Request, line *eventLine) error {
 	defer alive.Wait() // nothing is written after the handler
 	defer cancel()
 	alive.Go(func() { line.keepAlive(ctx, cancel) })
-	err = k.watch(ctx, request, line.send)
-	if ctx.Err() != nil && r.Context().Err() == nil && k.stop.Err() == nil {
+	err = s.values.WatchTo(ctx, request, line.send)
+	if ctx.Err() != nil && r.Context().Err() == nil && s.stop.Err() == nil {
 		return nil // keepAlive found the line dead
 	}
 	return err

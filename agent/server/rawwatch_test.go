@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
+	"syncagent/agent/internal/fake"
 )
 
 // rawStream is an open answer of /v1/watch, read line by line.
@@ -143,7 +144,7 @@ func TestRawWatchQuiet(t *testing.T) {
 
 // TestRawWatchRefuses holds what is answered with an error of its own.
 func TestRawWatchRefuses(t *testing.T) {
-	s := startServer(t, func(s *Server) { s.kv.store.(*fakeStore).policy = testPolicy(1, "/a") })
+	s := startServer(t, func(s *Server) { s.service.Store.(*fake.Store).InForce = fake.Policy(1, "/a") })
 	for _, tc := range []struct {
 		method, target string
 		status         int

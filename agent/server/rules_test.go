@@ -32,12 +32,12 @@ func whoCalls(t *testing.T, s *testServer) map[string]*access.Caller {
 		return ed25519.NewKeyFromSeed(bytes.Repeat([]byte{n}, ed25519.SeedSize))
 	}
 	text := fmt.Sprintf("syncagent-policy 1\nserial 1\nidentity web1 %s\nidentity person %s\nrevoke %s\nweb1 peer\nweb1 / rw\nperson /conf read\n",
-		s.fake.self, record.KeyOf(keyOf(1)), record.KeyOf(keyOf(2)))
+		s.fake.Self, record.KeyOf(keyOf(1)), record.KeyOf(keyOf(2)))
 	f, err := acl.Parse([]byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.fake.policy, s.fake.text = acl.CompileFile(record.NetworkID{}, f), []byte(text)
+	s.fake.InForce, s.fake.Text = acl.CompileFile(record.NetworkID{}, f), []byte(text)
 	byTLS := func(key ed25519.PrivateKey) (*access.Caller, error) {
 		template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
 		der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
@@ -48,7 +48,7 @@ func whoCalls(t *testing.T, s *testServer) map[string]*access.Caller {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return access.Certificate([]*x509.Certificate{leaf}, s.fake.policy, nil, time.Now())
+		return access.Certificate([]*x509.Certificate{leaf}, s.fake.InForce, nil, time.Now())
 	}
 	rules := access.ParseLocalRules([]access.LocalRule{
 		{User: "1", Rules: []string{"/conf read", "control"}}, {User: "2", Rules: []string{"/conf read"}}, {User: "3", Rules: []string{"/conf write"}},

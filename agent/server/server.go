@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -16,16 +17,21 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/index"
+	"syncagent/agent/internal/fleet"
+	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/listen"
 )
 
-// Options are what a server is given.
+// Members answers other members, and describes this host to the server.
+type Members = fleet.Responder
+
+// Options are the dependencies of a server.
 type Options struct {
 	Members
 	Name    string // of this agent
 	Version string // of the program
 
-	Files   Store // shows what the files of this host show
+	Files   kv.Store // shows what the files of this host show
 	Indexes *index.Set
 
 	DiskHangs func() bool      // reports whether writes wait for the disk of the store
@@ -52,9 +58,10 @@ type Server struct {
 	registry *prometheus.Registry
 	metrics  *metrics
 	service  *service
-	kv       *kv
-	files    *kv // for those who keep files of this host
+	values   *kv.Service
+	files    *kv.Service // shows the values as the files of this host show them
 	page     *statusPage
+	stop     context.Context //nolint:containedctx // ends all streams when the agent stops; it is no request's context
 
 	timeout     time.Duration // of requests that are no streams
 	requests    limit
@@ -65,15 +72,15 @@ type Server struct {
 
 // New returns a server whose streams end when stop does. It refuses all requests before Use.
 func New(stop context.Context, o Options) *Server {
+	valuesOf := func(store kv.Store) *kv.Service {
+		return kv.New(stop, kv.Options{Store: store, Self: o.Self, Network: o.Network, Indexes: o.Indexes, Now: o.Now, LimitRead: limitRead})
+	}
 	s := &Server{
 		log: o.Log, registry: o.Registry, metrics: newMetrics(o.Registry), timeout: requestTimeout,
-		kv: &kv{Options: o, store: o.Store, stop: stop},
+		values: valuesOf(o.Store), files: valuesOf(o.Files), stop: stop,
 	}
-	s.service = &service{kv: s.kv, started: time.Now()}
+	s.service = &service{Options: o, Querier: fleet.NewQuerier(o.Members, o.Name, o.Version, s.values), started: time.Now()}
 	s.challenges.set(maxChallenges)
-	files := *s.kv
-	files.store = o.Files
-	s.files = &files
 	s.page = newStatusPage(stop, s.service, o.Page)
 	o.Registry.MustRegister(collector{s.service})
 	return s
@@ -110,7 +117,7 @@ const (
 )
 
 // serve answers on a listener until ctx ends; then it lets requests finish for a while. Streams end at once, by the
-// context that kv has.
+// context that New was given.
 func serve(ctx context.Context, l net.Listener, handler http.Handler, log *slog.Logger) error {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
@@ -171,4 +178,13 @@ func waitAll(handlers *sync.WaitGroup, timeout time.Duration) error {
 	case <-time.After(timeout):
 		return errors.New("stop api: a request did not end in time")
 	}
+}
+
+// Value returns the value of a path and its size to the caller in ctx, if that may read it.
+func (s *Server) Value(ctx context.Context, path string) (io.ReadCloser, int64, error) {
+	item, err := s.values.Item(ctx, path, true)
+	if err != nil {
+		return nil, 0, err
+	}
+	return s.service.Store.Content(&item), item.Size, nil
 }

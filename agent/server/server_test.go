@@ -16,6 +16,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/kv"
 )
 
 // waitUntil polls a condition for up to a minute.
@@ -37,7 +38,7 @@ func waitUntil(t *testing.T, what string, done func() bool) {
 func TestLongAnswer(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, func(s *Server) { s.timeout = time.Second })
-	s.fake.compacts = 1500 * time.Millisecond
+	s.fake.Compacts = 1500 * time.Millisecond
 	r, err := s.client.Storage.Compact(t.Context(), connect.NewRequest(&apiv1.CompactRequest{}))
 	if err != nil || r.Msg.GetDroppedBytes() != 1 {
 		t.Errorf("%v %v", r, err)
@@ -80,7 +81,7 @@ func TestRequestTimeout(t *testing.T) {
 			t.Errorf("%v", list)
 		}
 	}
-	if len(s.fake.items) != 1 {
+	if len(s.fake.Items) != 1 {
 		t.Error("half a value was stored")
 	}
 }
@@ -93,7 +94,7 @@ func TestRequestLimit(t *testing.T) {
 	}
 	events(t, first, 1)
 	err = s.watchError(t.Context(), &apiv1.WatchRequest{Prefixes: []string{"/"}})
-	if e := ErrorOf(err); e.Code != api.CodeBusy || e.Hint == "" {
+	if e := kv.ErrorOf(err); e.Code != api.CodeBusy || e.Hint == "" {
 		t.Errorf("%+v", e)
 	}
 	if _, err := s.client.KV.Put(t.Context(), put("/a", "")); err != nil {
@@ -108,7 +109,7 @@ func TestConnectJSON(t *testing.T) {
 	if r.StatusCode != 200 || !strings.Contains(body, `"paths"`) {
 		t.Errorf("%v %s", r.Status, body)
 	}
-	if got := s.fake.items["/j"]; string(got.Value) != "hi" {
+	if got := s.fake.Items["/j"]; string(got.Value) != "hi" {
 		t.Errorf("%q", got.Value)
 	}
 	r, body = s.do(t, "POST", "/syncagent.v1.KV/Get", `{"path":"/none"}`, "Content-Type", "application/json")
@@ -120,7 +121,7 @@ func TestConnectJSON(t *testing.T) {
 		t.Errorf("unknown method: %v", r.Status)
 	}
 	r, body = s.do(t, "POST", "/syncagent.v1.KV/Put", `{"path":"/j","valeu":"aGk="}`, "Content-Type", "application/json")
-	if r.StatusCode != 400 || string(s.fake.items["/j"].Value) != "hi" {
+	if r.StatusCode != 400 || string(s.fake.Items["/j"].Value) != "hi" {
 		t.Errorf("misspelt field: %v %s", r.Status, body)
 	}
 	r, body = s.do(t, "POST", "/syncagent.v1.Agent/Status", `{}`, "Content-Type", "application/json; charset=utf-8")
@@ -138,11 +139,11 @@ func TestUnknownFieldsAreRefused(t *testing.T) {
 	one := &apiv1.PutRequest{Path: "/a"}
 	newer(one)
 	_, err := s.client.KV.Put(ctx, connect.NewRequest(one))
-	if e := ErrorOf(err); e == nil || e.Code != api.CodeBadRequest || e.Hint == "" {
+	if e := kv.ErrorOf(err); e == nil || e.Code != api.CodeBadRequest || e.Hint == "" {
 		t.Errorf("put: %v", err)
 	}
 	_, err = s.client.KV.Batch(ctx, connect.NewRequest(&apiv1.BatchRequest{Ops: []*apiv1.Op{{Op: &apiv1.Op_Put{Put: one}}}}))
-	if e := ErrorOf(err); e == nil || e.Code != api.CodeBadRequest {
+	if e := kv.ErrorOf(err); e == nil || e.Code != api.CodeBadRequest {
 		t.Errorf("batch: %v", err)
 	}
 	list := &apiv1.ListRequest{}
@@ -152,10 +153,10 @@ func TestUnknownFieldsAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stream.Close() //nolint:errcheck // its error is in Err
-	if stream.Receive() || ErrorOf(stream.Err()).Code != api.CodeBadRequest {
+	if stream.Receive() || kv.ErrorOf(stream.Err()).Code != api.CodeBadRequest {
 		t.Errorf("list: %v", stream.Err())
 	}
-	if len(s.fake.items) != 0 {
+	if len(s.fake.Items) != 0 {
 		t.Error("something was written")
 	}
 }
@@ -169,7 +170,7 @@ func TestProtocols(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		_, err := client.Get(t.Context(), connect.NewRequest(&apiv1.GetRequest{Path: "/none"}))
-		if e := ErrorOf(err); e.Code != api.CodeNotFound {
+		if e := kv.ErrorOf(err); e.Code != api.CodeNotFound {
 			t.Errorf("%s: %+v", name, e)
 		}
 		stream, err := client.Watch(t.Context(), connect.NewRequest(&apiv1.WatchRequest{Prefixes: []string{"/p/" + name}}))
@@ -206,7 +207,7 @@ func TestServices(t *testing.T) {
 	if id, err := s.client.Agent.ID(ctx, connect.NewRequest(&apiv1.IDRequest{})); err != nil || len(id.Msg.GetAddrs()) != 1 {
 		t.Errorf("%v %v", id, err)
 	}
-	if _, err := s.client.Policy.Show(ctx, connect.NewRequest(&apiv1.ShowRequest{})); ErrorOf(err).Code != api.CodeNoPolicy {
+	if _, err := s.client.Policy.Show(ctx, connect.NewRequest(&apiv1.ShowRequest{})); kv.ErrorOf(err).Code != api.CodeNoPolicy {
 		t.Errorf("%v", err)
 	}
 	applied, err := s.client.Policy.Apply(ctx, connect.NewRequest(&apiv1.ApplyRequest{Signed: signedPolicy(3)}))

@@ -18,6 +18,8 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fleet"
+	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
@@ -196,10 +198,10 @@ type visibility struct{ names, quotes bool }
 func (p *statusPage) view(sees visibility) *pageView {
 	status := p.service.status()
 	// The page waits for answers as long as `syncagent hosts` does: both have to show the same.
-	hosts := p.hosts.get(hostsEvery, func() []*apiv1.Host { return p.service.askHosts(p.stop, defaultRollout) })
+	hosts := p.hosts.get(hostsEvery, func() []*apiv1.Host { return p.service.AskHosts(p.stop, fleet.DefaultTimeout) })
 	switch {
 	case !sees.names:
-		status, hosts = publicStatus(status), seenBy(hosts, func(string) bool { return false })
+		status, hosts = publicStatus(status), fleet.SeenBy(hosts, func(string) bool { return false })
 	case !sees.quotes:
 		status = api.WithoutQuotes(status)
 	}
@@ -238,7 +240,7 @@ func (p *statusPage) changes(full bool) []pageChange {
 	if err != nil {
 		return nil // there is an alarm
 	}
-	l := labels{policy: s.Policy()}
+	l := kv.Labels{Policy: s.Policy()}
 	var list []pageChange
 	for _, e := range events {
 		internal := record.Reserved(e.Item.Path) || record.Confirms(e.Item.Path)
@@ -253,7 +255,7 @@ func (p *statusPage) changes(full bool) []pageChange {
 			c.Path = e.Item.Path
 		}
 		if !e.Item.Version.IsZero() { // what went with a right has none
-			c.Time, c.By = api.UTC(e.Item.Version.HLC.Time()), l.name(e.Item.Author)
+			c.Time, c.By = api.UTC(e.Item.Version.HLC.Time()), l.Name(e.Item.Author)
 		}
 		list = append(list, c)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fake"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
@@ -214,9 +215,9 @@ func TestStatusPageEvents(t *testing.T) {
 // A confirmed removal is stored as the delete of a path that nobody wrote. It is not a change to show.
 func TestStatusPageLeavesOutConfirmations(t *testing.T) {
 	s := startServer(t)
-	store := s.service.Store.(*fakeStore)
+	store := s.service.Store.(*fake.Store)
 	for _, path := range []string{"/site/a", record.Confirmation("/site/b", record.Version{})} {
-		store.events = append(store.events, crdtstore.Event{Type: crdtstore.EventDelete, Item: crdtstore.Item{Path: path}})
+		store.Events = append(store.Events, crdtstore.Event{Type: crdtstore.EventDelete, Item: crdtstore.Item{Path: path}})
 	}
 	changes := (&statusPage{service: s.service}).changes(true)
 	if len(changes) != 1 || changes[0].Path != "/site/a" {

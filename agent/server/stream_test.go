@@ -16,6 +16,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
@@ -26,9 +27,9 @@ func TestListStream(t *testing.T) {
 	const n = 2500
 	for i := range n {
 		path := fmt.Sprintf("/l/%05d", i)
-		s.fake.items[path] = crdtstore.Item{Path: path, Version: record.Version{HLC: 1}, Value: []byte(path + strings.Repeat("x", 300)), Size: 308}
+		s.fake.Items[path] = crdtstore.Item{Path: path, Version: record.Version{HLC: 1}, Value: []byte(path + strings.Repeat("x", 300)), Size: 308}
 	}
-	s.fake.items["/.sys/hidden"] = crdtstore.Item{Path: "/.sys/hidden", Version: record.Version{HLC: 1}}
+	s.fake.Items["/.sys/hidden"] = crdtstore.Item{Path: "/.sys/hidden", Version: record.Version{HLC: 1}}
 	stream, err := s.client.KV.List(ctx, connect.NewRequest(&apiv1.ListRequest{Values: true}))
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +57,7 @@ func TestListStream(t *testing.T) {
 
 func TestListOfNames(t *testing.T) {
 	s := startServer(t)
-	s.fake.items["/a"] = crdtstore.Item{Path: "/a", Version: record.Version{HLC: 1}, Value: []byte("secret"), Size: 6}
+	s.fake.Items["/a"] = crdtstore.Item{Path: "/a", Version: record.Version{HLC: 1}, Value: []byte("secret"), Size: 6}
 	stream, err := s.client.KV.List(t.Context(), connect.NewRequest(&apiv1.ListRequest{Names: true}))
 	if err != nil || !stream.Receive() {
 		t.Fatal(err, stream.Err())
@@ -65,7 +66,7 @@ func TestListOfNames(t *testing.T) {
 		t.Errorf("%v", e)
 	}
 	stream, err = s.client.KV.List(t.Context(), connect.NewRequest(&apiv1.ListRequest{Names: true, Deleted: true}))
-	if err != nil || stream.Receive() || ErrorOf(stream.Err()).Code != api.CodeBadRequest {
+	if err != nil || stream.Receive() || kv.ErrorOf(stream.Err()).Code != api.CodeBadRequest {
 		t.Errorf("names of what was deleted: %v, %v", err, stream.Err())
 	}
 }
@@ -139,7 +140,7 @@ func TestStopWithOpenWatches(t *testing.T) {
 	}
 	s.stop()
 	for _, stream := range streams {
-		if stream.Receive() || ErrorOf(stream.Err()).Code != api.CodeStopping {
+		if stream.Receive() || kv.ErrorOf(stream.Err()).Code != api.CodeStopping {
 			t.Errorf("a watch ended with %v", stream.Err())
 		}
 	}
@@ -170,7 +171,7 @@ func TestStopWithStuckReader(t *testing.T) {
 	s := startServer(t)
 	for i := range 200 {
 		path := fmt.Sprintf("/big/%d", i)
-		s.fake.items[path] = crdtstore.Item{Path: path, Version: record.Version{HLC: 1}, Value: make([]byte, 200<<10)}
+		s.fake.Items[path] = crdtstore.Item{Path: path, Version: record.Version{HLC: 1}, Value: make([]byte, 200<<10)}
 	}
 	stream, err := s.client.KV.List(context.Background(), connect.NewRequest(&apiv1.ListRequest{Values: true}))
 	if err != nil {
@@ -180,9 +181,9 @@ func TestStopWithStuckReader(t *testing.T) {
 		t.Fatal(stream.Err())
 	}
 	waitUntil(t, "the server is stuck in a write", func() bool {
-		before := s.fake.listed.Load()
+		before := s.fake.Listed.Load()
 		<-time.After(50 * time.Millisecond)
-		return before > 2 && before == s.fake.listed.Load()
+		return before > 2 && before == s.fake.Listed.Load()
 	})
 	start := time.Now()
 	s.stop()
@@ -194,7 +195,7 @@ func TestStopWithStuckReader(t *testing.T) {
 // TestManyWatchesOnOneConnection holds that calls are answered beside more watches than Go's server lets a connection have.
 func TestManyWatchesOnOneConnection(t *testing.T) {
 	s := startServer(t, func(s *Server) { s.Use(Settings{Requests: 100, Watches: 1000}) })
-	s.fake.items["/x"] = crdtstore.Item{Path: "/x", Version: record.Version{HLC: 1}}
+	s.fake.Items["/x"] = crdtstore.Item{Path: "/x", Version: record.Version{HLC: 1}}
 	client := newKVClient(s.overHTTP2(t), connect.WithGRPC())
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -25,8 +25,8 @@ func TestUploadThatStopsHalfWay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := conn.Receive(&apiv1.WriteResponse{}); err == nil || len(s.fake.items) != 0 {
-		t.Errorf("half a value was taken for a whole: %v, %v", err, s.fake.items)
+	if err := conn.Receive(&apiv1.WriteResponse{}); err == nil || len(s.fake.Items) != 0 {
+		t.Errorf("half a value was taken for a whole: %v, %v", err, s.fake.Items)
 	}
 }
 
@@ -55,7 +55,7 @@ func TestUploadThatDrips(t *testing.T) {
 			if !strings.HasPrefix(got, "HTTP/1.1 400 ") || !strings.Contains(got, "too slowly") {
 				t.Errorf("it ended with %q", got)
 			}
-			if len(s.fake.items) > 0 {
+			if len(s.fake.Items) > 0 {
 				t.Error("part of a value was stored")
 			}
 			return

@@ -8,12 +8,12 @@ package staging
 import (
 	"sync/atomic"
 
-	"syncagent/agent/server"
+	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
 
-// Store is a crdtstore.Store as package server and the mirrors need it. It is safe for concurrent use.
+// Store is a crdtstore.Store as the API and the mirrors need it. It is safe for concurrent use.
 type Store struct {
 	*crdtstore.Store
 	synced func() bool // with another member, since the start
@@ -46,8 +46,8 @@ func (s Store) Listed() []string {
 // Self is the key of this agent.
 func (s Store) Self() record.PublicKey { return s.self }
 
-// Snapshot implements server.Store.
-func (s Store) Snapshot() (server.Snapshot, error) {
+// Snapshot implements kv.Store.
+func (s Store) Snapshot() (kv.Snapshot, error) {
 	n, err := s.Store.Snapshot()
 	if err != nil {
 		return nil, err

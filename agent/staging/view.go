@@ -146,7 +146,7 @@ func (n *View) replaced(path string) (s stagedChange, ok bool, err error) {
 	return s, shown == s.replaces, err
 }
 
-// Get implements server.Snapshot.
+// Get implements kv.Snapshot.
 func (n *View) Get(path string, value bool) (crdtstore.Item, error) {
 	if err := n.loadAbove(path); err != nil {
 		return crdtstore.Item{}, err
@@ -180,12 +180,12 @@ func (n *View) value(path string, s stagedChange, value bool) (crdtstore.Item, e
 	return item, err
 }
 
-// Names implements server.Snapshot.
+// Names implements kv.Snapshot.
 func (n *View) Names(prefix string, fn func(crdtstore.Item) error) error {
 	return n.List(prefix, false, fn)
 }
 
-// List implements server.Snapshot.
+// List implements kv.Snapshot.
 func (n *View) List(prefix string, values bool, fn func(crdtstore.Item) error) error {
 	below, err := n.Rollouts(prefix)
 	if err != nil {

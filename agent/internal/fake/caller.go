@@ -1,0 +1,34 @@
+// Package fake has stand-ins for the store, the network, the mirrors and the rights of callers, for the tests of packages kv, fleet
+// and server. They live in memory, and block only where the real part waits for a change or for a host that is away.
+package fake
+
+import (
+	"crypto/ed25519"
+	"slices"
+
+	"syncagent/acl"
+	"syncagent/crdtstore/record"
+)
+
+// OnlyBelow is the access.Rights of a caller, by prefixes. Later replaces Read when the serial of the policy is above 1.
+type OnlyBelow struct{ Read, Write, Later []string }
+
+func covered(prefixes []string, path string) bool {
+	return slices.ContainsFunc(prefixes, func(p string) bool { return record.Covers(p, path) })
+}
+
+// MayRead implements access.Rights.
+func (o OnlyBelow) MayRead(p *acl.Policy, path string) bool {
+	if p.Serial() > 1 {
+		return covered(o.Later, path)
+	}
+	return covered(o.Read, path)
+}
+
+// MayWrite implements access.Rights.
+func (o OnlyBelow) MayWrite(_ *acl.Policy, path string) bool { return covered(o.Write, path) }
+
+// ClientKey returns the same key for the same name.
+func ClientKey(name byte) ed25519.PrivateKey {
+	return ed25519.NewKeyFromSeed([]byte{31: name})
+}

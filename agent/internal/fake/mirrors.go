@@ -1,0 +1,51 @@
+package fake
+
+import (
+	"context"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fleet"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+)
+
+// NoMirrors is the fleet.Mirrors of a host without any.
+type NoMirrors struct{}
+
+// Status implements fleet.Mirrors.
+func (NoMirrors) Status() ([]*apiv1.Mirror, []*apiv1.Trigger) { return nil, nil }
+
+// Ask implements fleet.Mirrors.
+func (NoMirrors) Ask([]p2p.Placed) {}
+
+// Report implements fleet.Mirrors.
+func (NoMirrors) Report(context.Context, *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
+	return &apiv1.ReportMirrorResponse{}, nil
+}
+
+// Confirm implements fleet.Mirrors.
+func (NoMirrors) Confirm(context.Context, string, func(string) bool) (*apiv1.ConfirmMirrorResponse, error) {
+	return &apiv1.ConfirmMirrorResponse{}, nil
+}
+
+// Reset implements fleet.Mirrors.
+func (NoMirrors) Reset(context.Context, string, bool) (*apiv1.ResetMirrorResponse, error) {
+	return &apiv1.ResetMirrorResponse{}, nil
+}
+
+// Progress implements fleet.Mirrors.
+func (NoMirrors) Progress(p2p.Placed, record.Version, bool) fleet.MirrorProgress {
+	return fleet.MirrorProgress{}
+}
+
+// SampleMirrors has one mirror that works and one that fails.
+type SampleMirrors struct{ NoMirrors }
+
+// Status implements fleet.Mirrors.
+func (SampleMirrors) Status() ([]*apiv1.Mirror, []*apiv1.Trigger) {
+	exit := int32(1)
+	return []*apiv1.Mirror{
+		{Name: "certs", Prefix: "/certs", Dir: "/etc/ssl/synced", State: "ok", Files: 12},
+		{Name: "nginx", Prefix: "/nginx", Dir: "/etc/nginx/conf.d", State: "failing", Files: 7, Pending: 1, LastError: "read-only file system"},
+	}, []*apiv1.Trigger{{Path: "/nginx", Command: "nginx -s reload", Runs: 4, LastExit: &exit, LastOutput: "unknown directive", SplayMs: 5000}}
+}

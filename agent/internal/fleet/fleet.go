@@ -1,0 +1,88 @@
+// Package fleet asks other hosts how they are and how far they have got with a write, and answers the same questions.
+//
+// Querier asks, for callers of the API. Responder answers, for other hosts. An answer names only paths that its receiver may read,
+// and texts of other hosts are shortened and stripped of control characters before they are passed on.
+//
+// Querier asks all hosts at the same time, and blocks until they have answered or the request's timeout has passed. Responder waits
+// only for mirrors in other processes, for a quarter of a second at most.
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/kv"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+)
+
+// DefaultTimeout is how long hosts have to answer a question that waits for nothing, unless the request sets a timeout.
+const DefaultTimeout = 3 * time.Second
+
+// Peers is the part of a p2p.Node that the API uses.
+type Peers interface {
+	Peers() []*apiv1.Peer
+	Pause()
+	Resume()
+	Paused() bool
+	Addrs() []string
+	// Compare compares what both sides show and may read.
+	Compare(ctx context.Context, peer record.PublicKey, read func(there bool, entries int)) (p2p.Comparison, error)
+	// Follow asks a peer how far it is until all is at the stage, something holds it up, or ctx ends.
+	Follow(ctx context.Context, peer record.PublicKey, of []p2p.Placed, want p2p.Stage) (p2p.Progress, error)
+	// Waiting returns the hosts that tried to connect and are no members.
+	Waiting() []*apiv1.WaitingHost
+	// Report asks a member for its HostReport.
+	Report(ctx context.Context, peer record.PublicKey) ([]byte, error)
+}
+
+// Mirrors are the mirrors of the configuration.
+type Mirrors interface {
+	Status() ([]*apiv1.Mirror, []*apiv1.Trigger)
+	// Confirm agrees to the removals that a mirror holds. If mayWrite is not nil, it does so for all hosts, as far as the caller may
+	// write the paths.
+	Confirm(ctx context.Context, name string, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error)
+	// Reset has a halted mirror start anew, and returns what that does; with dryRun it does nothing.
+	Reset(ctx context.Context, name string, dryRun bool) (*apiv1.ResetMirrorResponse, error)
+	// Ask has mirrors in other processes say how far they are with versions of paths. It waits a quarter of a second at most.
+	Ask(list []p2p.Placed)
+	// Report takes the report of a mirror in another process, and returns what to ask it.
+	Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error)
+	// Progress returns how far they are with a path that shows a version, which is a delete's if it is not visible.
+	Progress(placed p2p.Placed, shown record.Version, visible bool) MirrorProgress
+}
+
+// MirrorProgress is how far all mirrors of this host are with one path.
+type MirrorProgress struct {
+	Mirrored bool // at least one holds the path
+	Stage    p2p.Stage
+	Fault    string // what holds one of them up; may be empty
+}
+
+// MirrorPaused is the state of a mirror that the configuration keeps from running.
+const MirrorPaused = "paused"
+
+// Querier implements the calls of the API that ask other hosts. It is safe for concurrent use.
+type Querier struct {
+	own           Responder // answers for this host
+	name, version string    // of this agent
+	values        *kv.Service
+	comparisons   sync.Map // the running *comparison, by peer ID; of several with one peer, the latest
+}
+
+// NewQuerier returns the Querier of the agent that own describes. Wait and Rollout find their versions in values.
+func NewQuerier(own Responder, name, version string, values *kv.Service) *Querier {
+	return &Querier{own: own, name: name, version: version, values: values}
+}
+
+// PeerName returns the name under which a peer is shown: its alias, its own name, or its ID.
+func PeerName(p *apiv1.Peer) string { return cmp.Or(p.GetAlias(), p.GetName(), p.GetPeerId()) }
+
+// HowToAdmit returns the command that admits a waiting host, as a hint.
+func HowToAdmit(name, peerID string) string {
+	return fmt.Sprintf("to admit this host, run on the one with the admin key: syncagent acl admit 'identity %s %s'", name, peerID)
+}

@@ -1,0 +1,154 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"syncagent/acl"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+)
+
+// Hosts returns how all members are, and what fails there to callers that may read the paths that it can name.
+func (q *Querier) Hosts(ctx context.Context, r *connect.Request[apiv1.HostsRequest]) (*connect.Response[apiv1.HostsResponse], error) {
+	timeout, err := timeoutOf(r.Msg.GetTimeout(), DefaultTimeout)
+	if err != nil {
+		return nil, err
+	}
+	c, p := access.CallerOf(ctx), q.own.Store.Policy()
+	hosts := SeenBy(q.AskHosts(ctx, timeout), func(prefix string) bool {
+		return c.Control || p != nil && c.MayRead(p, prefix)
+	})
+	invitations := map[string][]string{}
+	for _, g := range p.Guests() {
+		for _, i := range g.By {
+			invitations[g.Key.String()] = append(invitations[g.Key.String()], i.Name)
+		}
+	}
+	for _, h := range hosts {
+		h.Invitations = invitations[h.PeerId]
+	}
+	return connect.NewResponse(&apiv1.HostsResponse{Hosts: hosts}), nil
+}
+
+// SeenBy returns copies of hosts without the texts that can name paths which the viewer may not read.
+func SeenBy(hosts []*apiv1.Host, mayRead func(prefix string) bool) []*apiv1.Host {
+	out := make([]*apiv1.Host, len(hosts))
+	for i, h := range hosts {
+		out[i] = &apiv1.Host{Name: h.Name, PeerId: h.PeerId, Version: h.Version, State: h.State, Error: h.Error, Behind: h.Behind}
+		if h.Report != nil {
+			out[i].Report = narrowed(h.Report, mayRead)
+		}
+	}
+	return out
+}
+
+// Waiting returns the hosts that wait for admission, to callers that may see the policy.
+func (q *Querier) Waiting(ctx context.Context, _ *connect.Request[apiv1.WaitingRequest]) (*connect.Response[apiv1.WaitingResponse], error) {
+	p := q.own.Store.Policy()
+	if p == nil {
+		return nil, crdtstore.ErrNoPolicy
+	}
+	all := q.own.Peers.Waiting()
+	for _, h := range q.AskHosts(ctx, DefaultTimeout) {
+		all = append(all, h.GetReport().GetWaiting()...)
+	}
+	out := &apiv1.WaitingResponse{}
+	known := map[record.PublicKey]*apiv1.WaitingHost{}
+	for _, w := range all {
+		key, err := record.ParsePublicKey(w.GetPeerId())
+		if err != nil || p.Member(key) || p.Revoked(key) {
+			continue
+		}
+		if acl.LooksLikeKey(w.GetName()) { // it would be taken for the host with that key
+			w.Name = ""
+		}
+		if one := known[key]; one != nil { // two members know it
+			one.Name = cmp.Or(one.Name, shortText(w.GetName()))
+			continue
+		}
+		known[key] = &apiv1.WaitingHost{PeerId: w.GetPeerId(), Name: shortText(w.GetName()), Addr: shortText(w.GetAddr()), Since: w.GetSince()}
+		out.Hosts = append(out.Hosts, known[key])
+	}
+	slices.SortStableFunc(out.Hosts, func(a, b *apiv1.WaitingHost) int { return a.GetSince().AsTime().Compare(b.GetSince().AsTime()) })
+	return connect.NewResponse(out), nil
+}
+
+// AskHosts asks all members at the same time. It returns this agent first, the others by name.
+func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.Host {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	own := &apiv1.Host{Name: q.name, PeerId: q.own.Self.String(), Version: q.version, Report: q.own.report()}
+	own.State = stateOfHost(own)
+	hosts := []*apiv1.Host{own}
+	p := q.own.Store.Policy()
+	var all sync.WaitGroup
+	for _, peer := range q.own.Peers.Peers() {
+		key, err := record.ParsePublicKey(peer.GetPeerId())
+		if err != nil || !p.Member(key) {
+			continue
+		}
+		h := &apiv1.Host{Name: PeerName(peer), PeerId: peer.GetPeerId(), Version: peer.GetVersion()}
+		hosts = append(hosts, h)
+		all.Go(func() {
+			q.describe(ctx, h, key, peer.GetEqual(), own.Report.GetBlocks())
+			if h.Report == nil && !peer.GetConnected() {
+				h.State, h.Error = apiv1.HostState_HOST_STATE_AWAY, peer.GetError()
+			}
+		})
+	}
+	all.Wait()
+	for _, peer := range q.own.Peers.Peers() { // those that answered over others have said their version by now
+		if i := slices.IndexFunc(hosts, func(h *apiv1.Host) bool { return h.PeerId == peer.GetPeerId() }); i > 0 {
+			hosts[i].Version = peer.GetVersion()
+		}
+	}
+	slices.SortStableFunc(hosts[1:], func(a, b *apiv1.Host) int { return cmp.Compare(a.Name, b.Name) })
+	return hosts
+}
+
+// describe asks one member. Equal reports whether it has the same blocks as this agent, which has this number of them.
+func (q *Querier) describe(ctx context.Context, h *apiv1.Host, key record.PublicKey, equal bool, blocks int64) {
+	answer, err := q.own.Peers.Report(ctx, key)
+	report := &apiv1.HostReport{}
+	switch {
+	case errors.Is(err, p2p.ErrNoReport):
+		h.Error, h.State = err.Error(), apiv1.HostState_HOST_STATE_OK
+		if !equal {
+			h.State = apiv1.HostState_HOST_STATE_BEHIND
+		}
+		return
+	case err != nil:
+		h.Error, h.State = err.Error(), apiv1.HostState_HOST_STATE_SILENT
+		return
+	case proto.Unmarshal(answer, report) != nil:
+		h.Error, h.State = "its answer cannot be read", apiv1.HostState_HOST_STATE_SILENT
+		return
+	}
+	h.Report = narrowed(report, func(string) bool { return true })
+	h.Report.Waiting = report.GetWaiting()
+	if !equal {
+		h.Behind = max(0, blocks-report.GetBlocks())
+	}
+	h.State = stateOfHost(h)
+}
+
+func stateOfHost(h *apiv1.Host) apiv1.HostState {
+	switch r := h.GetReport(); {
+	case len(r.GetAlarms()) > 0:
+		return apiv1.HostState_HOST_STATE_ALARM
+	case h.GetBehind() > 0 || r.GetMissingEntries() > 0 || !r.GetReady():
+		return apiv1.HostState_HOST_STATE_BEHIND
+	}
+	return apiv1.HostState_HOST_STATE_OK
+}

@@ -1,0 +1,232 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/kv"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+	"syncagent/p2p"
+)
+
+const (
+	maxRolloutPaths = 10_000 // paths
+	questionPaths   = 256    // in one question to a peer
+)
+
+// hostProgress is how far one agent is with those of some versions whose paths it may read.
+type hostProgress struct {
+	key    record.PublicKey
+	name   string
+	placed []p2p.Placed
+	last   p2p.Progress // empty: nothing is known
+	err    error        // why nothing is known, or no more
+	whole  bool         // placed is one write, and only its first path was asked for
+}
+
+// readersOf returns all members that may read one of the paths, this agent first, the others by name.
+func (q *Querier) readersOf(placed []p2p.Placed) []*hostProgress {
+	hosts := []*hostProgress{{key: q.own.Self, name: q.name, placed: placed}}
+	rights := q.values.Store.Policy()
+	for _, peer := range q.own.Peers.Peers() {
+		key, err := record.ParsePublicKey(peer.GetPeerId())
+		if err != nil || rights == nil {
+			continue
+		}
+		h := &hostProgress{key: key, name: PeerName(peer)}
+		for _, p := range placed {
+			if rights.MayReadPath(key, p.Path) {
+				h.placed = append(h.placed, p)
+			}
+		}
+		if len(h.placed) > 0 {
+			hosts = append(hosts, h)
+		}
+	}
+	slices.SortStableFunc(hosts[1:], func(a, b *hostProgress) int { return cmp.Compare(a.name, b.name) })
+	return hosts
+}
+
+// follow asks all hosts at the same time how far they are, until enough reports true or ctx ends. Enough is called after each
+// answer, one call at a time.
+func (q *Querier) follow(ctx context.Context, hosts []*hostProgress, want p2p.Stage, enough func() bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for _, h := range hosts {
+		all.Go(func() {
+			last, err := q.ask(ctx, h, want)
+			mu.Lock()
+			defer mu.Unlock()
+			h.last, h.err = last, err
+			if enough() {
+				cancel()
+			}
+		})
+	}
+	all.Wait()
+}
+
+// ask follows one host.
+func (q *Querier) ask(ctx context.Context, h *hostProgress, want p2p.Stage) (all p2p.Progress, err error) {
+	placed := h.placed
+	if want == p2p.StageStored {
+		placed, h.whole = placed[:1], true // a write is stored as a whole
+	}
+	for part := range slices.Chunk(placed, questionPaths) {
+		var p p2p.Progress
+		if h.key == q.own.Self {
+			p = q.followSelf(ctx, part, want)
+		} else {
+			p, err = q.own.Peers.Follow(ctx, h.key, part, want)
+		}
+		all.Of, all.Fault = append(all.Of, p.Of...), cmp.Or(all.Fault, p.Fault)
+		if err != nil || all.Fault != "" && want != p2p.StageNone { // then there is nothing to wait for
+			return all, err
+		}
+	}
+	return all, nil
+}
+
+// followSelf is Follow for this agent.
+func (q *Querier) followSelf(ctx context.Context, placed []p2p.Placed, want p2p.Stage) p2p.Progress {
+	for began := time.Now(); ; {
+		p := q.own.Progress(q.own.Self, placed, want)
+		next := p2p.NextLook(time.Since(began), len(placed))
+		if p.Fault != "" || p.Done(want) || !pause.For(ctx, next) {
+			return p
+		}
+	}
+}
+
+// complete reports whether the host has answered for all it was asked.
+func (h *hostProgress) complete(want p2p.Stage) bool {
+	return len(h.last.Of) == len(h.placed) || want == p2p.StageStored && len(h.last.Of) > 0
+}
+
+// counts reports whether the host is one of those that got to a stage.
+func (h *hostProgress) counts(want p2p.Stage) bool {
+	return h.complete(want) && h.last.Done(want) && !h.idle(want)
+}
+
+// idle reports whether the host has nothing to do: mirrors are waited for, and none of it holds any of the paths.
+func (h *hostProgress) idle(want p2p.Stage) bool {
+	return want > p2p.StageStored && h.complete(want) && h.last.Done(want) && h.unmirrored()
+}
+
+func (h *hostProgress) unmirrored() bool {
+	return len(h.last.Of) > 0 && !slices.ContainsFunc(h.last.Of, func(r p2p.Reached) bool { return !r.Unmirrored })
+}
+
+// remoteFault stands for what may name paths.
+const remoteFault = "a mirror or a trigger there fails; syncagent status on that host shows why"
+
+// message makes the answer to a caller. It has no version of paths that the caller may not read. What holds a host up can
+// name other paths of its mirrors, so only callers that may know all paths see it.
+func (h *hostProgress) message(c *access.Caller, p *acl.Policy) *apiv1.HostProgress {
+	out := &apiv1.HostProgress{Name: h.name, PeerId: h.key.String(), Unmirrored: h.unmirrored(), Error: h.last.Fault, Paths: int64(len(h.placed))}
+	if out.Error != "" && !c.Control && !c.MayRead(p, "/") {
+		out.Error = remoteFault
+	}
+	if h.err != nil {
+		out.Error = cmp.Or(out.Error, h.err.Error())
+	}
+	var shown record.Version
+	lowest := p2p.StageTriggered
+	for i, r := range h.last.Of {
+		if r.Stage >= p2p.StageStored {
+			out.Stored++
+		}
+		if r.Stage >= p2p.StageMirrored {
+			out.Mirrored++
+		}
+		if r.Stage >= p2p.StageTriggered {
+			out.Triggered++
+		}
+		if !r.Unmirrored || out.Unmirrored || r.Stage < p2p.StageStored {
+			lowest = min(lowest, r.Stage)
+		}
+		if r.Shown.Compare(shown) > 0 && c.MayRead(p, h.placed[i].Path) {
+			shown = r.Shown
+		}
+	}
+	if h.whole {
+		out.Stored *= out.Paths
+	}
+	if len(h.last.Of) > 0 {
+		out.Stage = apiv1.Stage(lowest)
+	}
+	if !shown.IsZero() {
+		out.Version = shown.String()
+	}
+	return out
+}
+
+// Rollout reports how far all agents are with what this one shows.
+func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutRequest]) (*connect.Response[apiv1.RolloutResponse], error) {
+	timeout, err := timeoutOf(r.Msg.GetTimeout(), DefaultTimeout)
+	if err != nil {
+		return nil, err
+	}
+	b, err := q.values.Open(ctx, r.Msg.GetPath())
+	if err != nil {
+		return nil, err
+	}
+	placed, deleted, err := shownBelow(ctx, b)
+	b.Close()
+	if err != nil {
+		return nil, err
+	}
+	out := &apiv1.RolloutResponse{Paths: int64(len(placed)), Deleted: deleted}
+	var newest record.Version
+	for _, p := range placed {
+		if p.Version.Compare(newest) > 0 {
+			newest = p.Version
+		}
+	}
+	out.Version = newest.String()
+	ctx, cancel := q.values.UntilStop(ctx)
+	defer cancel()
+	ctx, cancelTimeout := context.WithTimeout(ctx, timeout)
+	defer cancelTimeout()
+	hosts := q.readersOf(placed)
+	q.follow(ctx, hosts, p2p.StageNone, func() bool { return false })
+	for _, h := range hosts {
+		out.Hosts = append(out.Hosts, h.message(access.CallerOf(ctx), q.values.Store.Policy()))
+	}
+	return connect.NewResponse(out), nil
+}
+
+// shownBelow returns the versions that are shown at and below a prefix, or that of the delete if it is a path whose entry
+// was deleted.
+func shownBelow(ctx context.Context, b *kv.Reading) (placed []p2p.Placed, deleted bool, err error) {
+	err = b.Each(ctx, false, func(i crdtstore.Item) error {
+		if len(placed) == maxRolloutPaths {
+			return &api.Error{Code: api.CodeTooLarge, Message: fmt.Sprintf("more than %d entries at and below %s", maxRolloutPaths, b.Prefix),
+				Hint: "name a prefix further down"}
+		}
+		placed = append(placed, p2p.Placed{Path: i.Path, Version: i.Version})
+		return nil
+	})
+	if err != nil || len(placed) > 0 || b.Prefix == "/" {
+		return placed, false, err
+	}
+	v, _, err := b.Shown(b.Prefix)
+	if err == nil && v.IsZero() {
+		err = fmt.Errorf("%s: %w", b.Prefix, crdtstore.ErrNotFound)
+	}
+	return []p2p.Placed{{Path: b.Prefix, Version: v}}, true, err
+}

@@ -1,0 +1,124 @@
+package fleet
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+
+	"google.golang.org/protobuf/proto"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+)
+
+const (
+	maxHostAlarms  = 50
+	maxHostMessage = 1000 // bytes
+)
+
+// Report returns what a member may know of this agent: the bytes of a HostReport.
+func (o Responder) Report(asker record.PublicKey) []byte {
+	p := o.Store.Policy()
+	r := narrowed(o.report(), func(prefix string) bool { return p.MayReadPath(asker, prefix) })
+	r.Waiting = o.Peers.Waiting()
+	b, err := proto.Marshal(r)
+	if err != nil { // only for text that is not UTF-8
+		return nil
+	}
+	return b
+}
+
+// report describes this agent in full.
+func (o Responder) report() *apiv1.HostReport {
+	stats := o.Store.Stats()
+	mirrors, triggers := o.Mirrors.Status()
+	r := &apiv1.HostReport{
+		SplayMs: longestSplay(mirrors, triggers), Api: o.URL(),
+		PolicySerial: o.Store.Policy().Serial(), Ready: o.Serves(), Entries: stats.Entries, MissingEntries: int64(stats.Missing), Blocks: stats.Blocks, Mirrors: int64(len(mirrors)),
+	}
+	alarms := o.Alarms.Messages()
+	r.MoreAlarms = int64(max(0, len(alarms)-maxHostAlarms))
+	for _, a := range alarms[:min(len(alarms), maxHostAlarms)] {
+		r.Alarms = append(r.Alarms, forOthers(a, mirrors))
+	}
+	return r
+}
+
+// forOthers returns an alarm with the prefix that it is about.
+func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
+	out := &apiv1.Alarm{Code: a.GetCode(), Since: a.GetSince(), Hint: a.GetHint(), Subject: a.GetSubject(), Message: a.GetMessage(), Prefix: "/"}
+	for _, m := range mirrors {
+		if out.Subject == m.GetName() {
+			out.Prefix = m.GetPrefix()
+			if m.GetMode() == api.ModeTemplate {
+				out.Message = ofTemplate(out.Message, out.Prefix)
+			}
+			break
+		}
+	}
+	if strings.HasPrefix(out.GetCode(), "certificate-") { // about a value
+		out.Prefix = out.GetSubject()
+	}
+	out.Subject, out.Message = shortText(out.Subject), shortText(out.Message)
+	return out
+}
+
+// place matches where a template has an error.
+var place = regexp.MustCompile(`:(\d+)(:\d+)?: `)
+
+// ofTemplate returns why the file of a template is not up to date, for those who may read its prefix. They may not be those who may read
+// the template, which errors name and quote.
+func ofTemplate(message, prefix string) string {
+	missing, ok := strings.CutPrefix(message, "no value at ")
+	if path, _, _ := strings.Cut(missing, ","); ok && record.Covers(prefix, path) {
+		return message
+	}
+	where := ""
+	if at := place.FindStringSubmatch(message); at != nil {
+		where = ", because of line " + at[1] + " of its template"
+	}
+	return "the file is not up to date" + where + ": syncagent status there says why"
+}
+
+// shortText returns a text in one line that a terminal shows as it is.
+func shortText(s string) string {
+	s = strings.ToValidUTF8(strings.Join(strings.Fields(s), " "), "?")
+	if len(s) > maxHostMessage {
+		s = strings.ToValidUTF8(s[:maxHostMessage], "") + "..."
+	}
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return -1
+	}, s)
+}
+
+// narrowed returns a report without the texts that can name paths which somebody may not read.
+func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.HostReport {
+	out := &apiv1.HostReport{
+		Ready: r.GetReady(), Entries: r.GetEntries(), MissingEntries: r.GetMissingEntries(), Blocks: r.GetBlocks(),
+		PolicySerial: r.GetPolicySerial(), Mirrors: r.GetMirrors(), MoreAlarms: r.GetMoreAlarms(),
+		SplayMs: r.GetSplayMs(), Api: shortText(r.GetApi()),
+	}
+	for _, a := range r.GetAlarms()[:min(len(r.GetAlarms()), maxHostAlarms)] {
+		seen := &apiv1.Alarm{Code: shortText(a.GetCode()), Since: a.GetSince(), Hint: shortText(a.GetHint())}
+		if prefix, err := record.CleanPrefix(a.GetPrefix()); err == nil && mayRead(prefix) {
+			seen.Subject, seen.Message, seen.Prefix = shortText(a.GetSubject()), shortText(a.GetMessage()), prefix
+		}
+		out.Alarms = append(out.Alarms, seen)
+	}
+	return out
+}
+
+// longestSplay returns how long a change may take on purpose until all commands have run, in milliseconds.
+func longestSplay(mirrors []*apiv1.Mirror, triggers []*apiv1.Trigger) (longest int64) {
+	for _, m := range mirrors {
+		longest = max(longest, m.GetWavesMs())
+	}
+	for _, t := range triggers {
+		longest = max(longest, t.GetSplayMs())
+	}
+	return longest
+}

@@ -1,0 +1,71 @@
+package fleet_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fake"
+	"syncagent/agent/internal/fleet"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+)
+
+// Errors of a template name and quote it. Those who may read the values that it uses may not be those who may read it.
+func TestReportQuotesNoTemplate(t *testing.T) {
+	mirrors := []*apiv1.Mirror{{Name: "motd", Prefix: "/public", Mode: api.ModeTemplate}}
+	for message, want := range map[string]string{
+		`/t/motd:1:3: executing "/t/motd" at <parseInt "hunter2">: error calling parseInt: it is not a number`: "line 1 of its template: syncagent status",
+		`/t/motd:2: unexpected "hunter2" in operand`:                                                           "line 2 of its template",
+		`no value at /t/motd`:              "the file is not up to date: syncagent status",
+		`no value at /public/a, /public/b`: "no value at /public/a, /public/b",
+	} {
+		got := fleet.ForOthers(&apiv1.Alarm{Subject: "motd", Message: message}, mirrors)
+		if !strings.Contains(got.GetMessage(), want) || strings.Contains(got.GetMessage(), "/t/") || got.GetPrefix() != "/public" {
+			t.Errorf("%s: %v", message, got)
+		}
+	}
+}
+
+// TestReportIsForTheAsker: what an agent tells a member is narrowed by the rights of that member.
+func TestReportIsForTheAsker(t *testing.T) {
+	s := newHost(t, &fake.Network{})
+	m := s.own
+	m.Mirrors = fake.SampleMirrors{}
+	m.Alarms.Raise("trigger-failed", "nginx", "exit status 1")
+	m.Alarms.Raise("mirror-failing", "certs", "/certs/web is gone")
+	key, err := record.ParsePublicKey(fake.SamplePeers["web2"])
+	if err != nil {
+		t.Fatal(err)
+	}
+	for prefix, want := range map[string]string{"/": "nginx certs", "/certs": " certs", "/other": " "} {
+		s.store.InForce = fake.Policy(2, prefix)
+		r := &apiv1.HostReport{}
+		if err := proto.Unmarshal(m.Report(key), r); err != nil || len(r.GetAlarms()) != 2 || r.GetMirrors() != 2 || r.GetSplayMs() != 5000 {
+			t.Fatalf("%v, %v", r, err)
+		}
+		got := r.GetAlarms()[0].GetSubject() + " " + r.GetAlarms()[1].GetSubject()
+		if got != want || strings.Contains(r.String(), "is gone") != strings.Contains(want, "certs") {
+			t.Errorf("a reader of %s: %v", prefix, r)
+		}
+	}
+}
+
+// TestG7_ListingLeavesOutWhatOneMayNotRead holds that a member learns of no path that it may not read.
+func TestG7_ListingLeavesOutWhatOneMayNotRead(t *testing.T) {
+	f := fake.NewStore()
+	f.InForce = fake.Policy(1, "/a")
+	for _, path := range []string{"/a", "/secret/b", "/.sys/c"} {
+		f.Items[path] = crdtstore.Item{Path: path, Version: record.Version{HLC: 1}}
+	}
+	var paths []string
+	withheld, err := fleet.Responder{Store: f}.Listing(f.Self, func(e p2p.Placed) error { paths = append(paths, e.Path); return nil })
+	if err != nil || withheld != 1 || !slices.Equal(paths, []string{"/a"}) {
+		t.Errorf("%v, %d, %v", paths, withheld, err)
+	}
+}

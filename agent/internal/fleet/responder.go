@@ -1,0 +1,95 @@
+package fleet
+
+import (
+	"cmp"
+	"slices"
+
+	"syncagent/agent/alarm"
+	"syncagent/agent/internal/kv"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+)
+
+// Responder answers the questions of other members. It reveals nothing about paths that the asker may not read.
+type Responder struct {
+	Self    record.PublicKey
+	Network record.NetworkID
+	Store   kv.Store
+	Mirrors Mirrors
+	Alarms  *alarm.Alarms
+	Peers   Peers
+	Serves  func() bool   // false while the agent starts or stops
+	URL     func() string // of the API by TLS, see listen.Listeners
+}
+
+// Progress returns how far this agent is with versions of paths. It is asked again and again, so it waits for nothing but
+// mirrors in other processes, and for these only shortly. The agent itself may ask, too.
+func (o Responder) Progress(asker record.PublicKey, list []p2p.Placed, want p2p.Stage) p2p.Progress {
+	out := p2p.Progress{Of: make([]p2p.Reached, len(list))}
+	rights := o.Store.Policy()
+	if rights == nil {
+		return out
+	}
+	o.Mirrors.Ask(slices.DeleteFunc(slices.Clone(list), func(p p2p.Placed) bool { return asker != o.Self && !rights.MayReadPath(asker, p.Path) }))
+	snap, err := o.Store.Snapshot()
+	if err != nil {
+		return out // the agent stops
+	}
+	defer snap.Close()
+	for i, placed := range list {
+		if record.Reserved(placed.Path) || asker != o.Self && !rights.MayReadPath(asker, placed.Path) {
+			continue
+		}
+		if asker != o.Self && !rights.MayReadPath(o.Self, placed.Path) {
+			out.Fault = cmp.Or(out.Fault, "its policy does not let it read all of this")
+			continue
+		}
+		reached, fault, err := o.one(snap, placed, want)
+		if err != nil {
+			fault = "its store cannot be read" // it has an alarm
+		}
+		out.Of[i], out.Fault = reached, cmp.Or(out.Fault, fault)
+	}
+	return out
+}
+
+// one returns how far the agent is with one path, and what holds it up on the way to want.
+func (o Responder) one(snap kv.Snapshot, placed p2p.Placed, want p2p.Stage) (r p2p.Reached, fault string, err error) {
+	shown, visible, err := snap.Shown(placed.Path)
+	if err != nil {
+		return r, "", err
+	}
+	r.Shown = shown
+	stored, err := snap.Holds(o.Network.PathKey(placed.Path), placed.Version)
+	if err != nil || !stored {
+		return r, "", err
+	}
+	state := o.Mirrors.Progress(placed, r.Shown, visible)
+	r.Stage, r.Unmirrored = max(state.Stage, p2p.StageStored), !state.Mirrored
+	if r.Stage < want || want == p2p.StageNone {
+		fault = state.Fault
+	}
+	return r, fault, nil
+}
+
+// Listing calls fn for what this agent shows and a member may read, and counts the rest.
+func (o Responder) Listing(reader record.PublicKey, fn func(p2p.Placed) error) (withheld int64, err error) {
+	rights := o.Store.Policy()
+	snap, err := o.Store.Snapshot()
+	if err != nil {
+		return 0, err
+	}
+	defer snap.Close()
+	err = snap.Names("/", func(i crdtstore.Item) error {
+		switch {
+		case record.Reserved(i.Path):
+			return nil
+		case !rights.MayReadPath(reader, i.Path):
+			withheld++
+			return nil
+		}
+		return fn(p2p.Placed{Path: i.Path, Version: i.Version})
+	})
+	return withheld, err
+}

@@ -1,0 +1,274 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/kv"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+)
+
+const (
+	defaultWait = 10 * time.Second
+	maxWait     = 10 * time.Minute
+	lastAnswer  = time.Second // for lastLook, after the timeout
+)
+
+// Wait answers when a write has arrived elsewhere, or after a time.
+func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest]) (*connect.Response[apiv1.WaitResponse], error) {
+	paths, stage, timeout, err := waitOf(r.Msg)
+	if err != nil {
+		return nil, err
+	}
+	c, rights := access.CallerOf(ctx), q.values.Store.Policy()
+	for _, path := range paths {
+		if rights == nil || !c.MayRead(rights, path) && !c.MayWrite(rights, path) {
+			return nil, c.Denied("wait for " + path)
+		}
+	}
+	placed, err := q.place(paths, r.Msg.GetVersion())
+	if err != nil {
+		return nil, err
+	}
+	hosts := q.readersOf(placed)
+	if r.Msg.GetConnected() {
+		hosts = q.connected(hosts)
+	}
+	goal := goal{stage: stage, of: hosts, count: int(r.Msg.GetAgents())}
+	if goal.count > len(hosts) {
+		return nil, &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("%d agents are asked for, and %d may read %s", goal.count, len(hosts), paths[0]),
+			Hint: "syncagent acl show lists who may"}
+	}
+	if len(r.Msg.GetHosts()) > 0 {
+		goal.of, err = choose(hosts, r.Msg.GetHosts(), rights)
+		if err != nil {
+			return nil, err
+		}
+		goal.count = len(goal.of)
+	}
+	ctx, cancel := q.values.UntilStop(ctx)
+	defer cancel()
+	if r.Msg.GetTimeout() == nil && stage == p2p.StageTriggered {
+		timeout = min(timeout+q.splay(ctx, hosts), maxWait)
+	}
+	waiting, cancelTimeout := context.WithTimeout(ctx, timeout)
+	defer cancelTimeout()
+	q.follow(waiting, hosts, stage, goal.final)
+	if !goal.final() {
+		q.lastLook(ctx, hosts)
+	}
+	if r.Msg.GetConnected() { // some may have gone meanwhile
+		hosts = q.connected(hosts)
+		goal.of = hosts
+	}
+	return connect.NewResponse(goal.answer(hosts, c, q.values.Store.Policy())), nil
+}
+
+// lastLook asks connected hosts where they stand if the timeout cut off their answer. A host holds a question open while it works, and
+// a large write takes several questions, so a busy host would look like one that does not answer.
+func (q *Querier) lastLook(ctx context.Context, hosts []*hostProgress) {
+	limit := lastAnswer
+	if end, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(end)/2) // the caller must still get the answer
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, h := range q.connected(slices.Clone(hosts)) {
+		if h.err == nil {
+			continue
+		}
+		all.Go(func() {
+			asked := &hostProgress{key: h.key, placed: h.placed}
+			if h.whole {
+				asked.placed = h.placed[:1]
+			}
+			now, err := q.ask(ctx, asked, p2p.StageNone)
+			if err == nil {
+				h.last.Of, h.err = now.Of, nil // without its fault, which may concern a later stage
+			}
+		})
+	}
+	all.Wait()
+}
+
+// waitOf reads a request.
+func waitOf(r *apiv1.WaitRequest) (paths []string, stage p2p.Stage, timeout time.Duration, err error) {
+	paths = r.GetPaths()
+	if r.GetPath() != "" || len(paths) == 0 {
+		paths = slices.Insert(slices.Clone(paths), 0, r.GetPath())
+	}
+	for _, path := range paths {
+		if err := kv.CheckWritable(path); err != nil {
+			return nil, 0, 0, err
+		}
+	}
+	timeout, err = timeoutOf(r.GetTimeout(), defaultWait)
+	if err != nil {
+		return nil, 0, 0, err
+	}
+	stage = max(p2p.Stage(r.GetStage()), p2p.StageStored)
+	switch {
+	case r.GetAgents() < 0:
+		err = kv.BadRequest("want a number of agents that is not negative")
+	case r.GetStage() < 0 || stage > p2p.StageTriggered:
+		err = kv.BadRequest("no stage %d", r.GetStage())
+	case len(paths) > record.MaxSlots:
+		err = kv.BadRequest("%d paths, a write has at most %d", len(paths), record.MaxSlots)
+	case len(r.GetHosts()) > 0 && r.GetAgents() > 0:
+		err = kv.BadRequest("want hosts or a number of agents, not both")
+	case r.GetConnected() && (len(r.GetHosts()) > 0 || r.GetAgents() > 0):
+		err = kv.BadRequest("want connected members, or hosts, or a number of agents")
+	}
+	return paths, stage, timeout, err
+}
+
+// timeoutOf returns how long a request lets the agent wait for others.
+func timeoutOf(given *durationpb.Duration, standard time.Duration) (time.Duration, error) {
+	if given == nil {
+		return standard, nil
+	}
+	if d := given.AsDuration(); d > 0 && d <= maxWait {
+		return d, nil
+	}
+	return 0, kv.BadRequest("want a timeout of at most %s", maxWait)
+}
+
+// connected leaves out the hosts that are off, or that a network keeps away.
+func (q *Querier) connected(hosts []*hostProgress) []*hostProgress {
+	peers := q.own.Peers.Peers()
+	return slices.DeleteFunc(hosts, func(h *hostProgress) bool {
+		return h.key != q.own.Self && !slices.ContainsFunc(peers, func(p *apiv1.Peer) bool { return p.GetConnected() && p.GetPeerId() == h.key.String() })
+	})
+}
+
+// place completes the version of a write by the index that it has at each path, and checks that it is here.
+func (q *Querier) place(paths []string, text string) ([]p2p.Placed, error) {
+	want, err := kv.PreconditionOf(text, false)
+	if err == nil && want == nil {
+		err = kv.BadRequest("name a version")
+	}
+	if err == nil && want.Index != crdtstore.AnyIndex && len(paths) > 1 {
+		err = kv.BadRequest("the version has an index, which is that of one path")
+	}
+	if err != nil {
+		return nil, err
+	}
+	snap, err := q.values.Store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	placed := make([]p2p.Placed, len(paths))
+	for i, path := range paths {
+		v := *want
+		if v.Index == crdtstore.AnyIndex {
+			v.Index = uint16(i) // most often they come in the order of the write
+		}
+		for tried := 1; ; tried++ {
+			holds, err := snap.Holds(q.own.Network.PathKey(path), v)
+			if err != nil {
+				return nil, err
+			}
+			if holds {
+				break
+			}
+			if want.Index != crdtstore.AnyIndex || tried == record.MaxSlots {
+				return nil, kv.UnknownVersion(path, text)
+			}
+			v.Index = (v.Index + 1) % record.MaxSlots
+		}
+		placed[i] = p2p.Placed{Path: path, Version: v}
+	}
+	return placed, nil
+}
+
+// goal is what a Wait is for: that many of some hosts at a stage, or without a number all that can get there.
+type goal struct {
+	stage p2p.Stage
+	of    []*hostProgress
+	count int
+}
+
+// choose finds the hosts that somebody named.
+func choose(all []*hostProgress, names []string, p *acl.Policy) (chosen []*hostProgress, err error) {
+	known, aliases := make([]acl.Identity, len(all)), make([]string, len(all))
+	for i, h := range all {
+		known[i], aliases[i] = acl.Identity{Alias: h.name, Key: h.key}, h.name
+	}
+	for _, name := range names {
+		key, err := acl.Find(name, known)
+		i := slices.IndexFunc(all, func(h *hostProgress) bool { return err == nil && h.key == key })
+		if i < 0 {
+			name = cmp.Or(p.Alias(key), name) // the command line names hosts by their keys
+			return nil, &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("no member %s that may read one of the paths", name),
+				Hint: "those that may: " + strings.Join(aliases, ", ")}
+		}
+		chosen = append(chosen, all[i])
+	}
+	return chosen, nil
+}
+
+// reached reports whether the goal is reached. A host without a mirror does not count where mirrors are waited for.
+func (g *goal) reached() bool {
+	reached, idle := 0, 0
+	for _, h := range g.of {
+		if h.counts(g.stage) {
+			reached++
+		} else if h.idle(g.stage) {
+			idle++
+		}
+	}
+	if g.count > 0 {
+		return reached >= g.count
+	}
+	return reached > 0 && reached+idle == len(g.of)
+}
+
+// final reports whether waiting cannot change the answer any more.
+func (g *goal) final() bool {
+	return g.reached() || !slices.ContainsFunc(g.of, func(h *hostProgress) bool {
+		return !h.counts(g.stage) && !h.idle(g.stage) && h.last.Fault == ""
+	})
+}
+
+func (g *goal) answer(hosts []*hostProgress, c *access.Caller, p *acl.Policy) *apiv1.WaitResponse {
+	out := &apiv1.WaitResponse{Done: g.reached()}
+	for _, h := range hosts {
+		if h.counts(g.stage) {
+			out.Stored = append(out.Stored, h.name)
+		} else {
+			out.Lacking = append(out.Lacking, h.name)
+		}
+		out.Hosts = append(out.Hosts, h.message(c, p))
+	}
+	return out
+}
+
+// splayAsked is how long members have to say how long their commands wait on purpose.
+const splayAsked = 2 * time.Second
+
+// splay returns the longest time that a command waits on purpose on one of the hosts.
+func (q *Querier) splay(ctx context.Context, hosts []*hostProgress) time.Duration {
+	longest := int64(0)
+	for _, h := range q.AskHosts(ctx, splayAsked) { // one that is away, or older, has no report
+		if slices.ContainsFunc(hosts, func(p *hostProgress) bool { return p.key.String() == h.GetPeerId() }) {
+			longest = max(longest, h.GetReport().GetSplayMs())
+		}
+	}
+	return time.Duration(min(longest, maxWait.Milliseconds())) * time.Millisecond
+}

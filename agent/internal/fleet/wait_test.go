@@ -1,0 +1,173 @@
+package fleet_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"syncagent/agent/internal/fake"
+	"syncagent/agent/internal/fleet"
+	"syncagent/agent/internal/kv"
+	"syncagent/crdtstore"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+)
+
+// TestWait holds what is refused, and what is said when not all have a write in time.
+func TestWait(t *testing.T) {
+	s := newHost(t, &fake.SampleNetwork{})
+	version := record.Version{HLC: 1}.String()
+	wait := func(r *apiv1.WaitRequest) (*apiv1.WaitResponse, error) {
+		answer, err := s.Wait(asAgent(t), connect.NewRequest(r))
+		if err != nil {
+			return nil, err
+		}
+		return answer.Msg, nil
+	}
+	for want, r := range map[api.Code][]*apiv1.WaitRequest{
+		api.CodeBadPath:      {{Path: "x", Version: version}},
+		api.CodeDenied:       {{Path: "/.sys/x", Version: version}},
+		api.CodePrecondition: {{Path: "/p", Version: version, Agents: 5}},
+		api.CodeBadRequest: {
+			{Path: "/p"}, {Path: "/p", Version: "1"}, {Path: "/p", Version: version, Agents: -1},
+			{Path: "/p", Version: version, Timeout: durationpb.New(time.Hour)}, {Path: "/p", Version: version, Timeout: durationpb.New(-1)},
+		},
+	} {
+		for _, r := range r {
+			if _, err := wait(r); err == nil || kv.ErrorOf(err).Code != want {
+				t.Errorf("%v: %v, want %s", r, err, want)
+			}
+		}
+	}
+	if got, err := wait(&apiv1.WaitRequest{Path: "/p", Version: version, Agents: 1}); err != nil || !got.GetDone() || !slices.Equal(got.GetStored(), []string{"test"}) {
+		t.Errorf("this agent alone: %v, %v", got, err)
+	}
+	for name, want := range map[string]string{"all": "db1 db2 web2", "connected": "db1 web2"} {
+		got, err := wait(&apiv1.WaitRequest{Path: "/p", Version: version, Timeout: durationpb.New(50 * time.Millisecond), Connected: name == "connected"})
+		if err != nil || got.GetDone() || strings.Join(got.GetLacking(), " ") != want {
+			t.Errorf("%s: %v, %v", name, got, err)
+		}
+	}
+}
+
+// leavingNetwork has members that are gone as soon as one of them is asked.
+type leavingNetwork struct {
+	fake.SampleNetwork
+	left atomic.Bool
+}
+
+func (n *leavingNetwork) Peers() []*apiv1.Peer {
+	if n.left.Load() {
+		return nil
+	}
+	return n.SampleNetwork.Peers()
+}
+
+func (n *leavingNetwork) Follow(ctx context.Context, _ record.PublicKey, _ []p2p.Placed, _ p2p.Stage) (p2p.Progress, error) {
+	n.left.Store(true)
+	<-ctx.Done()
+	return p2p.Progress{}, ctx.Err()
+}
+
+func TestWaitForConnectedHostsGoesOnWithoutThoseThatLeave(t *testing.T) {
+	s := newHost(t, &leavingNetwork{})
+	r := &apiv1.WaitRequest{Path: "/p", Version: record.Version{HLC: 1}.String(), Timeout: durationpb.New(50 * time.Millisecond), Connected: true}
+	answer, err := s.Wait(asAgent(t), connect.NewRequest(r))
+	if err != nil || !answer.Msg.GetDone() {
+		t.Errorf("%v, %v", answer, err)
+	}
+}
+
+// tellingNetwork has members that show a version, and a fault that names a path of their own.
+type tellingNetwork struct {
+	fake.SampleNetwork
+	shown record.Version
+}
+
+func (n *tellingNetwork) Follow(_ context.Context, _ record.PublicKey, placed []p2p.Placed, _ p2p.Stage) (p2p.Progress, error) {
+	p := p2p.Progress{Of: make([]p2p.Reached, len(placed)), Fault: "mirror hush: /srv/hush/key is no file"}
+	for i := range p.Of {
+		p.Of[i] = p2p.Reached{Stage: p2p.StageStored, Shown: n.shown}
+	}
+	return p, nil
+}
+
+// Who waits for what it wrote and may not read learns no version that is shown there, and no caller that is narrowed
+// learns of paths of other hosts' mirrors.
+func TestG7_WaitAndRolloutTellACallerNoMoreThanItMayRead(t *testing.T) {
+	shown := record.Version{HLC: 77}
+	s := newHost(t, &tellingNetwork{shown: shown})
+	for _, path := range []string{"/drop/box", "/certs/key"} {
+		if _, err := s.store.Write(t.Context(), []crdtstore.Op{{Path: path, Value: []byte("v")}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	narrow := access.WithCaller(t.Context(), &access.Caller{Name: "narrow", Mark: "m", Rights: fake.OnlyBelow{Read: []string{"/certs"}, Write: []string{"/drop"}}})
+	wait := func(ctx context.Context, path string) *apiv1.HostProgress {
+		r, err := s.Wait(ctx, connect.NewRequest(&apiv1.WaitRequest{Path: path, Version: record.Version{HLC: 1}.String(), Stage: apiv1.Stage_STAGE_MIRRORED}))
+		if err != nil || len(r.Msg.GetHosts()) < 2 {
+			t.Fatal(r, err)
+		}
+		return r.Msg.GetHosts()[1]
+	}
+	rollout := func(ctx context.Context, path string) *apiv1.HostProgress {
+		r, err := s.Rollout(ctx, connect.NewRequest(&apiv1.RolloutRequest{Path: path}))
+		if err != nil || len(r.Msg.GetHosts()) < 2 {
+			t.Fatal(r, err)
+		}
+		return r.Msg.GetHosts()[1]
+	}
+	for name, test := range map[string]struct {
+		got           *apiv1.HostProgress
+		version, full bool
+	}{
+		"wait, written only":      {wait(narrow, "/drop/box"), false, false},
+		"wait, read":              {wait(asAgent(t), "/drop/box"), true, true},
+		"rollout, read":           {rollout(narrow, "/certs"), true, false},
+		"rollout, of who may all": {rollout(asAgent(t), "/certs"), true, true},
+	} {
+		if (test.got.GetVersion() == shown.String()) != test.version || test.got.GetVersion() != "" != test.version {
+			t.Errorf("%s: version %q", name, test.got.GetVersion())
+		}
+		if test.got.GetError() == "" || strings.Contains(test.got.GetError(), "hush") != test.full {
+			t.Errorf("%s: fault %q", name, test.got.GetError())
+		}
+	}
+}
+
+// busyNetwork has members that have stored everything and mirror nothing. Like real ones, they hold a question open.
+type busyNetwork struct{ fake.SampleNetwork }
+
+func (*busyNetwork) Follow(ctx context.Context, _ record.PublicKey, placed []p2p.Placed, want p2p.Stage) (p2p.Progress, error) {
+	if want > p2p.StageStored {
+		<-ctx.Done()
+	}
+	return p2p.Progress{Of: slices.Repeat([]p2p.Reached{{Stage: p2p.StageStored}}, len(placed))}, ctx.Err()
+}
+
+func TestWaitThatTimesOutReportsAllPathsOfBusyHosts(t *testing.T) {
+	s := newHost(t, &busyNetwork{})
+	r := &apiv1.WaitRequest{
+		Paths: slices.Repeat([]string{"/p"}, 2*fleet.QuestionPaths), Version: record.Version{HLC: 1}.WriteString(), Stage: apiv1.Stage_STAGE_MIRRORED,
+		Timeout: durationpb.New(time.Millisecond), Connected: true,
+	}
+	answer, err := s.Wait(asAgent(t), connect.NewRequest(r))
+	if err != nil || answer.Msg.GetDone() || len(answer.Msg.GetHosts()) != 3 {
+		t.Fatalf("%v, %v", answer, err)
+	}
+	for _, h := range answer.Msg.GetHosts() {
+		if h.GetError() != "" || h.GetStored() != h.GetPaths() {
+			t.Errorf("%v", h)
+		}
+	}
+}

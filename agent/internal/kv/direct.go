@@ -1,0 +1,115 @@
+package kv
+
+import (
+	"context"
+	"io"
+	"time"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+)
+
+// Direct makes calls of the service KV inside the agent, for its own mirrors. Methods are those of the same name in package client.
+//
+// It needs no server and no listener. Limits and rules for callers do not apply, and nothing is counted or logged. The store alone
+// judges: what the agent may not read is absent, not denied. ErrorOf says what the errors mean. It is safe for concurrent use.
+type Direct struct{ service *Service }
+
+// NewDirect returns a Direct for a store.
+func NewDirect(s Store) *Direct {
+	return &Direct{&Service{Options: Options{Store: s}, stop: context.Background(), direct: true}}
+}
+
+// Entries calls fn for what a request of KV.List returns.
+func (d *Direct) Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*apiv1.Entry) error) (cursor string, err error) {
+	err = d.service.ListTo(access.WithCaller(ctx, access.AsAgent("agent")), r, func(m *apiv1.ListResponse) error {
+		if m.GetCursor() != "" {
+			cursor = m.GetCursor()
+		}
+		for _, e := range m.GetEntries() {
+			if err := fn(e); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return cursor, err
+}
+
+// Download reads a path, or a version of it.
+func (d *Direct) Download(ctx context.Context, path, version string) (*apiv1.Entry, io.ReadCloser, error) {
+	item, err := d.service.version(ctx, path, version)
+	if err != nil {
+		return nil, nil, err
+	}
+	return EntryOf(&item, nil), d.service.Store.Content(&item), nil
+}
+
+// Known reports whether the agent knows versions, of any number.
+func (d *Direct) Known(ctx context.Context, versions []*apiv1.KnownRequest_Version) ([]*apiv1.KnownResponse_Answer, error) {
+	return d.service.known(ctx, d.service.Store.Policy(), versions)
+}
+
+// Write makes one atomic write. Content is nil, or the value of the only op. A delete without if_version requires that the path
+// shows nothing, which the API cannot say: a mirror deletes only what it has seen.
+func (d *Direct) Write(ctx context.Context, messages []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error) {
+	ops, err := opsOfBatch(&apiv1.BatchRequest{Ops: messages}, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	for i := range ops {
+		if ops[i].Delete && ops[i].IfVersion == nil {
+			ops[i].IfVersion = new(record.Version)
+		}
+	}
+	if content != nil {
+		ops[0].Upload, err = d.service.Store.Upload(ctx, ops[0].Path, content)
+		if err != nil {
+			return nil, err
+		}
+		defer ops[0].Upload.Close()
+	}
+	v, err := d.service.Store.Write(ctx, ops)
+	if err != nil {
+		return nil, err
+	}
+	return &apiv1.WriteResponse{Version: v.WriteString()}, nil
+}
+
+// Watch calls fn for the events of KV.Watch. Between them it calls reached, as in crdtstore.WatchOptions; the API has no such numbers.
+func (d *Direct) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv1.Event) error, reached func(state uint64)) error {
+	var l Labels
+	o := crdtstore.WatchOptions{Prefixes: r.GetPrefixes(), Since: r.GetSince(), Values: r.GetValues(), Durable: r.GetDurable(), Reached: reached}
+	return d.service.Store.Watch(ctx, o, func(e crdtstore.Event) error { return fn(l.event(&e)) })
+}
+
+// View calls fn with a Direct whose reads are all of one state of the store, and returns the cursor of that state. Fn may make one
+// call at a time.
+func (d *Direct) View(fn func(*Direct) error) (cursor string, err error) {
+	snap, err := d.service.Store.Snapshot()
+	if err != nil {
+		return "", err
+	}
+	defer snap.Close()
+	cursor = snap.Cursor()
+	return cursor, fn(NewDirect(oneState{d.service.Store, sharedSnapshot{snap, cursor}}))
+}
+
+// oneState is a store whose snapshots are all the same one.
+type oneState struct {
+	Store
+	snap sharedSnapshot
+}
+
+func (s oneState) Snapshot() (Snapshot, error) { return s.snap, nil }
+
+// sharedSnapshot stays open until View ends.
+type sharedSnapshot struct {
+	Snapshot
+	cursor string // each list asks for it, and a template may make thousands
+}
+
+func (s sharedSnapshot) Cursor() string { return s.cursor }
+func (sharedSnapshot) Close()           {}

@@ -1,0 +1,239 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"connectrpc.com/connect"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+)
+
+// Put writes one value.
+func (s *Service) Put(ctx context.Context, r *connect.Request[apiv1.PutRequest]) (*connect.Response[apiv1.WriteResponse], error) {
+	op, err := OpOfPut(r.Msg, s.Now())
+	if err != nil {
+		return nil, err
+	}
+	return Respond(s.write(ctx, []crdtstore.Op{op}))
+}
+
+// Delete removes one value.
+func (s *Service) Delete(ctx context.Context, r *connect.Request[apiv1.DeleteRequest]) (*connect.Response[apiv1.WriteResponse], error) {
+	op, err := OpOfDelete(r.Msg)
+	if err != nil {
+		return nil, err
+	}
+	return Respond(s.write(ctx, []crdtstore.Op{op}))
+}
+
+// Batch makes several operations as one atomic write.
+func (s *Service) Batch(ctx context.Context, r *connect.Request[apiv1.BatchRequest]) (*connect.Response[apiv1.WriteResponse], error) {
+	ops, err := opsOfBatch(r.Msg, s.Now())
+	if err != nil {
+		return nil, err
+	}
+	return Respond(s.write(ctx, ops))
+}
+
+func (s *Service) write(ctx context.Context, ops []crdtstore.Op) (*apiv1.WriteResponse, error) {
+	v, err := s.Commit(ctx, ops)
+	if err != nil {
+		return nil, err
+	}
+	return WriteResponse(v, ops), nil
+}
+
+// WriteResponse returns the answer to a write of ops that got the version v.
+func WriteResponse(v record.Version, ops []crdtstore.Op) *apiv1.WriteResponse {
+	return &apiv1.WriteResponse{Version: v.WriteString(), Hlc: v.HLC.String(), Paths: int64(len(ops))}
+}
+
+// CheckWrite returns an error unless both the caller and this agent may make ops. It lets a large value be refused before it is sent.
+func (s *Service) CheckWrite(ctx context.Context, ops []crdtstore.Op) error {
+	p := s.Store.Policy()
+	if err := access.CallerOf(ctx).CheckWrite(p, ops); err != nil {
+		return err
+	}
+	for i := range ops {
+		if !p.MayWritePath(s.Self, ops[i].Path) {
+			return fmt.Errorf("write %s: %w", ops[i].Path, crdtstore.ErrDenied)
+		}
+	}
+	return nil
+}
+
+// Commit checks the caller's rights and makes one write. Only operations from CheckedOps may reach the store in another way.
+func (s *Service) Commit(ctx context.Context, ops []crdtstore.Op) (record.Version, error) {
+	if err := access.CallerOf(ctx).CheckWrite(s.Store.Policy(), ops); err != nil {
+		return record.Version{}, err
+	}
+	return s.Store.Write(ctx, ops)
+}
+
+// Item reads one path, if the caller may.
+func (s *Service) Item(ctx context.Context, path string, value bool) (crdtstore.Item, error) {
+	snap, err := s.readable(ctx, path)
+	if err != nil {
+		return crdtstore.Item{}, err
+	}
+	defer snap.Close()
+	return snap.Get(path, value)
+}
+
+// readable opens a snapshot for reading one path, if the caller may.
+func (s *Service) readable(ctx context.Context, path string) (Snapshot, error) {
+	if err := record.CheckPath(path); err != nil {
+		return nil, err
+	}
+	if s.direct {
+		return s.Store.Snapshot()
+	}
+	p := s.Store.Policy()
+	if p == nil {
+		return nil, crdtstore.ErrNoPolicy
+	}
+	if record.Reserved(path) || !s.reads(ctx, p, path) {
+		return nil, access.CallerOf(ctx).Denied("read " + path)
+	}
+	return s.Store.Snapshot()
+}
+
+// reads reports whether both the caller and this agent may read a path or all below a prefix.
+func (s *Service) reads(ctx context.Context, p *acl.Policy, path string) bool {
+	return p.MayReadPath(s.Self, path) && access.CallerOf(ctx).MayRead(p, path)
+}
+
+// Get returns one value that fits into a message.
+func (s *Service) Get(ctx context.Context, r *connect.Request[apiv1.GetRequest]) (*connect.Response[apiv1.GetResponse], error) {
+	item, err := s.Item(ctx, r.Msg.GetPath(), !r.Msg.GetWithoutValue())
+	if err != nil {
+		return nil, err
+	}
+	if item.Chunks != nil && !r.Msg.GetWithoutValue() {
+		return nil, tooLargeFor(&item)
+	}
+	l := Labels{Policy: s.Store.Policy()}
+	e := l.Entry(&item)
+	if e.Value == nil && !r.Msg.GetWithoutValue() {
+		e.Value = []byte{} // an empty value is there, and says so
+	}
+	return connect.NewResponse(&apiv1.GetResponse{Entry: e}), nil
+}
+
+// Watch streams the changes below prefixes.
+func (s *Service) Watch(ctx context.Context, r *connect.Request[apiv1.WatchRequest], stream *connect.ServerStream[apiv1.WatchResponse]) error {
+	return s.WatchTo(ctx, r.Msg, stream.Send)
+}
+
+// WatchTo checks a request and passes its events to out until ctx ends, the agent stops, or out fails.
+func (s *Service) WatchTo(ctx context.Context, r *apiv1.WatchRequest, out func(*apiv1.WatchResponse) error) error {
+	if n := len(r.GetPrefixes()); n == 0 || n > maxWatchPrefixes {
+		return BadRequest("want 1 to %d prefixes, not %d", maxWatchPrefixes, n)
+	}
+	prefixes := make([]string, len(r.GetPrefixes()))
+	for i, prefix := range r.GetPrefixes() {
+		b, err := s.Open(ctx, prefix)
+		if err != nil {
+			return err
+		}
+		b.Close()
+		prefixes[i] = b.Prefix
+	}
+	ctx, cancel := s.UntilStop(ctx)
+	defer cancel()
+	w := newWatcher(ctx, s.Store, out)
+	return streamError(ctx, w.run(crdtstore.WatchOptions{Prefixes: prefixes, Since: r.GetSince(), Values: r.GetValues(), Durable: r.GetDurable()}))
+}
+
+const maxWatchPrefixes = 256
+
+// Known reports whether this agent knows versions. Those that the caller may not read count as withdrawn.
+func (s *Service) Known(ctx context.Context, r *connect.Request[apiv1.KnownRequest]) (*connect.Response[apiv1.KnownResponse], error) {
+	asked := r.Msg.GetVersions()
+	if len(asked) > api.MaxKnown {
+		return nil, BadRequest("versions: want at most %d, not %d", api.MaxKnown, len(asked))
+	}
+	p := s.Store.Policy()
+	if p == nil {
+		return nil, crdtstore.ErrNoPolicy
+	}
+	answers, err := s.known(ctx, p, asked)
+	return Respond(&apiv1.KnownResponse{Answers: answers}, err)
+}
+
+func (s *Service) known(ctx context.Context, p *acl.Policy, asked []*apiv1.KnownRequest_Version) (answers []*apiv1.KnownResponse_Answer, err error) {
+	snap, err := s.Store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	l := Labels{Policy: p}
+	for _, a := range asked {
+		path := a.GetPath()
+		if err := record.CheckPath(path); err != nil {
+			return nil, err
+		}
+		v, noIndex, err := record.ParseVersion(a.GetVersion())
+		if err != nil || noIndex {
+			return nil, BadRequest("version of %s: want one with its index", path)
+		}
+		answer, err := s.answer(snap, &l, path, v, s.direct || !record.Reserved(path) && s.reads(ctx, p, path))
+		if err != nil {
+			return nil, err
+		}
+		answers = append(answers, answer)
+	}
+	return answers, ctx.Err()
+}
+
+// answer is about one version. Reads: the caller may read the path.
+func (s *Service) answer(snap Snapshot, l *Labels, path string, v record.Version, reads bool) (*apiv1.KnownResponse_Answer, error) {
+	outcome, err := snap.Outcome(path, v, reads)
+	answer := &apiv1.KnownResponse_Answer{
+		Known: outcome != crdtstore.OutcomePending, Withdrawn: outcome == crdtstore.OutcomeWithdrawn, None: outcome == crdtstore.OutcomeNone, TakenBack: outcome == crdtstore.OutcomeTakenBack,
+	}
+	if err != nil || !reads || !answer.Known {
+		return answer, err
+	}
+	shown, _, err := snap.Shown(path)
+	if err != nil || shown.IsZero() {
+		return answer, err
+	}
+	item, err := snap.Version(path, shown)
+	if err != nil && !errors.Is(err, crdtstore.ErrNotFound) {
+		return nil, err
+	}
+	if item.Deleted {
+		answer.Deleted = l.Entry(&item)
+	}
+	return answer, nil
+}
+
+// CheckedOps returns the operations of a write, if the caller may make them.
+func (s *Service) CheckedOps(ctx context.Context, r *apiv1.BatchRequest) (ops []crdtstore.Op, err error) {
+	if put := OnlyPut(r); put != nil { // its errors do not speak of a batch
+		ops = make([]crdtstore.Op, 1)
+		ops[0], err = OpOfPut(put, s.Now())
+	} else {
+		ops, err = opsOfBatch(r, s.Now())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return ops, access.CallerOf(ctx).CheckWrite(s.Store.Policy(), ops)
+}
+
+// OnlyPut returns the put of a write that has no other operation, or nil.
+func OnlyPut(r *apiv1.BatchRequest) *apiv1.PutRequest {
+	if len(r.GetOps()) != 1 {
+		return nil
+	}
+	return r.GetOps()[0].GetPut()
+}

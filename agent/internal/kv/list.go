@@ -1,0 +1,217 @@
+package kv
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+)
+
+// Reading is one snapshot of the store, narrowed to a prefix and to the rights of a caller. It must be closed.
+type Reading struct {
+	Snapshot
+	Prefix string
+	sees   func(path string) bool
+	all    bool // the caller sees everything that the snapshot shows
+}
+
+var errFound = errors.New("found")
+
+// Open checks a prefix and opens a snapshot for reading below it. A prefix that may not be read is denied unless the
+// caller sees something below it: rights may begin further down.
+func (s *Service) Open(ctx context.Context, prefix string) (*Reading, error) {
+	clean, err := record.CleanPrefix(prefix)
+	if err != nil {
+		return nil, err
+	}
+	if s.direct {
+		snap, err := s.Store.Snapshot()
+		return &Reading{Snapshot: snap, Prefix: clean, all: true}, err
+	}
+	p := s.Store.Policy()
+	if p == nil {
+		return nil, crdtstore.ErrNoPolicy
+	}
+	c := access.CallerOf(ctx)
+	denied := c.Denied("read " + clean)
+	if record.Reserved(clean) {
+		return nil, denied
+	}
+	snap, err := s.Store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	b := &Reading{Snapshot: snap, Prefix: clean, all: c.MayRead(p, clean), sees: func(path string) bool { return c.MayRead(p, path) }}
+	if clean == "/" || b.all && p.MayReadPath(s.Self, clean) {
+		return b, nil
+	}
+	err = b.Names(b.Prefix, b.seen(ctx, func(crdtstore.Item) error { return errFound }))
+	if errors.Is(err, errFound) {
+		return b, nil
+	}
+	b.Close()
+	return nil, cmp.Or(err, denied)
+}
+
+// hidden reports whether the caller does not see a path of the snapshot.
+func (b *Reading) hidden(path string) bool {
+	return record.Reserved(path) || !b.all && !b.sees(path)
+}
+
+// Each calls fn for every entry that the caller sees, until ctx ends: the caller has left, or the store closes.
+func (b *Reading) Each(ctx context.Context, values bool, fn func(crdtstore.Item) error) error {
+	return b.List(b.Prefix, values, b.seen(ctx, fn))
+}
+
+// named calls fn for those of the paths that are shown and can be read.
+func (b *Reading) named(paths []string, values bool, fn func(crdtstore.Item) error) error {
+	for _, path := range paths {
+		if err := record.CheckPath(path); err != nil {
+			return err
+		}
+		if !record.Covers(b.Prefix, path) {
+			return BadRequest("path %s is not below %s", path, b.Prefix)
+		}
+		item, err := b.Get(path, values)
+		if err != nil {
+			continue // a Get of this path says why
+		}
+		if err := fn(item); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// seen returns fn for what the caller sees. It ends with ctx.
+func (b *Reading) seen(ctx context.Context, fn func(crdtstore.Item) error) func(crdtstore.Item) error {
+	return func(i crdtstore.Item) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if b.hidden(i.Path) {
+			return nil
+		}
+		return fn(i)
+	}
+}
+
+// count returns the number of entries that Each visits. Without hidden ones the store knows it faster.
+func (b *Reading) count(ctx context.Context) (n int64, err error) {
+	if !b.all {
+		err = b.Names(b.Prefix, b.seen(ctx, func(crdtstore.Item) error { n++; return nil }))
+		return n, err
+	}
+	n, err = b.Count(b.Prefix)
+	if err != nil || b.Prefix != "/" {
+		return n, err
+	}
+	hidden, err := b.Count("/.sys")
+	return n - hidden, err
+}
+
+// Count serves the number of entries below a prefix.
+func (s *Service) Count(ctx context.Context, r *connect.Request[apiv1.CountRequest]) (*connect.Response[apiv1.CountResponse], error) {
+	b, err := s.Open(ctx, r.Msg.GetPrefix())
+	if err != nil {
+		return nil, err
+	}
+	defer b.Close()
+	n, err := b.count(ctx)
+	return Respond(&apiv1.CountResponse{Count: n}, err)
+}
+
+// List serves the entries below a prefix.
+func (s *Service) List(ctx context.Context, r *connect.Request[apiv1.ListRequest], stream *connect.ServerStream[apiv1.ListResponse]) error {
+	return s.ListTo(ctx, r.Msg, stream.Send)
+}
+
+// ListTo passes the answer to a request to send, in one message or more.
+func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*apiv1.ListResponse) error) error {
+	name, value := r.GetIndex(), r.GetIndexValue()
+	indexed := name != "" || value != ""
+	if indexed {
+		if err := s.Indexes.Wait(ctx, name); err != nil {
+			return err
+		}
+	}
+	since := r.GetChangedSince()
+	kinds := 0
+	for _, kind := range []bool{indexed, r.GetDeleted(), r.GetBeforeDelete(), since != 0, r.GetNames(), len(r.GetPaths()) > 0} {
+		if kind {
+			kinds++
+		}
+	}
+	if kinds > 1 || r.GetNames() && r.GetValues() {
+		return BadRequest("deleted, before_delete, changed_since, index, names and paths exclude each other, and names has no values")
+	}
+	if len(r.GetPaths()) > api.MaxListed {
+		return BadRequest("paths: want at most %d, not %d", api.MaxListed, len(r.GetPaths()))
+	}
+	b, err := s.Open(ctx, r.GetPrefix())
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	ctx, cancel := s.UntilStop(ctx)
+	defer cancel()
+	l := Labels{Policy: s.Store.Policy()}
+	message, size := &apiv1.ListResponse{Cursor: cursorFor(access.CallerOf(ctx), b.Cursor())}, 0
+	list, entry := b.Each, l.past
+	switch {
+	case r.GetNames():
+		entry = func(i *crdtstore.Item) *apiv1.Entry { return &apiv1.Entry{Path: i.Path, Version: i.Version.String()} }
+		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
+			return b.Names(b.Prefix, b.seen(ctx, fn))
+		}
+	case len(r.GetPaths()) > 0:
+		list = func(ctx context.Context, values bool, fn func(crdtstore.Item) error) error {
+			return b.named(r.GetPaths(), values, b.seen(ctx, fn))
+		}
+	case r.GetDeleted():
+		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
+			return b.Deleted(b.Prefix, b.seen(ctx, fn))
+		}
+	case r.GetBeforeDelete():
+		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
+			return b.BeforeDelete(b.Prefix, b.seen(ctx, fn))
+		}
+	case since != 0:
+		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
+			return b.Changed(b.Prefix, time.UnixMilli(since), b.seen(ctx, fn))
+		}
+	case indexed:
+		list = func(ctx context.Context, values bool, fn func(crdtstore.Item) error) error {
+			visible := func(path string) bool { return record.Covers(b.Prefix, path) && !b.hidden(path) }
+			return s.Indexes.List(ctx, name, value, b, visible, values, fn)
+		}
+	}
+	err = list(ctx, r.GetValues(), func(i crdtstore.Item) error {
+		if size >= StreamBytes || len(message.Entries) >= StreamEntries {
+			if err := send(message); err != nil {
+				return err
+			}
+			message, size = &apiv1.ListResponse{}, 0
+		}
+		i.Value = bytes.Clone(i.Value) // the store's until fn returns
+		if !r.GetValues() {
+			i.Value = nil
+		}
+		message.Entries = append(message.Entries, entry(&i))
+		size += len(i.Path) + len(i.Value) + 256
+		return nil
+	})
+	if err != nil {
+		return streamError(ctx, err)
+	}
+	return send(message)
+}

@@ -1,0 +1,116 @@
+package kv
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"strings"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+)
+
+// watcher gathers events for one caller into messages: one message a write once the present state is through.
+type watcher struct {
+	ctx     context.Context //nolint:containedctx // lives as long as the one call it serves
+	caller  *access.Caller
+	all     bool // the caller sees whatever this agent does
+	store   Store
+	out     func(*apiv1.WatchResponse) error
+	synced  bool
+	labels  Labels
+	message *apiv1.WatchResponse
+	size    int
+}
+
+func newWatcher(ctx context.Context, s Store, out func(*apiv1.WatchResponse) error) *watcher {
+	c := access.CallerOf(ctx)
+	return &watcher{ctx: ctx, caller: c, all: c.Unrestricted(), store: s, out: out, message: &apiv1.WatchResponse{}}
+}
+
+// errOtherRights ends a watch of the store when its caller may see something else from here on.
+var errOtherRights = errors.New("rights changed")
+
+// run watches until the context ends or out fails. The store's events are of what this agent sees. A caller that sees less
+// gets the present state anew whenever a policy may have changed what it sees, or its cursor is from other rights.
+func (w *watcher) run(o crdtstore.WatchOptions) error {
+	cursor, mark, _ := strings.Cut(o.Since, ".")
+	o.Since, w.synced = cursor, cursor != ""
+	again := o.Since != "" && mark != w.caller.Mark
+	for {
+		if again {
+			o.Since = ""
+			if err := w.event(crdtstore.Event{Type: crdtstore.EventReset}); err != nil {
+				return err
+			}
+		}
+		if err := w.store.Watch(w.ctx, o, w.event); !errors.Is(err, errOtherRights) {
+			return err
+		}
+		again = true
+	}
+}
+
+// cursorFor returns a cursor of the store with the mark of a caller.
+func cursorFor(c *access.Caller, cursor string) string {
+	if cursor == "" || c.Mark == "" {
+		return cursor
+	}
+	return cursor + "." + c.Mark
+}
+
+func (w *watcher) hidden(path string) bool {
+	return path != "" && (record.Reserved(path) || !w.all && !w.caller.MayRead(w.store.Policy(), path))
+}
+
+func (w *watcher) event(e crdtstore.Event) error {
+	if e.Type == crdtstore.EventPolicy || w.labels.Policy == nil {
+		w.labels = Labels{Policy: w.store.Policy()}
+	}
+	hidden := w.hidden(e.Item.Path)
+	if hidden && e.More {
+		return nil
+	}
+	switch e.Type {
+	case crdtstore.EventReset:
+		w.synced = false
+	case crdtstore.EventSynced:
+		w.synced = true
+	}
+	if !hidden {
+		e.Item.Value = bytes.Clone(e.Item.Value) // the store's until this returns
+		e.Cursor = cursorFor(w.caller, e.Cursor)
+		w.message.Events = append(w.message.Events, w.labels.event(&e))
+		w.size += len(e.Item.Path) + len(e.Item.Value) + 320
+	} else if n := len(w.message.Events); n > 0 { // the write's last event was not for this caller
+		last := w.message.Events[n-1]
+		last.More, last.Cursor = false, cursorFor(w.caller, e.Cursor)
+	}
+	n := len(w.message.Events)
+	switch {
+	case w.synced && !e.More || e.Type == crdtstore.EventReset:
+		if err := w.flush(n); err != nil {
+			return err
+		}
+	case w.size >= StreamBytes:
+		return w.flush(n - 1) // whether more of the write follows the last one is not known yet
+	}
+	if e.Type == crdtstore.EventPolicy && !w.all {
+		return errOtherRights
+	}
+	return nil
+}
+
+// flush sends the first n events.
+func (w *watcher) flush(n int) error {
+	if n <= 0 {
+		return nil
+	}
+	rest := w.message.Events[n:]
+	w.message.Events = w.message.Events[:n:n]
+	err := w.out(w.message)
+	w.message, w.size = &apiv1.WatchResponse{Events: rest}, 0
+	return err
+}

@@ -1,0 +1,328 @@
+package mirrors
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/server/access"
+	"syncagent/agent/staging"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+	"syncagent/sync/mirror"
+	"syncagent/sync/trigger"
+)
+
+// Status implements fleet.Mirrors.
+func (s *Set) Status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
+	for _, one := range s.current().list {
+		status := mirrorStatus(one.title, one.mode, one.Status())
+		if one.gate != nil {
+			status.WavesMs = one.gate.duration().Milliseconds()
+		}
+		list, triggers = append(list, status), append(triggers, triggerStatus(one.triggers)...)
+	}
+	others, theirs := s.services.status()
+	return append(list, others...), append(triggers, theirs...)
+}
+
+// Ask implements fleet.Mirrors.
+func (s *Set) Ask(list []p2p.Placed) { s.services.ask(targetsOf(list)) }
+
+// Report implements fleet.Mirrors.
+func (s *Set) Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
+	return s.services.report(ctx, r)
+}
+
+// Confirm implements fleet.Mirrors.
+func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error) {
+	if s.services.confirmEnd(title) {
+		return &apiv1.ConfirmMirrorResponse{}, nil
+	}
+	one, err := s.named(title)
+	if err != nil {
+		return nil, err
+	}
+	r := &apiv1.ConfirmMirrorResponse{}
+	if mayWrite != nil { // first, so that nothing is removed if it is denied
+		list, err := one.do(ctx, &apiv1.MirrorCommand{ListHeld: true})
+		if err != nil {
+			return nil, err
+		}
+		n, err := confirmForAll(ctx, s.o.Store, list.GetHeld(), one.waiting(), mayWrite)
+		if err != nil {
+			return nil, err
+		}
+		r.AllHosts = int64(n)
+	}
+	done, err := one.do(ctx, &apiv1.MirrorCommand{Confirm: true})
+	r.Removals, r.Changes = done.GetRemovals(), done.GetChanges()
+	if err == nil && r.GetRemovals()+r.GetChanges() == 0 {
+		err = &api.Error{Code: api.CodePrecondition, Message: "mirror " + title + " holds no removals, and no change waits there"}
+	}
+	if err == nil {
+		s.o.Log.Info("somebody confirmed what a mirror held back", "mirror", title, "caller", access.CallerOf(ctx).Name, "removals", r.GetRemovals(),
+			"changes", r.GetChanges(), "for_all", r.GetAllHosts())
+	}
+	return r, err
+}
+
+// Reset implements fleet.Mirrors.
+func (s *Set) Reset(ctx context.Context, title string, dryRun bool) (*apiv1.ResetMirrorResponse, error) {
+	one, err := s.named(title)
+	if err != nil {
+		return nil, err
+	}
+	result, err := one.do(ctx, &apiv1.MirrorCommand{StartAnew: &apiv1.ResetMirrorRequest{DryRun: dryRun}})
+	return result.GetStartAnew(), err
+}
+
+// named finds a mirror by its title. A standalone mirror is named by its directory; its prefix works too, if it is unique.
+func (s *Set) named(title string) (controlled, error) {
+	var titles []string
+	for _, one := range s.current().list {
+		if one.title == title {
+			return one, nil
+		}
+		titles = append(titles, one.title)
+	}
+	one, others := s.services.find(title, true)
+	if one != nil {
+		return runningService{s.services, one}, nil
+	}
+	hint := "it has none at present"
+	titles = append(titles, others...)
+	if len(titles) > 0 {
+		hint = "its mirrors are " + strings.Join(titles, ", ")
+	}
+	return nil, &api.Error{Code: api.CodeNotFound, Message: fmt.Sprintf("no mirror %q on this host", title), Hint: hint}
+}
+
+// Shown returns the prefixes and paths whose values the files of this host show or publish.
+func (s *Set) Shown() (prefixes []string) {
+	for _, one := range s.current().list {
+		if one.template != nil {
+			prefixes = append(prefixes, one.template.UsedPaths()...)
+		} else {
+			prefixes = append(prefixes, one.Mirror.Status().Prefix)
+		}
+	}
+	prefixes = append(prefixes, s.services.shown()...)
+	slices.Sort(prefixes)
+	return slices.Compact(prefixes)
+}
+
+func mirrorStatus(title, mode string, s mirror.Status) *apiv1.Mirror {
+	return &apiv1.Mirror{
+		Name: title, Prefix: s.Prefix, Dir: s.Dir, Mode: mode, State: string(s.State),
+		Files: int64(s.Files), Pending: int64(s.Pending), LastError: s.LastError, LastOutput: s.LastOutput, Replaced: s.Replaced,
+		Notes: s.Notes, Rollouts: takesRollouts(mode),
+	}
+}
+
+// triggerStatus returns the status of all triggers of a runner, which may be nil.
+func triggerStatus(r *trigger.Runner) (all []*apiv1.Trigger) {
+	if r == nil {
+		return nil
+	}
+	for _, t := range r.Status() {
+		out := &apiv1.Trigger{
+			Path: t.Path, Command: t.Command, Runs: int64(t.Runs), Pending: t.Pending, LastOutput: string(bytes.ToValidUTF8(t.LastOutput, []byte("?"))),
+			SplayMs: t.Splay.Milliseconds(),
+		}
+		if t.Runs > 0 {
+			exit := int32(t.LastExit)
+			out.LastExit = &exit
+		}
+		if t.LastExit < 0 { // the command did not start, or was killed, and could not say so itself
+			out.LastOutput = strings.TrimSpace(strings.TrimSpace(out.LastOutput) + "\n" + t.LastError)
+		}
+		all = append(all, out)
+	}
+	return all
+}
+
+// alarmingStates are the states that raise an alarm, whose code has the state at its end.
+var alarmingStates = []mirror.State{mirror.StateHalted, mirror.StateHeld, mirror.StateIncomplete, mirror.StateFailing, statePaused}
+
+const (
+	alarmState         = "mirror-" // before a state
+	alarmGone          = "mirror-gone"
+	alarmTriggerFiles  = "trigger-files"
+	alarmTriggerFailed = "trigger-failed"
+)
+
+// alarmTexts are the messages of alarms, by code and name of the mirror.
+type alarmTexts map[string]map[string]string
+
+func (t alarmTexts) add(code, name, message string) {
+	if message == "" {
+		return
+	}
+	if t[code] == nil {
+		t[code] = map[string]string{}
+	}
+	t[code][name] = message
+}
+
+// addState adds what the state of a mirror means. While it writes changes the outcome is not known, so what was true before stays.
+func (t alarmTexts) addState(name string, state mirror.State, why string, before alarmTexts) {
+	why = strings.TrimPrefix(why, "mirror "+name+": ") // an alarm is shown after the name
+	for _, bad := range alarmingStates {
+		code := alarmState + string(bad)
+		switch state {
+		case bad:
+			t.add(code, name, cmp.Or(why, string(state)))
+		case mirror.StateSyncing:
+			t.add(code, name, before[code][name])
+		}
+	}
+}
+
+// updateAlarms raises and clears the alarms of all mirrors.
+func (s *Set) updateAlarms() {
+	now := alarmTexts{}
+	for _, one := range s.current().list {
+		one.addAlarms(now, s.raised)
+	}
+	s.services.addAlarms(now, s.raised, time.Now())
+	codes := []string{alarmGone, alarmTriggerFiles, alarmTriggerFailed}
+	for _, bad := range alarmingStates {
+		codes = append(codes, alarmState+string(bad))
+	}
+	for _, code := range codes {
+		s.o.Alarms.Replace(code, now[code])
+	}
+	s.raised = now
+}
+
+// addAlarms adds what is wrong with the mirror. It names the path of a failed command and not the command, which can hold a secret: alarms
+// go to logs, to other hosts and to support.
+func (one *Mirror) addAlarms(now, before alarmTexts) {
+	status := one.Status()
+	now.addState(one.title, status.State, status.LastError, before)
+	now.add(alarmTriggerFiles, one.title, one.triggerErr)
+	triggers := one.triggers.Status()
+	if i := slices.IndexFunc(triggers, func(t trigger.Status) bool { return t.LastError != "" }); i >= 0 {
+		now.add(alarmTriggerFailed, one.title, "the command after a change of "+triggers[i].Path+": "+triggers[i].LastError)
+	}
+}
+
+// controlled is a mirror that takes commands: one of the configuration, or one in a process of its own.
+type controlled interface {
+	do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error)
+	waiting() []mirror.Planned // for other hosts
+}
+
+func (one *Mirror) waiting() []mirror.Planned {
+	if values := one.values.Load(); values != nil {
+		return *values
+	}
+	return nil
+}
+
+// do carries out a command.
+func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.MirrorResult, err error) {
+	r = &apiv1.MirrorResult{Id: c.GetId()}
+	switch {
+	case c.GetListHeld() && one.template == nil: // the file of a template is no path of the store
+		r.Held = one.Held()
+	case c.GetConfirm():
+		change := one.Waiting()
+		one.Decide(change, mirror.Turn{Take: true})
+		r.Changes = int64(len(change))
+		if one.template != nil && one.template.Accept() {
+			r.Removals = 1
+		} else {
+			r.Removals = int64(one.Mirror.Confirm())
+		}
+	case c.GetStartAnew() != nil:
+		r.StartAnew, err = one.startOver(ctx, c.GetStartAnew().GetDryRun())
+	}
+	return r, err
+}
+
+// startOver has a halted mirror start anew, and returns what that does; with dryRun it does nothing.
+func (one *Mirror) startOver(ctx context.Context, dryRun bool) (*apiv1.ResetMirrorResponse, error) {
+	status := one.Status()
+	if status.State != mirror.StateHalted {
+		return nil, &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("mirror %s is not halted: its state is %s", one.title, status.State)}
+	}
+	steps, err := one.PreviewReset(ctx)
+	if halt, ok := errors.AsType[*mirror.HaltError](err); ok {
+		hint := "put a directory there first: a reset makes none of this"
+		if halt.Behind != "" {
+			hint = fmt.Sprintf("write `dir: %s` in the configuration, then run syncagent reload", halt.Behind)
+		}
+		return nil, &api.Error{Code: api.CodePrecondition, Message: err.Error(), Err: err, Hint: hint}
+	}
+	if err != nil {
+		return nil, err
+	}
+	r := &apiv1.ResetMirrorResponse{Dir: status.Dir, Prefix: status.Prefix}
+	for _, s := range steps {
+		switch s.Verb {
+		case mirror.Write, mirror.Replace:
+			r.Writes++
+		case mirror.Put:
+			r.Puts++
+		}
+	}
+	if !dryRun && !one.Reset() {
+		return nil, &api.Error{Code: api.CodePrecondition, Message: "mirror " + one.title + " has continued by itself"}
+	}
+	return r, nil
+}
+
+// confirmedPerWrite keeps a write of long paths below the size of a block.
+const confirmedPerWrite = 500
+
+// confirmForAll tells all hosts that somebody wants paths gone that were deleted, so that their mirrors do not hold them, and that
+// values which wait for other hosts may go live everywhere. It returns the number of paths, without removals of those that the store
+// still shows: they are a matter of this host.
+func confirmForAll(ctx context.Context, store staging.Store, held []string, waiting []mirror.Planned, mayWrite func(string) bool) (confirmed int, err error) {
+	paths, waits := held, map[string]bool{}
+	for _, p := range waiting {
+		paths, waits[p.Path] = append(paths, p.Path), true
+	}
+	if i := slices.IndexFunc(paths, func(p string) bool { return !mayWrite(p) }); i >= 0 {
+		return 0, fmt.Errorf("write %s: %w", paths[i], crdtstore.ErrDenied)
+	}
+	ops, err := confirmations(store, paths, waits)
+	if err != nil {
+		return 0, err
+	}
+	for some := range slices.Chunk(ops, confirmedPerWrite) {
+		if _, err := store.Write(ctx, some); err != nil {
+			return confirmed, err
+		}
+		confirmed += len(some)
+	}
+	return confirmed, nil
+}
+
+func confirmations(store staging.Store, paths []string, waits map[string]bool) (ops []crdtstore.Op, err error) {
+	snap, err := store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	for _, path := range paths {
+		by, visible, err := snap.Shown(path)
+		if err != nil {
+			return nil, err
+		}
+		if c := record.Confirmation(path, by); (!visible || waits[path]) && !by.IsZero() && record.CheckPath(c) == nil {
+			ops = append(ops, crdtstore.Op{Path: c, Delete: true})
+		}
+	}
+	return ops, nil
+}
