@@ -124,13 +124,13 @@ var bugs = []bug{
 
 	// Files and commands.
 	{"rename-before-journal", by("sync/mirror", "TestG8_G9_CrashAtEveryOperation"), []edit{
-		{"if err := s.j.append(n); err != nil {\n\t\t\treturn errors.Join(err, s.discard(files))\n\t\t}\n\t\tn = line{}", skipped},
+		{"if err := s.j.Append(n); err != nil {\n\t\t\treturn errors.Join(err, s.discard(files))\n\t\t}\n\t\tn = journal.Record{}", skipped},
 	}},
 	{"forget-marks", by("sync/mirror", "TestG9_TriggerMarkSurvivesAStopBetweenFileAndRun"), []edit{
 		{`!slices.Contains(o.Due, t)`, notBug},
 	}},
 	{"mirror-wake-lost", by("sync/mirror", "TestRunFollowsChanges"), []edit{{"b.open = nil\n\tpause.Wake(b.wake)", `if BUG { b.open = nil; return nil }; SAME`}}},
-	{"mode-not-set", by("sync/mirror", "TestModes"), []edit{{`err = setAttrs(f, t.owner, t.group, w.mode)`, skipped}}},
-	{"trust-root", by("sync/mirror", "TestG8_RootSwappedWhileRunning"), []edit{{`func (r *root) check() error {`, `SAME if BUG { return nil };`}}},
+	{"mode-not-set", by("sync/mirror", "TestModes"), []edit{{`err = fsys.SetAttrs(f, t.owner, t.group, w.Mode)`, skipped}}},
+	{"trust-root", by("sync/mirror", "TestG8_RootSwappedWhileRunning"), []edit{{`func (r *Root) Check() error {`, `SAME if BUG { return nil };`}}},
 	{"no-retry", by("sync/trigger", "TestFailureIsRepeatedWithWhatCameMeanwhile"), []edit{{`limitAttempts && last && !stopped`, orBug}}},
 }

@@ -52,7 +52,7 @@ var below = map[string][]string{
 	"crdtstore/fault":      {},
 	"p2p":                  {"p2p", "p2p/limits", "crdtstore/record", "crdtstore/fault"},
 	"p2p/limits":           {},
-	"sync/mirror":          {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault"},
+	"sync/mirror":          {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault", "sync/mirror/internal/layout", "sync/mirror/internal/filter", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "sync/mirror/internal/rootdir", "sync/mirror/internal/dirwatch", "sync/mirror/internal/sandbox"},
 	"sync/pause":           {},
 	"sync/template":        {"sync/template", "sync/mirror", "crdtstore/record"},
 	"sync/trigger":         {"sync/trigger", "crdtstore/record", "crdtstore/fault", "configs/usertext"},
@@ -65,6 +65,17 @@ var below = map[string][]string{
 	"test/member":          {"acl", "crdtstore", "crdtstore/record", "p2p"},
 	"test/process":         {"agent/api", "agent/client"},
 	"test":                 {"test", "test/member", "test/process", "agent", "agent/api", "agent/client", "agent/rollout", "crdtstore", "p2p", "acl", "crdtstore/record", "crdtstore/fault", "sync/mirror", "sync/trigger", "configs"},
+
+	// The parts of the mirror.
+	"sync/mirror/internal/layout":   {},
+	"sync/mirror/internal/filter":   {},
+	"sync/mirror/internal/plan":     {"sync/mirror/internal/layout", "crdtstore/record"},
+	"sync/mirror/internal/fsys":     {"sync/mirror/internal/layout"},
+	"sync/mirror/internal/tree":     {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "crdtstore/record"},
+	"sync/mirror/internal/journal":  {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "crdtstore/record", "crdtstore/fault"},
+	"sync/mirror/internal/rootdir":  {"sync/mirror/internal/layout", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "crdtstore/fault"},
+	"sync/mirror/internal/dirwatch": {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "crdtstore/record"},
+	"sync/mirror/internal/sandbox":  {"sync/mirror/internal/layout"},
 }
 
 // owners names the one folder that may import a family of libraries. Tests of whole agents may use the network's: they
@@ -81,6 +92,12 @@ var owners = []struct {
 	{"github.com/dgraph-io/badger", "crdtstore/disk", nil, nil},
 	{"github.com/libp2p", "p2p", []string{"github.com/libp2p/go-libp2p/core/peer", "github.com/libp2p/go-libp2p/core/crypto"}, []string{"test/bench", "test/e2e", "test/virtual"}},
 }
+
+// pure lists the packages that only compute, and system the libraries that they may not import.
+var (
+	pure   = []string{"sync/mirror/internal/plan", "sync/mirror/internal/layout", "sync/mirror/internal/filter"}
+	system = []string{"os", "syscall", "net", "path/filepath", "golang.org/x/sys"}
+)
 
 // topLevel lists the folders of the repository. Those without a package may hold no Go file.
 var topLevel = []string{".ci", "acl", "agent", "cmd", "configs", "crdtstore", "docs", "internal", "p2p", "sync", "test", "tools"}
@@ -166,6 +183,9 @@ func checkImport(dir string, imp *ast.ImportSpec) string {
 		}
 		return ""
 	}
+	if slices.Contains(pure, dir) && slices.ContainsFunc(system, func(lib string) bool { return within(name, lib) }) {
+		return fmt.Sprintf("%s does no I/O, and may not import %s", dir, name)
+	}
 	for _, o := range owners {
 		if within(name, o.path) && layerOf(dir) != o.owner && !slices.Contains(o.tests, dir) && !slices.Contains(o.except, name) {
 			return fmt.Sprintf("only %s may import %s", o.owner, name)
@@ -227,6 +247,8 @@ func TestLayersReports(t *testing.T) {
 		{"libp2p in tests of whole agents", "test/e2e/a_test.go", doc + `import _ "github.com/libp2p/go-libp2p"`, ""},
 		{"libp2p in other tests", "test/a_test.go", doc + `import _ "github.com/libp2p/go-libp2p"`, "only p2p may import"},
 		{"badger in tests of whole agents", "test/e2e/a_test.go", doc + `import _ "github.com/dgraph-io/badger/v4"`, "only crdtstore/disk may import"},
+		{"plan with I/O", "sync/mirror/internal/plan/a.go", doc + `import _ "os"`, "does no I/O, and may not import os"},
+		{"plan with a disk", "sync/mirror/internal/plan/a.go", doc + `import _ "syncagent/sync/mirror/internal/fsys"`, "may not import sync/mirror/internal/fsys"},
 		{"file in sync", "sync/a.go", doc, "sync/a.go: no Go files in this folder"},
 		{"file in the root", "a.go", doc, "a.go: no Go files in this folder"},
 		{"file in docs", "docs/a.go", doc, "docs/a.go: no Go files in this folder"},

@@ -15,6 +15,11 @@ import (
 
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/tree"
 	"syncagent/sync/trigger"
 )
 
@@ -22,17 +27,17 @@ import (
 const chunkFiles = 1024
 
 // apply carries out the plan. It records paths that fail; an error that it returns concerns all of them.
-func (s *session) apply(ctx context.Context, p plan) error {
-	if s.m.whole() {
-		return s.applyWhole(ctx, p)
+func (s *session) apply(ctx context.Context, p plan.Plan) error {
+	if s.m.allOrNothing() {
+		return s.applyAllOrNothing(ctx, p)
 	}
-	if err := s.removeFiles(p.clear, nil); err != nil {
+	if err := s.removeFiles(p.RemoveFirst, nil); err != nil {
 		return err
 	}
-	if err := s.removeIdleDirs(p.none); err != nil {
+	if err := s.removeIdleDirs(p.Unmanaged); err != nil {
 		return err
 	}
-	for chunk := range chunks(p.write, chunkFiles) {
+	for chunk := range plan.Chunks(p.Write, chunkFiles) {
 		items, err := s.makeDirs(chunk)
 		if err != nil {
 			return err
@@ -45,20 +50,20 @@ func (s *session) apply(ctx context.Context, p plan) error {
 			return err
 		}
 	}
-	return s.removeFiles(p.remove, p.forget)
+	return s.removeFiles(p.Remove, p.Forget)
 }
 
 // staged is a file written beside its target.
 type staged struct {
-	item item
+	item plan.Item
 	temp string // its path until then; empty: the same file was found in place
-	base base
+	base plan.Base
 	seen bool // the triggers have seen the content
 }
 
 // inPlaceAs is a file that is at its path already, for an outcome.
-func inPlaceAs(path string, b base) staged {
-	return staged{item: item{path: path, want: want{version: b.version}}, base: b}
+func inPlaceAs(path string, b plan.Base) staged {
+	return staged{item: plan.Item{Path: path, Desired: plan.Desired{Version: b.Version}}, base: b}
 }
 
 // place puts staged files where they belong.
@@ -67,31 +72,31 @@ func (s *session) place(files []staged) error {
 	if err != nil || len(files) == 0 {
 		return err
 	}
-	n := line{Staged: stagedLines(files)}
+	n := journal.Record{Staged: fileRecords(files)}
 	renames := slices.ContainsFunc(files, func(f staged) bool { return f.temp != "" })
-	var o outcome
+	var o journal.Outcome
 	if renames {
 		fault.Point("mirror.staged")
 		// From here on a crash finishes forward: recovery renames what is still beside its target.
-		if err := s.j.append(n); err != nil {
+		if err := s.j.Append(n); err != nil {
 			return errors.Join(err, s.discard(files))
 		}
-		n = line{}
+		n = journal.Record{}
 		fault.Point("mirror.noted")
 		for _, f := range files {
 			if f.temp == "" {
 				continue
 			}
 			if err := s.putInPlace(f); err != nil {
-				o.Failed = append(o.Failed, f.item.path)
-				if general := s.fail(f.item.path, err); general != nil {
+				o.Failed = append(o.Failed, f.item.Path)
+				if general := s.fail(f.item.Path, err); general != nil {
 					return general
 				}
-				_ = s.tree.discard(f.temp) // the next sweep will find it
+				_ = s.tree.Discard(f.temp) // the next sweep will find it
 			}
 			fault.Point("mirror.renamed")
 		}
-		if err := s.tree.sync(); err != nil {
+		if err := s.tree.Sync(); err != nil {
 			return err
 		}
 		fault.Point("mirror.in-place")
@@ -99,26 +104,26 @@ func (s *session) place(files []staged) error {
 	return s.recordOutcome(n, o, files)
 }
 
-func stagedLines(files []staged) []stagedFile {
-	lines := make([]stagedFile, 0, len(files))
+func fileRecords(files []staged) []journal.File {
+	lines := make([]journal.File, 0, len(files))
 	for _, f := range files {
-		lines = append(lines, stage(f.item.path, f.temp, f.base))
+		lines = append(lines, journal.NewFile(f.item.Path, f.temp, f.base))
 	}
 	return lines
 }
 
 // recordOutcome writes an outcome to the journal, after what is in n, and collects the changes for the triggers.
-func (s *session) recordOutcome(n line, o outcome, files []staged) error {
+func (s *session) recordOutcome(n journal.Record, o journal.Outcome, files []staged) error {
 	var changes []trigger.Change
 	for _, f := range files {
-		if !f.seen && !slices.Contains(o.Failed, f.item.path) {
+		if !f.seen && !slices.Contains(o.Failed, f.item.Path) {
 			changes = append(changes, trigger.Change{
-				Path: s.want.absolute(f.item.path), Write: f.item.want.version.WriteString(),
+				Path: s.desired.absolute(f.item.Path), Write: f.item.Desired.Version.WriteString(),
 			})
 		}
 	}
 	for _, g := range o.Gone {
-		changes = append(changes, trigger.Change{Path: s.want.absolute(g.Path), Write: g.Write})
+		changes = append(changes, trigger.Change{Path: s.desired.absolute(g.Path), Write: g.Write})
 	}
 	for _, c := range changes {
 		for _, t := range s.m.o.Triggers.Covering(c.Path) {
@@ -128,12 +133,12 @@ func (s *session) recordOutcome(n line, o outcome, files []staged) error {
 		}
 	}
 	n.Done = &o
-	if err := s.j.append(n); err != nil {
+	if err := s.j.Append(n); err != nil {
 		return err
 	}
 	fault.Point("mirror.settled")
 	for _, f := range files {
-		delete(s.dirty, f.item.path)
+		delete(s.dirty, f.item.Path)
 	}
 	for _, g := range o.Gone {
 		delete(s.dirty, g.Path)
@@ -144,18 +149,18 @@ func (s *session) recordOutcome(n line, o outcome, files []staged) error {
 }
 
 // makeDirs makes the directories of items that are missing, and returns the items that can be written.
-func (s *session) makeDirs(items []item) ([]item, error) {
+func (s *session) makeDirs(items []plan.Item) ([]plan.Item, error) {
 	paths := make([]string, len(items))
 	for n, i := range items {
-		paths[n] = i.path
+		paths[n] = i.Path
 	}
 	unmade, err := s.makeDirsOf(paths)
 	if err != nil {
 		return nil, err
 	}
-	return s.filterItems(items, func(i item) error {
+	return s.filterItems(items, func(i plan.Item) error {
 		err := s.blocked(i, nil)
-		if why := unmade[parent(i.path)]; err != nil && why != nil {
+		if why := unmade[layout.Parent(i.Path)]; err != nil && why != nil {
 			return why
 		}
 		return err
@@ -164,10 +169,10 @@ func (s *session) makeDirs(items []item) ([]item, error) {
 
 // makeDirsOf makes the directories above paths that are missing. Unmade says why some cannot be made.
 func (s *session) makeDirsOf(paths []string) (unmade map[string]error, err error) {
-	missing, unmade := set{}, map[string]error{}
+	missing, unmade := layout.Set{}, map[string]error{}
 	for _, path := range paths {
-		for d := parent(path); d != "."; d = parent(d) {
-			if _, err := s.tree.open(d); !errors.Is(err, fs.ErrNotExist) {
+		for d := layout.Parent(path); d != "."; d = layout.Parent(d) {
+			if _, err := s.tree.Open(d); !errors.Is(err, fs.ErrNotExist) {
 				break
 			}
 			missing[d] = true
@@ -178,14 +183,14 @@ func (s *session) makeDirsOf(paths []string) (unmade map[string]error, err error
 	}
 	dirs := slices.Sorted(maps.Keys(missing)) // parents first
 	// The journal names them before they exist, so that we know after a crash which directories are ours.
-	if err := s.j.append(line{Made: dirs}); err != nil {
+	if err := s.j.Append(journal.Record{Made: dirs}); err != nil {
 		return nil, err
 	}
 	fault.Point("mirror.directories-noted")
 	for _, d := range dirs {
-		err := s.tree.makeDir(d)
-		if err != nil && unmade[parent(d)] != nil {
-			err = unmade[parent(d)]
+		err := s.tree.MakeDir(d)
+		if err != nil && unmade[layout.Parent(d)] != nil {
+			err = unmade[layout.Parent(d)]
 		}
 		if err != nil {
 			unmade[d] = err
@@ -195,38 +200,38 @@ func (s *session) makeDirsOf(paths []string) (unmade map[string]error, err error
 }
 
 // blocked returns why no file can be put at the item's path, though the files in leaving go. fs.ErrNotExist: its directory is not there.
-func (s *session) blocked(i item, leaving set) error {
-	d, err := s.tree.open(parent(i.path))
-	if errors.Is(err, errFileInWay) && leaving.above(i.path) {
+func (s *session) blocked(i plan.Item, leaving layout.Set) error {
+	d, err := s.tree.Open(layout.Parent(i.Path))
+	if errors.Is(err, tree.ErrFileInWay) && leaving.HasAncestorOf(i.Path) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	info, err := d.Lstat(name(i.path))
+	info, err := d.Lstat(layout.Name(i.Path))
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if s.tree.walk(i.path, func(path string) error {
+	if s.tree.Walk(i.Path, func(path string) error {
 		if leaving[path] {
 			return nil
 		}
-		return errDirInWay
+		return tree.ErrDirInWay
 	}) != nil {
-		return errDirInWay
+		return tree.ErrDirInWay
 	}
 	return nil
 }
 
 // filterItems returns the items for which check finds nothing. The others fail.
-func (s *session) filterItems(items []item, check func(item) error) (able []item, err error) {
+func (s *session) filterItems(items []plan.Item, check func(plan.Item) error) (able []plan.Item, err error) {
 	for _, i := range items {
 		if err := check(i); err == nil {
 			able = append(able, i)
-		} else if general := s.fail(i.path, err); general != nil {
+		} else if general := s.fail(i.Path, err); general != nil {
 			return nil, general
 		}
 	}
@@ -234,9 +239,9 @@ func (s *session) filterItems(items []item, check func(item) error) (able []item
 }
 
 // stageAll stages items in pieces, the newest first: the source soon forgets the versions of a path that changes all the time.
-func (s *session) stageAll(ctx context.Context, items []item) (files []staged, err error) {
-	items = slices.SortedStableFunc(slices.Values(items), func(a, b item) int { return b.want.version.Compare(a.want.version) })
-	for chunk := range chunks(items, chunkFiles) {
+func (s *session) stageAll(ctx context.Context, items []plan.Item) (files []staged, err error) {
+	items = slices.SortedStableFunc(slices.Values(items), func(a, b plan.Item) int { return b.Desired.Version.Compare(a.Desired.Version) })
+	for chunk := range plan.Chunks(items, chunkFiles) {
 		more, err := s.stageFiles(ctx, chunk)
 		if err != nil {
 			return nil, err
@@ -247,16 +252,16 @@ func (s *session) stageAll(ctx context.Context, items []item) (files []staged, e
 }
 
 // fetch calls fn for items with what the source has of their versions, and returns those that it does not have any more.
-func (s *session) fetch(ctx context.Context, items []item, fn func(i item, f File, r io.Reader) error) (gone map[string]item, err error) {
-	gone = make(map[string]item, len(items))
+func (s *session) fetch(ctx context.Context, items []plan.Item, fn func(i plan.Item, f File, r io.Reader) error) (gone map[string]plan.Item, err error) {
+	gone = make(map[string]plan.Item, len(items))
 	versions := make(map[string]record.Version, len(items))
 	for _, i := range items {
-		abs := s.want.absolute(i.path)
-		gone[abs], versions[abs] = i, i.want.version
+		abs := s.desired.absolute(i.Path)
+		gone[abs], versions[abs] = i, i.Desired.Version
 	}
 	err = s.m.src.Fetch(ctx, versions, func(f File, r io.Reader) error {
 		i, asked := gone[f.Path]
-		if !asked || f.Version != i.want.version && !f.Version.IsZero() { // it has none if the value is damaged
+		if !asked || f.Version != i.Desired.Version && !f.Version.IsZero() { // it has none if the value is damaged
 			return nil
 		}
 		delete(gone, f.Path)
@@ -270,13 +275,13 @@ func (s *session) fetch(ctx context.Context, items []item, fn func(i item, f Fil
 
 // stageFiles fetches the items' contents and writes them beside their targets, durably. What the source does not have any more is
 // left out, together with all others of the same write. After an error nothing is left beside the targets.
-func (s *session) stageFiles(ctx context.Context, items []item) ([]staged, error) {
+func (s *session) stageFiles(ctx context.Context, items []plan.Item) ([]staged, error) {
 	var files []staged
 	pool := newSyncPool()
-	gone, err := s.fetch(ctx, items, func(i item, f File, r io.Reader) error {
+	gone, err := s.fetch(ctx, items, func(i plan.Item, f File, r io.Reader) error {
 		got, err := s.stageFile(i, r, pool)
 		if err != nil {
-			return s.fail(i.path, err)
+			return s.fail(i.Path, err)
 		}
 		got.seen = f.Repeats && got.temp == ""
 		files = append(files, got)
@@ -294,27 +299,27 @@ func (s *session) stageFiles(ctx context.Context, items []item) ([]staged, error
 // dropUnsynced returns the files that could be synced to disk.
 func (s *session) dropUnsynced(files []staged, failed map[string]error) (whole []staged, err error) {
 	for _, f := range files {
-		why := failed[f.item.path]
+		why := failed[f.item.Path]
 		if why == nil || f.temp == "" {
 			whole = append(whole, f)
 			continue
 		}
-		_ = s.top.discard(f.temp) // the sweep will find it
-		err = errors.Join(err, s.fail(f.item.path, why))
+		_ = s.top.Discard(f.temp) // the sweep will find it
+		err = errors.Join(err, s.fail(f.item.Path, why))
 	}
 	return whole, err
 }
 
 // dropIncompleteWrites discards the files of writes of which something is gone: they wait for the watch, which is about to say so.
-func (s *session) dropIncompleteWrites(files []staged, gone map[string]item) ([]staged, error) {
+func (s *session) dropIncompleteWrites(files []staged, gone map[string]plan.Item) ([]staged, error) {
 	incomplete := map[record.ID]bool{}
 	for _, i := range gone {
-		incomplete[i.want.version.Write] = true
+		incomplete[i.Desired.Version.Write] = true
 	}
 	s.outdated += len(incomplete)
 	var stay, out []staged
 	for _, f := range files {
-		if incomplete[f.item.want.version.Write] {
+		if incomplete[f.item.Desired.Version.Write] {
 			out = append(out, f)
 		} else {
 			stay = append(stay, f)
@@ -324,100 +329,100 @@ func (s *session) dropIncompleteWrites(files []staged, gone map[string]item) ([]
 		return nil, errors.Join(err, s.discard(stay))
 	}
 	// Fetch returns them in any order; they appear in that of their versions.
-	slices.SortFunc(stay, func(a, b staged) int { return byVersion(a.item, b.item) })
+	slices.SortFunc(stay, func(a, b staged) int { return plan.ByVersion(a.item, b.item) })
 	return stay, nil
 }
 
 // stageFile writes one file beside its target, unless the target is the same already.
-func (s *session) stageFile(i item, r io.Reader, pool *syncPool) (staged, error) {
-	at := i.path
-	if s.m.whole() {
-		at = nextDir + "/" + i.path
-		if err := s.top.makeDirs(parent(at)); err != nil {
+func (s *session) stageFile(i plan.Item, r io.Reader, pool *syncPool) (staged, error) {
+	at := i.Path
+	if s.m.allOrNothing() {
+		at = layout.NextDir + "/" + i.Path
+		if err := s.top.MakeDirs(layout.Parent(at)); err != nil {
 			return staged{}, err
 		}
 	}
-	temp := join(parent(at), tempName())
-	f, b, err := s.top.stage(temp, i.want, r)
+	temp := layout.Join(layout.Parent(at), layout.TempName())
+	f, b, err := s.top.Stage(temp, i.Desired, r)
 	if err != nil {
 		return staged{}, err
 	}
 	err = s.inherit(i, f)
-	if err == nil && s.m.whole() { // a program that searches all directories finds no part of a file under its name
-		err = s.top.move(temp, at)
+	if err == nil && s.m.allOrNothing() { // a program that searches all directories finds no part of a file under its name
+		err = s.top.Move(temp, at)
 	}
 	if err != nil {
-		return staged{}, errors.Join(err, f.Close(), s.top.discard(temp))
+		return staged{}, errors.Join(err, f.Close(), s.top.Discard(temp))
 	}
-	if s.m.whole() {
+	if s.m.allOrNothing() {
 		temp = at
 	}
-	b.version = i.want.version
+	b.Version = i.Desired.Version
 	if s.m.sink != nil {
-		b.mode = i.want.mode
+		b.Mode = i.Desired.Mode
 	}
 	if s.inPlace(i, b) {
 		_ = f.Close() // it is removed
 		s.setModTime(i)
-		return staged{item: i, base: b}, s.top.discard(temp)
+		return staged{item: i, base: b}, s.top.Discard(temp)
 	}
-	pool.sync(i.path, f)
+	pool.sync(i.Path, f)
 	return staged{item: i, temp: temp, base: b}, nil
 }
 
 // inherit gives a staged file the extended attributes of the one that it replaces, and records those that are lost. In a mirror of
 // one file it also gives the owner and group, where the mirror has none.
-func (s *session) inherit(i item, staged file) error {
-	delete(s.lostAttributes, i.path)
-	if info, err := s.tree.lstat(i.path); err != nil || !info.Mode().IsRegular() {
+func (s *session) inherit(i plan.Item, staged fsys.File) error {
+	delete(s.lostAttributes, i.Path)
+	if info, err := s.tree.Lstat(i.Path); err != nil || !info.Mode().IsRegular() {
 		return nil //nolint:nilerr // there is none
 	}
 	if s.m.o.File != "" {
-		if err := s.tree.keepOwner(i.path, staged, i.want.mode); err != nil {
+		if err := s.tree.KeepOwner(i.Path, staged, i.Desired.Mode); err != nil {
 			return err
 		}
 	}
-	old, err := s.tree.openFile(i.path)
+	old, err := s.tree.OpenFile(i.Path)
 	if err != nil {
 		return nil //nolint:nilerr // it is gone meanwhile, or not ours to read
 	}
 	defer old.Close() //nolint:errcheck // read only
-	if lost := keepAttributes(old, staged, i.want.mode); len(lost) > 0 {
-		s.lostAttributes[i.path] = strings.Join(lost, ", ")
+	if lost := fsys.KeepAttributes(old, staged, i.Desired.Mode); len(lost) > 0 {
+		s.lostAttributes[i.Path] = strings.Join(lost, ", ")
 	}
 	return nil
 }
 
 // setModTime gives a file that was found in place the time of its version, as it has on other hosts. In a mirror that publishes, the
 // time is that of an edit.
-func (s *session) setModTime(i item) {
-	at := i.want.version.HLC.Time()
-	if s.m.sink != nil || i.want.version.HLC == 0 || i.have.wrote.Equal(at) {
+func (s *session) setModTime(i plan.Item) {
+	at := i.Desired.Version.HLC.Time()
+	if s.m.sink != nil || i.Desired.Version.HLC == 0 || i.OnDisk.ModTime.Equal(at) {
 		return
 	}
-	if d, err := s.tree.open(parent(i.path)); err == nil {
-		_ = d.Touch(name(i.path), at) // the file of another user keeps its time
+	if d, err := s.tree.Open(layout.Parent(i.Path)); err == nil {
+		_ = d.Touch(layout.Name(i.Path), at) // the file of another user keeps its time
 	}
 }
 
 // inPlace reports whether the file on disk is what was just staged.
-func (s *session) inPlace(i item, b base) bool {
-	if err := s.observe(&i); err != nil || i.have.kind != regular || i.have.size != b.size || !i.have.attrs {
+func (s *session) inPlace(i plan.Item, b plan.Base) bool {
+	if err := s.observe(&i); err != nil || i.OnDisk.Kind != plan.Regular || i.OnDisk.Size != b.Size || !i.OnDisk.AttrsOK {
 		return false
 	}
-	if i.based && i.have.same {
-		return i.base.hash == b.hash
+	if i.HasBase && i.OnDisk.SameAsBase {
+		return i.Base.Hash == b.Hash
 	}
-	i.base, i.based = b, true
+	i.Base, i.HasBase = b, true
 	err := s.observe(&i)
-	return err == nil && i.have.kind == regular && i.have.same && i.have.attrs
+	return err == nil && i.OnDisk.Kind == plan.Regular && i.OnDisk.SameAsBase && i.OnDisk.AttrsOK
 }
 
 // discard removes staged files that will not be used.
 func (s *session) discard(files []staged) error {
 	var err error
 	for _, f := range files {
-		err = errors.Join(err, s.top.discard(f.temp))
+		err = errors.Join(err, s.top.Discard(f.temp))
 	}
 	return err
 }
@@ -436,7 +441,7 @@ func newSyncPool() *syncPool {
 	return p
 }
 
-func (p *syncPool) sync(path string, f file) {
+func (p *syncPool) sync(path string, f fsys.File) {
 	p.Go(func() error {
 		if err := errors.Join(f.Sync(), f.Close()); err != nil {
 			p.mu.Lock()

@@ -10,7 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/layout"
 )
+
+const aclAttribute = "system.posix_acl_access"
 
 // readerACL lets user 12345 read a file of mode 0600.
 const readerACL = "\x02\x00\x00\x00\x01\x00\x06\x00\xff\xff\xff\xff\x02\x00\x04\x00\x39\x30\x00\x00\x04\x00\x00\x00\xff\xff\xff\xff" +
@@ -91,16 +94,16 @@ func TestMarkerIsAComment(t *testing.T) {
 	b := newBench(t)
 	b.src.write(put("/p/a", "1"))
 	b.mustOnce()
-	text, err := os.ReadFile(b.path(markerName))
+	text, err := os.ReadFile(b.path(layout.Marker))
 	if err != nil || !strings.HasPrefix(string(text), "# {") || strings.Count(string(text), "\n") != 1 {
 		t.Fatalf("the marker is %q, %v", text, err)
 	}
-	old := strings.TrimPrefix(string(text), markerComment) // as releases up to a336e89 wrote it
-	if err := os.WriteFile(b.path(markerName), []byte(old), 0o644); err != nil {
+	old := strings.TrimPrefix(string(text), "# ") // as releases up to a336e89 wrote it
+	if err := os.WriteFile(b.path(layout.Marker), []byte(old), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	b.mustOnce()
-	if now, err := os.ReadFile(b.path(markerName)); err != nil || string(now) != string(text) {
+	if now, err := os.ReadFile(b.path(layout.Marker)); err != nil || string(now) != string(text) {
 		t.Errorf("an old marker became %q, %v", now, err)
 	}
 }

@@ -15,6 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/trigger"
 )
 
@@ -354,12 +357,12 @@ func TestG9_TriggerMarkSurvivesAStopBetweenFileAndRun(t *testing.T) {
 func TestLeftTemporaryFilesAreSweptAndOthersAreNot(t *testing.T) {
 	t.Parallel()
 	b := filled(t)
-	temp := tempPrefix + "0123456789abcdef" + tempSuffix
+	temp := ".syncagent-0123456789abcdef.tmp"
 	b.write(temp, "half")
 	b.write("d/"+temp, "half")
-	b.write(ours+"-notes", "mine")
+	b.write(layout.OwnPrefix+"-notes", "mine")
 	b.mustOnce()
-	b.expect(map[string]string{"a": "1", "d/b": "2", "foreign": "F", ours + "-notes": "mine"})
+	b.expect(map[string]string{"a": "1", "d/b": "2", "foreign": "F", layout.OwnPrefix + "-notes": "mine"})
 }
 
 func TestUnreadableFileIsReplaced(t *testing.T) {
@@ -449,17 +452,17 @@ func TestG8_CrashBetweenStagingAndRenamesIsFinished(t *testing.T) {
 	v := b.src.write(put("/p/a", "11"), put("/p/d/b", "22"))
 	m := b.mirror()
 	j := openTestJournal(t, m.journalPath)
-	var n line
+	var n journal.Record
 	for i, f := range []struct{ path, text string }{{"a", "11"}, {"d/b", "22"}} {
-		temp := fmt.Sprintf("%s%016x%s", tempPrefix, i, tempSuffix)
+		temp := fmt.Sprintf(".syncagent-%016x.tmp", i)
 		b.write(filepath.Join(filepath.Dir(f.path), temp), f.text)
 		v.Index = uint16(i)
-		n.Staged = append(n.Staged, stage(f.path, temp, base{v, sha256.Sum256([]byte(f.text)), 2, 0, false}))
+		n.Staged = append(n.Staged, journal.NewFile(f.path, temp, plan.Base{Version: v, Hash: sha256.Sum256([]byte(f.text)), Size: 2}))
 	}
 	if err := os.Rename(b.path(n.Staged[0].Temp), b.path("a")); err != nil { // the crash came after the first
 		t.Fatal(err)
 	}
-	if err := errors.Join(j.append(n), j.close()); err != nil {
+	if err := errors.Join(j.Append(n), j.Close()); err != nil {
 		t.Fatal(err)
 	}
 	fetches := b.src.fetches

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
 
@@ -126,18 +128,18 @@ func trueOrFalse(_ context.Context, c trigger.Command, _ []byte, _ []string) tri
 }
 
 // once mirrors, confirms what is held, and leaves the triggers their marks.
-func once(m *Mirror) (due map[string]mark, err error) {
-	j, err := openJournal(m.disk, m.journalPath, m.o.Log)
+func once(m *Mirror) (due map[string]journal.Mark, err error) {
+	j, err := journal.Open(m.disk, m.journalPath, m.o.Log)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, j.close()) }()
+	defer func() { err = errors.Join(err, j.Close()) }()
 	err = m.once(context.Background(), j)
 	if (errors.Is(err, ErrHeld) || errors.Is(err, ErrRetained)) && !errors.Is(err, errPower) {
 		m.Confirm()
 		err = m.once(context.Background(), j)
 	}
-	return j.due()["t"], err
+	return j.Due()["t"], err
 }
 
 // begin returns a durable disk on which the mirror has agreed with its source, and with what is new on this host.
@@ -159,14 +161,14 @@ func (c *crashCase) begin(t *testing.T) *crashDisk {
 		t.Fatal(err)
 	}
 	for _, p := range c.gone {
-		up, err := d.Folder("/m/out/" + parent(p))
-		err = errors.Join(err, up.Remove(name(p)))
+		up, err := d.OpenDir("/m/out/" + layout.Parent(p))
+		err = errors.Join(err, up.Remove(layout.Name(p)))
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	if c.lost {
-		up, err := d.Folder("/m")
+		up, err := d.OpenDir("/m")
 		err = errors.Join(err, up.RemoveAll("state"), up.Sync())
 		if err != nil {
 			t.Fatal(err)
@@ -200,14 +202,14 @@ func (c *crashCase) localDisk(t *testing.T) *crashDisk {
 // put writes files, durably.
 func (d *crashDisk) put(dir string, files map[string]string) error {
 	for p, text := range files {
-		if err := d.MkdirAll(dir+"/"+parent(p), 0o755); err != nil {
+		if err := d.MkdirAll(dir+"/"+layout.Parent(p), 0o755); err != nil {
 			return err
 		}
-		up, err := d.Folder(dir + "/" + parent(p))
+		up, err := d.OpenDir(dir + "/" + layout.Parent(p))
 		if err != nil {
 			return err
 		}
-		f, err := up.Open(name(p), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+		f, err := up.Open(layout.Name(p), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 		if err != nil {
 			return err
 		}
@@ -227,7 +229,7 @@ func (d *crashDisk) seen(dir string) map[string]string {
 	var look func(n *node, at string)
 	look = func(n *node, at string) {
 		for name, to := range n.names {
-			if strings.HasPrefix(name, ours) {
+			if strings.HasPrefix(name, layout.OwnPrefix) {
 				continue
 			}
 			p := strings.TrimPrefix(at+"/"+name, "/")
@@ -271,7 +273,7 @@ func (d *crashDisk) leftovers(dir string) (left []string) {
 		return nil
 	}
 	for name := range top.names {
-		if strings.HasPrefix(name, ours) && name != markerName && name != liveLink && !isGeneration(name) {
+		if strings.HasPrefix(name, layout.OwnPrefix) && name != layout.Marker && name != layout.LiveLink && !layout.IsGeneration(name) {
 			left = append(left, name)
 		}
 	}
@@ -443,7 +445,7 @@ func (s *fakeSource) clone() *fakeSource {
 func (d *crashDisk) generations(dir string) (all []string) {
 	if top, err := d.find(dir); err == nil {
 		for name := range top.names {
-			if isGeneration(name) {
+			if layout.IsGeneration(name) {
 				all = append(all, name)
 			}
 		}

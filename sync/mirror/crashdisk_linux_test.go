@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"syncagent/sync/mirror/internal/fsys"
 )
 
 // crashDisk is a disk in memory that can lose power at any operation, and then forgets as much as it may: contents that
@@ -132,7 +134,8 @@ func (d *crashDisk) sync(dir *node) {
 type loss func() bool
 
 func nothingIsLost() bool { return false }
-func allIsLost() bool     { return true }
+
+func allIsLost() bool { return true }
 
 // after returns the disk as it may be found after a power cut.
 func (d *crashDisk) after(lost loss) *crashDisk {
@@ -233,7 +236,7 @@ func (d *crashDisk) MkdirAll(p string, mode fs.FileMode) error {
 	if err := d.MkdirAll(path.Dir(p), mode); err != nil {
 		return err
 	}
-	up, err := d.Folder(path.Dir(p))
+	up, err := d.OpenDir(path.Dir(p))
 	if err != nil {
 		return err
 	}
@@ -242,7 +245,7 @@ func (d *crashDisk) MkdirAll(p string, mode fs.FileMode) error {
 
 func (d *crashDisk) MountPoint(string) string { return "/" }
 
-func (d *crashDisk) Folder(p string) (folder, error) {
+func (d *crashDisk) OpenDir(p string) (fsys.Dir, error) {
 	n, err := d.find(p)
 	err = errors.Join(d.power(), err)
 	if err != nil {
@@ -263,13 +266,19 @@ type nodeInfo struct {
 	*node
 }
 
-func (i nodeInfo) Name() string               { return i.name }
-func (i nodeInfo) Size() int64                { return int64(len(i.data)) }
-func (i nodeInfo) Mode() fs.FileMode          { return i.kind | i.mode }
-func (i nodeInfo) Type() fs.FileMode          { return i.kind }
+func (i nodeInfo) Name() string { return i.name }
+
+func (i nodeInfo) Size() int64 { return int64(len(i.data)) }
+
+func (i nodeInfo) Mode() fs.FileMode { return i.kind | i.mode }
+
+func (i nodeInfo) Type() fs.FileMode { return i.kind }
+
 func (i nodeInfo) Info() (fs.FileInfo, error) { return i, nil }
-func (i nodeInfo) ModTime() time.Time         { return time.Unix(0, i.wrote) }
-func (i nodeInfo) IsDir() bool                { return i.kind == fs.ModeDir }
+
+func (i nodeInfo) ModTime() time.Time { return time.Unix(0, i.wrote) }
+
+func (i nodeInfo) IsDir() bool { return i.kind == fs.ModeDir }
 
 func (i nodeInfo) Sys() any {
 	return &syscall.Stat_t{

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"syncagent/sync/mirror/internal/fsys"
 )
 
 // crashFolder is a directory of a crashDisk.
@@ -41,8 +43,8 @@ func (f crashFolder) Entries() (entries []fs.DirEntry, err error) {
 	return entries, f.disk.power()
 }
 
-func (f crashFolder) Open(name string, flag int, mode fs.FileMode) (file, error) {
-	if flag == readFlags {
+func (f crashFolder) Open(name string, flag int, mode fs.FileMode) (fsys.File, error) {
+	if flag == os.O_RDONLY|syscall.O_NONBLOCK {
 		f.disk.reads++
 	}
 	n, err := f.get("open", name)
@@ -66,11 +68,11 @@ func (f crashFolder) Open(name string, flag int, mode fs.FileMode) (file, error)
 	return &crashFile{disk: f.disk, node: n}, nil
 }
 
-func (f crashFolder) OpenLocked(name string, flag int, mode fs.FileMode) (file, error) {
+func (f crashFolder) OpenLocked(name string, flag int, mode fs.FileMode) (fsys.File, error) {
 	return f.Open(name, flag, mode)
 }
 
-func (f crashFolder) Folder(name string) (folder, error) {
+func (f crashFolder) OpenDir(name string) (fsys.Dir, error) {
 	n, err := f.get("open", name)
 	if err != nil {
 		return nil, err
@@ -91,7 +93,7 @@ func (f crashFolder) Mkdir(name string, mode fs.FileMode) error {
 	return f.disk.change(nameEdit{f.node, name, f.disk.make(fs.ModeDir, mode)})
 }
 
-func (f crashFolder) Rename(name string, to folder, as string) error {
+func (f crashFolder) Rename(name string, to fsys.Dir, as string) error {
 	f.disk.about(f.node, name)
 	f.disk.about(to.(crashFolder).node, as)
 	n, err := f.get("rename", name)
@@ -109,7 +111,7 @@ func (f crashFolder) Rename(name string, to folder, as string) error {
 	return f.disk.change(nameEdit{f.node, name, nil}, nameEdit{there.node, as, n})
 }
 
-func (f crashFolder) Exchange(name string, to folder, as string) error {
+func (f crashFolder) Exchange(name string, to fsys.Dir, as string) error {
 	f.disk.about(to.(crashFolder).node, as)
 	n, err := f.get("exchange", name)
 	if err != nil {
@@ -125,7 +127,7 @@ func (f crashFolder) Exchange(name string, to folder, as string) error {
 
 func (n *node) IsDir() bool { return n.kind == fs.ModeDir }
 
-func (f crashFolder) Link(name string, to folder, as string) error {
+func (f crashFolder) Link(name string, to fsys.Dir, as string) error {
 	n, err := f.get("link", name)
 	if err != nil {
 		return err
@@ -185,7 +187,7 @@ func (f crashFolder) RemoveAll(name string) error {
 }
 
 func (f crashFolder) SetAttrs(owner, group int, mode fs.FileMode) error {
-	return setAttrs(&crashFile{disk: f.disk, node: f.node}, owner, group, mode)
+	return fsys.SetAttrs(&crashFile{disk: f.disk, node: f.node}, owner, group, mode)
 }
 
 func (f crashFolder) Touch(name string, at time.Time) error {

@@ -6,27 +6,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
-)
 
-func TestNamesThatCannotBeFiles(t *testing.T) {
-	t.Parallel()
-	for rel, bad := range map[string]bool{
-		"": true, ".syncagent": true, ".syncagent-mirror": true, "a/.syncagentx/b": true, "a/../b": true, "a\x00b": true,
-		"a/" + strings.Repeat("x", 256): true, "a//b": true,
-		"a": false, "a/b": false, ".hidden": false, "..a": false, "x.syncagent": false, strings.Repeat("x", 255): false,
-	} {
-		if got := checkName(rel); (got != "") != bad {
-			t.Errorf("refuse(%.30q) = %q", rel, got)
-		}
-	}
-}
+	"syncagent/sync/mirror/internal/filter"
+	"syncagent/sync/mirror/internal/layout"
+)
 
 func TestRelativeAndAbsolute(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ prefix, path, rel string }{
 		{"/", "/a/b", "a/b"}, {"/p", "/p/a", "a"}, {"/p/q", "/p/q/a/b", "a/b"}, {"/p", "/p", ""},
 	} {
-		w := newDesired(c.prefix, 0, &Filter{})
+		w := newDesiredFiles(c.prefix, 0, &filter.Filter{})
 		if got := w.relative(c.path); got != c.rel {
 			t.Errorf("%s below %s is %q, want %q", c.path, c.prefix, got, c.rel)
 		}
@@ -38,9 +28,9 @@ func TestRelativeAndAbsolute(t *testing.T) {
 
 func TestReservedAndForeignPathsAreIgnored(t *testing.T) {
 	t.Parallel()
-	w := newDesired("/", 0, &Filter{})
+	w := newDesiredFiles("/", 0, &filter.Filter{})
 	w.put(File{Path: "/.sys/policy"}, func(string) {})
-	p := newDesired("/p", 0, &Filter{})
+	p := newDesiredFiles("/p", 0, &filter.Filter{})
 	p.put(File{Path: "/px"}, func(string) {})
 	if len(w.files)+len(w.refused)+len(p.files)+len(p.refused) != 0 {
 		t.Error("a path was taken that is not the mirror's")
@@ -55,7 +45,7 @@ func TestDirectoryWinsWhateverTheOrder(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	names := []string{"a", "a/b", "a/b/c", "a/c", "b", "b/a", "b/a/.syncagent", "c"}
 	for range 300 {
-		w := newDesired("/p", 0o644, &Filter{})
+		w := newDesiredFiles("/p", 0o644, &filter.Filter{})
 		shown := map[string]bool{}
 		for range 30 {
 			before := effective(w, names)
@@ -70,9 +60,9 @@ func TestDirectoryWinsWhateverTheOrder(t *testing.T) {
 			}
 			after := effective(w, names)
 			for _, p := range names {
-				want := shown[p] && checkName(p) == ""
+				want := shown[p] && layout.CheckName(p) == ""
 				for q := range shown {
-					want = want && !(strings.HasPrefix(q, p+"/") && checkName(q) == "")
+					want = want && !(strings.HasPrefix(q, p+"/") && layout.CheckName(q) == "")
 				}
 				if after[p] != want {
 					t.Fatalf("seed %d: with %v: %s is a file: %v, want %v", seed, slices.Sorted(maps.Keys(shown)), p, after[p], want)
@@ -80,7 +70,7 @@ func TestDirectoryWinsWhateverTheOrder(t *testing.T) {
 				if after[p] != before[p] && !dirty[p] {
 					t.Fatalf("seed %d: %s changed and is not dirty", seed, p)
 				}
-				if _, s := w.shadowed[p]; s != (shown[p] && checkName(p) == "" && !want) {
+				if _, s := w.shadowed[p]; s != (shown[p] && layout.CheckName(p) == "" && !want) {
 					t.Fatalf("seed %d: shadowed[%s] = %v", seed, p, s)
 				}
 			}
@@ -88,7 +78,7 @@ func TestDirectoryWinsWhateverTheOrder(t *testing.T) {
 	}
 }
 
-func effective(w *desired, names []string) map[string]bool {
+func effective(w *desiredFiles, names []string) map[string]bool {
 	out := map[string]bool{}
 	for _, n := range names {
 		if _, ok := w.at(n); ok {

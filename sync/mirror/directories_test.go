@@ -7,9 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	"syncagent/sync/mirror/internal/tree"
 )
 
 // TestEmptyDirectoriesGiveWay holds that a file takes the name of directories that hold no file, whoever made them, and
@@ -70,7 +71,7 @@ func TestSetgidIsPassedOn(t *testing.T) {
 		b.src.write(put("/p/conf/db/password", "x"))
 		b.mustOnce()
 		for _, dir := range []string{"conf", "conf/db"} {
-			if info, err := os.Stat(b.path(dir)); err != nil || info.Mode() != fs.ModeDir|fs.ModeSetgid|dirMode {
+			if info, err := os.Stat(b.path(dir)); err != nil || info.Mode() != fs.ModeDir|fs.ModeSetgid|tree.DirMode {
 				t.Errorf("swap %q, %s: %v, %v", swap, dir, info.Mode(), err)
 			}
 		}
@@ -189,20 +190,16 @@ func TestLeftOutNamesArePublishedOnRequest(t *testing.T) {
 	}
 }
 
-// TestExhaustedWatchesNameTheLimit holds that "no space left" of inotify sends nobody to look at a disk.
-func TestExhaustedWatchesNameTheLimit(t *testing.T) {
+func TestUnwatchedDirectoriesAreNoted(t *testing.T) {
 	t.Parallel()
 	b := pushBench(t, ModePush)
+	b.write("file", "x")
+	b.opt.Dir = b.path("file/dir") // no watch can be set below a file
 	s := b.mirror().newSession(nil)
-	w := &localWatch{m: s.m}
-	s.local = w
-	for err, sysctl := range map[error]string{
-		syscall.ENOSPC: "fs.inotify.max_user_watches", syscall.EMFILE: "fs.inotify.max_user_instances",
-	} {
-		w.missed(&fs.PathError{Op: "watch", Path: b.dir, Err: err})
-		s.takeLocal()
-		if n := s.notes(); len(n) != 1 || !strings.Contains(n[0], "once a minute") || !strings.Contains(n[0], sysctl) {
-			t.Errorf("%v: %q", err, n)
-		}
+	s.watchLocal()
+	defer s.local.Close()
+	s.takeLocal()
+	if n := s.notes(); len(n) != 1 || !strings.Contains(n[0], "once a minute") || !strings.Contains(n[0], "not a directory") {
+		t.Errorf("notes %q", n)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/trigger"
 )
 
@@ -48,8 +49,8 @@ func TestEchoesWaitLongerEachTime(t *testing.T) {
 	m.ranAt, m.ranFor = now, 100*time.Hour // all that follows is the work of a command
 	var waits []time.Duration
 	for n := range 6 {
-		i := item{path: "x", based: n > 0, have: have{kind: regular, wrote: now}}
-		i.base.version.Index = uint16(n + 1)
+		i := plan.Item{Path: "x", HasBase: n > 0, OnDisk: plan.OnDisk{Kind: plan.Regular, ModTime: now}}
+		i.Base.Version.Index = uint16(n + 1)
 		held := m.countFeedback(i, now)
 		if again := m.countFeedback(i, now); again != held {
 			t.Errorf("round %d: a second look changes the answer", n)
@@ -63,7 +64,7 @@ func TestEchoesWaitLongerEachTime(t *testing.T) {
 			t.Errorf("waits %v, want %v in round %d", waits, want, n)
 		}
 	}
-	if m.countFeedback(item{path: "x", based: true, have: have{kind: regular, wrote: now.Add(200 * time.Hour)}}, now.Add(200*time.Hour)) {
+	if m.countFeedback(plan.Item{Path: "x", HasBase: true, OnDisk: plan.OnDisk{Kind: plan.Regular, ModTime: now.Add(200 * time.Hour)}}, now.Add(200*time.Hour)) {
 		t.Error("an edit by somebody else waits")
 	}
 }

@@ -4,35 +4,9 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
-
-	"syncagent/crdtstore/record"
 )
-
-func TestModeOf(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		file fs.FileMode
-		old  uint16
-		want uint16
-	}{
-		{0o644, 0, 0},
-		{0o664, 0, 0},
-		{0o644, 0o600, 0}, // a key that was written anew
-		{0o664, 0o640, 0},
-		{0o644, 0o755, 0o644}, // no longer executable, and for nobody more
-		{0o600, 0, 0o600},
-		{0o600, 0o644, 0o600},
-		{0o640, 0o600, 0o640}, // somebody chose it
-		{0o755, 0o600, 0o755},
-	} {
-		if got := ModeOf(c.file, c.old); got != c.want {
-			t.Errorf("file %04o at a path with %04o: %04o, want %04o", c.file, c.old, got, c.want)
-		}
-	}
-}
 
 // TestPushedKeyKeepsItsMode: a tool that writes a key anew gives it the mode of its umask.
 func TestPushedKeyKeepsItsMode(t *testing.T) {
@@ -122,34 +96,6 @@ func TestConflictCopyHasTheModeOfItsPath(t *testing.T) {
 	for path, f := range b.src.files {
 		if f.Mode != 0o600 {
 			t.Errorf("%s has mode %04o", path, f.Mode)
-		}
-	}
-}
-
-// unreadable is a directory whose files nobody may read.
-type unreadable struct{ folder }
-
-func (unreadable) Open(string, int, fs.FileMode) (file, error) { return nil, fs.ErrPermission }
-
-// A file that its owner may not read, as with mode 0040, is not written again at each check.
-func TestFileThatItsOwnerMayNotRead(t *testing.T) {
-	t.Parallel()
-	dir, written := t.TempDir(), record.HLC(time.Now().UnixMilli()<<16)
-	if err := os.WriteFile(filepath.Join(dir, "a"), []byte("1"), 0o640); err != nil {
-		t.Fatal(err)
-	}
-	top, err := osDisk{}.Folder(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer top.Close() //nolint:errcheck // opened for reading
-	for at, same := range map[time.Time]bool{written.Time(): true, written.Time().Add(time.Second): false} {
-		if err := top.Touch("a", at); err != nil {
-			t.Fatal(err)
-		}
-		i := item{path: "a", want: want{mode: 0o640}, base: base{version: record.Version{HLC: written}, size: 1}, based: true}
-		if err := newTree(unreadable{top}, -1, -1, map[string]fingerprint{}).observe(&i); err != nil || i.have.same != same {
-			t.Errorf("from %s: the same %t, %v", at, i.have.same, err)
 		}
 	}
 }

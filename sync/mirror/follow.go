@@ -10,6 +10,8 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/plan"
 )
 
 const (
@@ -25,13 +27,13 @@ const (
 )
 
 // once brings the directory to the state of the source and leaves.
-func (m *Mirror) once(ctx context.Context, j *journal) (err error) {
+func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 	s, _, err := m.open(ctx, j)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	s.publisher.openFor, s.turns = maxSettling, false
+	s.publisher.openFor, s.usesWaves = plan.MaxSettling, false
 	for passes := 1; ; passes++ {
 		if err := s.pass(ctx); err != nil {
 			return err
@@ -60,7 +62,7 @@ func (m *Mirror) once(ctx context.Context, j *journal) (err error) {
 }
 
 // session mirrors until an error ends it. Synced reports whether the first pass succeeded.
-func (m *Mirror) session(ctx context.Context, j *journal) (synced bool, err error) {
+func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, err error) {
 	m.o.Triggers.Changing(ctx)
 	s, cursor, err := m.open(ctx, j)
 	if err != nil {
@@ -83,7 +85,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 	recheck := time.NewTimer(jitter(s.m.o.Recheck))
 	defer recheck.Stop()
 	s.watchLocal()
-	defer s.local.close()
+	defer s.local.Close()
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
 	guard := time.NewTicker(rootCheckEvery)
@@ -114,7 +116,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 	wait:
 		select {
 		case <-guard.C:
-			if s.root.check() == nil { // else the next pass meets the error
+			if s.root.Check() == nil { // else the next pass meets the error
 				goto wait
 			}
 		case <-ctx.Done():
@@ -130,7 +132,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			s.take(box)
 		case <-s.m.wake:
 			// the next plan looks at what was confirmed, or has its turn
-		case <-s.local.wake:
+		case <-s.local.Wake():
 			s.takeLocal()
 		case <-retry.C:
 			s.takeLocal()
@@ -142,7 +144,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			}
 		case <-recheck.C:
 			s.m.findReplaced()
-			s.local.rescan()
+			s.local.Rescan()
 			s.takeLocal()
 			s.markAll()
 			recheck.Reset(jitter(s.m.o.Recheck))
@@ -173,11 +175,11 @@ func (s *session) take(box *inbox) {
 	for _, c := range box.take() {
 		dirty := func(path string) { s.dirty[path] = c.Version }
 		if c.Deleted && record.Confirms(c.Path) {
-			s.mark(s.want.relative(path.Dir(c.Path)))
+			s.mark(s.desired.relative(path.Dir(c.Path)))
 		} else if c.Deleted {
-			s.want.remove(c.Path, dirty)
+			s.desired.remove(c.Path, dirty)
 		} else {
-			s.want.put(c.File, dirty)
+			s.desired.put(c.File, dirty)
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
 
@@ -224,8 +225,8 @@ func testKilledAnywhere(t *testing.T, kills int, kind string) {
 // unsettledIn reports whether the mirror's journal ends between staged files and their outcome.
 func unsettledIn(t *testing.T, m *Mirror) bool {
 	j := openTestJournal(t, m.journalPath)
-	defer func() { _ = j.close() }()
-	return len(j.now().staged) > 0
+	defer func() { _ = j.Close() }()
+	return len(j.Summary().Staged) > 0
 }
 
 // runAndKill kills a child so long after its start or, if a point is given, when it comes by there.
@@ -261,7 +262,7 @@ func watchStates(t *testing.T, dir string) (stop func()) {
 	go func() {
 		seen := 0
 		for !enough.Load() {
-			open, err := os.Open(filepath.Join(dir, liveLink)) // once, as a program has to that reads several files
+			open, err := os.Open(filepath.Join(dir, layout.LiveLink)) // once, as a program has to that reads several files
 			if err != nil {
 				continue // before the first
 			}
@@ -294,7 +295,7 @@ func watchWhole(t *testing.T, dir string) (stop func()) {
 		seen := 0
 		for !enough.Load() {
 			_ = filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {
-				if err != nil || d.IsDir() || strings.HasPrefix(d.Name(), ours) {
+				if err != nil || d.IsDir() || strings.HasPrefix(d.Name(), layout.OwnPrefix) {
 					return nil //nolint:nilerr // what goes away meanwhile is of no interest
 				}
 				if text, err := os.ReadFile(p); err == nil {

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"syncagent/sync/mirror/internal/layout"
 )
 
 var (
@@ -66,7 +68,7 @@ type rotation struct {
 // watchPair reads both files until it is told to stop: from what one opening of the directory gives.
 func watchPair(dir string, swap Swap, stop *atomic.Bool) (r rotation) {
 	if swap == SwapDirectory {
-		dir = filepath.Join(dir, liveLink)
+		dir = filepath.Join(dir, layout.LiveLink)
 	}
 	var before []byte
 	for !stop.Load() {

@@ -41,10 +41,25 @@
 //
 // # Where to look
 //
-// session.go and follow.go are the reconciler. It reads the source into the desired state and the journal into a ledger, has plan.go
-// decide, and apply.go write through a tree of open directories: tree.go looks, treechange.go changes. What only some mirrors do is
-// apart: publisher (push.go, settle.go), generations (swap.go), trial (trial.go), checks (checked.go, view.go), turns (turn.go).
-// After a crash recover.go finishes what was begun; lostjournal.go takes over a directory whose journal is gone.
+// session.go and follow.go are the reconciler: they read the source into desired.go, have package plan decide, and let apply.go
+// and remove.go carry the plan out. The packages below internal, lowest first:
+//
+//	layout     relative paths, and the names of the mirror's own files
+//	filter     include and exclude patterns
+//	plan       decides what to do; no I/O
+//	fsys       the file system, as an interface that tests replace
+//	tree       file operations that stay below one root
+//	journal    what the mirror has done, on disk
+//	rootdir    opens and locks the directory, and makes sure that it is the right one
+//	dirwatch   reports local changes
+//	sandbox    shows a check the new files under their real names
+//
+// Features that only some mirrors use have files of their own: publishing (push*.go, local.go), checks (check.go), rollback
+// (rollback.go), directory swaps (swap*.go) and waves (waves.go). recover.go finishes what a crash interrupted, and
+// recover_adopt.go takes over a directory whose journal is lost.
+//
+// A file is staged when it is complete under a temporary name. A trial is the run of Options.Trial that decides whether a
+// change stays. A swap replaces the live generation. A turn is a host's place in the waves.
 package mirror
 
 import (
@@ -59,26 +74,37 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/sync/mirror/internal/filter"
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/rootdir"
 	"syncagent/sync/trigger"
 )
 
 // Errors that callers distinguish. They come wrapped, with the directory and the reason.
 var (
-	ErrHalted     = errors.New("mirror is halted")                                                 // a *HaltError has the details
+	ErrHalted     = rootdir.ErrHalted                                                              // a *HaltError has the details
 	ErrHeld       = errors.New("too many files would be removed at once")                          // nothing was removed
 	ErrRetained   = errors.New("files stay until somebody confirms their removal or removes them") // nobody deleted them in the source
 	ErrIncomplete = errors.New("some paths could not be mirrored")                                 // all others are in place
-	ErrBusy       = errors.New("another process is mirroring into this directory")                 // or uses the same journal
+	ErrBusy       = fsys.ErrBusy                                                                   // another process mirrors into the directory, or uses the same journal
 )
+
+// HaltError says why a mirror does nothing until an operator acts: its root is not the directory that it mirrored into before.
+// Nothing in it was touched. The fields are Dir, Reason, Journal (the file without which the mirror starts anew) and Behind (where
+// Dir leads if it is a symbolic link).
+type HaltError = rootdir.HaltError
 
 // Mirror keeps one directory. Run and Once must not run at the same time; Status may be called at any time.
 type Mirror struct {
 	src          Source
 	sink         Sink // the same; nil in ModePull
-	disk         disk
+	disk         fsys.FS
 	o            Options
 	owner, group int
-	filter       *Filter
+	filter       *filter.Filter
 	journalPath  string
 	settle       time.Duration                                                                           // how long a local change must have been left alone
 	grace        time.Duration                                                                           // how long a generation stays after another one has replaced it
@@ -90,10 +116,10 @@ type Mirror struct {
 
 // runState is what Run and Once know from one session to the next. Nobody else may use it.
 type runState struct {
-	verified map[string]fingerprint
+	verified map[string]plan.Fingerprint
 	feedback map[string]feedback       // by path
 	tooLarge map[string]refusedFile    // by path
-	hadTurn  map[string]record.Version // by path, what had its turn and is not done
+	cleared  map[string]record.Version // by path, versions that the waves let through and that are not in place yet
 	series   series
 	refusals
 }
@@ -101,13 +127,13 @@ type runState struct {
 // refusals are the changes that Options.Check and Options.Trial refused. A change that was rolled back is not tried again before the
 // source has changed or, if the command failed on the old files as well, some time has passed.
 type refusals struct {
-	last            refusal           // the last one
-	rejected        map[string]string // path -> why its change was rolled back
-	rejectedFor     map[string]want   // what the source showed at the end of a session that left some rejected
-	failedRollbacks int               // rollbacks in a row after which the command failed as well
-	retryAt         time.Time         // when such a change may be tried again; zero: not by itself
-	sawOldFiles     string            // why the last check saw the old files under their names
-	ranAt           time.Time         // when Options.Trial last ran
+	last            refusal                 // the last one
+	rejected        map[string]string       // path -> why its change was rolled back
+	rejectedFor     map[string]plan.Desired // what the source showed at the end of a session that left some rejected
+	failedRollbacks int                     // rollbacks in a row after which the command failed as well
+	retryAt         time.Time               // when such a change may be tried again; zero: not by itself
+	sawOldFiles     string                  // why the last check saw the old files under their names
+	ranAt           time.Time               // when Options.Trial last ran
 	ranFor          time.Duration
 }
 
@@ -120,12 +146,12 @@ type shared struct {
 	unmarked       atomic.Uint64 // inode of a directory that the last session left because only the marker was gone
 
 	mu        sync.Mutex
-	journal   *journal             // nil until it is open
+	journal   *journal.Journal     // nil until it is open
 	faults    map[string]pathFault // path -> why it is not as wanted, after the last pass
 	status    Status
-	held      set  // paths whose removal is held at present
-	confirmed set  // paths whose removal somebody agreed to
-	reset     bool // somebody wants it to start anew
+	held      layout.Set // paths whose removal is held at present
+	confirmed layout.Set // paths whose removal somebody agreed to
+	reset     bool       // somebody wants it to start anew
 	waits     waits
 }
 
@@ -185,7 +211,7 @@ func (m *Mirror) Confirm() int {
 		return 0
 	}
 	if m.confirmed == nil {
-		m.confirmed = set{}
+		m.confirmed = layout.Set{}
 	}
 	maps.Copy(m.confirmed, m.held)
 	pause.Wake(m.wake)
@@ -219,10 +245,10 @@ func (m *Mirror) setStatus(change func(*Status)) {
 // triggers as well.
 func (m *Mirror) Run(ctx context.Context) error {
 	defer m.o.Triggers.Ignore()
-	var j *journal
+	var j *journal.Journal
 	for failures := 0; j == nil; failures++ {
 		var err error
-		j, err = openJournal(m.disk, m.journalPath, m.o.Log)
+		j, err = journal.Open(m.disk, m.journalPath, m.o.Log)
 		if err != nil {
 			m.failed(err)
 			if !m.backOff(ctx, failures) {
@@ -249,7 +275,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 		m.backOff(ctx, failures)
 	}
 	wg.Wait()
-	if err := j.close(); err != nil {
+	if err := j.Close(); err != nil {
 		m.o.Log.Warn("closing the mirror journal failed", "dir", m.o.Dir, "error", err)
 	}
 	return nil
@@ -258,12 +284,12 @@ func (m *Mirror) Run(ctx context.Context) error {
 // Once makes the directory equal to the prefix, runs the triggers that have to see it once each, and returns nil if all
 // that succeeded. Errors: ErrHalted, ErrHeld, ErrRetained, ErrIncomplete, ErrBusy, those of the source, of the disk, of triggers.
 func (m *Mirror) Once(ctx context.Context) (err error) {
-	j, err := openJournal(m.disk, m.journalPath, m.o.Log)
+	j, err := journal.Open(m.disk, m.journalPath, m.o.Log)
 	if err != nil {
 		m.setError(err)
 		return err
 	}
-	defer func() { err = errors.Join(err, j.close()) }()
+	defer func() { err = errors.Join(err, j.Close()) }()
 	m.begin(j)
 	err = m.once(ctx, j)
 	if err != nil && !errors.Is(err, ErrIncomplete) && !errors.Is(err, ErrHeld) && !errors.Is(err, ErrRetained) {
@@ -275,19 +301,19 @@ func (m *Mirror) Once(ctx context.Context) (err error) {
 }
 
 // begin takes a journal into use, and notifies the triggers of what they had not seen when the process ended.
-func (m *Mirror) begin(j *journal) {
+func (m *Mirror) begin(j *journal.Journal) {
 	m.mu.Lock()
 	m.journal = j
 	m.mu.Unlock()
 	if m.o.Triggers.Empty() {
 		return // the marks stay until there are triggers again
 	}
-	for name, marks := range j.due() {
+	for name, marks := range j.Due() {
 		var changes []trigger.Change
 		var last uint64
 		for path, k := range marks {
-			changes = append(changes, trigger.Change{Path: record.Join(m.o.Prefix, path), Write: k.write})
-			last = max(last, k.seq)
+			changes = append(changes, trigger.Change{Path: record.Join(m.o.Prefix, path), Write: k.Write})
+			last = max(last, k.Seq)
 		}
 		switch {
 		case m.o.Triggers.Has(name):
@@ -302,9 +328,9 @@ func (m *Mirror) begin(j *journal) {
 }
 
 // ran returns the callback that records in the journal what a trigger has seen.
-func (m *Mirror) ran(j *journal) trigger.Done {
+func (m *Mirror) ran(j *journal.Journal) trigger.Done {
 	return func(name string, seq uint64) {
-		if err := j.append(line{Ran: &ran{name, seq}}); err != nil {
+		if err := j.Append(journal.Record{Ran: &journal.Ran{Trigger: name, Seq: seq}}); err != nil {
 			m.o.Log.Warn("a finished trigger run could not be noted, it may run again after a restart", "trigger", name,
 				"error", err)
 		}
@@ -349,7 +375,7 @@ func (m *Mirror) backOff(ctx context.Context, failures int) bool {
 }
 
 // confirmedRemovals returns the removals that somebody agreed to and that are not done yet.
-func (m *Mirror) confirmedRemovals() set {
+func (m *Mirror) confirmedRemovals() layout.Set {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return maps.Clone(m.confirmed)
@@ -357,7 +383,7 @@ func (m *Mirror) confirmedRemovals() set {
 
 // endConfirmations ends the agreement to those of the removals that are done, or are none any more. It lasts for paths that have
 // to be compared again: a check may have refused the change, or the source may have moved on.
-func (s *session) endConfirmations(confirmed set) {
+func (s *session) endConfirmations(confirmed layout.Set) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	for p := range confirmed {

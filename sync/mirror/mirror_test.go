@@ -15,6 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
 
@@ -42,6 +45,15 @@ func (b *bench) mirror() *Mirror {
 		b.t.Fatal(err)
 	}
 	return m
+}
+
+func openTestJournal(t *testing.T, path string) *journal.Journal {
+	t.Helper()
+	j, err := journal.Open(fsys.OS{}, path, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return j
 }
 
 func (b *bench) once() error {
@@ -106,7 +118,7 @@ func readTree(dir string) (map[string]string, error) {
 			return err
 		}
 		rel, err := filepath.Rel(dir, p)
-		if err != nil || rel == markerName || strings.HasPrefix(rel, ours+".") || rel == "." {
+		if err != nil || rel == layout.Marker || strings.HasPrefix(rel, layout.OwnPrefix+".") || rel == "." {
 			return err
 		}
 		switch {
@@ -121,7 +133,7 @@ func readTree(dir string) (map[string]string, error) {
 			return nil
 		}
 		text, err := os.ReadFile(p)
-		if errors.Is(err, fs.ErrNotExist) && isTemp(d.Name()) {
+		if errors.Is(err, fs.ErrNotExist) && layout.IsTemp(d.Name()) {
 			return nil // a mirror that runs has just renamed it
 		}
 		got[rel] = string(text)

@@ -14,6 +14,11 @@ import (
 
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/filter"
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/tree"
 	"syncagent/sync/trigger"
 )
 
@@ -91,19 +96,19 @@ func New(src Source, o Options) (*Mirror, error) {
 		return nil, fmt.Errorf("mirror %s: max_delete is negative", o.Dir)
 	}
 	m := &Mirror{
-		src: src, disk: osDisk{}, o: withDefaults(o), run: runCommand, settle: settleTime, grace: generationGrace,
+		src: src, disk: fsys.OS{}, o: withDefaults(o), run: runCommand, settle: settleTime, grace: generationGrace,
 		runState: runState{
-			verified: map[string]fingerprint{}, feedback: map[string]feedback{}, tooLarge: map[string]refusedFile{}, hadTurn: map[string]record.Version{},
+			verified: map[string]plan.Fingerprint{}, feedback: map[string]feedback{}, tooLarge: map[string]refusedFile{}, cleared: map[string]record.Version{},
 			refusals: refusals{rejected: map[string]string{}},
 		},
 		shared: shared{wake: make(chan struct{}, 1), waitsChanged: make(chan struct{}, 1)},
 	}
 	m.journalPath = journalFile(&o)
 	if o.File != "" {
-		m.disk = newSharedDisk(o.File)
-		m.filter = &Filter{include: [][]string{{Escape(o.File)}}}
+		m.disk = fsys.SharedOS(o.File)
+		m.filter = filter.Only(o.File)
 	} else {
-		m.filter, err = NewFilter(o.Include, o.Exclude, o.Prefix, o.Dir)
+		m.filter, err = filter.New(o.Include, o.Exclude, o.Prefix, o.Dir)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("mirror %s: %w", o.Dir, err)
@@ -143,7 +148,7 @@ func journalFile(o *Options) string {
 }
 
 func withDefaults(o Options) Options {
-	o.FileMode = cmp.Or(o.FileMode, newMode)
+	o.FileMode = cmp.Or(o.FileMode, tree.FileMode)
 	o.Recheck = cmp.Or(max(o.Recheck, 0), time.Minute)
 	o.MaxDelete = cmp.Or(o.MaxDelete, 0.5)
 	o.Timeout = cmp.Or(max(o.Timeout, 0), trigger.DefaultTimeout)
@@ -170,7 +175,7 @@ func (o *Options) check() error {
 		return fmt.Errorf("swap %q: want %s or %s", o.Swap, SwapFiles, SwapDirectory)
 	case !slices.Contains([]Drift{DriftRestore, DriftKeep, DriftReport}, o.Drift):
 		return fmt.Errorf("drift %q: want %s, %s or %s", o.Drift, DriftRestore, DriftKeep, DriftReport)
-	case o.File != "" && (o.Mode != ModePull || o.Swap != SwapFiles || checkName(o.File) != "" || filepath.Base(o.File) != o.File):
+	case o.File != "" && (o.Mode != ModePull || o.Swap != SwapFiles || layout.CheckName(o.File) != "" || filepath.Base(o.File) != o.File):
 		return fmt.Errorf("file %q: want a name, with mode %s and swap %s", o.File, ModePull, SwapFiles)
 	case o.Mode == ModePush && len(o.Check)+len(o.Trial) > 0:
 		return fmt.Errorf("mode %s: no file changes that could be checked", o.Mode)
@@ -223,11 +228,11 @@ func CheckDirs(roots, taken []string) error { return errors.Join(CheckEachDir(ro
 func CheckEachDir(roots, taken []string) []error {
 	var used, mirrored Dirs
 	for _, t := range taken {
-		used.Add(resolve(t), t)
+		used.Add(fsys.Resolve(t), t)
 	}
 	errs := make([]error, len(roots))
 	for i, r := range roots {
-		resolved := resolve(r)
+		resolved := fsys.Resolve(r)
 		if resolved == "/" {
 			errs[i] = fmt.Errorf("mirror %s: the root of the file system cannot be a mirror", r)
 		} else if other := mirrored.Overlap(resolved); other != "" {
@@ -241,18 +246,7 @@ func CheckEachDir(roots, taken []string) []error {
 	return errs
 }
 
-// resolve makes a path absolute and follows the symbolic links in the part of it that exists.
-func resolve(path string) string {
-	if absolute, err := filepath.Abs(path); err == nil { // it fails only without a working directory
-		path = absolute
-	}
-	for head, tail := path, ""; ; {
-		if found, err := filepath.EvalSymlinks(head); err == nil {
-			return filepath.Join(found, tail)
-		}
-		if head == filepath.Dir(head) {
-			return path
-		}
-		head, tail = filepath.Dir(head), filepath.Join(filepath.Base(head), tail)
-	}
-}
+// ModeOf returns the permission bits that a path with the mode old, or 0 if it has none, gets from a file. 0 means that the
+// path keeps its mode: a new file has its mode from the umask, which nobody chose, and a key that is written anew must not
+// become readable for others by that.
+func ModeOf(file fs.FileMode, old uint16) uint16 { return plan.ModeOf(file, old) }

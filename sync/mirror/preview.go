@@ -7,6 +7,12 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/rootdir"
+	"syncagent/sync/mirror/internal/tree"
 )
 
 // Step is what a mirror would do about one path.
@@ -35,47 +41,47 @@ const (
 // Preview returns what Once would do now, in the order of the paths. It changes nothing, neither on disk nor in the journal,
 // and may run beside a running mirror. Errors: those of the source and of the disk, and ErrHalted.
 func (m *Mirror) Preview(ctx context.Context) ([]Step, error) {
-	j, err := peekJournal(m.journalPath, m.o.Log)
+	j, err := journal.Peek(m.journalPath)
 	if err != nil {
 		return nil, err
 	}
 	how := m.continuation(j)
 	if how == startsOver {
-		j.ledger = newLedger()
+		j = journal.Empty()
 	}
 	return m.preview(ctx, j, false, how == continues)
 }
 
-// preview returns what a mirror with this journal would do; takeOver and renew are those of rootOptions.
-func (m *Mirror) preview(ctx context.Context, j *journal, takeOver, renew bool) ([]Step, error) {
+// preview returns what a mirror with this journal would do; takeOver and renew are as in rootdir.Options.
+func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, renew bool) ([]Step, error) {
 	s := m.newSession(j)
 	s.publisher.settleFor = 0
 	if _, err := s.list(ctx); err != nil {
 		return nil, err
 	}
 	how := m.rootOptions(j)
-	how.takeOver, how.renew, how.readOnly = takeOver, renew, true
+	how.TakeOver, how.Renew, how.ReadOnly = takeOver, renew, true
 	var err error
-	s.root, err = openRoot(how)
+	s.root, err = rootdir.Open(how)
 	if err != nil {
 		return nil, err
 	}
-	s.top = newTree(nil, m.owner, m.group, map[string]fingerprint{})
+	s.top = tree.New(nil, m.owner, m.group, map[string]plan.Fingerprint{})
 	s.tree = s.top
 	defer s.closeDirs()
 	if s.root != nil {
-		defer s.root.close() //nolint:errcheck // opened for reading
-		s.top.root = s.root.r
+		defer s.root.Close() //nolint:errcheck // opened for reading
+		s.top.Root = s.root.Dir
 		defer s.generations.closeLive()
 		if err := s.generations.openLive(); err != nil {
 			return nil, err
 		}
-		if s.root.known {
-			var found line // what the mirror would find, since it has lost its journal
+		if s.root.HadMarker {
+			var found journal.Record // what the mirror would find, since it has lost its journal
 			if err := s.adoptFiles(&found); err != nil {
 				return nil, err
 			}
-			if err := errors.Join(j.ledger.apply(found), s.generations.openLive()); err != nil {
+			if err := errors.Join(j.Assume(found), s.generations.openLive()); err != nil {
 				return nil, err
 			}
 		}
@@ -91,20 +97,20 @@ func (m *Mirror) preview(ctx context.Context, j *journal, takeOver, renew bool) 
 }
 
 // steps returns the steps of a plan. A file that has the wanted content already is no step.
-func (s *session) steps(ctx context.Context, p plan) ([]Step, error) {
-	complete := slices.DeleteFunc(slices.Clone(p.write), func(i item) bool { return !i.have.attrs })
+func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
+	complete := slices.DeleteFunc(slices.Clone(p.Write), func(i plan.Item) bool { return !i.OnDisk.AttrsOK })
 	same, err := s.sameContent(ctx, complete)
 	if err != nil {
 		return nil, err
 	}
-	agreed, err := s.sameContent(ctx, slices.Concat(p.conflict, untracked(p.push)))
+	agreed, err := s.sameContent(ctx, slices.Concat(p.Conflict, untracked(p.Push)))
 	if err != nil {
 		return nil, err
 	}
 	var steps []Step
-	add := func(v Verb, path, reason string) { steps = append(steps, Step{v, s.want.absolute(path), reason}) }
-	for _, i := range slices.Concat(p.clear, p.remove) {
-		add(Remove, i.path, "")
+	add := func(v Verb, path, reason string) { steps = append(steps, Step{v, s.desired.absolute(path), reason}) }
+	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
+		add(Remove, i.Path, "")
 	}
 	able, err := s.writable(p)
 	if err != nil {
@@ -112,33 +118,33 @@ func (s *session) steps(ctx context.Context, p plan) ([]Step, error) {
 	}
 	for _, i := range able {
 		switch {
-		case same[i.path]:
-		case (i.have.kind == regular || i.have.kind == other) && (!i.based || i.base.found()):
-			add(Replace, i.path, "")
+		case same[i.Path]:
+		case (i.OnDisk.Kind == plan.Regular || i.OnDisk.Kind == plan.Other) && (!i.HasBase || i.Base.Adopted()):
+			add(Replace, i.Path, "")
 		default:
-			add(Write, i.path, "")
+			add(Write, i.Path, "")
 		}
 	}
-	for _, i := range slices.Concat(p.push, p.conflict) {
+	for _, i := range slices.Concat(p.Push, p.Conflict) {
 		switch {
-		case agreed[i.path] && !i.modeChanged(s.m.o.PreserveMode):
-		case !i.wanted || i.based && !i.remoteChange() || s.m.o.Mode == ModePush || i.localWins():
-			add(Put, i.path, "")
+		case agreed[i.Path] && !i.ModeChanged(s.m.o.PreserveMode):
+		case !i.HasDesired || i.HasBase && !i.RemoteChange() || s.m.o.Mode == ModePush || i.LocalWins():
+			add(Put, i.Path, "")
 		default:
-			add(Write, i.path, "the edit in the store is the later one")
+			add(Write, i.Path, "the edit in the store is the later one")
 		}
 	}
-	for _, i := range p.drop {
-		add(Delete, i.path, "")
+	for _, i := range p.Delete {
+		add(Delete, i.Path, "")
 	}
-	for _, i := range slices.Concat(p.held, p.emptied) {
-		add(Hold, i.path, ErrHeld.Error())
+	for _, i := range slices.Concat(p.Held, p.Emptied) {
+		add(Hold, i.Path, ErrHeld.Error())
 	}
-	for _, i := range p.retain {
-		add(Hold, i.path, s.retained[i.path])
+	for _, i := range p.NotDeleted {
+		add(Hold, i.Path, s.retained[i.Path])
 	}
-	for _, i := range p.kept {
-		add(Keep, i.path, s.driftReason(i))
+	for _, i := range p.Drifted {
+		add(Keep, i.Path, s.driftReason(i))
 	}
 	s.drifted = nil // they are steps already
 	reasons := s.reasons()
@@ -150,22 +156,22 @@ func (s *session) steps(ctx context.Context, p plan) ([]Step, error) {
 }
 
 // sameContent returns the paths of the items whose file has the content that the source has.
-func (s *session) sameContent(ctx context.Context, items []item) (set, error) {
-	same := set{}
-	items = slices.DeleteFunc(slices.Clone(items), func(i item) bool { return i.have.kind != regular })
+func (s *session) sameContent(ctx context.Context, items []plan.Item) (layout.Set, error) {
+	same := layout.Set{}
+	items = slices.DeleteFunc(slices.Clone(items), func(i plan.Item) bool { return i.OnDisk.Kind != plan.Regular })
 	for some := range slices.Chunk(items, chunkFiles) {
-		_, err := s.fetch(ctx, some, func(i item, _ File, r io.Reader) error {
+		_, err := s.fetch(ctx, some, func(i plan.Item, _ File, r io.Reader) error {
 			sum := sha256.New()
 			n, err := io.Copy(sum, r)
 			if err != nil {
-				return s.fail(i.path, err)
+				return s.fail(i.Path, err)
 			}
-			i.base, i.based = base{hash: hash(sum.Sum(nil)), size: n}, true
-			if err := s.tree.observe(&i); err != nil {
-				return s.fail(i.path, err)
+			i.Base, i.HasBase = plan.Base{Hash: plan.Hash(sum.Sum(nil)), Size: n}, true
+			if err := s.tree.Observe(&i); err != nil {
+				return s.fail(i.Path, err)
 			}
-			if i.have.kind == regular && i.have.same {
-				same[i.path] = true
+			if i.OnDisk.Kind == plan.Regular && i.OnDisk.SameAsBase {
+				same[i.Path] = true
 			}
 			return nil
 		})

@@ -12,54 +12,58 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/rootdir"
 	"syncagent/sync/trigger"
 )
 
 // refusingDisk refuses some operations, as disks do for names that are mount points or immutable.
 type refusingDisk struct {
-	osDisk
+	fsys.OS
 	refuses func(op, path string) error
 }
 
-func (d refusingDisk) Folder(name string) (folder, error) {
-	f, err := d.osDisk.Folder(name)
+func (d refusingDisk) OpenDir(name string) (fsys.Dir, error) {
+	f, err := d.OS.OpenDir(name)
 	return refusingFolder{f, d, name}, err
 }
 
 type refusingFolder struct {
-	folder
+	fsys.Dir
 	disk refusingDisk
 	path string
 }
 
-func (f refusingFolder) Folder(name string) (folder, error) {
-	below, err := f.folder.Folder(name)
+func (f refusingFolder) OpenDir(name string) (fsys.Dir, error) {
+	below, err := f.Dir.OpenDir(name)
 	return refusingFolder{below, f.disk, filepath.Join(f.path, name)}, err
 }
 
-func (f refusingFolder) Open(name string, flag int, mode fs.FileMode) (file, error) {
+func (f refusingFolder) Open(name string, flag int, mode fs.FileMode) (fsys.File, error) {
 	if flag&os.O_RDWR != 0 {
 		if err := f.disk.refuses("open for writing", filepath.Join(f.path, name)); err != nil {
 			return nil, err
 		}
 	}
-	return f.folder.Open(name, flag, mode)
+	return f.Dir.Open(name, flag, mode)
 }
 
-func (f refusingFolder) Rename(name string, to folder, as string) error {
+func (f refusingFolder) Rename(name string, to fsys.Dir, as string) error {
 	in := to.(refusingFolder)
 	if err := f.disk.refuses("rename", filepath.Join(in.path, as)); err != nil {
 		return err
 	}
-	return f.folder.Rename(name, in.folder, as)
+	return f.Dir.Rename(name, in.Dir, as)
 }
 
-func (f refusingFolder) Link(name string, to folder, as string) error {
+func (f refusingFolder) Link(name string, to fsys.Dir, as string) error {
 	in := to.(refusingFolder)
 	if err := f.disk.refuses("link", filepath.Join(in.path, as)); err != nil {
 		return err
 	}
-	return f.folder.Link(name, in.folder, as)
+	return f.Dir.Link(name, in.Dir, as)
 }
 
 // refuseTo returns a disk on which one operation fails at one path.
@@ -100,7 +104,7 @@ func TestSwapRunsNoTriggerForANameThatStaysReplaced(t *testing.T) {
 			}
 		}
 		runs(1 + strings.Index("ad", name))
-		m.disk = osDisk{}
+		m.disk = fsys.OS{}
 		if err := m.Once(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -155,7 +159,7 @@ func TestPreviewOpensNothingForWriting(t *testing.T) {
 	t.Parallel()
 	b := filled(t)
 	m := b.mirror()
-	m.disk = refuseTo("open for writing", b.path(markerName), syscall.EIO)
+	m.disk = refuseTo("open for writing", b.path(layout.Marker), syscall.EIO)
 	if got := steps(t, m); got != "" {
 		t.Errorf("it would %s", got)
 	}
@@ -165,16 +169,16 @@ func TestPreviewOpensNothingForWriting(t *testing.T) {
 func TestMarkerThatCannotBeReplaced(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "m")
-	o := rootOptions{disk: osDisk{}, dir: dir, prefix: "/p", owner: -1, group: -1}
-	r, err := openRoot(o)
+	o := rootdir.Options{FS: fsys.OS{}, Path: dir, Prefix: "/p", Owner: -1, Group: -1}
+	r, err := rootdir.Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.close(); err != nil {
+	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
-	o.disk, o.renew, o.head = refuseTo("rename", filepath.Join(dir, markerName), syscall.EBUSY), true, header{ID: "mine", Prefix: "/p"}
-	_, err = openRoot(o)
+	o.FS, o.Renew, o.Header = refuseTo("rename", filepath.Join(dir, layout.Marker), syscall.EBUSY), true, journal.Header{ID: "mine", Prefix: "/p"}
+	_, err = rootdir.Open(o)
 	if !errors.Is(err, syscall.EBUSY) || strings.Contains(err.Error(), "closed") {
 		t.Errorf("%v", err)
 	}

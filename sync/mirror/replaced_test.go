@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"syncagent/sync/mirror/internal/layout"
 )
 
 // What was in a directory before the mirror is kept once, with its mode, outside of the directory, and goes after a month.
@@ -74,7 +76,7 @@ func TestReplacedFilesOfGoneMirrorsEnd(t *testing.T) {
 	month := time.Now().Add(-31 * 24 * time.Hour)
 	for name, stays := range map[string]bool{
 		"web-1.replaced-" + month.UTC().Format(replacedStamp): false, "web-1.replaced-" + time.Now().UTC().Format(replacedStamp): true,
-		"web-1" + generationStart + "0123456789abcdef": false, "web-1" + prevDir: false, "web-1.journal": true,
+		"web-1" + layout.GenerationPrefix + "0123456789abcdef": false, "web-1" + layout.PrevDir: false, "web-1.journal": true,
 	} {
 		dir := filepath.Join(state, name)
 		if err := errors.Join(os.Mkdir(dir, 0o700), os.Chtimes(dir, month, month), DropReplaced(state)); err != nil {

@@ -10,12 +10,15 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
 
 // mountDisk is a disk on which one place is a mount point, or not any more.
 type mountDisk struct {
-	osDisk
+	fsys.OS
 	at      string
 	missing bool
 }
@@ -102,7 +105,7 @@ func TestResetTakesTheDirectoryAsItIs(t *testing.T) {
 			b.write("a", "here")
 			b.write("mine", "M")
 			if marker != "" {
-				b.write(markerName, marker)
+				b.write(layout.Marker, marker)
 			}
 			later := time.Now().Add(time.Minute)
 			if err := os.Chtimes(b.path("a"), later, later); err != nil {
@@ -138,21 +141,21 @@ func TestStartingOverKeepsWhatTriggersHaveToSee(t *testing.T) {
 	if b.once() == nil {
 		t.Fatal("the command did not fail")
 	}
-	j, err := openJournal(osDisk{}, b.mirror().journalPath, b.opt.Log)
+	j, err := journal.Open(fsys.OS{}, b.mirror().journalPath, b.opt.Log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(j.startOver(), j.close()); err != nil {
+	if err := errors.Join(j.StartOver(), j.Close()); err != nil {
 		t.Fatal(err)
 	}
-	j, err = openJournal(osDisk{}, b.mirror().journalPath, b.opt.Log)
+	j, err = journal.Open(fsys.OS{}, b.mirror().journalPath, b.opt.Log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if due := j.due()["t"]; len(due) != 1 || j.files() != 0 || j.now().header.ID != "" {
-		t.Errorf("due %v, %d files, header %+v", due, j.files(), j.now().header)
+	if due := j.Due()["t"]; len(due) != 1 || j.FileCount() != 0 || j.Summary().Header.ID != "" {
+		t.Errorf("due %v, %d files, header %+v", due, j.FileCount(), j.Summary().Header)
 	}
-	if err := j.close(); err != nil {
+	if err := j.Close(); err != nil {
 		t.Error(err)
 	}
 }

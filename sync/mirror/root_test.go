@@ -10,6 +10,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/rootdir"
 )
 
 // filled returns a bench whose directory holds two mirrored files and a foreign one.
@@ -26,15 +30,15 @@ func TestG8_RootThatIsNotWhatItWasHaltsTheMirror(t *testing.T) {
 	t.Parallel()
 	for name, harm := range map[string]func(b *bench) error{
 		"marker of another prefix": func(b *bench) error {
-			return os.WriteFile(b.path(markerName), []byte(`{"id":"x","prefix":"/q"}`), 0o644)
+			return os.WriteFile(b.path(layout.Marker), []byte(`{"id":"x","prefix":"/q"}`), 0o644)
 		},
-		"half marker": func(b *bench) error { return os.WriteFile(b.path(markerName), []byte(`{"id":`), 0o644) },
+		"half marker": func(b *bench) error { return os.WriteFile(b.path(layout.Marker), []byte(`{"id":`), 0o644) },
 		"a file": func(b *bench) error {
 			return errors.Join(os.Rename(b.dir, b.dir+".x"), os.WriteFile(b.dir, nil, 0o644))
 		},
 		"a link": func(b *bench) error { return errors.Join(os.Rename(b.dir, b.dir+".x"), os.Symlink(b.dir+".x", b.dir)) },
 		"marker is a link": func(b *bench) error {
-			return errors.Join(os.Rename(b.path(markerName), b.path("x")), os.Symlink("x", b.path(markerName)))
+			return errors.Join(os.Rename(b.path(layout.Marker), b.path("x")), os.Symlink("x", b.path(layout.Marker)))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -45,7 +49,7 @@ func TestG8_RootThatIsNotWhatItWasHaltsTheMirror(t *testing.T) {
 			b.src.write(del("/p/a"), put("/p/new", "3"))
 			before, _ := readTree(b.dir)
 			err := b.once()
-			var halt *HaltError
+			var halt *rootdir.HaltError
 			if !errors.Is(err, ErrHalted) || !errors.As(err, &halt) || halt.Journal == "" {
 				t.Fatalf("error %v, want a HaltError with its journal", err)
 			}
@@ -65,9 +69,9 @@ func TestG8_RootThatIsNotWhatItWasHaltsTheMirror(t *testing.T) {
 func TestRebuiltDirectoryIsFollowed(t *testing.T) {
 	t.Parallel()
 	for name, build := range map[string]func(b *bench) error{
-		"git clean": func(b *bench) error { return os.Remove(b.path(markerName)) },
+		"git clean": func(b *bench) error { return os.Remove(b.path(layout.Marker)) },
 		"rsync --delete from another host": func(b *bench) error {
-			return errors.Join(os.WriteFile(b.path("x"), []byte(`{"id":"x","prefix":"/p"}`), 0o644), os.Rename(b.path("x"), b.path(markerName)))
+			return errors.Join(os.WriteFile(b.path("x"), []byte(`{"id":"x","prefix":"/p"}`), 0o644), os.Rename(b.path("x"), b.path(layout.Marker)))
 		},
 		"mv": func(b *bench) error {
 			return errors.Join(os.Mkdir(b.dir+".new", 0o755), os.WriteFile(b.dir+".new/a", []byte("1"), 0o644),
@@ -160,7 +164,7 @@ func TestG8_RootSwappedWhileRunning(t *testing.T) {
 	if err != nil || moved["a"] != "1" || moved["new"] != "" {
 		t.Errorf("the moved root was changed: %s (%v)", show(moved), err)
 	}
-	up, err := osDisk{}.Folder(filepath.Dir(b.dir))
+	up, err := fsys.OS{}.OpenDir(filepath.Dir(b.dir))
 	if err == nil { // at one instant: an empty place would be filled again
 		err = errors.Join(up.Exchange("out.x", up, "out"), up.Close())
 	}
@@ -319,33 +323,33 @@ func TestStoppedRunReturnsSoon(t *testing.T) {
 }
 
 // networkDisk locks as NFS and SMB do: only what is open for writing.
-type networkDisk struct{ osDisk }
+type networkDisk struct{ fsys.OS }
 
-func (d networkDisk) Folder(name string) (folder, error) {
-	f, err := d.osDisk.Folder(name)
+func (d networkDisk) OpenDir(name string) (fsys.Dir, error) {
+	f, err := d.OS.OpenDir(name)
 	return networkFolder{f}, err
 }
 
-type networkFolder struct{ folder }
+type networkFolder struct{ fsys.Dir }
 
-func (f networkFolder) OpenLocked(name string, flag int, mode fs.FileMode) (file, error) {
+func (f networkFolder) OpenLocked(name string, flag int, mode fs.FileMode) (fsys.File, error) {
 	if flag&os.O_RDWR == 0 {
 		return nil, &fs.PathError{Op: "flock", Path: name, Err: syscall.EBADF}
 	}
-	return f.folder.OpenLocked(name, flag, mode)
+	return f.Dir.OpenLocked(name, flag, mode)
 }
 
-func (f networkFolder) Rename(name string, _ folder, as string) error { // here only within one directory
-	return f.folder.Rename(name, f.folder, as)
+func (f networkFolder) Rename(name string, _ fsys.Dir, as string) error { // here only within one directory
+	return f.Dir.Rename(name, f.Dir, as)
 }
 
 func TestDirectoryOnNetworkFileSystem(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "m")
-	r, err := openRoot(rootOptions{disk: networkDisk{}, dir: dir, prefix: "/p", owner: -1, group: -1})
+	r, err := rootdir.Open(rootdir.Options{FS: networkDisk{}, Path: dir, Prefix: "/p", Owner: -1, Group: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.close(); err != nil {
+	if err := r.Close(); err != nil {
 		t.Error(err)
 	}
 }

@@ -2,6 +2,8 @@ package mirror
 
 import (
 	"testing"
+
+	"syncagent/sync/mirror/internal/tree"
 )
 
 // A crash never leaves a directory without its mode: whoever reads the files could not reach them.
@@ -25,7 +27,7 @@ func TestDirectoriesHaveTheirModeAfterACrash(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if n.mode != dirMode {
+			if n.mode != tree.DirMode {
 				t.Errorf("after a crash at operation %d, %s has mode %o", at, dir, n.mode)
 			}
 		}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
 
@@ -17,18 +19,18 @@ func TestG9_TriggersHearOfWhatAFailedStartFinished(t *testing.T) {
 	b.src.write(put("/p/a", "1"))
 	b.mustOnce()
 	m := b.mirror()
-	j, err := openJournal(m.disk, m.journalPath, m.o.Log)
+	j, err := journal.Open(m.disk, m.journalPath, m.o.Log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	was, _ := j.at("a")
+	was, _ := j.Base("a")
 	// As a kill leaves it between the renames and the line that settles them.
-	if err := errors.Join(j.append(line{Staged: []stagedFile{stage("a", "", was)}}), j.close()); err != nil {
+	if err := errors.Join(j.Append(journal.Record{Staged: []journal.File{journal.NewFile("a", "", was)}}), j.Close()); err != nil {
 		t.Fatal(err)
 	}
 	// The start gets as far as this.
 	b.opt.Swap = SwapDirectory
-	if err := os.Mkdir(b.path(liveLink), 0o755); err != nil {
+	if err := os.Mkdir(b.path(layout.LiveLink), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	b.opt.Triggers = trigger.New(trigger.Options{
@@ -37,7 +39,7 @@ func TestG9_TriggersHearOfWhatAFailedStartFinished(t *testing.T) {
 	})
 	m = b.run()
 	eventually(t, "failing", func() bool { return m.Status().State == StateFailing })
-	if err := os.Remove(b.path(liveLink)); err != nil {
+	if err := os.Remove(b.path(layout.LiveLink)); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "ok", func() bool { return m.Status().State == StateOK })
@@ -75,7 +77,7 @@ func TestSwapGoesOnWhenTheGenerationBeforeIsGone(t *testing.T) {
 	b := swapBench(t)
 	b.src.write(put("/p/a", "1"), put("/p/b", "2"))
 	b.mustOnce()
-	old, err := os.Readlink(b.path(liveLink))
+	old, err := os.Readlink(b.path(layout.LiveLink))
 	if err != nil {
 		t.Fatal(err)
 	}

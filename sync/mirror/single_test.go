@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"syncagent/sync/mirror/internal/layout"
 )
 
 // single returns the options of a mirror of one file in the bench's directory.
@@ -45,7 +47,7 @@ func TestSingleFilesShareADirectory(t *testing.T) {
 	}
 
 	// What a crash of another mirror left is its own to remove, and so are its generations.
-	for _, name := range []string{tempName(), generationStart + "0123456789abcdef"} {
+	for _, name := range []string{layout.TempName(), layout.GenerationPrefix + "0123456789abcdef"} {
 		b.write(name, "x")
 		b.opt = a
 		b.mustOnce()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/plan"
 )
 
 // File is one path as the source shows it, without its content.
@@ -77,6 +78,16 @@ const (
 	ModeBoth Mode = "both"
 )
 
+func (m Mode) direction() plan.Direction {
+	switch m {
+	case ModePush:
+		return plan.Push
+	case ModeBoth:
+		return plan.Both
+	}
+	return plan.Pull
+}
+
 // Edit is one change that a mirror makes in its source.
 type Edit struct {
 	Path    string
@@ -102,4 +113,24 @@ type Sink interface {
 	// Write makes all edits as one atomic, durable write, or none of them. It returns the version of the first edit; those
 	// of the others differ in the index, which counts up. A call has at most 1,000 edits, and 8 MiB of values before the last.
 	Write(ctx context.Context, edits []Edit) (record.Version, error)
+}
+
+// Absence says why a source does not show a version that a mirror has.
+type Absence uint8
+
+// The reasons.
+const (
+	Gone      = Absence(plan.Gone)      // deleted, expired, replaced, or its author may not write any more: the file goes, too
+	Late      = Absence(plan.Late)      // the source is behind and may still show it: its store was lost, or another agent was asked
+	Withdrawn = Absence(plan.Withdrawn) // nobody deleted it, but this host may not read the path any more
+	Never     = Absence(plan.Never)     // only of the zero version: nothing was ever written at the path
+	Confirmed = Never + 1               // Gone, and somebody confirmed for all hosts that the file goes, however many others go with it
+)
+
+// forPlan returns the reason as the plan takes it, and whether the removal was confirmed for all hosts.
+func (a Absence) forPlan() (reason plan.Absence, confirmed bool) {
+	if a == Confirmed {
+		return plan.Gone, true
+	}
+	return plan.Absence(a), false
 }

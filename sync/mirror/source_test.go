@@ -60,9 +60,11 @@ type op struct {
 }
 
 func put(path, value string) op { return op{path: path, value: []byte(value)} }
+
 func putMode(path, value string, mode uint16) op {
 	return op{path: path, value: []byte(value), mode: mode}
 }
+
 func del(path string) op { return op{path: path} }
 
 func (o op) until(t time.Time) op { o.expires = t; return o }

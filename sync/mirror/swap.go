@@ -10,6 +10,11 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/tree"
 )
 
 // With SwapDirectory all files lie in a generation, a directory with one state of the prefix. One link in the root leads to
@@ -22,12 +27,9 @@ import (
 //
 // A change is staged whole, with hard links to what stays, becomes a generation, and goes live by replacing the one link.
 // The generation before it stays for a while, for programs that have it open.
-const (
-	liveLink        = ours + "-data"
-	generationStart = liveLink + "-"
-	// generationGrace is how long a generation stays after another one has replaced it.
-	generationGrace = 30 * time.Second
-)
+
+// generationGrace is how long a generation stays after another one has replaced it.
+const generationGrace = 30 * time.Second
 
 // Swap says how a change becomes visible.
 type Swap string
@@ -40,226 +42,232 @@ const (
 
 // generations keeps the files of a mirror with SwapDirectory.
 type generations struct {
-	*session
-	live folder // the live generation; nil: none
+	s    *session
+	live fsys.Dir // the live generation; nil: none
 }
 
 // swaps reports whether the files lie, or will lie, in generations.
 func (m *Mirror) swaps() bool { return m.o.Swap == SwapDirectory }
 
 // openLive sets s.tree to the tree of the files: that of the live generation, or of the root.
-func (s *generations) openLive() error {
-	s.closeLive()
-	dir := s.j.now().shown
+func (g *generations) openLive() error {
+	s := g.s
+	g.closeLive()
+	dir := s.j.Summary().Generation
 	if dir == "" {
 		s.tree = s.top
 		return nil
 	}
 	var err error
-	s.live, err = openGeneration(s.root.r, dir)
-	s.tree = newTree(s.live, s.m.owner, s.m.group, s.m.verified)
+	g.live, err = openGeneration(s.root.Dir, dir)
+	s.tree = tree.New(g.live, s.m.owner, s.m.group, s.m.verified)
 	return err
 }
 
 // openGeneration returns nil if somebody took the generation away.
-func openGeneration(root folder, dir string) (folder, error) {
-	d, err := openDir(root, dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !isReason(err) {
+func openGeneration(root fsys.Dir, dir string) (fsys.Dir, error) {
+	d, err := tree.OpenDir(root, dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !tree.IsObstacle(err) {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
 	}
 	return d, nil
 }
 
-func (s *generations) closeLive() {
-	if s.live != nil {
-		s.tree.close()
-		s.live = nil
+func (g *generations) closeLive() {
+	if g.live != nil {
+		g.s.tree.Close()
+		g.live = nil
 	}
 }
 
 // checkLive returns an error unless the live generation is still the directory of its name, and repairs the link to it.
-func (s *generations) checkLive() error {
+func (g *generations) checkLive() error {
+	s := g.s
 	if !s.m.swaps() {
 		return nil
 	}
-	dir := s.j.now().shown
-	if s.live == nil {
+	dir := s.j.Summary().Generation
+	if g.live == nil {
 		return fmt.Errorf("check %s: %w", dir, fs.ErrNotExist) // the next session begins with an empty one
 	}
-	open, err := s.live.Stat()
-	named, gone := s.root.r.Lstat(dir)
+	open, err := g.live.Stat()
+	named, gone := s.root.Dir.Lstat(dir)
 	err = errors.Join(err, gone)
-	if err == nil && !sameFile(open, named) {
-		err = errSwapped
+	if err == nil && !fsys.SameFile(open, named) {
+		err = tree.ErrChanged
 	}
 	if err != nil {
 		return fmt.Errorf("check %s: %w", dir, err)
 	}
-	if to, err := s.root.r.Readlink(liveLink); err != nil || to != dir {
-		return s.switchTo(dir)
+	if to, err := s.root.Dir.Readlink(layout.LiveLink); err != nil || to != dir {
+		return g.switchTo(dir)
 	}
 	return nil
 }
 
 // goLive makes a generation of what is staged, and shows it.
-func (s *generations) goLive(ctx context.Context, p plan, files []staged) error {
+func (g *generations) goLive(ctx context.Context, p plan.Plan, files []staged) error {
+	s := g.s
 	if kept, err := s.keepReplaced(files); err != nil || len(kept) < len(files) {
 		return err
 	}
-	var o outcome
-	for _, i := range slices.Concat(p.clear, p.remove, p.forget) {
-		o.Gone = append(o.Gone, i.gone())
+	var o journal.Outcome
+	for _, i := range slices.Concat(p.RemoveFirst, p.Remove, p.Forget) {
+		o.Gone = append(o.Gone, goneRecord(i))
 	}
-	dir, err := s.promote()
+	dir, err := g.promote()
 	if err != nil {
 		return err
 	}
-	n := line{Swap: &swap{Dir: dir}}
+	n := journal.Record{Swap: &journal.Swap{Dir: dir}}
 	if len(s.m.o.Trial) > 0 {
 		var paths []string
 		for _, g := range o.Gone {
 			paths = append(paths, g.Path)
 		}
 		for _, f := range files {
-			paths = append(paths, f.item.path)
+			paths = append(paths, f.item.Path)
 		}
-		n.Trial, n.Live = s.j.tried(paths), true // it is shown as a whole, or not at all
+		n.Undo, n.Live = s.j.Undos(paths), true // it is shown as a whole, or not at all
 	}
-	if err := s.show(n, files, o); err != nil {
+	if err := g.show(n, files, o); err != nil {
 		return err
 	}
-	return s.trial.concludeTrial(ctx)
+	return s.rollback.conclude(ctx)
 }
 
 // remainingFiles returns the files in the live generation that the plan does not remove, also those that somebody else put there.
-func (s *generations) remainingFiles(p plan) (set, error) {
-	stay := set{}
-	if err := s.tree.walk(".", func(path string) error { stay[path] = true; return nil }); err != nil {
+func (g *generations) remainingFiles(p plan.Plan) (layout.Set, error) {
+	stay := layout.Set{}
+	if err := g.s.tree.Walk(".", func(path string) error { stay[path] = true; return nil }); err != nil {
 		return nil, fmt.Errorf("list the files shown: %w", err)
 	}
-	for _, i := range slices.Concat(p.clear, p.remove) {
-		delete(stay, i.path)
+	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
+		delete(stay, i.Path)
 	}
 	return stay, nil
 }
 
 // promote makes a generation of what is staged, durably, and returns its name.
-func (s *generations) promote() (dir string, err error) {
-	if err := s.top.makeDirs(nextDir); err != nil {
+func (g *generations) promote() (dir string, err error) {
+	s := g.s
+	if err := s.top.MakeDirs(layout.NextDir); err != nil {
 		return "", err
 	}
-	if err := s.top.sync(); err != nil {
+	if err := s.top.Sync(); err != nil {
 		return "", err
 	}
-	s.top.closeDirs()
-	dir = generationStart + randomHex(nameBytes)
-	if err := s.root.r.Rename(nextDir, s.root.r, dir); err != nil {
+	s.top.CloseDirs()
+	dir = layout.NewGeneration()
+	if err := s.root.Dir.Rename(layout.NextDir, s.root.Dir, dir); err != nil {
 		return "", err
 	}
-	d, err := openDir(s.root.r, dir)
+	d, err := tree.OpenDir(s.root.Dir, dir)
 	if err != nil {
 		return "", err
 	}
-	return dir, errors.Join(d.SetAttrs(s.m.owner, s.m.group, dirMode), d.Sync(), d.Close(), s.root.r.Sync())
+	return dir, errors.Join(d.SetAttrs(s.m.owner, s.m.group, tree.DirMode), d.Sync(), d.Close(), s.root.Dir.Sync())
 }
 
 // show makes the generation that n names live. Files and o are the outcome.
-func (s *generations) show(n line, files []staged, o outcome) error {
+func (g *generations) show(n journal.Record, files []staged, o journal.Outcome) error {
 	// From here on a crash finishes forward.
-	n.Swap.Was, n.Swap.Gone, n.Staged = s.j.now().shown, o.Gone, stagedLines(files)
-	if err := s.j.append(n); err != nil {
+	n.Swap.Was, n.Swap.Gone, n.Staged = g.s.j.Summary().Generation, o.Gone, fileRecords(files)
+	if err := g.s.j.Append(n); err != nil {
 		return err
 	}
-	return s.finishSwap(files, o)
+	return g.finishSwap(files, o)
 }
 
 // finishSwap carries out the last swap in the journal. After a crash a part of it may have been done.
-func (s *generations) finishSwap(files []staged, o outcome) error {
-	now := s.j.now().swap
+func (g *generations) finishSwap(files []staged, o journal.Outcome) error {
+	now := g.s.j.Summary().Swap
 	// New names appear with the generation: until then their links lead nowhere.
-	if err := s.earlyLinks(files); err != nil {
+	if err := g.earlyLinks(files); err != nil {
 		return err
 	}
-	if err := s.switchTo(now.Dir); err != nil {
+	if err := g.switchTo(now.Dir); err != nil {
 		return err
 	}
-	if err := s.openLive(); err != nil {
+	if err := g.openLive(); err != nil {
 		return err
 	}
-	if err := s.links(func(name string) bool {
-		return now.Was == "" || slices.ContainsFunc(files, func(f staged) bool { return first(f.item.path) == name })
+	if err := g.links(func(name string) bool {
+		return now.Was == "" || slices.ContainsFunc(files, func(f staged) bool { return layout.First(f.item.Path) == name })
 	}); err != nil {
 		return err
 	}
 	for n, f := range files { // a name may stay replaced: no trigger runs for each attempt to change that
-		files[n].seen = f.seen || f.item.drifted() && !s.isLink(first(f.item.path))
+		files[n].seen = f.seen || f.item.Drifted() && !g.isLink(layout.First(f.item.Path))
 	}
-	s.retire(now.Was)
-	return s.recordOutcome(line{}, o, files)
+	g.retire(now.Was)
+	return g.s.recordOutcome(journal.Record{}, o, files)
 }
 
 // recoverSwap finishes the swap that a crash interrupted.
-func (s *generations) recoverSwap(now *swap) error {
+func (g *generations) recoverSwap(now *journal.Swap) error {
+	s := g.s
 	var files []staged
-	o := outcome{Gone: now.Gone}
-	for _, f := range s.j.now().staged {
-		b, err := f.base()
+	o := journal.Outcome{Gone: now.Gone}
+	for _, f := range s.j.Summary().Staged {
+		b, err := f.Base()
 		if err != nil {
 			return err
 		}
 		files = append(files, inPlaceAs(f.Path, b))
 		o.Failed = append(o.Failed, f.Path)
 	}
-	d, err := openGeneration(s.root.r, now.Dir)
+	d, err := openGeneration(s.root.Dir, now.Dir)
 	if err != nil {
 		return err
 	}
 	if d != nil {
 		_ = d.Close() // opened for reading
 		o.Failed = nil
-		return s.finishSwap(files, o)
+		return g.finishSwap(files, o)
 	}
 	// Somebody removed the generation: the swap failed, and the mirror begins with an empty one.
-	return errors.Join(s.recordOutcome(line{Swap: &swap{}, Tried: true}, outcome{Failed: o.Failed}, nil), s.openLive())
+	return errors.Join(s.recordOutcome(journal.Record{Swap: &journal.Swap{}, Decided: true}, journal.Outcome{Failed: o.Failed}, nil), g.openLive())
 }
 
 // switchTo makes the one link lead to a generation.
-func (s *generations) switchTo(dir string) error {
-	return errors.Join(s.linkTo(dir, liveLink), s.root.r.Sync())
+func (g *generations) switchTo(dir string) error {
+	return errors.Join(g.linkTo(dir, layout.LiveLink), g.s.root.Dir.Sync())
 }
 
 // linkTo makes a symbolic link, in place of whatever has its name except a directory.
-func (s *generations) linkTo(target, name string) error {
-	temp := tempName()
-	if err := s.root.r.Symlink(target, temp); err != nil {
+func (g *generations) linkTo(target, name string) error {
+	s := g.s
+	temp := layout.TempName()
+	if err := s.root.Dir.Symlink(target, temp); err != nil {
 		return err
 	}
-	if err := s.root.r.Rename(temp, s.root.r, name); err != nil {
-		return errors.Join(err, s.root.r.Remove(temp))
+	if err := s.root.Dir.Rename(temp, s.root.Dir, name); err != nil {
+		return errors.Join(err, s.root.Dir.Remove(temp))
 	}
 	return nil
 }
 
 // rollBackSwap makes the generation before the one on trial live again.
-func (s *generations) rollBackSwap(trial []triedFile) error {
+func (g *generations) rollBackSwap(trial []journal.Undo) error {
 	files, gone, err := asBefore(trial)
 	if err != nil {
 		return err
 	}
-	before := s.j.now().before
-	if err := s.restoreGeneration(before); err != nil {
+	before := g.s.j.Summary().PrevGeneration
+	if err := g.restoreGeneration(before); err != nil {
 		return err
 	}
-	return s.show(line{Tried: true, Swap: &swap{Dir: before}}, files, outcome{Gone: gone})
+	return g.show(journal.Record{Decided: true, Swap: &journal.Swap{Dir: before}}, files, journal.Outcome{Gone: gone})
 }
 
 // The names in the root of a mirror that swaps are links through the one to the live generation.
 
 // earlyLinks makes the links for new names that nothing else has.
-func (s *generations) earlyLinks(files []staged) error {
+func (g *generations) earlyLinks(files []staged) error {
 	for _, f := range files {
-		name := first(f.item.path)
-		if err := s.root.r.Symlink(liveLink+"/"+name, name); err != nil && !errors.Is(err, fs.ErrExist) {
+		name := layout.First(f.item.Path)
+		if err := g.s.root.Dir.Symlink(layout.LiveLink+"/"+name, name); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 	}
@@ -268,111 +276,114 @@ func (s *generations) earlyLinks(files []staged) error {
 
 // links makes every name of the live generation a link in the root, and removes links that lead nowhere any more. What somebody else
 // put in place of a link is a local change, see observe; force returns the names where it is replaced.
-func (s *generations) links(force func(name string) bool) error {
-	if s.live == nil {
+func (g *generations) links(force func(name string) bool) error {
+	if g.live == nil {
 		return nil
 	}
-	names, err := s.live.Entries()
+	names, err := g.live.Entries()
 	if err != nil {
 		return fmt.Errorf("list the files shown: %w", err)
 	}
-	shown := set{liveLink: true}
+	shown := layout.Set{layout.LiveLink: true}
 	for _, e := range names {
 		shown[e.Name()] = true
-		if err := s.link(e.Name(), force(e.Name())); err != nil {
-			if general := s.fail(e.Name(), err); general != nil {
+		if err := g.link(e.Name(), force(e.Name())); err != nil {
+			if general := g.s.fail(e.Name(), err); general != nil {
 				return general
 			}
 		}
 	}
-	return s.dropLinks(shown)
+	return g.dropLinks(shown)
 }
 
 // link makes one name a link, if it is none.
-func (s *generations) link(name string, force bool) error {
-	info, err := s.root.r.Lstat(name)
+func (g *generations) link(name string, force bool) error {
+	info, err := g.s.root.Dir.Lstat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return s.root.r.Symlink(liveLink+"/"+name, name)
-	case err != nil, s.isLink(name):
+		return g.s.root.Dir.Symlink(layout.LiveLink+"/"+name, name)
+	case err != nil, g.isLink(name):
 		return err
 	case info.IsDir():
-		return s.replaceDir(name)
+		return g.replaceDir(name)
 	case force:
-		return s.linkTo(liveLink+"/"+name, name)
+		return g.linkTo(layout.LiveLink+"/"+name, name)
 	}
 	return nil
 }
 
-// observe sets i.have to what programs see at the path.
-func (s *session) observe(i *item) error {
-	err := s.tree.observe(i)
-	if s.generations.live == nil || i.have.kind == absent {
+// observe sets i.OnDisk to what programs see at the path.
+func (s *session) observe(i *plan.Item) error {
+	err := s.tree.Observe(i)
+	if s.generations.live == nil || i.OnDisk.Kind == plan.Absent {
 		return err
 	}
-	if _, gone := s.root.r.Lstat(first(i.path)); gone == nil && !s.generations.isLink(first(i.path)) {
-		i.have = have{kind: other} // somebody put something else in place of the link
+	if _, gone := s.root.Dir.Lstat(layout.First(i.Path)); gone == nil && !s.generations.isLink(layout.First(i.Path)) {
+		i.OnDisk = plan.OnDisk{Kind: plan.Other} // somebody put something else in place of the link
 	}
 	return err
 }
 
 // isLink reports whether a symbolic link is one of ours.
-func (s *generations) isLink(name string) bool {
-	to, err := s.root.r.Readlink(name)
-	return err == nil && to == liveLink+"/"+name
+func (g *generations) isLink(name string) bool {
+	to, err := g.s.root.Dir.Readlink(name)
+	return err == nil && to == layout.LiveLink+"/"+name
 }
 
 // replaceDir puts a link in place of a directory that the mirror made before it swapped, if it holds no files of others. For
 // an instant there is neither.
-func (s *generations) replaceDir(name string) error {
+func (g *generations) replaceDir(name string) error {
+	s := g.s
 	var below []string
-	ours := s.j.madeDir(name)
-	err := s.top.walk(name, func(path string) error {
-		_, known := s.j.at(path)
+	ours := s.j.MadeDir(name)
+	err := s.top.Walk(name, func(path string) error {
+		_, known := s.j.Base(path)
 		ours = ours && known
 		return nil
 	})
 	if err != nil || !ours {
 		return nil //nolint:nilerr // whatever it is, it stays, and is in the way of the files
 	}
-	for d := range s.j.dirs() {
+	for d := range s.j.Dirs() {
 		if record.Covers(name, d) {
 			below = append(below, d)
 		}
 	}
-	if err := s.top.clearDir(prevDir); err != nil {
+	if err := s.top.ClearDir(layout.PrevDir); err != nil {
 		return err
 	}
-	if err := s.root.r.Rename(name, s.root.r, prevDir); err != nil {
+	if err := s.root.Dir.Rename(name, s.root.Dir, layout.PrevDir); err != nil {
 		return err
 	}
-	if err := s.root.r.Symlink(liveLink+"/"+name, name); err != nil {
+	if err := s.root.Dir.Symlink(layout.LiveLink+"/"+name, name); err != nil {
 		return err
 	}
-	return errors.Join(s.recordOutcome(line{}, outcome{Unmade: below}, nil), s.top.clearDir(prevDir))
+	return errors.Join(s.recordOutcome(journal.Record{}, journal.Outcome{Unmade: below}, nil), s.top.ClearDir(layout.PrevDir))
 }
 
 // convert changes the root to the layout of Options.Swap, if it has the other one.
-func (s *generations) convert() error {
+func (g *generations) convert() error {
+	s := g.s
 	switch {
-	case s.m.swaps() && s.live == nil:
-		return s.swapIn()
-	case !s.m.swaps() && s.j.now().shown != "":
-		return s.swapOut()
+	case s.m.swaps() && g.live == nil:
+		return g.swapIn()
+	case !s.m.swaps() && s.j.Summary().Generation != "":
+		return g.swapOut()
 	}
 	return nil
 }
 
 // swapIn makes a first generation of the files that the mirror has written so far.
-func (s *generations) swapIn() error {
-	if err := s.top.clearDir(nextDir); err != nil {
+func (g *generations) swapIn() error {
+	s := g.s
+	if err := s.top.ClearDir(layout.NextDir); err != nil {
 		return err
 	}
-	if s.j.now().shown == "" {
+	if s.j.Summary().Generation == "" {
 		var paths []string
-		s.j.eachFile(func(path string) {
-			i := item{path: path}
-			if err := s.top.observe(&i); err == nil && i.have.kind == regular {
+		s.j.EachFile(func(path string) {
+			i := plan.Item{Path: path}
+			if err := s.top.Observe(&i); err == nil && i.OnDisk.Kind == plan.Regular {
 				paths = append(paths, path)
 			}
 		})
@@ -380,71 +391,74 @@ func (s *generations) swapIn() error {
 			return fmt.Errorf("make a first generation: %w", err)
 		}
 	}
-	dir, err := s.promote()
+	dir, err := g.promote()
 	if err != nil {
 		return fmt.Errorf("make a first generation: %w", err)
 	}
 	// If a generation was live before, it is gone.
-	if err := s.recordOutcome(line{Swap: &swap{}}, outcome{}, nil); err != nil {
+	if err := s.recordOutcome(journal.Record{Swap: &journal.Swap{}}, journal.Outcome{}, nil); err != nil {
 		return err
 	}
-	return s.show(line{Swap: &swap{Dir: dir}}, nil, outcome{})
+	return g.show(journal.Record{Swap: &journal.Swap{Dir: dir}}, nil, journal.Outcome{})
 }
 
 // swapOut moves the files of the live generation into the root. After a crash it continues with those that are left.
-func (s *generations) swapOut() error {
-	dirs := set{}
-	s.j.eachFile(func(path string) {
-		for d := parent(path); d != "."; d = parent(d) {
+func (g *generations) swapOut() error {
+	s := g.s
+	dirs := layout.Set{}
+	s.j.EachFile(func(path string) {
+		for d := layout.Parent(path); d != "."; d = layout.Parent(d) {
 			dirs[d] = true
 		}
 	})
-	if err := s.j.append(line{Made: slices.Sorted(maps.Keys(dirs))}); err != nil {
+	if err := s.j.Append(journal.Record{Made: slices.Sorted(maps.Keys(dirs))}); err != nil {
 		return err
 	}
-	if s.live != nil {
-		entries, err := s.live.Entries()
+	if g.live != nil {
+		entries, err := g.live.Entries()
 		if err != nil {
 			return err
 		}
 		for _, e := range entries {
-			if err := s.moveOut(e.Name()); err != nil {
+			if err := g.moveOut(e.Name()); err != nil {
 				return err
 			}
 		}
 	}
-	if err := s.dropLinks(nil); err != nil {
+	if err := g.dropLinks(nil); err != nil {
 		return err
 	}
-	if err := s.recordOutcome(line{Swap: &swap{}}, outcome{}, nil); err != nil {
+	if err := s.recordOutcome(journal.Record{Swap: &journal.Swap{}}, journal.Outcome{}, nil); err != nil {
 		return err
 	}
-	return s.openLive()
+	return g.openLive()
 }
 
 // dropLinks removes the links of the mirror, except some.
-func (s *generations) dropLinks(except set) error {
-	entries, err := s.root.r.Entries()
+func (g *generations) dropLinks(except layout.Set) error {
+	s := g.s
+	entries, err := s.root.Dir.Entries()
 	if err != nil {
 		return fmt.Errorf("list the root: %w", err)
 	}
 	for _, e := range entries {
-		if !except[e.Name()] && e.Type()&fs.ModeSymlink != 0 && (e.Name() == liveLink || s.isLink(e.Name())) {
-			err = errors.Join(err, s.root.r.Remove(e.Name()))
+		if !except[e.Name()] && e.Type()&fs.ModeSymlink != 0 && (e.Name() == layout.LiveLink || g.isLink(e.Name())) {
+			err = errors.Join(err, s.root.Dir.Remove(e.Name()))
 		}
 	}
-	return errors.Join(err, s.root.r.Sync())
+	return errors.Join(err, s.root.Dir.Sync())
 }
 
 // moveOut moves a file or directory of the live generation into the place of its link.
-func (s *generations) moveOut(name string) error {
-	if s.isLink(name) {
-		if err := s.root.r.Remove(name); err != nil {
+func (g *generations) moveOut(name string) error {
+	s := g.s
+	if g.isLink(name) {
+		if err := s.root.Dir.Remove(name); err != nil {
 			return err
 		}
 	}
-	if _, err := s.root.r.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := s.root.Dir.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
 		return err // a local change has the name
 	}
-	return s.live.Rename(name, s.root.r, name)
+	return g.live.Rename(name, s.root.Dir, name)
 }

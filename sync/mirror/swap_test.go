@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
 
@@ -32,7 +33,7 @@ func (b *bench) seen() map[string]string {
 		b.t.Fatal(err)
 	}
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), ours) {
+		if strings.HasPrefix(e.Name(), layout.OwnPrefix) {
 			continue
 		}
 		at, err := filepath.EvalSymlinks(b.path(e.Name()))
@@ -69,11 +70,11 @@ func (b *bench) expectSeen(want map[string]string) {
 // generations counts the directories with one state each.
 func (b *bench) generations() int {
 	b.t.Helper()
-	found, err := filepath.Glob(b.path(generationStart + "*"))
+	found, err := filepath.Glob(b.path(layout.GenerationPrefix + "*"))
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	aside, err := filepath.Glob(filepath.Join(b.state, "*"+generationStart+"*"))
+	aside, err := filepath.Glob(filepath.Join(b.state, "*"+layout.GenerationPrefix+"*"))
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -96,12 +97,12 @@ func TestSwapShowsTheSource(t *testing.T) {
 	if after, err := os.Stat(b.path("d/b")); err != nil || !os.SameFile(before, after) {
 		t.Errorf("a file that did not change was written again (%v)", err)
 	}
-	link, err := os.Readlink(b.path(liveLink))
+	link, err := os.Readlink(b.path(layout.LiveLink))
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.mustOnce()
-	if again, _ := os.Readlink(b.path(liveLink)); again != link {
+	if again, _ := os.Readlink(b.path(layout.LiveLink)); again != link {
 		t.Error("an unchanged mirror shows another generation")
 	}
 	b.src.write(del("/p/a"), del("/p/d/b"), put("/p/d", "a file now"))
@@ -192,9 +193,9 @@ func TestSwapUndoesLocalChanges(t *testing.T) {
 		},
 		"name removed": func(b *bench) error { return os.Remove(b.path("a")) },
 		"link turned": func(b *bench) error {
-			return errors.Join(os.Remove(b.path(liveLink)), os.Symlink("/etc", b.path(liveLink)))
+			return errors.Join(os.Remove(b.path(layout.LiveLink)), os.Symlink("/etc", b.path(layout.LiveLink)))
 		},
-		"link removed":       func(b *bench) error { return os.Remove(b.path(liveLink)) },
+		"link removed":       func(b *bench) error { return os.Remove(b.path(layout.LiveLink)) },
 		"generation removed": func(b *bench) error { return os.RemoveAll(b.shownDir()) },
 		"version is a link": func(b *bench) error {
 			d := b.shownDir()
@@ -227,7 +228,7 @@ func TestSwapUndoesLocalChanges(t *testing.T) {
 
 func (b *bench) shownDir() string {
 	b.t.Helper()
-	to, err := os.Readlink(b.path(liveLink))
+	to, err := os.Readlink(b.path(layout.LiveLink))
 	if err != nil {
 		b.t.Fatal(err)
 	}

@@ -1,8 +1,6 @@
 package mirror
 
-import (
-	"testing"
-)
+import "testing"
 
 // What was read once and looks as before is not read again by every check, and nothing is written.
 func TestCheckReadsNoUnchangedFile(t *testing.T) {

@@ -1,0 +1,176 @@
+// Package filter selects paths by the include and exclude patterns of a mirror, and knows the temporary names of common tools.
+// mirror.Filter describes the syntax. It does no I/O, and a Filter never changes after it is made.
+//
+// github.com/bmatcuk/doublestar would read braces in a name, as in {id}.json, as a choice, and so give released patterns another
+// meaning.
+package filter
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// Filter holds parsed patterns. The zero value selects everything.
+type Filter struct {
+	include, exclude [][]string
+	named            [][]string // those of include that name what LeftOut leaves out
+}
+
+// Names reports whether a pattern takes a relative path that LeftOut leaves out.
+func (f *Filter) Names(rel string) bool { return matchAny(f.named, strings.Split(rel, "/")) }
+
+// ErrForeign is the error of a pattern in a syntax of other programs.
+var ErrForeign = errors.New("pattern of another program")
+
+// CheckPattern returns an error for an invalid pattern.
+func CheckPattern(pattern string) error {
+	_, err := parsePattern(pattern)
+	return err
+}
+
+// New parses patterns. A pattern that begins with one of the roots also matches relative to that root.
+func New(include, exclude []string, roots ...string) (f *Filter, err error) {
+	f = &Filter{}
+	for _, list := range []struct {
+		texts []string
+		to    *[][]string
+	}{{include, &f.include}, {exclude, &f.exclude}} {
+		for _, text := range list.texts {
+			p, err := parsePattern(text)
+			if err != nil {
+				return f, err
+			}
+			*list.to = append(*list.to, p)
+			for _, root := range roots {
+				if below, ok := strings.CutPrefix(text, strings.TrimSuffix(root, "/")+"/"); ok && root != "/" && strings.Trim(below, "/") != "" {
+					p, err = parsePattern("/" + below)
+					*list.to = append(*list.to, p)
+				}
+			}
+			if err != nil {
+				return f, err
+			}
+		}
+	}
+	f.named = slices.DeleteFunc(slices.Clone(f.include), func(p []string) bool { return !slices.ContainsFunc(p, leftOutName) })
+	return f, nil
+}
+
+// Only returns a filter that selects one name in the root.
+func Only(name string) *Filter { return &Filter{include: [][]string{{Escape(name)}}} }
+
+// parsePattern returns the segments of a pattern, beginning at the root.
+func parsePattern(text string) ([]string, error) {
+	if why := checkSyntax(text); why != "" {
+		return nil, fmt.Errorf("%w: %q: %s", ErrForeign, text, why)
+	}
+	text = strings.TrimSpace(text)
+	trimmed := strings.Trim(text, "/")
+	if trimmed == "" {
+		return nil, errors.New("an empty pattern")
+	}
+	segments := strings.Split(trimmed, "/")
+	for i, s := range segments {
+		if s == "" || s == "." || s == ".." {
+			return nil, fmt.Errorf("pattern %q: it has a segment that is no file name", text)
+		}
+		segments[i] = strings.ReplaceAll(s, "[!", "[^") // as shells and .gitignore write it
+		if _, err := path.Match(segments[i], "x"); err != nil {
+			return nil, fmt.Errorf("pattern %q: %w", text, err)
+		}
+	}
+	if !strings.Contains(strings.TrimSuffix(text, "/"), "/") {
+		segments = append([]string{"**"}, segments...)
+	}
+	return segments, nil
+}
+
+// foreignSyntaxes are the syntax of other programs. They would match no file here, and a mirror that pushes would publish what they
+// exclude there.
+var foreignSyntaxes = sync.OnceValue(func() []foreignSyntax {
+	return []foreignSyntax{
+		{regexp.MustCompile(`^\s*!`), `nothing is taken back from exclude; write narrower patterns, and \! for a name that begins so`},
+		{regexp.MustCompile(`^\s*(//|#[^*?]*$|#.*\s)`), `it is a comment; leave it out, and write \# for a name that begins so`},
+		{regexp.MustCompile(`^\s*\(\?`), `flags such as (?i) and (?d) are not known; write [Bb][Aa][Kk] for any case`},
+		{regexp.MustCompile(`(^|[^\\])\{[^}]*,.*\}`), `braces are not expanded; write a pattern for each, such as "*.key", "*.pem"`},
+		{regexp.MustCompile(`(^|[^[\\]),(\s|.*[.*?/])`), `it looks like a list; write a pattern for each, and [,] for a comma in a name`},
+		{regexp.MustCompile(`\S\s+[*./]`), `it looks like a list; write a pattern for each, and [ ] for such a space in a name`},
+		{regexp.MustCompile(`^\s*(".*"|'.*')\s*$`), `the quotation marks would belong to the names; leave them out`},
+		{regexp.MustCompile(`\[\[:`), `classes such as [:alpha:] are not known; write a-z`},
+		{regexp.MustCompile(`\\[^]*?[{}!#,\\\s^-]`), `a backslash is for *, ? and [ in a name; directories are parted by /, and . stands for itself`},
+	}
+})
+
+type foreignSyntax struct {
+	is  *regexp.Regexp
+	why string
+}
+
+// checkSyntax returns what is wrong with a pattern in the syntax of other programs, and how to write it; empty: nothing.
+func checkSyntax(text string) string {
+	for _, f := range foreignSyntaxes() {
+		if f.is.MatchString(text) {
+			return f.why
+		}
+	}
+	return ""
+}
+
+// Takes reports whether the patterns select a relative path.
+func (f *Filter) Takes(rel string) bool {
+	if len(f.include)+len(f.exclude) == 0 {
+		return true
+	}
+	segments := strings.Split(rel, "/")
+	return (len(f.include) == 0 || matchAny(f.include, segments)) && !matchAny(f.exclude, segments)
+}
+
+// SkipsDir reports whether everything in the directory and below it is excluded.
+func (f *Filter) SkipsDir(rel string) bool {
+	return len(f.exclude) > 0 && matchAny(f.exclude, strings.Split(rel, "/"))
+}
+
+// LeavesOut reports whether LeftOut names a path, and no include pattern asks for it or, for a directory, for a path in it.
+func (f *Filter) LeavesOut(rel string, dir bool) bool {
+	return LeftOut(rel) != "" && !(dir && len(f.named) > 0) && !matchAny(f.named, strings.Split(rel, "/"))
+}
+
+func matchAny(patterns [][]string, segments []string) bool {
+	for _, p := range patterns {
+		if covers(p, segments) {
+			return true
+		}
+	}
+	return false
+}
+
+// Escape returns a pattern that matches only this name or path.
+func Escape(name string) string {
+	return strings.NewReplacer("\\", "\\\\", "*", "\\*", "?", "\\?", "[", "\\[", " ", "[ ]", ",", "[,]").Replace(name)
+}
+
+// covers reports whether the pattern matches the path or a directory above it.
+func covers(pattern, segments []string) bool {
+	if len(pattern) == 0 {
+		return true
+	}
+	if pattern[0] == "**" {
+		for i := range len(segments) + 1 {
+			// A trailing "**" means what is below, not the directory itself.
+			if len(pattern) == 1 && i > 0 || len(pattern) > 1 && covers(pattern[1:], segments[i:]) {
+				return true
+			}
+		}
+		return false
+	}
+	if len(segments) == 0 {
+		return false
+	}
+	ok, err := path.Match(pattern[0], segments[0])
+	return err == nil && ok && covers(pattern[1:], segments[1:])
+}

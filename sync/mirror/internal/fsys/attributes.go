@@ -1,0 +1,118 @@
+package fsys
+
+import (
+	"encoding/binary"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Access control lists, capabilities and labels are extended attributes. An administrator sets them on a file by hand, and means
+// every later version of it, too.
+
+const aclAttribute = "system.posix_acl_access"
+
+// KeepAttributes gives a staged file the extended attributes of the one that it replaces. It returns the names of those that it
+// cannot give. Only files of the operating system have any.
+func KeepAttributes(from, to File, mode fs.FileMode) (lost []string) {
+	old, ok := from.(*os.File)
+	staged, too := to.(*os.File)
+	if !ok || !too {
+		return nil
+	}
+	names, err := attribute(func(b []byte) (int, error) { return unix.Flistxattr(int(old.Fd()), b) })
+	if err != nil {
+		return nil // the file system has none
+	}
+	for name := range strings.SplitSeq(strings.TrimSuffix(string(names), "\x00"), "\x00") {
+		if name == "" || name == "security.ima" || name == "security.evm" { // they sign the old content
+			continue
+		}
+		value, err := getAttribute(old, name)
+		if err != nil {
+			continue // it is gone meanwhile, or not for us to see
+		}
+		if name == aclAttribute {
+			setMode(value, mode)
+		}
+		if now, err := getAttribute(staged, name); err == nil && slices.Equal(now, value) {
+			continue
+		}
+		if err := unix.Fsetxattr(int(staged.Fd()), name, value, 0); err != nil {
+			lost = append(lost, name)
+		}
+	}
+	return lost
+}
+
+func getAttribute(f *os.File, name string) ([]byte, error) {
+	return attribute(func(b []byte) (int, error) { return unix.Fgetxattr(int(f.Fd()), name, b) })
+}
+
+// attribute calls get with enough room for its answer, which the kernel limits to 64 KiB.
+func attribute(get func([]byte) (int, error)) ([]byte, error) {
+	b := make([]byte, 1<<10)
+	n, err := get(b)
+	if errors.Is(err, unix.ERANGE) {
+		b = make([]byte, 64<<10)
+		n, err = get(b)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return b[:n], nil
+}
+
+// The kernel's form of an access control list: a version in 4 bytes, then 8 bytes for each entry, a tag, permissions and a number.
+const (
+	aclUser  = 0x01 // the owner
+	aclGroup = 0x04 // the group of the file
+	aclOther = 0x20
+)
+
+// eachOfMode calls fn for the entries that are the permission bits of the file, with the shift of their bits there.
+func eachOfMode(acl []byte, fn func(permissions []byte, shift uint)) {
+	shifts := map[uint16]uint{aclUser: 6, aclGroup: 3, aclOther: 0}
+	for at := 4; at+8 <= len(acl); at += 8 {
+		if shift, ok := shifts[binary.LittleEndian.Uint16(acl[at:])]; ok {
+			fn(acl[at+2:at+4], shift)
+		}
+	}
+}
+
+func setMode(acl []byte, mode fs.FileMode) {
+	eachOfMode(acl, func(permissions []byte, shift uint) {
+		binary.LittleEndian.PutUint16(permissions, uint16(mode>>shift&7))
+	})
+}
+
+// ModeFromACL returns the permission bits of a file with an access control list. Stat shows the most that the list gives
+// anybody in place of the group's; false: it has no list.
+func ModeFromACL(f File) (mode fs.FileMode, ok bool) {
+	open, isFile := f.(*os.File)
+	if !isFile {
+		return 0, false
+	}
+	acl, err := getAttribute(open, aclAttribute)
+	eachOfMode(acl, func(permissions []byte, shift uint) {
+		mode |= fs.FileMode(binary.LittleEndian.Uint16(permissions)) << shift
+	})
+	return mode, err == nil
+}
+
+// setModeByACL sets the permission bits of a directory as a list, which the kernel stores as the mode alone. The setgid bit
+// stays. Where a service may not set that bit, as with RestrictSUIDSGID of systemd, chmod is refused though the bit is there.
+func setModeByACL(dir *os.File, mode fs.FileMode) error {
+	acl := binary.LittleEndian.AppendUint32(nil, 2)
+	for _, tag := range []uint16{aclUser, aclGroup, aclOther} {
+		acl = binary.LittleEndian.AppendUint16(acl, tag)
+		acl = binary.LittleEndian.AppendUint16(acl, 0)
+		acl = binary.LittleEndian.AppendUint32(acl, ^uint32(0))
+	}
+	setMode(acl, mode)
+	return unix.Fsetxattr(int(dir.Fd()), aclAttribute, acl, 0)
+}

@@ -1,0 +1,392 @@
+// Package journal records what a mirror has done: the files that it wrote, the directories that it made, changes that are under
+// way, and trigger runs that are due.
+//
+// The journal is an append-only file of lines "CRC32C JSON". Append blocks until its line is synced, so a crash can tear only the
+// last line, which Open cuts off. A file that is damaged elsewhere is set aside: the mirror then knows no file as its own, and
+// removes none. A lock keeps other processes out.
+package journal
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// Format is the version of the file, in its header.
+const Format = 1
+
+// A journal is rewritten when it has grown by minGrowth bytes and to three times what it was after the last time.
+const minGrowth = 1 << 20
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Journal is an open journal file with the state that its records add up to. Safe for concurrent use.
+type Journal struct {
+	path string
+	name string // of the file in dir
+	dir  fsys.Dir
+	log  *slog.Logger
+	lock fsys.File
+
+	mu      sync.Mutex
+	file    fsys.File
+	size    int64 // bytes of the valid lines
+	compact int64 // size after the last rewriting
+	broken  bool  // the end of the file is not what size says: rewrite before the next line
+	state   *state
+}
+
+// Open reads the journal at path, or begins an empty one. fsys.ErrBusy: another process has it.
+func Open(d fsys.FS, path string, log *slog.Logger) (*Journal, error) {
+	if err := d.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, fmt.Errorf("open journal: %w", err)
+	}
+	dir, err := d.OpenDir(filepath.Dir(path))
+	if err != nil {
+		return nil, fmt.Errorf("open journal: %w", err)
+	}
+	j := &Journal{path: path, name: filepath.Base(path), dir: dir, log: log}
+	j.lock, err = dir.OpenLocked(j.name+".lock", os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("open journal %s: %w", path, err), dir.Close())
+	}
+	if err := j.load(d); err != nil {
+		return nil, errors.Join(fmt.Errorf("open journal %s: %w", path, err), j.Close())
+	}
+	return j, nil
+}
+
+// Close releases the file and its lock.
+func (j *Journal) Close() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	var err error
+	if j.file != nil {
+		err = j.file.Close()
+	}
+	return errors.Join(err, j.lock.Close(), j.dir.Close())
+}
+
+var errDamaged = errors.New("journal is damaged")
+
+func (j *Journal) load(d fsys.FS) error {
+	f, err := j.dir.Open(j.name, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	j.file = f
+	j.state = newState()
+	good, err := readLines(f, j.state)
+	if errors.Is(err, errDamaged) {
+		aside := fmt.Sprintf("%s.damaged-%d", j.name, time.Now().Unix())
+		j.log.Error("mirror journal is damaged and set aside, nothing will be removed", "journal", j.path, "aside", filepath.Join(filepath.Dir(j.path), aside),
+			"offset", good)
+		if err := errors.Join(f.Close(), j.dir.Rename(j.name, j.dir, aside)); err != nil {
+			return err
+		}
+		return j.load(d)
+	}
+	if err != nil {
+		return err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if end := info.Size(); end > good {
+		j.log.Warn("cut off a torn line at the end of the mirror journal", "journal", j.path, "bytes", end-good)
+		if err := errors.Join(f.Truncate(good), f.Sync()); err != nil {
+			return err
+		}
+	}
+	j.size, j.compact = good, good
+	if good > 0 {
+		return j.dir.Sync()
+	}
+	return errors.Join(j.dir.Sync(), fsys.SyncDir(d, filepath.Dir(filepath.Dir(j.path)))) // the directory may be new, too
+}
+
+// readLines applies the lines to the state and returns the length of the valid ones. It leaves out a bad line at the very
+// end; if others follow it, the error is errDamaged.
+func readLines(r io.Reader, l *state) (good int64, err error) {
+	in := bufio.NewReaderSize(r, 16<<10)
+	for {
+		raw, err := in.ReadBytes('\n')
+		if errors.Is(err, io.EOF) {
+			return good, nil // a line without its end, or none
+		}
+		if err != nil {
+			return good, err
+		}
+		text, ok := checkLine(raw)
+		if !ok {
+			if _, err := in.Peek(1); errors.Is(err, io.EOF) {
+				return good, nil
+			}
+			return good, errDamaged
+		}
+		n, err := parseLine(text)
+		if err != nil {
+			return good, err
+		}
+		if err := l.apply(n); err != nil {
+			return good, fmt.Errorf("%w: %w", errDamaged, err)
+		}
+		good += int64(len(raw))
+	}
+}
+
+func checksum(text []byte) uint32 { return crc32.Checksum(text, castagnoli) }
+
+func encodeLine(n Record) ([]byte, error) {
+	text, err := json.Marshal(n)
+	if err != nil {
+		return nil, err
+	}
+	return fmt.Appendf(nil, "%08x %s\n", checksum(text), text), nil
+}
+
+func checkLine(raw []byte) (text []byte, ok bool) {
+	if len(raw) < 10 || raw[8] != ' ' {
+		return nil, false
+	}
+	text = raw[9 : len(raw)-1]
+	return text, string(raw[:8]) == fmt.Sprintf("%08x", checksum(text))
+}
+
+// parseLine parses what encodeLine wrote. Its checksum was right, so an unknown field comes from a newer program.
+func parseLine(text []byte) (n Record, err error) {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&n); err != nil {
+		return n, fmt.Errorf("a newer version wrote it: %w", err)
+	}
+	if n.Mirror != nil && n.Mirror.Format != Format {
+		return n, fmt.Errorf("a newer version wrote it: format %d", n.Mirror.Format)
+	}
+	return n, nil
+}
+
+// Append writes a record, syncs it, and applies it. After an error the state is as before.
+func (j *Journal) Append(n Record) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if err := j.appendLocked(n); err != nil {
+		return fmt.Errorf("write journal %s: %w", j.path, err)
+	}
+	return nil
+}
+
+func (j *Journal) appendLocked(n Record) error {
+	if j.broken || j.size > 3*j.compact && j.size > j.compact+minGrowth {
+		if err := j.rewrite(); err != nil {
+			return err
+		}
+	}
+	if n.Done != nil {
+		n.Done.Seq = j.state.Seq + 1
+	}
+	b, err := encodeLine(n)
+	if err != nil {
+		return err
+	}
+	_, err = j.file.WriteAt(b, j.size)
+	if err == nil {
+		err = j.file.Sync()
+	}
+	if err != nil {
+		// What follows the last good line is unknown now, and a failed fsync cannot be repeated.
+		j.broken = true
+		return err
+	}
+	fault.Point("journal.appended")
+	j.size += int64(len(b))
+	return j.state.apply(n)
+}
+
+// rewrite replaces the file by the shortest one with the same sum.
+func (j *Journal) rewrite() error {
+	temp := j.name + ".new"
+	f, err := j.dir.Open(temp, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	size, err := writeLines(f, j.state)
+	if err == nil {
+		err = f.Sync()
+	}
+	if err == nil {
+		fault.Point("journal.rewritten")
+		err = j.dir.Rename(temp, j.dir, j.name)
+	}
+	if err != nil {
+		return errors.Join(err, f.Close(), j.dir.Remove(temp))
+	}
+	old := j.file
+	j.file, j.size, j.compact = f, size, size
+	err = errors.Join(old.Close(), j.dir.Sync())
+	j.broken = err != nil // a power cut may bring back the old file: nothing may be appended to the new one
+	return err
+}
+
+// Summary returns the state of the mirror as a whole.
+func (j *Journal) Summary() Summary {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.state.Summary
+}
+
+// Base returns the base of a path, if it has one.
+func (j *Journal) Base(path string) (plan.Base, bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	b, ok := j.state.base[path]
+	return b, ok
+}
+
+// Undos returns the bases of paths, to be recorded before a change that may be rolled back.
+func (j *Journal) Undos(paths []string) []Undo {
+	trial := make([]Undo, len(paths))
+	for n, path := range paths {
+		trial[n].Path = path
+		if b, ok := j.Base(path); ok {
+			old := NewFile(path, "", b)
+			trial[n].Old = &old
+		}
+	}
+	return trial
+}
+
+// LearnMode adds the mode to the base of a file, in memory. Earlier releases did not record it.
+func (j *Journal) LearnMode(path string, mode fs.FileMode) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	b := j.state.base[path]
+	b.Mode = mode
+	j.state.base[path] = b
+}
+
+// FileCount returns the number of files with a base.
+func (j *Journal) FileCount() int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return len(j.state.base)
+}
+
+// EachFile calls fn for every file that the mirror wrote. Fn must not use the journal.
+func (j *Journal) EachFile(fn func(path string)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for p := range j.state.base {
+		fn(p)
+	}
+}
+
+// Dirs returns a copy of the set of directories that the mirror made.
+func (j *Journal) Dirs() layout.Set {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return maps.Clone(j.state.dirs)
+}
+
+// MadeDir reports whether the mirror made a directory.
+func (j *Journal) MadeDir(path string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.state.dirs[path]
+}
+
+// Due returns a copy of the changes that triggers have not seen, by trigger and path.
+func (j *Journal) Due() map[string]map[string]Mark {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	due := make(map[string]map[string]Mark, len(j.state.due))
+	for t, paths := range j.state.due {
+		due[t] = maps.Clone(paths)
+	}
+	return due
+}
+
+// Removed reports whether the journal's file was removed, which counts as a reset.
+func (j *Journal) Removed() bool {
+	_, err := j.dir.Lstat(j.name)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// StartOver forgets everything except the changes that triggers have to see.
+func (j *Journal) StartOver() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	old := j.state
+	j.state = newState()
+	j.state.due, j.state.Seq = old.due, old.Seq
+	if err := j.rewrite(); err != nil {
+		j.state = old
+		return fmt.Errorf("write journal %s: %w", j.path, err)
+	}
+	fault.Point("journal.started-over")
+	return nil
+}
+
+// Empty returns a journal without records and without a file, for a preview.
+func Empty() *Journal { return &Journal{state: newState()} }
+
+// Assume applies a record without writing it, for a preview.
+func (j *Journal) Assume(n Record) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.state.apply(n)
+}
+
+// Peek reads a journal without its lock. The result is for reading and Assume only.
+func Peek(path string) (*Journal, error) {
+	j := Empty()
+	f, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return j, nil
+	}
+	if err == nil {
+		defer f.Close() //nolint:errcheck // read only
+		_, err = readLines(f, j.state)
+	}
+	if errors.Is(err, errDamaged) {
+		j.state, err = newState(), nil // it would be set aside
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open journal %s: %w", path, err)
+	}
+	return j, nil
+}
+
+// Progress returns, as of one moment, the version of a path, whether it may be rolled back, and the triggers that have not seen
+// it.
+func (j *Journal) Progress(path string) (v record.Version, trial bool, due []string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for name, paths := range j.state.due {
+		if _, ok := paths[path]; ok {
+			due = append(due, name)
+		}
+	}
+	for _, t := range j.state.Undo {
+		trial = trial || t.Path == path
+	}
+	return j.state.base[path].Version, trial, due
+}

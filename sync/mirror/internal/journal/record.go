@@ -1,0 +1,123 @@
+package journal
+
+import (
+	"encoding/base64"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// Record is one line of the journal. The outcome of Staged is Done in the same record, or else the next Done. If a crash came
+// before that, recovery writes the outcome.
+type Record struct {
+	Mirror  *Header   `json:"mirror,omitempty"` // first line
+	Made    []string  `json:"made,omitempty"`   // directories, before they are made
+	Staged  []File    `json:"staged,omitempty"` // before the renames
+	Done    *Outcome  `json:"done,omitempty"`   // after renames and removals
+	Held    []string  `json:"held,omitempty"`   // files whose removal waits for somebody to agree
+	Freed   []string  `json:"freed,omitempty"`  // those that are not to be removed any more
+	Ran     *Ran      `json:"ran,omitempty"`    // a trigger has seen all up to here
+	Swap    *Swap     `json:"swap,omitempty"`   // before another generation goes live, with what is staged in it
+	Undo    []Undo    `json:"trial,omitempty"`  // before anything of a change that may be rolled back
+	Live    bool      `json:"live,omitempty"`   // all of it is in place
+	Back    bool      `json:"back,omitempty"`   // it has to be rolled back
+	Decided bool      `json:"tried,omitempty"`  // it stays, or its rollback is complete
+	Base    []File    `json:"base,omitempty"`   // rewritten journal: files
+	Due     []dueMark `json:"due,omitempty"`    // rewritten journal: changes that triggers have not seen
+}
+
+// Header identifies the mirror and its directory.
+type Header struct {
+	Format int    `json:"format"`
+	ID     string `json:"id"`
+	Prefix string `json:"prefix"`
+	Dir    string `json:"dir"`
+	Mount  string `json:"mount,omitempty"` // where the file system of the directory was mounted
+	Real   string `json:"real,omitempty"`  // where the links in its path led
+	Inode  uint64 `json:"inode,omitempty"`
+}
+
+// File is a path with its base, as the journal stores them.
+type File struct {
+	Path    string `json:"path"`
+	Temp    string `json:"temp,omitempty"` // a name beside Path, or a path with a slash; empty: the file was found in place
+	Version string `json:"version"`
+	Hash    string `json:"hash"`
+	Size    int64  `json:"size"`
+	Mode    uint16 `json:"mode,omitempty"` // of the file, in a mirror that pushes
+}
+
+// Undo says how to roll back one path of a change.
+type Undo struct {
+	Path  string `json:"path"`
+	Saved bool   `json:"kept,omitempty"` // the path had a file, which is in the backup
+	Old   *File  `json:"old,omitempty"`  // the base before the change
+}
+
+// Swap names the generation that is live from now on; without one the files are in the root.
+type Swap struct {
+	Dir  string `json:"dir,omitempty"`
+	Was  string `json:"was,omitempty"`
+	Gone []Gone `json:"gone,omitempty"` // what is not in it any more
+}
+
+// Outcome says what became of the staged files before it, and what else changed.
+type Outcome struct {
+	Seq    uint64   `json:"seq"`
+	Failed []string `json:"failed,omitempty"` // staged, but not in place
+	Gone   []Gone   `json:"gone,omitempty"`   // removed, or found missing
+	Unmade []string `json:"unmade,omitempty"` // directories that are no longer ours
+	Due    []string `json:"due,omitempty"`    // triggers that have to see all this
+}
+
+// Gone is a path that has no base any more, with the write that removed it.
+type Gone struct {
+	Path  string `json:"path"`
+	Write string `json:"write,omitempty"`
+}
+
+// Ran says that a trigger has seen all changes up to Seq.
+type Ran struct {
+	Trigger string `json:"trigger"`
+	Seq     uint64 `json:"seq"`
+}
+
+type dueMark struct {
+	Trigger string `json:"trigger"`
+	Path    string `json:"path"`
+	Seq     uint64 `json:"seq"`
+	Write   string `json:"write,omitempty"`
+}
+
+// NewFile returns the record of a file that is staged at temp; "" if it is in place.
+func NewFile(path, temp string, b plan.Base) File {
+	temp = strings.TrimPrefix(temp, layout.Parent(path)+"/")
+	return File{path, temp, b.Version.String(), base64.RawURLEncoding.EncodeToString(b.Hash[:]), b.Size, uint16(b.Mode)}
+}
+
+// TempPath returns the path of the staged file; "" if it was found in place.
+func (f File) TempPath() string {
+	if f.Temp == "" || strings.Contains(f.Temp, "/") {
+		return f.Temp
+	}
+	return layout.Join(layout.Parent(f.Path), f.Temp)
+}
+
+// Base decodes the base.
+func (f File) Base() (b plan.Base, err error) {
+	b.Version, _, err = record.ParseVersion(f.Version)
+	if err != nil {
+		return b, err
+	}
+	h, err := base64.RawURLEncoding.DecodeString(f.Hash)
+	if err != nil || len(h) != len(b.Hash) {
+		return b, fmt.Errorf("bad hash of %s", f.Path)
+	}
+	copy(b.Hash[:], h)
+	b.Size, b.Mode = f.Size, fs.FileMode(f.Mode)
+	return b, nil
+}

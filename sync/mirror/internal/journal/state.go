@@ -1,0 +1,197 @@
+package journal
+
+import (
+	"bufio"
+	"errors"
+	"io"
+
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// state is the result of replaying the journal: files written, directories created, trigger runs still due.
+type state struct {
+	Summary
+	base map[string]plan.Base
+	dirs layout.Set
+	due  map[string]map[string]Mark // trigger -> path -> what it has to see
+}
+
+// Summary is the part of the state that concerns the mirror as a whole.
+type Summary struct {
+	Header         Header
+	Seq            uint64 // of the last outcome
+	Staged         []File // staged files whose outcome is not recorded yet
+	Undo           []Undo // the paths of a change that may have to be rolled back
+	UndoLive       bool   // that change is completely in place, so its trial may run
+	Generation     string // the live generation, if the mirror swaps
+	PrevGeneration string // the generation that was live before
+	Swap           *Swap  // a swap whose outcome is not recorded yet
+}
+
+// Mark is a change that a trigger has not seen.
+type Mark struct {
+	Seq   uint64
+	Write string
+}
+
+func newState() *state {
+	return &state{base: map[string]plan.Base{}, dirs: layout.Set{}, due: map[string]map[string]Mark{}}
+}
+
+// apply adds a line. It changes nothing if the line is bad.
+func (l *state) apply(n Record) error {
+	bases := make(map[string]plan.Base, len(n.Staged)+len(n.Base))
+	var old []File
+	for _, f := range n.Undo {
+		if f.Old != nil {
+			old = append(old, *f.Old)
+		}
+	}
+	for _, files := range [3][]File{n.Staged, n.Base, old} {
+		for _, f := range files {
+			b, err := f.Base()
+			if err != nil {
+				return err
+			}
+			bases[f.Path] = b
+		}
+	}
+	if n.Mirror != nil {
+		l.Header = *n.Mirror
+	}
+	for _, d := range n.Made {
+		l.dirs[d] = true
+	}
+	for _, f := range n.Base {
+		l.base[f.Path] = bases[f.Path]
+	}
+	for _, d := range n.Due {
+		l.mark(d.Trigger, d.Path, Mark{d.Seq, d.Write})
+		l.Seq = max(l.Seq, d.Seq)
+	}
+	l.hold(n.Held, true)
+	l.hold(n.Freed, false)
+	if n.Staged != nil {
+		l.Staged = n.Staged
+	}
+	if n.Swap != nil {
+		l.Generation, l.PrevGeneration, l.Swap = n.Swap.Dir, n.Swap.Was, n.Swap
+	}
+	if n.Done != nil {
+		l.conclude(*n.Done)
+	}
+	if n.Undo != nil {
+		l.Undo, l.UndoLive = n.Undo, false
+	}
+	if n.Live || n.Back {
+		l.UndoLive = n.Live
+	}
+	if n.Decided {
+		l.Undo, l.UndoLive = nil, false
+	}
+	if n.Ran != nil {
+		l.seen(n.Ran.Trigger, n.Ran.Seq)
+	}
+	return nil
+}
+
+// conclude adds what was staged to the base, except what failed.
+func (l *state) conclude(o Outcome) {
+	l.Seq = max(l.Seq, o.Seq)
+	failed := layout.Set{}
+	for _, p := range o.Failed {
+		failed[p] = true
+	}
+	changed := make(map[string]Mark)
+	for _, f := range l.Staged {
+		if failed[f.Path] {
+			continue
+		}
+		b, _ := f.Base() // apply has looked at it
+		l.base[f.Path] = b
+		changed[f.Path] = Mark{o.Seq, b.Version.WriteString()}
+	}
+	l.Staged, l.Swap = nil, nil
+	for _, g := range o.Gone {
+		delete(l.base, g.Path)
+		changed[g.Path] = Mark{o.Seq, g.Write}
+	}
+	for _, d := range o.Unmade {
+		delete(l.dirs, d)
+	}
+	for _, t := range o.Due {
+		for p, m := range changed {
+			l.mark(t, p, m)
+		}
+	}
+}
+
+// hold notes whether the removal of files waits for somebody to agree.
+func (l *state) hold(paths []string, held bool) {
+	for _, p := range paths {
+		if b, known := l.base[p]; known {
+			b.Held = held
+			l.base[p] = b
+		}
+	}
+}
+
+func (l *state) mark(trigger, path string, m Mark) {
+	if l.due[trigger] == nil {
+		l.due[trigger] = map[string]Mark{}
+	}
+	l.due[trigger][path] = m
+}
+
+func (l *state) seen(trigger string, seq uint64) {
+	for p, m := range l.due[trigger] {
+		if m.Seq <= seq {
+			delete(l.due[trigger], p)
+		}
+	}
+	if len(l.due[trigger]) == 0 {
+		delete(l.due, trigger)
+	}
+}
+
+// writeLines writes the shortest journal that sums up to the state.
+func writeLines(w io.Writer, l *state) (size int64, err error) {
+	out := bufio.NewWriterSize(w, 1<<16)
+	add := func(n Record) {
+		b, failed := encodeLine(n)
+		_, _ = out.Write(b) // Flush returns the error
+		size, err = size+int64(len(b)), errors.Join(err, failed)
+	}
+	if l.Header.ID != "" {
+		add(Record{Mirror: &l.Header})
+	}
+	for d := range l.dirs {
+		add(Record{Made: []string{d}})
+	}
+	for p, b := range l.base {
+		n := Record{Base: []File{NewFile(p, "", b)}}
+		if b.Held {
+			n.Held = []string{p}
+		}
+		add(n)
+	}
+	for t, paths := range l.due {
+		for p, m := range paths {
+			add(Record{Due: []dueMark{{t, p, m.Seq, m.Write}}})
+		}
+	}
+	if l.Swap == nil && l.Generation != "" {
+		add(Record{Swap: &Swap{Dir: l.Generation, Was: l.PrevGeneration}, Done: &Outcome{Seq: l.Seq}})
+	}
+	if l.Swap != nil {
+		add(Record{Swap: l.Swap})
+	}
+	if len(l.Staged) > 0 {
+		add(Record{Staged: l.Staged})
+	}
+	if len(l.Undo) > 0 {
+		add(Record{Undo: l.Undo, Live: l.UndoLive})
+	}
+	return size, errors.Join(err, out.Flush())
+}

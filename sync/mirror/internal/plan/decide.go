@@ -1,0 +1,139 @@
+package plan
+
+// keepUnexplained replaces an action that would remove a file, or take it back to an earlier version, without a reason for that.
+func (i *Item) keepUnexplained(a action) action {
+	if i.HasBase && i.Base.Adopted() {
+		return i.decideAdopted(a)
+	}
+	back := a == write && i.HasBase && i.OnDisk.SameAsBase && i.Desired.Version.Compare(i.Base.Version) < 0
+	switch {
+	case a != remove && !back:
+		return a
+	case i.Absence == Late:
+		return await
+	case i.Absence == Withdrawn:
+		return retain
+	}
+	return a
+}
+
+// decideAdopted replaces an action that an adopted file does not allow.
+func (i *Item) decideAdopted(a action) action {
+	switch {
+	case a == nothing || a == forget:
+		return a
+	case i.Absence == Late: // something newer may come
+		return await
+	case a != remove:
+		return a
+	case i.Absence == Never:
+		return release
+	}
+	return retain
+}
+
+func (r *Rules) decide(i Item) action {
+	a := decidePull(i, r.RestoreDrift)
+	switch r.Direction {
+	case Push:
+		return decidePush(i, r.RestoreDrift, r.PreserveMode)
+	case Both:
+		a = decideBoth(i, r.PreserveMode)
+	}
+	if r.Confirmed[i.Path] {
+		return a
+	}
+	a = i.keepUnexplained(a)
+	if a == release && r.Direction == Both {
+		return push // only this host has had the file
+	}
+	return a
+}
+
+// action is what is to be done about a path.
+type action uint8
+
+const (
+	nothing  action = iota
+	write           // put the wanted content in place of whatever is there
+	remove          // the mirror wrote it and it is no longer wanted
+	forget          // as remove, but there is nothing of ours on disk any more
+	keep            // the change stays, on whatever side it was made
+	push            // put the local file into the source
+	drop            // the file is gone: delete the path in the source
+	conflict        // both sides have an edit
+	await           // it would go, but the source may only be behind
+	release         // it was adopted, but is not the mirror's
+	retain          // it would go, but nobody deleted it: it stays until somebody agrees
+)
+
+// decidePull is the policy of a mirror that pulls. What is wanted is written, over whatever has the name, unless local changes
+// are to stay. What is not wanted is removed if and only if the mirror wrote it. A directory never counts as a file of
+// the mirror.
+func decidePull(i Item, restore bool) action {
+	switch {
+	case i.HasDesired && !restore && i.Drifted():
+		return keep
+	case i.HasDesired:
+		if i.HasBase && i.Base.Version == i.Desired.Version && i.OnDisk.Kind == Regular && i.OnDisk.SameAsBase && i.OnDisk.AttrsOK {
+			return nothing
+		}
+		return write
+	case !i.HasBase:
+		return nothing
+	case i.Ignored, i.OnDisk.Kind == Absent, i.OnDisk.Kind == Directory:
+		return forget
+	default:
+		return remove
+	}
+}
+
+// decidePush is the policy of a mirror that pushes: a local change is put. What others changed in the source stays,
+// unless restore is set; it is never taken over.
+func decidePush(i Item, restore bool, preserve bool) action {
+	switch {
+	case i.OnDisk.Kind == Other:
+		return keep // a link or a device is no content
+	case i.OnDisk.Kind == Regular && i.localChange(preserve):
+		return push
+	case i.OnDisk.Kind == Regular: // unchanged here
+		switch {
+		case !i.RemoteChange(), i.Absence == Withdrawn: // a host that may not read the path sees no change
+			return nothing
+		case restore:
+			return push
+		}
+		return keep
+	case !i.HasBase:
+		return nothing
+	case i.RemoteChange() && i.Absence != Withdrawn: // somebody else wrote it since
+		return forget
+	}
+	return drop
+}
+
+// decideBoth is the policy of a mirror that goes both ways.
+func decideBoth(i Item, preserve bool) action {
+	local, remote := i.localChange(preserve), i.RemoteChange()
+	switch {
+	case !local && !remote: // a mode that somebody set here stays
+		return nothing
+	case !local && i.HasDesired:
+		return write
+	case !local:
+		return remove
+	case i.OnDisk.Kind == Other && i.HasBase && !remote:
+		return write // a link or a device is no content: the file comes back
+	case !remote && i.OnDisk.Kind == Regular:
+		return push
+	case !remote:
+		return drop
+	case i.OnDisk.Kind == Regular && i.HasDesired:
+		return conflict
+	case i.OnDisk.Kind == Regular:
+		return push // an edit beats a removal
+	case i.HasDesired:
+		return write // here too
+	}
+	return forget
+}

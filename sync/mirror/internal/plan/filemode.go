@@ -1,0 +1,52 @@
+package plan
+
+import (
+	"io/fs"
+	"time"
+)
+
+// ModeOf returns the permission bits that a path with the mode old gets from a file; 0 means that the path keeps its mode. The modes
+// that a umask gives a new file never widen a path, since nobody chose them.
+func ModeOf(file fs.FileMode, old uint16) uint16 {
+	mode := uint16(file.Perm())
+	switch mode {
+	case 0o644, 0o664, 0o666:
+		if old == 0 || mode&^old != 0 {
+			return 0
+		}
+	}
+	return mode
+}
+
+// stricter reports whether a mode lets fewer others read, write or run a file than another one, and nobody more.
+func stricter(mode, than fs.FileMode) bool { return than&^mode&0o077 != 0 && mode&^than&0o077 == 0 }
+
+// chmodded reports whether somebody changed only the mode of a file since it was last equal to the source.
+func (i *Item) chmodded() bool {
+	return i.HasBase && i.OnDisk.SameAsBase && i.Base.Mode != 0 && i.OnDisk.Mode != i.Base.Mode
+}
+
+// NewMode returns the mode that the path gets from the file; 0 means that it keeps its mode, or gets usual if it is new. With
+// preserve any mode counts that a user chose. Otherwise only a stricter one does: a key must not become readable on other hosts.
+func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
+	old := i.Desired.Mode
+	if !i.HasDesired {
+		old = usual
+	}
+	// A file that was written anew has a later time than the version, and its mode may be that of the umask.
+	chosen := i.chmodded() && !i.OnDisk.ModTime.After(time.UnixMilli(i.Base.Version.HLC.Milli()))
+	switch {
+	case i.OnDisk.Mode == old:
+		return 0
+	case preserve && chosen, !preserve && stricter(i.OnDisk.Mode, old):
+		return uint16(i.OnDisk.Mode)
+	case preserve:
+		return ModeOf(i.OnDisk.Mode, i.Desired.SourceMode)
+	}
+	return 0
+}
+
+// ModeChanged reports whether the path would get another mode from a file whose content it has.
+func (i *Item) ModeChanged(preserve bool) bool {
+	return (preserve || i.chmodded()) && i.NewMode(preserve, 0) != 0
+}

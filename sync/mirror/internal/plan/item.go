@@ -1,0 +1,140 @@
+package plan
+
+import (
+	"crypto/sha256"
+	"io/fs"
+	"time"
+
+	"syncagent/crdtstore/record"
+)
+
+// WriteID returns the write of the source that the item belongs to; zero if unknown.
+func (i *Item) WriteID() record.ID {
+	if i.HasDesired {
+		return i.Desired.Version.Write
+	}
+	return i.ChangedBy.Write
+}
+
+// Desired describes the value that the source shows at a path.
+type Desired struct {
+	Version    record.Version
+	Mode       fs.FileMode // permission bits for the file: SourceMode, or else the mirror's default
+	SourceMode uint16      // permission bits of the value; 0: it has none
+	Expires    bool
+	KeepsMode  bool // Mode is only a limit: a file that exists keeps its mode within it
+}
+
+// Adopted reports whether the mirror found the file in its directory after it had lost its journal.
+func (b *Base) Adopted() bool { return b.Version.IsZero() }
+
+// Hash is the SHA-256 of a file's content.
+type Hash [sha256.Size]byte
+
+// Base is the state of a path when the source and the directory last agreed on it.
+type Base struct {
+	Version record.Version // zero: see Adopted
+	Hash    Hash
+	Size    int64
+	Mode    fs.FileMode // of the file at that moment; 0: not known, or the mirror pulls
+	Held    bool        // the removal waits for a confirmation
+}
+
+// Absence says why the source does not show the version that a file has.
+type Absence uint8
+
+// The reasons.
+const (
+	Gone      Absence = iota // deleted, expired or replaced
+	Late                     // the source is behind, and may still show it
+	Withdrawn                // this host may not read the path any more
+	Never                    // nothing was ever written at the path
+)
+
+// Kind is the type of an entry on disk. Symbolic links are not followed.
+type Kind uint8
+
+// The kinds. Other is a link, device, socket or pipe.
+const (
+	Absent Kind = iota
+	Regular
+	Directory
+	Other
+)
+
+// OnDisk describes the entry at a path. All fields but Kind are set for regular files only.
+type OnDisk struct {
+	Kind        Kind
+	Size        int64
+	SameAsBase  bool // the content has the hash of the base
+	AttrsOK     bool // mode, owner and group are the desired ones
+	Mode        fs.FileMode
+	ModTime     time.Time
+	Fingerprint Fingerprint
+}
+
+// Item is a path with everything that a decision about it needs.
+type Item struct {
+	Path       string // relative
+	Desired    Desired
+	HasDesired bool // the source shows the path
+	OnDisk     OnDisk
+	Base       Base
+	HasBase    bool // the journal knows the path
+
+	Ignored          bool           // the mirror's patterns leave it out
+	Absence          Absence        // of the base's version, if the source does not show it any more
+	Confirmed        bool           // an operator agreed to the removal for all hosts
+	Expires          bool           // the value that is gone had a time to live
+	RecentlyModified bool           // the file has just changed or is still open, so it is not pushed yet
+	Waited           time.Duration  // how long the local change has been settling
+	ChangedBy        record.Version // the change of the source that marked the path; zero: unknown
+}
+
+// Drifted reports whether the mirror's file was changed or removed locally, and no newer version is desired.
+func (i *Item) Drifted() bool {
+	return i.HasBase && i.Base.Version == i.Desired.Version && !(i.OnDisk.Kind == Regular && i.OnDisk.SameAsBase)
+}
+
+// localChange reports whether the file changed on this host since its base.
+func (i *Item) localChange(preserve bool) bool {
+	if !i.HasBase {
+		return i.OnDisk.Kind == Regular
+	}
+	if i.OnDisk.Kind != Regular || !i.OnDisk.SameAsBase {
+		return true
+	}
+	return i.HasDesired && i.Base.Version == i.Desired.Version && i.ModeChanged(preserve)
+}
+
+// RemoteChange reports whether the source changed since the base.
+func (i *Item) RemoteChange() bool {
+	if !i.HasDesired {
+		return i.HasBase
+	}
+	return !i.HasBase || i.Base.Version != i.Desired.Version
+}
+
+// LocalWins reports whether the file was edited later than the source.
+func (i *Item) LocalWins() bool {
+	return i.OnDisk.ModTime.After(time.UnixMilli(i.Desired.Version.HLC.Milli()))
+}
+
+// Fingerprint identifies a state of a file: while it stays equal, the content has not changed. It is comparable.
+type Fingerprint struct {
+	Hash                Hash
+	Inode               uint64
+	Size                int64
+	ChangeTime, ModTime int64 // Unix nanoseconds
+}
+
+// Conclusive reports whether a later change is sure to give another fingerprint.
+func (p Fingerprint) Conclusive(now time.Time) bool {
+	return now.UnixNano()-p.ChangeTime > int64(time.Second)
+}
+
+// SameFileAs reports whether a saved file is the one that is at its path now, or does not exist any more.
+func (i *Item) SameFileAs(now *Item) bool {
+	return i.OnDisk.Kind == Absent || i.OnDisk.Kind == now.OnDisk.Kind && i.OnDisk.Fingerprint.Inode == now.OnDisk.Fingerprint.Inode &&
+		i.OnDisk.Fingerprint.ModTime == now.OnDisk.Fingerprint.ModTime // a copy on another disk may have the same number
+}

@@ -1,0 +1,231 @@
+// Package plan decides what a mirror has to do. Make gets an Item for each path, with what the source shows (Desired), what the
+// directory holds (OnDisk) and what both last agreed on (Base), and sorts the items into the lists of a Plan.
+//
+// The package is pure: it reads no disk, source or clock, and never blocks. Its guarantees:
+//   - A file is removed only if it has a base, that is, if the mirror wrote or published it.
+//   - Too many removals at once are held, and so is the removal of the last files.
+//   - The files of one write of the source stay together.
+package plan
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/sync/mirror/internal/layout"
+)
+
+// Plan lists the work of one pass. A path is in at most one list, apart from Freed.
+type Plan struct {
+	// Changes of the directory, in this order.
+	RemoveFirst []Item // files in the way of a new directory, or in a directory that a new file replaces
+	Write       []Item // sorted by version, so that the files of one write are together
+	Remove      []Item
+	Forget      []Item // no longer the mirror's, with nothing to remove
+
+	// Changes of the source.
+	Push     []Item
+	Delete   []Item
+	Conflict []Item // edited on both sides
+	Settling []Item // local changes that may not be complete yet
+
+	// Removals that wait.
+	Held         []Item   // too many at once
+	Emptied      []Item   // no file would be left
+	SourceBehind []Item   // the source does not know the file's version yet; this also stops a step back to an earlier one
+	NotDeleted   []Item   // the source does not show the path, but nobody deleted it
+	Freed        []string // held before, and no longer to be removed
+
+	// Paths that stay as they are.
+	Drifted   []Item // changed on one side, and the settings keep that
+	Foreign   []Item // adopted after the journal was lost, but the source never had them
+	InSync    []string
+	Unmanaged []string // neither desired nor written by the mirror; the caller fills this list
+}
+
+// Changes returns the items whose files the plan writes or removes.
+func (p *Plan) Changes() []Item { return slices.Concat(p.RemoveFirst, p.Write, p.Remove) }
+
+// DropChanges removes the items for which drop returns true from the lists of Changes.
+func (p *Plan) DropChanges(drop func(Item) bool) {
+	p.RemoveFirst, p.Write, p.Remove = slices.DeleteFunc(p.RemoveFirst, drop), slices.DeleteFunc(p.Write, drop), slices.DeleteFunc(p.Remove, drop)
+}
+
+// minHeld is how many files may always be removed at once.
+const minHeld = 20
+
+// Direction says which side follows the other.
+type Direction uint8
+
+// The directions.
+const (
+	Pull Direction = iota // the directory follows the source
+	Push                  // the source follows the directory
+	Both
+)
+
+// Rules are the settings and circumstances that a plan depends on.
+type Rules struct {
+	Direction    Direction
+	RestoreDrift bool            // changes on the following side are undone
+	PreserveMode bool            // any mode that a user chose is published, not only a stricter one
+	Owned        int             // number of files with a base; Make adds the new ones
+	OwnedBefore  int             // Owned when the current series of removals began, if that was more
+	MaxDelete    float64         // share of Owned that may be removed at once
+	Confirmed    layout.Set      // removals that an operator agreed to on this host
+	BeingWritten func(Item) bool // reports whether a program still writes the file; nil: none does
+}
+
+// Make decides about each item, then applies the rules that concern several items together.
+func Make(items iter.Seq[Item], r Rules) Plan {
+	var p Plan
+	var removals []Item
+	lists := [...]*[]Item{
+		write: &p.Write, remove: &removals, forget: &p.Forget, keep: &p.Drifted, push: &p.Push, drop: &p.Delete, conflict: &p.Conflict,
+		await: &p.SourceBehind, release: &p.Foreign, retain: &p.NotDeleted,
+	}
+	for i := range items {
+		a := r.decide(i)
+		switch a {
+		case remove, drop, await, retain:
+		default:
+			if i.Base.Held {
+				p.Freed = append(p.Freed, i.Path)
+			}
+			if !i.HasBase && (a == write || a == push) {
+				r.Owned++ // so the share is the same before and after they are written
+			}
+		}
+		if a == nothing {
+			p.InSync = append(p.InSync, i.Path)
+		} else {
+			*lists[a] = append(*lists[a], i)
+		}
+	}
+	p.holdBack(r.BeingWritten)
+	var heldDrops []Item
+	p.Delete, heldDrops = r.limitRemovals(p.Delete)
+	if len(p.Delete) > 1 && len(p.Delete) == r.Owned && r.MaxDelete < 1 {
+		p.Delete, p.Emptied = r.splitConfirmed(p.Delete)
+	}
+	slices.SortFunc(p.Write, ByVersion)
+	removals, p.Held = r.limitRemovals(removals)
+	p.Held = append(p.Held, heldDrops...)
+	if len(removals) > 0 && len(removals)+len(p.Forget) >= r.Owned && r.MaxDelete < 1 { // nothing would be left
+		var last []Item
+		removals, last = r.splitConfirmed(removals)
+		p.Emptied = append(p.Emptied, last...)
+	}
+	files, dirs := layout.Set{}, layout.Set{}
+	for _, i := range p.Write {
+		files[i.Path] = true
+		for d := layout.Parent(i.Path); d != "."; d = layout.Parent(d) {
+			dirs[d] = true
+		}
+	}
+	for _, i := range removals {
+		if dirs[i.Path] || files.HasAncestorOf(i.Path) {
+			p.RemoveFirst = append(p.RemoveFirst, i)
+		} else {
+			p.Remove = append(p.Remove, i)
+		}
+	}
+	return p
+}
+
+// ByVersion compares items in the order in which their files appear.
+func ByVersion(a, b Item) int {
+	return cmp.Or(a.Desired.Version.Compare(b.Desired.Version), strings.Compare(a.Path, b.Path))
+}
+
+// limitRemovals returns the removals that may happen and those that are held: what was held before and, if the others are too many,
+// all to which nobody agreed.
+func (r *Rules) limitRemovals(removals []Item) (free, held []Item) {
+	var more []Item
+	for _, i := range removals {
+		if r.Confirmed[i.Path] || i.Confirmed {
+			free = append(free, i)
+		} else if i.Base.Held && r.MaxDelete < 1 {
+			held = append(held, i)
+		} else {
+			more = append(more, i)
+		}
+	}
+	gone := 0 // in earlier passes of the series
+	if Many(more) {
+		gone = max(r.OwnedBefore-r.Owned, 0)
+	}
+	if len(more) > minHeld && float64(gone+len(more)) > r.MaxDelete*float64(gone+r.Owned) {
+		return free, append(held, more...)
+	}
+	return append(free, more...), held
+}
+
+// Many reports whether there are enough removals to count in a series. Expired values do not count, since they are no mistake.
+func Many(removals []Item) bool {
+	count := 0
+	for _, i := range removals {
+		if !i.Expires {
+			count++
+		}
+	}
+	return count > minHeld
+}
+
+// splitConfirmed returns the removals to which somebody agreed, if only by a time when the value expires, and the others.
+func (r *Rules) splitConfirmed(removals []Item) (yes, no []Item) {
+	for _, i := range removals {
+		if r.Confirmed[i.Path] || i.Confirmed || i.Expires {
+			yes = append(yes, i)
+		} else {
+			no = append(no, i)
+		}
+	}
+	return yes, no
+}
+
+// Chunks cuts writes into pieces of at least size items; the last may have fewer. It never cuts within one write of the store,
+// which has at most record.MaxSlots.
+func Chunks(items []Item, size int) iter.Seq[[]Item] {
+	return func(yield func([]Item) bool) {
+		for len(items) > 0 {
+			n := min(size, len(items))
+			for n < len(items) && items[n].Desired.Version.Write == items[n-1].Desired.Version.Write {
+				n++
+			}
+			if !yield(items[:n]) {
+				return
+			}
+			items = items[n:]
+		}
+	}
+}
+
+// MaxSettling is how long changes wait for an unsettled file, and how long an open file must have been left alone.
+const MaxSettling = 30 * time.Second
+
+// holdBack moves the local changes that have to wait to p.Settling: the unsettled ones, and all others while one of those has not
+// been so for long, but not longer than MaxSettling. Removals that were held do not wait, since an agreement to them counts for one
+// pass.
+func (p *Plan) holdBack(open func(Item) bool) {
+	together, late := false, false
+	for _, list := range [][]Item{p.Push, p.Conflict, p.Delete} {
+		for n := range list {
+			i := &list[n]
+			i.RecentlyModified = !i.Base.Held && (i.RecentlyModified || open != nil && open(*i))
+			together = together || i.RecentlyModified && i.Waited < MaxSettling
+			late = late || !i.RecentlyModified && i.Waited >= MaxSettling
+		}
+	}
+	for _, list := range []*[]Item{&p.Push, &p.Conflict, &p.Delete} {
+		*list = slices.DeleteFunc(*list, func(i Item) bool {
+			wait := i.RecentlyModified || together && !late && !i.Base.Held
+			if wait {
+				p.Settling = append(p.Settling, i)
+			}
+			return wait
+		})
+	}
+}

@@ -1,0 +1,227 @@
+// Package sandbox shows a check the new files of a mirror under their real names. Programs read their configuration by these
+// names: `nginx -t` looks at /etc/nginx, and at what the files there include.
+//
+// So a check runs in a mount namespace of its own. A second process of this program, started by Launcher, makes the mounts in this
+// package's init and then becomes the check. A staged file is mounted over the one that it replaces. If names come or go, that
+// happens in an overlay whose changes stay in memory. Other processes see none of this, and nothing on disk changes.
+package sandbox
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"syncagent/sync/mirror/internal/layout"
+)
+
+// Spec describes a change of a mirror's directory. Its paths are relative to Dir.
+type Spec struct {
+	Dir  string   `json:"dir"`
+	Next string   `json:"next"`           // directory with the staged files
+	Live string   `json:"live,omitempty"` // generation that they replace as a whole; empty: the files lie in the directory itself
+	Put  []string `json:"put"`            // files that are new or replaced; with Live, names that become links
+	Gone []string `json:"gone"`
+}
+
+// launcherArg is the first argument of the second process. No user types it.
+const launcherArg = "view of a check\n"
+
+// ExitFailed is the exit code of the second process if it cannot make the mounts. Its output then begins with launcherArg.
+const ExitFailed = 125
+
+// Launcher returns the words to put before a command to run it in a sandbox. It needs a mount namespace of its own, and the result of
+// Spec.Encode as its input.
+func Launcher() []string { return []string{"/proc/self/exe", launcherArg} }
+
+// Failure returns why the sandbox of a finished command could not be made; nil means that the command itself ran.
+func Failure(exit int, output []byte) error {
+	if why, failed := strings.CutPrefix(string(output), launcherArg); failed && exit == ExitFailed {
+		return errors.New(why)
+	}
+	return nil
+}
+
+func init() {
+	if len(os.Args) < 3 || os.Args[1] != launcherArg {
+		return
+	}
+	v := readSpec(os.Stdin)
+	v.mount()
+	fmt.Fprintln(os.Stderr, execCheck(os.Args[2:]))
+	os.Exit(127) // as a shell does
+}
+
+// execCheck replaces this process by a program. That has no right to mount, unless root's.
+func execCheck(args []string) error {
+	path, err := exec.LookPath(args[0])
+	if err != nil {
+		return err
+	}
+	if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); err != nil {
+		return fmt.Errorf("give up capabilities: %w", err)
+	}
+	return fmt.Errorf("start %s: %w", path, syscall.Exec(path, args, os.Environ())) //nolint:gosec // the operator wrote the command
+}
+
+// Encode returns the input of the second process: the spec, and behind it the input of the check.
+func (v *Spec) Encode(stdin []byte) ([]byte, error) {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return nil, err
+	}
+	return append(append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...), stdin...), nil
+}
+
+// What follows runs in the second process only, which ends when anything fails.
+
+func must(err error) {
+	if err != nil {
+		fmt.Fprint(os.Stderr, launcherArg, err)
+		os.Exit(ExitFailed)
+	}
+}
+
+func mustValue[T any](v T, err error) T {
+	must(err)
+	return v
+}
+
+// readSpec reads the spec, and leaves the rest of the input to the check.
+func readSpec(r io.Reader) (v Spec) {
+	var size [4]byte
+	mustValue(io.ReadFull(r, size[:]))
+	text := make([]byte, binary.BigEndian.Uint32(size[:]))
+	mustValue(io.ReadFull(r, text))
+	must(json.Unmarshal(text, &v))
+	return v
+}
+
+// mount makes the mounts. All names are those of entries below open directories, so that no link leads out of them.
+func (v *Spec) mount() {
+	dir := mustValue(os.OpenRoot(v.Dir))
+	next := mustValue(dir.OpenRoot(v.Next))
+	if v.renames(dir) {
+		v.overlay(next)
+		dir = mustValue(os.OpenRoot(v.Dir))
+	}
+	for _, path := range v.Gone {
+		must(dir.RemoveAll(path))
+	}
+	if v.Live == "" {
+		for _, path := range v.Put {
+			showStaged(path, next, dir)
+		}
+		return
+	}
+	for _, name := range v.Put {
+		must(dir.RemoveAll(name))
+		must(dir.Symlink(layout.LiveLink+"/"+name, name))
+	}
+	bind(next, ".", dir, v.Live)
+}
+
+// renames reports whether the change adds or removes names.
+func (v *Spec) renames(dir *os.Root) bool {
+	if len(v.Gone) > 0 || v.Live != "" {
+		return len(v.Gone)+len(v.Put) > 0
+	}
+	return slices.ContainsFunc(v.Put, func(path string) bool {
+		info, err := dir.Lstat(path)
+		return err != nil || !info.Mode().IsRegular()
+	})
+}
+
+// showStaged puts a staged file at its path, or the highest directory above it that is not there yet.
+func showStaged(path string, next, dir *os.Root) {
+	top := path
+	for d := layout.Parent(path); d != "."; d = layout.Parent(d) {
+		if _, err := dir.Lstat(d); errors.Is(err, fs.ErrNotExist) {
+			top = d
+		}
+	}
+	staged := mustValue(next.Lstat(top))
+	info, err := dir.Lstat(top)
+	if err == nil && os.SameFile(info, staged) { // its whole directory is shown
+		return
+	}
+	if err != nil || !info.Mode().IsRegular() {
+		must(dir.RemoveAll(top))
+		if staged.IsDir() {
+			must(dir.Mkdir(top, 0o700))
+		} else {
+			must(dir.WriteFile(top, nil, 0o600))
+		}
+	}
+	bind(next, top, dir, top)
+}
+
+// overlay mounts an overlay over the mirror's directory, and what was mounted below that over it again. The changed names are
+// kept in a file system in memory, over the staged files, which stay open.
+func (v *Spec) overlay(next *os.Root) {
+	before, info, mounts := mustValue(os.Getwd()), mustValue(os.Stat(v.Dir)), mountsBelow(v.Dir)
+	staged := mustValue(next.Open("."))
+	// The paths in the options are relative, since a comma or colon there would count as the end of one.
+	must(staged.Chdir())
+	attach("memory", "tmpfs", fdPath(staged), "tmpfs", 0, "mode=0700")
+	memory := "../" + v.Next
+	must(os.Mkdir(memory+"/upper", 0o700))
+	must(os.Mkdir(memory+"/work", 0o700))
+	// The directory looks as it did. In a user namespace its owner may be one that we cannot name.
+	st := info.Sys().(*syscall.Stat_t)
+	_ = os.Chown(memory+"/upper", int(st.Uid), int(st.Gid))
+	must(os.Chmod(memory+"/upper", info.Mode()))
+	options := "lowerdir=..,upperdir=" + memory + "/upper,workdir=" + memory + "/work"
+	if os.Geteuid() != 0 {
+		options += ",userxattr"
+	}
+	attach("overlay", "overlay", v.Dir, "overlay", 0, options)
+	for at, f := range mounts {
+		attach(at, fdPath(f), at, "", unix.MS_BIND|unix.MS_REC, "")
+	}
+	must(os.Chdir(before))
+}
+
+// mountsBelow opens what is mounted below a directory, without what is mounted below that.
+func mountsBelow(dir string) map[string]*os.File {
+	found := map[string]*os.File{}
+	for row := range strings.Lines(string(mustValue(os.ReadFile("/proc/self/mountinfo")))) {
+		at := mustValue(strconv.Unquote(`"` + strings.ReplaceAll(strings.Fields(row)[4], `"`, `\"`) + `"`)) // it has \040 for a space
+		if !strings.HasPrefix(at, dir+"/") {
+			continue
+		}
+		for up := range found {
+			if strings.HasPrefix(at, up+"/") {
+				at = up
+			}
+		}
+		found[at] = mustValue(os.OpenFile(at, unix.O_PATH, 0))
+	}
+	return found
+}
+
+// bind mounts one entry over another one.
+func bind(from *os.Root, source string, to *os.Root, target string) {
+	a, b := mustValue(from.OpenFile(source, unix.O_PATH, 0)), mustValue(to.OpenFile(target, unix.O_PATH, 0))
+	attach(target, fdPath(a), fdPath(b), "", unix.MS_BIND, "")
+	must(errors.Join(a.Close(), b.Close()))
+}
+
+// attach mounts something. Errors call it by a name.
+func attach(name, source, target, kind string, flags uintptr, options string) {
+	if err := unix.Mount(source, target, kind, flags, options); err != nil {
+		must(fmt.Errorf("mount %s: %w", name, err))
+	}
+}
+
+func fdPath(f *os.File) string { return "/proc/self/fd/" + strconv.Itoa(int(f.Fd())) }

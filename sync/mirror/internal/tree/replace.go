@@ -1,0 +1,79 @@
+package tree
+
+import (
+	"errors"
+	"io/fs"
+
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// ReplaceObserved puts a staged file in place of the entry that i.OnDisk describes. Errors: ErrChanged if another one is there by
+// now; then both files are where they were.
+func (t *Tree) ReplaceObserved(i plan.Item, temp string) error {
+	a, b, err := t.openParents(temp, i.Path)
+	if err != nil {
+		return err
+	}
+	t.unsynced[layout.Parent(i.Path)] = true
+	if i.OnDisk.Kind == plan.Absent {
+		err = a.Link(layout.Name(temp), b, layout.Name(i.Path))
+		if errors.Is(err, fs.ErrExist) {
+			return ErrChanged
+		}
+		return errors.Join(err, a.Remove(layout.Name(temp)))
+	}
+	err = a.Exchange(layout.Name(temp), b, layout.Name(i.Path))
+	switch {
+	case errors.Is(err, errors.ErrUnsupported):
+		return a.Rename(layout.Name(temp), b, layout.Name(i.Path))
+	case errors.Is(err, fs.ErrNotExist):
+		return ErrChanged
+	case err != nil:
+		return err
+	}
+	if seen, err := isObserved(i, a, layout.Name(temp)); err != nil || !seen {
+		return errors.Join(ErrChanged, err, a.Exchange(layout.Name(temp), b, layout.Name(i.Path)))
+	}
+	return a.Remove(layout.Name(temp))
+}
+
+// RemoveObserved removes the entry that i.OnDisk describes. Errors: ErrChanged if another one is there by now, which stays;
+// fs.ErrNotExist.
+func (t *Tree) RemoveObserved(i plan.Item) error {
+	d, err := t.Open(layout.Parent(i.Path))
+	if err != nil {
+		return err
+	}
+	temp := layout.RemovedName(i.Path)
+	if err := d.Rename(layout.Name(i.Path), d, temp); err != nil {
+		return err
+	}
+	t.unsynced[layout.Parent(i.Path)] = true
+	seen, err := isObserved(i, d, temp)
+	if err == nil && seen {
+		return d.Remove(temp)
+	}
+	err = errors.Join(ErrChanged, err)
+	if back := d.Link(temp, d, layout.Name(i.Path)); back == nil || errors.Is(back, fs.ErrExist) {
+		return errors.Join(err, d.Remove(temp)) // back, or edited once more meanwhile
+	}
+	return errors.Join(err, d.Rename(temp, d, layout.Name(i.Path))) // a directory has no second name
+}
+
+// isObserved reports whether an entry is the one that i.OnDisk describes. It ignores the change time, which the rename set.
+func isObserved(i plan.Item, d fsys.Dir, entry string) (bool, error) {
+	info, err := d.Lstat(entry)
+	if err != nil {
+		return false, err
+	}
+	if i.OnDisk.Kind != plan.Regular {
+		return i.OnDisk.Kind == plan.Other && !info.Mode().IsRegular() && !info.IsDir(), nil
+	}
+	if !info.Mode().IsRegular() {
+		return false, nil
+	}
+	is, was := FingerprintOf(info), i.OnDisk.Fingerprint
+	return is.Inode == was.Inode && is.Size == was.Size && is.ModTime == was.ModTime, nil
+}

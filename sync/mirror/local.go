@@ -1,0 +1,120 @@
+package mirror
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+
+	"syncagent/sync/mirror/internal/dirwatch"
+	"syncagent/sync/mirror/internal/filter"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/tree"
+)
+
+// watchLocal watches the directory.
+func (s *session) watchLocal() {
+	s.local = dirwatch.Start(dirwatch.Options{
+		Dir: s.m.o.Dir, Flat: s.m.o.File != "", Publishes: s.m.sink != nil, Concerns: s.m.concerns, Log: s.m.o.Log,
+		Delay: min(s.m.settle, settleTime), // nothing is published before
+	})
+	s.unwatched = s.local.Unwatched()
+}
+
+// concerns reports whether a change of the path may matter to the mirror. What the source has under a name that LeftOut names
+// is left to the periodic check.
+func (m *Mirror) concerns(rel string, dir bool) bool {
+	switch {
+	case layout.CheckName(rel) != "":
+		return false
+	case m.o.File != "":
+		return rel == m.o.File
+	case dir && m.filter.SkipsDir(rel), !dir && !m.filter.Takes(rel):
+		return false
+	}
+	return m.sink == nil || !m.filter.LeavesOut(rel, dir)
+}
+
+// takeLocal marks what changed on disk.
+func (s *session) takeLocal() {
+	c := s.local.Take()
+	s.unwatched = s.local.Unwatched()
+	if c.Lost {
+		s.markAll()
+		return
+	}
+	look := func(p string) {
+		s.mark(p)
+		delete(s.publisher.missing, p) // it may have been there meanwhile
+		delete(s.publisher.special, p)
+	}
+	for p := range c.Paths {
+		look(p)
+		if err := s.markBelow(p); err != nil {
+			s.markAll() // the pass meets the error again
+			return
+		}
+	}
+	if !c.Trees {
+		return
+	}
+	s.j.EachFile(func(p string) { // a directory that went took its files along
+		if c.Paths.HasAncestorOf(p) {
+			look(p)
+		}
+	})
+}
+
+// noteSpecial records a symbolic link or a device: a mirror that pushes publishes regular files only.
+func (s *session) noteSpecial(path string) {
+	if s.m.filter.Takes(path) && !s.leavesOut(path, false) {
+		s.publisher.special[path] = true
+	}
+}
+
+// scan marks the files on disk, if all of them have to be compared.
+func (pub *publisher) scan() error {
+	s := pub.s
+	if !s.full || s.m.sink == nil {
+		return nil
+	}
+	clear(pub.special)
+	return s.markBelow(".")
+}
+
+// markBelow marks every file in the directory and below it, except the mirror's own and those that the patterns leave out.
+// It does not follow links.
+func (s *session) markBelow(dir string) error {
+	if dir != "." && (s.m.filter.SkipsDir(dir) || s.leavesOut(dir, true)) {
+		return nil
+	}
+	entries, err := s.tree.Entries(dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, tree.ErrFileInWay): // no directory
+		return nil
+	case errors.Is(err, tree.ErrSymlink):
+		s.noteSpecial(dir)
+		return nil
+	case err != nil:
+		return s.fail(dir, err)
+	}
+	for _, e := range entries {
+		rel := layout.Join(dir, e.Name())
+		switch {
+		case strings.HasPrefix(e.Name(), layout.OwnPrefix):
+		case e.IsDir():
+			if err := s.markBelow(rel); err != nil {
+				return err
+			}
+		case e.Type().IsRegular():
+			s.mark(rel)
+		default:
+			s.noteSpecial(rel)
+		}
+	}
+	return nil
+}
+
+// leavesOut reports whether a path is not published because of its name.
+func (s *session) leavesOut(rel string, dir bool) bool {
+	return s.m.filter.LeavesOut(rel, dir) && !s.desired.has(filter.LeftOut(rel))
+}

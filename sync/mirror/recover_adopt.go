@@ -1,0 +1,87 @@
+package mirror
+
+import (
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/tree"
+)
+
+// A journal can be lost while the directory stays: the disk of data_dir was replaced, or the host was installed anew. The
+// marker in the directory shows that. Its files may then be of any age, and must not count as edits. The new journal names
+// them as adopted, with their hashes and without a version. The source decides about each path as soon as it knows all of them.
+
+// begin writes the first line of the journal.
+func (s *session) begin() error {
+	h, err := s.header()
+	if err != nil {
+		return err
+	}
+	n := journal.Record{Mirror: &h}
+	if s.root.HadMarker {
+		if err := s.adoptFiles(&n); err != nil {
+			return err
+		}
+		s.m.o.Log.Warn("the mirror has lost its journal and compares what is in the directory", "dir", s.m.o.Dir, "files", len(n.Base))
+	}
+	return s.j.Append(n)
+}
+
+// adoptFiles adds the files in the directory to the first line of the journal, and the live generation if the mirror swapped.
+func (s *session) adoptFiles(n *journal.Record) error {
+	if s.m.o.Mode == ModePush { // there, the directory decides
+		return nil
+	}
+	if to, err := s.root.Dir.Readlink(layout.LiveLink); err == nil && layout.IsGeneration(to) {
+		live, err := openGeneration(s.root.Dir, to)
+		if err != nil {
+			return err
+		}
+		if live != nil {
+			defer live.Close() //nolint:errcheck // opened for reading
+			n.Swap, n.Done = &journal.Swap{Dir: to}, &journal.Outcome{}
+			s.tree = tree.New(live, s.m.owner, s.m.group, s.m.verified)
+			defer func() { s.tree.CloseDirs(); s.tree = s.top }()
+		}
+	}
+	if s.m.swaps() && n.Swap == nil { // it never showed anything: files in the root are not its own
+		return nil
+	}
+	if s.m.o.File != "" {
+		s.mark(s.m.o.File)
+	} else if err := s.markBelow("."); err != nil {
+		return err
+	}
+	for path := range s.dirty {
+		if !s.m.filter.Takes(path) {
+			continue
+		}
+		i := plan.Item{Path: path}
+		err := s.tree.Observe(&i)
+		if err == nil && i.OnDisk.Kind == plan.Regular {
+			var b plan.Base
+			b, err = s.tree.Sum(path, i.OnDisk.Fingerprint)
+			if err == nil {
+				n.Base = append(n.Base, journal.NewFile(path, "", b))
+			}
+		}
+		if err != nil && fsys.AffectsAll(err) {
+			return err
+		} // a file that cannot be read is compared as any other path
+	}
+	return nil
+}
+
+// releaseAdopted forgets adopted files that the source never had. No trigger is notified, since nothing changed.
+func (s *session) releaseAdopted(items []plan.Item) error {
+	if len(items) == 0 {
+		return nil
+	}
+	o := journal.Outcome{}
+	for _, i := range items {
+		delete(s.dirty, i.Path)
+		o.Gone = append(o.Gone, journal.Gone{Path: i.Path})
+	}
+	return s.j.Append(journal.Record{Done: &o})
+}

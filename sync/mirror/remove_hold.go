@@ -1,0 +1,106 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// Why files stay that the source does not show.
+const (
+	whyLate      = "the store does not know of the version in this file: it stays until that has caught up"
+	whyFound     = "it is not in the store any more, and since the mirror lost its journal nobody can tell whether it was edited here"
+	whyWithdrawn = "the policy no longer lets this host read it, and nobody deleted it"
+)
+
+// absences asks the source about the versions that files have and that it does not show any more.
+func (s *session) absences(ctx context.Context, paths []string) (map[string]Absence, error) {
+	versions := map[string]record.Version{}
+	for _, path := range paths {
+		b, based := s.j.Base(path)
+		if w, wanted := s.desired.at(path); based && (!wanted || b.Adopted() || w.Version.Compare(b.Version) < 0) {
+			versions[s.desired.absolute(path)] = b.Version
+		}
+	}
+	if len(versions) == 0 {
+		return nil, nil
+	}
+	absences, err := s.m.src.Absences(ctx, versions)
+	if err != nil {
+		return nil, fmt.Errorf("ask for what is gone below %s: %w", s.m.o.Prefix, err)
+	}
+	return absences, nil
+}
+
+// noteAbsent records the files that stay though the source does not show them.
+func (s *session) noteAbsent(p *plan.Plan) {
+	for _, i := range p.SourceBehind {
+		s.setFailing(i.Path, whyLate)
+	}
+	for _, i := range p.NotDeleted {
+		delete(s.dirty, i.Path)
+		s.retained[i.Path] = whyWithdrawn
+		if i.Absence == plan.Gone {
+			s.retained[i.Path] = whyFound
+		}
+	}
+}
+
+// Too many removals at once are held until somebody agrees, also over restarts, so the journal names them. Otherwise the files
+// that are written meanwhile would make them a smaller share of all, and they would happen.
+
+// seriesGap is the longest pause between two passes of a series.
+const seriesGap = 10 * time.Second
+
+// series is a run of passes that each remove many files. Their removals count together, because a large removal comes in several
+// writes, and each of them alone may be a small share of the files.
+type series struct {
+	before int       // the most files that the mirror had before one of the passes
+	last   time.Time // when the last one ended
+}
+
+// filesBefore returns how many files the mirror had when the series began, or 0 if it is over.
+func (r *series) filesBefore() int {
+	if time.Since(r.last) > seriesGap {
+		return 0
+	}
+	return r.before
+}
+
+// note records a pass that began with a number of files. A confirmation ends the series: its removals must not count against later ones.
+func (r *series) note(p *plan.Plan, files int, confirmed layout.Set) {
+	removals := slices.Concat(p.RemoveFirst, p.Remove, p.Delete, p.Held)
+	switch {
+	case slices.ContainsFunc(removals, func(i plan.Item) bool { return i.Confirmed || confirmed[i.Path] }):
+		*r = series{}
+	case plan.Many(slices.DeleteFunc(removals, func(i plan.Item) bool { return i.Base.Held })):
+		*r = series{files, time.Now()}
+	}
+}
+
+// hold records which removals are held from now on, and which are no removals any more.
+func (s *session) hold(p *plan.Plan) error {
+	n := journal.Record{Freed: p.Freed}
+	s.emptied = p.Emptied
+	for _, i := range p.Emptied {
+		delete(s.dirty, i.Path)
+		s.held[i.Path] = true
+	}
+	for _, i := range p.Held {
+		delete(s.dirty, i.Path)
+		s.held[i.Path] = true
+		if !i.Base.Held {
+			n.Held = append(n.Held, i.Path)
+		}
+	}
+	if len(n.Held)+len(n.Freed) == 0 {
+		return nil
+	}
+	return s.j.Append(n)
+}

@@ -1,0 +1,343 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"syncagent/crdtstore/fault"
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/tree"
+	"syncagent/sync/trigger"
+)
+
+// A change on trial may have to be rolled back. The journal names its paths before any of them is live, says when all of them
+// are, and when they are to be rolled back. Options.Trial decides only about a change that is live as a whole. If a crash came
+// before that, or during a rollback, the change is rolled back without a trial, and the next pass applies it again.
+
+// The backup is beside the journal, so that no command finds old files below the mirror's directory.
+
+// rollback runs Options.Trial after a change, and restores the previous files if it fails.
+type rollback struct {
+	s      *session
+	backup *tree.Tree // the previous files, while their directory is open
+}
+
+// openBackup opens the directory with the previous files, which are restored if the trial fails. Releases up to a336e89 had it in
+// the root.
+func (rb *rollback) openBackup() error {
+	s := rb.s
+	dir, err := tree.OpenDir(s.root.Dir, layout.PrevDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = s.m.besideJournal(func(state fsys.Dir) error {
+			dir, err = state.OpenDir(s.m.stateName(layout.PrevDir))
+			return err
+		})
+	}
+	if errors.Is(err, fs.ErrNotExist) { // somebody took it away: what is at the paths stays
+		dir, err = nil, nil
+	}
+	rb.backup = tree.New(dir, -1, -1, map[string]plan.Fingerprint{})
+	return err
+}
+
+// clearBackup removes the previous files.
+func (rb *rollback) clearBackup() error {
+	s := rb.s
+	return errors.Join(s.top.ClearDir(layout.PrevDir), s.m.besideJournal(func(state fsys.Dir) error {
+		if _, err := state.Lstat(s.m.stateName(layout.PrevDir)); errors.Is(err, fs.ErrNotExist) {
+			return nil // to remove it would be an error on a read-only disk
+		}
+		return state.RemoveAll(s.m.stateName(layout.PrevDir))
+	}))
+}
+
+// backUp saves every file that the change replaces or removes, and records in the journal that the change is on trial. A path
+// whose file cannot be saved fails.
+func (rb *rollback) backUp(p plan.Plan, files []staged) error {
+	s := rb.s
+	if len(s.m.o.Trial) == 0 {
+		return nil
+	}
+	if err := rb.clearBackup(); err != nil {
+		return err
+	}
+	dir, err := s.m.makeBeside(s.m.stateName(layout.PrevDir))
+	if err != nil {
+		return err
+	}
+	rb.backup = tree.New(dir, -1, -1, map[string]plan.Fingerprint{})
+	defer rb.backup.Close()
+	var paths []string
+	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
+		paths = append(paths, i.Path)
+	}
+	for _, f := range files {
+		if f.temp != "" {
+			paths = append(paths, f.item.Path)
+		}
+	}
+	trial, failed := s.j.Undos(paths), false
+	for n, path := range paths {
+		trial[n].Saved, err = rb.backUpFile(path)
+		if err == nil {
+			continue
+		}
+		failed = true
+		if general := s.fail(path, err); general != nil {
+			return general
+		}
+	}
+	if len(trial) == 0 || failed {
+		return nil
+	}
+	if err := rb.backup.Sync(); err != nil {
+		return err
+	}
+	fault.Point("mirror.old-kept")
+	return s.j.Append(journal.Record{Undo: trial})
+}
+
+// backUpFile saves the entry at the path; false if there is none, or a directory.
+func (rb *rollback) backUpFile(path string) (bool, error) {
+	info, err := rb.s.tree.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) || tree.IsObstacle(err) || err == nil && info.IsDir() {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	return true, rb.s.tree.Save(path, rb.backup, path)
+}
+
+// conclude runs Options.Trial for the change that went live, if there is one, and rolls the change back if it fails.
+// After a crash it finishes what was on trial then.
+func (rb *rollback) conclude(ctx context.Context) error {
+	s := rb.s
+	trial, live := s.j.Summary().Undo, s.j.Summary().UndoLive
+	if len(trial) == 0 {
+		return nil
+	}
+	defer s.closeDirs()
+	if !live {
+		_, err := rb.undo(trial)
+		return err
+	}
+	why, said := "", ""
+	if len(s.m.o.Trial) > 0 { // else the configuration changed in between: what is there stays
+		r := rb.try(ctx, trial)
+		if ctx.Err() != nil {
+			return ctx.Err() // the command was interrupted: the next start runs it again
+		}
+		fault.Point("mirror.tried")
+		if r.Err != nil {
+			why, said = fmt.Sprintf("it was rolled back: %v", r.Err), tail(r.Output)
+		}
+	}
+	if why == "" {
+		if err := s.j.Append(journal.Record{Decided: true}); err != nil {
+			return err
+		}
+		s.m.failedRollbacks = 0
+		return rb.clearBackup()
+	}
+	if err := s.j.Append(journal.Record{Back: true}); err != nil {
+		return err
+	}
+	left, err := rb.undo(trial)
+	if err != nil {
+		return err
+	}
+	if r := rb.try(ctx, trial); r.Err != nil { // the files are not the reason: a service may not be up yet
+		why += fmt.Sprintf("; on the files before it, the command failed too: %v; it is tried again", r.Err)
+		s.m.retryAt = time.Now().Add(min(retryMin<<min(s.m.failedRollbacks, 10), retryMax) / 2)
+		s.m.failedRollbacks++
+	}
+	s.m.last = refusal{why, said, time.Now()}
+	for _, t := range trial {
+		if left[t.Path] {
+			s.mark(t.Path)
+			continue
+		}
+		delete(s.dirty, t.Path)
+		s.m.rejected[t.Path], s.failing[t.Path] = why, why
+	}
+	s.m.o.Log.Error("a change was rolled back", "dir", s.m.o.Dir, "paths", len(trial))
+	return nil
+}
+
+func (rb *rollback) try(ctx context.Context, trial []journal.Undo) trigger.Result {
+	s := rb.s
+	s.m.filled.Store(true) // the command may start a service that waits for that
+	s.m.ranAt = time.Now()
+	defer func() { s.m.ranFor = time.Since(s.m.ranAt) }()
+	changes := make([]trigger.Change, len(trial))
+	for i, t := range trial {
+		changes[i].Path = s.desired.absolute(t.Path)
+	}
+	return s.m.o.Triggers.Try(ctx, trigger.Command{Args: s.m.o.Trial, Timeout: s.m.o.Timeout}, s.m.run, changes)
+}
+
+// undo rolls a change back and ends its trial. It returns the paths that stay as they are.
+func (rb *rollback) undo(trial []journal.Undo) (left layout.Set, err error) {
+	if rb.s.j.Summary().Generation != "" {
+		err = rb.s.generations.rollBackSwap(trial)
+	} else {
+		left, err = rb.rollBack(trial)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("roll back: %w", err)
+	}
+	return left, rb.clearBackup()
+}
+
+// rollBack removes what the change added, and puts everything back that it replaced or removed. After a crash a part of that
+// may have been done.
+func (rb *rollback) rollBack(trial []journal.Undo) (left layout.Set, err error) {
+	s := rb.s
+	if err := rb.openBackup(); err != nil {
+		return nil, err
+	}
+	defer rb.backup.Close()
+	left, idle := layout.Set{}, layout.Set{}
+	for _, t := range trial { // first, since directories may be where files were
+		if t.Saved {
+			continue
+		}
+		if err := rb.restoreFile(t, left); err != nil {
+			return nil, err
+		}
+		for d := layout.Parent(t.Path); d != "." && s.j.MadeDir(d); d = layout.Parent(d) {
+			idle[d] = true
+		}
+	}
+	var kept []string
+	for _, t := range trial {
+		if !t.Saved {
+			continue
+		}
+		kept = append(kept, t.Path)
+		for d := layout.Parent(t.Path); d != "."; d = layout.Parent(d) {
+			delete(idle, d) // it is needed
+		}
+	}
+	for d := range idle { // what a crash left in them would be in the way
+		if err := s.tree.Sweep(d, false); err != nil {
+			return nil, err
+		}
+	}
+	var o journal.Outcome
+	s.removeDirs(idle, &o)
+	if err := rb.makeOldDirs(kept); err != nil {
+		return nil, err
+	}
+	for _, t := range trial {
+		if !t.Saved {
+			continue
+		}
+		if err := rb.restoreFile(t, left); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.tree.Sync(); err != nil {
+		return nil, err
+	}
+	fault.Point("mirror.rolled-back")
+	var back []journal.Undo
+	for _, t := range trial {
+		if left[t.Path] {
+			continue
+		}
+		if !t.Saved { // there was nothing, whatever the mirror knew
+			t.Old = nil
+		}
+		back = append(back, t)
+	}
+	files, gone, err := asBefore(back)
+	if err != nil {
+		return nil, err
+	}
+	o.Gone = gone
+	return left, s.recordOutcome(journal.Record{Decided: true, Staged: fileRecords(files)}, o, files)
+}
+
+// asBefore returns what the mirror knew of paths before a change that went back: its files, and what was not its own.
+func asBefore(trial []journal.Undo) (files []staged, gone []journal.Gone, err error) {
+	for _, t := range trial {
+		if t.Old == nil {
+			gone = append(gone, journal.Gone{Path: t.Path})
+			continue
+		}
+		b, err := t.Old.Base()
+		if err != nil {
+			return nil, nil, err
+		}
+		files = append(files, inPlaceAs(t.Path, b))
+	}
+	return files, gone, nil
+}
+
+// makeOldDirs makes the directories of the files that are put back.
+func (rb *rollback) makeOldDirs(kept []string) error {
+	unmade, err := rb.s.makeDirsOf(kept)
+	if err != nil {
+		return err
+	}
+	for _, err := range unmade {
+		if !tree.IsObstacle(err) {
+			return err
+		}
+	}
+	return rb.s.tree.Sync() // a file must not move into a directory that a power cut takes away
+}
+
+// restoreFile makes one path what it was before the change. It adds to left what cannot be put back and, if edits count in this
+// mirror, what somebody edited since.
+func (rb *rollback) restoreFile(t journal.Undo, left layout.Set) error {
+	s := rb.s
+	i, old, kept := plan.Item{Path: t.Path}, plan.Item{Path: t.Path}, plan.Item{Path: t.Path}
+	i.Base, i.HasBase = s.j.Base(t.Path)
+	if t.Old != nil {
+		b, err := t.Old.Base()
+		if err != nil {
+			return err
+		}
+		old.Base, old.HasBase, kept.Base, kept.HasBase = b, true, b, true
+	}
+	err := errors.Join(s.tree.Observe(&i), s.tree.Observe(&old), rb.backup.Observe(&kept))
+	there := i.OnDisk.Kind != plan.Absent
+	edited := there && !(i.HasBase && i.OnDisk.SameAsBase) && (s.m.o.Mode == ModeBoth || s.m.o.Drift != DriftRestore)
+	switch {
+	case err != nil:
+	case t.Saved && (kept.SameFileAs(&i) || old.OnDisk.SameAsBase && !kept.OnDisk.SameAsBase && !i.OnDisk.SameAsBase): // it was never replaced, or put back before a crash
+		s.tree.MarkUnsynced(layout.Parent(t.Path))
+	case edited:
+		err = tree.ErrChanged
+	case !t.Saved && !there:
+	case !t.Saved:
+		err = s.removeFile(i)
+	case i.OnDisk.Kind == plan.Directory:
+		err = tree.ErrDirInWay
+	default:
+		temp := layout.Join(layout.Parent(t.Path), layout.TempName())
+		err = rb.backup.Save(t.Path, s.tree, temp)
+		if err == nil {
+			err = s.putInPlace(staged{item: i, temp: temp})
+		}
+		if err != nil {
+			_ = s.tree.Discard(temp) // the sweep will find it
+		}
+	}
+	if err != nil && !fsys.AffectsAll(err) { // one path that cannot be put back does not keep the others
+		left[t.Path] = true
+		s.m.o.Log.Warn("a path stays as it is while its change goes back", "dir", s.m.o.Dir, "path", t.Path, "reason", err)
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,229 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+)
+
+// maxProblems is how many paths Status names.
+const maxProblems = 20
+
+// result is nil if the directory equals the prefix.
+func (s *session) result() error {
+	var err error
+	if len(s.held) > 0 {
+		err = fmt.Errorf("mirror %s: %w: %d", s.m.o.Dir, ErrHeld, len(s.held))
+	}
+	if len(s.emptied) > 0 {
+		err = fmt.Errorf("%w, which are all files of the mirror", err)
+	}
+	for _, left := range []struct {
+		kind    error
+		reasons map[string]string
+	}{{ErrRetained, s.retained}, {ErrIncomplete, s.reasons()}} {
+		for _, first := range s.problems(left.reasons, 1) {
+			err = errors.Join(err, fmt.Errorf("mirror %s: %w: %d, first %s: %s", s.m.o.Dir, left.kind, len(left.reasons), first.Path, first.Reason))
+		}
+	}
+	return err
+}
+
+// reasons returns why paths are not as wanted, by path.
+func (s *session) reasons() map[string]string {
+	reasons := make(map[string]string, len(s.failing)+len(s.desired.refused)+len(s.desired.shadowed))
+	maps.Copy(reasons, s.failing)
+	maps.Copy(reasons, s.desired.refused)
+	for p := range s.desired.shadowed {
+		reasons[p] = "there are paths below it: the directory has the name"
+	}
+	maps.Copy(reasons, s.drifted)
+	return reasons
+}
+
+// problems names the first of the paths that cannot be mirrored.
+func (s *session) problems(reasons map[string]string, most int) (first []Problem) {
+	for _, p := range slices.Sorted(maps.Keys(reasons)) {
+		if len(first) < most {
+			path := s.desired.absolute(p)
+			if p == "" {
+				path = s.desired.prefix
+			}
+			first = append(first, Problem{path, reasons[p]})
+		}
+	}
+	return first
+}
+
+// HeldBack begins the Fault of a path whose change waits because of another host.
+const HeldBack = "held back: "
+
+// pathFaults returns the reasons for Progress. It leaves out files that somebody changed after they had been put in place.
+func (s *session) pathFaults(reasons map[string]string) map[string]pathFault {
+	faults := make(map[string]pathFault, len(reasons)+len(s.held))
+	for p, why := range reasons {
+		if _, drifted := s.drifted[p]; !drifted {
+			faults[p] = pathFault{why, s.desired.files[p].Version}
+		}
+	}
+	for p, why := range s.retained {
+		faults[p] = pathFault{reason: why}
+	}
+	for p := range s.held {
+		faults[p] = pathFault{reason: "its removal is held, with too many others"}
+	}
+	for p, next := range s.waits.files {
+		if s.waits.decision.Held {
+			faults[p] = pathFault{HeldBack + s.waits.decision.Why, next.Version}
+		}
+	}
+	return faults
+}
+
+// report brings the status up to date after a pass.
+func (s *session) report() {
+	verdict := s.result()
+	state, why := StateOK, ""
+	if verdict != nil {
+		state, why = StateIncomplete, verdict.Error()
+	}
+	if len(s.held)+len(s.retained) > 0 {
+		state = StateHeld
+	}
+	waiting, turn := len(s.waits.files), s.waits.decision
+	if turn.Held {
+		state, why = StateHeld, strings.TrimPrefix(why+"; ", "; ")+HeldBack+turn.Why
+	}
+	if s.outdated > 0 || s.publisher.unsettled() || waiting > 0 && state == StateOK {
+		state = StateSyncing
+	}
+	reasons := s.reasons()
+	problems, faults := s.problems(reasons, maxProblems), s.pathFaults(reasons)
+	changed := len(s.changes) > 0
+	files, notes := s.j.FileCount(), s.notes()
+	s.m.filled.Store(true)
+	s.m.setStatus(func(st *Status) {
+		if why != "" && why != st.LastError {
+			s.m.o.Log.Warn("mirror is not equal to its prefix", "dir", s.m.o.Dir, "state", string(state), "error", why)
+		}
+		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.output(), problems
+		for _, n := range notes {
+			if !slices.Contains(st.Notes, n) {
+				s.m.o.Log.Warn("mirror", "dir", s.m.o.Dir, "note", n)
+			}
+		}
+		st.Notes, s.m.faults = notes, faults
+		s.m.held = maps.Clone(s.held)
+		for p := range s.retained {
+			s.m.held[p] = true
+		}
+		if waiting > 0 && !turn.Held {
+			st.Notes = append(st.Notes, "a change waits for its turn: "+turn.Why)
+		}
+		st.Files, st.Pending = files, len(s.dirty)+len(s.failing)+len(s.held)+len(s.retained)
+		st.LastCheck = time.Now()
+		if changed {
+			st.LastChange = st.LastCheck
+		}
+	})
+}
+
+// notes returns what the operator has to know, although nothing failed.
+func (s *session) notes() (notes []string) {
+	if n := len(s.publisher.special); n > 0 {
+		first := slices.Min(slices.Collect(maps.Keys(s.publisher.special)))
+		notes = append(notes, fmt.Sprintf("%d symbolic links or devices are not published, first %s: publish the files that they lead to, "+
+			"or exclude them", n, first))
+	}
+	if s.unwatched != "" {
+		notes = append(notes, "changes in some directories are found once a minute only: "+s.unwatched)
+	}
+	if n := len(s.lostAttributes); n > 0 {
+		first := slices.Min(slices.Collect(maps.Keys(s.lostAttributes)))
+		notes = append(notes, fmt.Sprintf("%d files have lost extended attributes, such as an ACL, with a change, first %s: %s: set them again",
+			n, first, s.lostAttributes[first]))
+	}
+	if s.m.sawOldFiles != "" {
+		notes = append(notes, fmt.Sprintf("the check saw the old files in %s, as the new ones cannot be shown there: %s. Let it look at the new "+
+			"files in $%s", s.m.o.Dir, s.m.sawOldFiles, stagedVariable))
+	}
+	return notes
+}
+
+// Progress says how far a mirror is with one path.
+type Progress struct {
+	// Version is what the file has; zero: the mirror keeps no file there.
+	Version record.Version
+	// Missing reports whether the file that the mirror put there is gone or was changed, or the mirror is halted.
+	Missing bool
+	// Trial reports whether the change that brought it may still be rolled back.
+	Trial bool
+	// Due names the triggers of which no run has seen the path's last change.
+	Due []string
+	// Fault says why the file cannot be as wanted; empty: no reason is known.
+	Fault string
+	// FaultOf is the version that Fault concerns; zero: any.
+	FaultOf record.Version
+}
+
+// pathFault says why a path is not as wanted, and in which version.
+type pathFault struct {
+	reason  string
+	version record.Version
+}
+
+// Progress returns how far the mirror is with a path of the source; false if it does not mirror the path. Fault names no
+// other path and repeats no output of commands, because the asking host may not be allowed to read them.
+func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
+	rel := record.Relative(m.o.Prefix, path)
+	if !record.Covers(m.o.Prefix, path) || record.Reserved(path) || rel == "" || !m.filter.Takes(rel) {
+		return p, false
+	}
+	m.mu.Lock()
+	j, known, state := m.journal, m.faults[rel], m.status.State
+	m.mu.Unlock()
+	p.Fault, p.FaultOf = known.reason, known.version
+	switch {
+	case p.Fault != "":
+	case layout.CheckName(rel) != "":
+		p.Fault = layout.CheckName(rel)
+	case state == StateHalted, state == StateFailing:
+		p.Fault = "the mirror is " + string(state)
+	}
+	if j == nil {
+		return p, true
+	}
+	p.Version, p.Trial, p.Due = j.Progress(rel)
+	p.Missing = state == StateHalted || !m.inPlace(j, rel)
+	if p.Fault == "" && j.Summary().Header.ID != "" && !m.marked() {
+		p.Missing = true
+		if m.continuation(j) == halts { // else it comes back by itself
+			p.Fault = "the directory of the mirror is gone, or was emptied or replaced"
+		}
+	}
+	return p, true
+}
+
+// marked reports whether the root has its marker.
+func (m *Mirror) marked() bool {
+	_, err := m.disk.Lstat(filepath.Join(m.o.Dir, layout.Marker))
+	return err == nil
+}
+
+// inPlace reports whether a file has the size that the mirror wrote. The periodic check reads the content, too.
+func (m *Mirror) inPlace(j *journal.Journal, rel string) bool {
+	b, based := j.Base(rel)
+	if !based || m.o.Mode != ModePull || m.o.Drift != DriftRestore { // elsewhere local changes count
+		return true
+	}
+	info, err := m.disk.Lstat(filepath.Join(m.o.Dir, j.Summary().Generation, rel))
+	return err == nil && info.Mode().IsRegular() && info.Size() == b.Size
+}

@@ -1,0 +1,112 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"syscall"
+	"time"
+
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/tree"
+)
+
+// A generation that is not live any more is kept beside the journal, so that no command finds old files below the mirror's
+// directory. Programs that have it open go on reading there. It can only move within one mount: otherwise it stays where it is
+// if a rollback may need it, or if no command runs.
+
+// retire takes a generation away that is not live any more. Its modification time says since when, also for the next start.
+func (g *generations) retire(dir string) {
+	s := g.s
+	if dir == "" {
+		return
+	}
+	d, err := tree.OpenDir(s.root.Dir, dir)
+	if err == nil {
+		err = errors.Join(d.Touch(".", time.Now()), d.Close())
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.m.o.Log.Warn("the time of a replaced generation cannot be set", "dir", s.m.o.Dir, "generation", dir, "error", err)
+	}
+	if err := g.unshare(dir); err != nil {
+		s.m.o.Log.Warn("files of a replaced generation are still shared with the live one", "dir", s.m.o.Dir, "generation", dir, "error", err)
+	}
+	moved := s.m.besideJournal(func(state fsys.Dir) error { return s.root.Dir.Rename(dir, state, s.m.stateName(dir)) })
+	if moved != nil && !s.m.o.Triggers.Empty() && len(s.m.o.Trial) == 0 { // it goes before the commands run
+		if err := s.top.ClearDir(dir); err != nil {
+			s.m.o.Log.Warn("an old generation cannot be removed", "dir", s.m.o.Dir, "generation", dir, "error", err)
+		}
+	}
+}
+
+// unshare ends the hard links between small files of an old generation and those that are live: cron runs no job of a file that
+// has two names.
+func (g *generations) unshare(dir string) (err error) {
+	s := g.s
+	const small = 64 << 10
+	durable := len(s.m.o.Trial) > 0 // it may go live again
+	defer s.top.CloseDirs()
+	walked := s.top.Walk(dir, func(path string) error {
+		info, failed := s.top.Lstat(path)
+		if failed != nil || !info.Mode().IsRegular() || info.Size() > small || info.Sys().(*syscall.Stat_t).Nlink < 2 {
+			return nil //nolint:nilerr // it is gone, or stays as it is
+		}
+		temp := layout.TempName() // in the root: somebody may be listing the generation
+		failed = s.top.CopyTo(path, s.root.Dir, temp, durable)
+		if failed == nil {
+			failed = s.top.Move(temp, path)
+		}
+		err = errors.Join(err, failed)
+		return nil
+	})
+	if errors.Is(walked, fs.ErrNotExist) {
+		walked = nil
+	}
+	return errors.Join(err, walked)
+}
+
+// restoreGeneration moves a generation to its place again, unless it is there.
+func (g *generations) restoreGeneration(dir string) error {
+	s := g.s
+	err := s.m.besideJournal(func(state fsys.Dir) error { return state.Rename(s.m.stateName(dir), s.root.Dir, dir) })
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return errors.Join(err, s.root.Dir.Sync())
+}
+
+// retireOthers takes away what a crash left in the root.
+func (g *generations) retireOthers() error {
+	entries, err := g.s.root.Dir.Entries()
+	if err != nil {
+		return fmt.Errorf("look for old generations: %w", err)
+	}
+	for _, e := range entries {
+		if layout.IsGeneration(e.Name()) && e.Name() != g.s.j.Summary().Generation {
+			g.retire(e.Name())
+		}
+	}
+	return nil
+}
+
+// dropRetired removes generations after their grace. A mirror that does not swap any more has them for a while.
+func (g *generations) dropRetired() {
+	s := g.s
+	if !s.m.swaps() && !s.full {
+		return
+	}
+	drop := func(from fsys.Dir, before string) error {
+		return expire(from, s.m.grace, func(e fs.DirEntry) (at time.Time) {
+			if dir, own := strings.CutPrefix(e.Name(), before); own && layout.IsGeneration(dir) && dir != s.j.Summary().Generation {
+				at = modified(e)
+			}
+			return at
+		})
+	}
+	err := errors.Join(drop(s.root.Dir, ""), s.m.besideJournal(func(state fsys.Dir) error { return drop(state, s.m.stateName("")) }))
+	if err != nil {
+		s.m.o.Log.Warn("an old generation cannot be removed", "dir", s.m.o.Dir, "error", err)
+	}
+}
