@@ -167,7 +167,7 @@ func mayBeEmpty() []string {
 }
 
 // Alike returns a struct whose fields have the values of those with the same name in another one, if their types differ in name only.
-// By it settings become released types, and options of packages that know no configuration. Lists are copied one by one.
+// It converts to and from the types of earlier releases, and nothing else: it skips a field without an error. Lists are copied one by one.
 func Alike[To any](from any) (to To) {
 	copyAlike(reflect.ValueOf(&to).Elem(), reflect.ValueOf(from))
 	return to

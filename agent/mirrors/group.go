@@ -1,7 +1,6 @@
 package mirrors
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -132,16 +131,6 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 	}
 	one.closed, one.gate = closed, s.hosts.newWaveGate(tc.Waves, time.Duration(tc.Hold))
 	return one, nil
-}
-
-// triggerSpec is a trigger of the configuration as a Runner runs it. Its name contains a slash, so it differs from those of files.
-func triggerSpec(t *config.TriggerConfig) (trigger.Spec, error) {
-	prefix, err := record.CleanPrefix(t.Path)
-	s := config.Alike[trigger.Spec](*t)
-	s.Name, s.Path, s.Args, s.Attempts, s.Alone = "config/"+t.Title(), prefix, t.Command, int(t.Retries), true
-	s.Timeout = cmp.Or(s.Timeout, trigger.DefaultTimeout)
-	s.DebounceMin, s.DebounceMax = time.Duration(t.Debounce.Min), time.Duration(t.Debounce.Max)
-	return s, err
 }
 
 // overlapping returns the triggers for paths below a prefix, or above it.

@@ -3,12 +3,9 @@ package mirrors
 import (
 	"cmp"
 	"context"
-	"io/fs"
 	"log/slog"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
-	"time"
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
@@ -61,17 +58,18 @@ func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
 
 // NewTemplate is New for a template that is rendered to a file.
 func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s Setup) (*Mirror, error) {
-	kind, memory := "template", template.MemoryFile(s.StateDir, tc.Destination)
+	kind, source := "template", templateOptions(tc, file)
 	if s.Shell {
 		kind = "render" // as the journals of syncagent render have it
 	}
-	if s.Once {
-		memory = ""
+	source.Log = s.Log
+	if !s.Once {
+		source.Memory = template.MemoryFile(s.StateDir, tc.Destination)
 	}
 	one, o, err := build(tc.AsMirror(file), s, kind)
 	if err == nil {
 		o.File = filepath.Base(file)
-		one.mode, one.rendered, one.template = api.ModeTemplate, tc, TemplateSource(tc, file, store, memory)
+		one.mode, one.rendered, one.template = api.ModeTemplate, tc, template.NewSource(store, source)
 		one.Mirror, err = mirror.New(one.template, o)
 	}
 	return one, err
@@ -80,50 +78,20 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 // TemplateSource returns the text of a template as the content of a file. Memory is a file for what it was made of; empty: it is
 // forgotten.
 func TemplateSource(tc *config.TemplateConfig, file string, store template.Store, memory string) *template.Source {
-	return template.NewSource(store, template.Options{
-		Memory: memory, Path: file, From: tc.Source, Stored: tc.FromStore, Mode: uint16(tc.FileMode & config.FileMode(fs.ModePerm)),
-		Template: config.Alike[template.Template](*tc),
-	})
+	o := templateOptions(tc, file)
+	o.Memory = memory
+	return template.NewSource(store, o)
 }
 
-// build is the one place where settings become options: those of the same name, and the commands around a change. Kind begins the name of on_change in journals.
-func build(mc *config.MirrorConfig, s Setup, kind string) (one *Mirror, o mirror.Options, err error) {
-	prefix, err := record.CleanPrefix(mc.Prefix)
+// build returns a Mirror that lacks only its mirror.Mirror, and the options for that. Kind begins the name of on_change in journals.
+func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Options, error) {
+	o, commands, err := mirrorOptions(mc, s, kind)
 	if err != nil {
 		return nil, o, err
 	}
-	change := trigger.Spec{
-		Name: kind + "/on_change", Path: prefix, Args: mc.OnChange, Timeout: cmp.Or(time.Duration(mc.Timeout), trigger.DefaultTimeout),
-	}
-	o = config.Alike[mirror.Options](*mc)
-	o.StateDir, o.Log, o.Exclude = s.StateDir, s.Log, slices.Concat(mc.Exclude, s.Exclude)
-	trial := mc.OnChange
-	if s.Shell && len(mc.OnChange) > 0 {
-		change.Command, change.Args, trial = mc.OnChange[0], nil, shell(mc.OnChange[0])
-	}
-	if s.Shell && len(mc.Check) > 0 {
-		o.Check = shell(mc.Check[0])
-	}
-	if mc.ConflictCopy {
-		o.ConflictCopy = s.Host
-	}
-	specs := s.Triggers
-	switch {
-	case mc.Rollback: // the mirror itself runs on_change
-		o.Trial = trial
-	case len(mc.OnChange) > 0 && s.Shell: // mirror --once runs it last
-		specs = slices.Concat(specs, []trigger.Spec{change})
-	case len(mc.OnChange) > 0:
-		specs = slices.Concat([]trigger.Spec{change}, specs)
-	}
-	o.Triggers = trigger.New(trigger.Options{
-		Specs: specs, Unread: s.Unread != "", Prefix: prefix, Dir: mc.Dir, Round: s.Round, Log: s.Log,
-		DebounceMin: time.Duration(mc.Debounce.Min), DebounceMax: time.Duration(mc.Debounce.Max), Splay: time.Duration(mc.Splay),
-	})
+	o.Triggers = trigger.New(commands)
 	return &Mirror{title: mc.Title(), mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log}, o, nil
 }
-
-func shell(line string) []string { return []string{"/bin/sh", "-c", line} }
 
 // Template returns the text of a template; nil for other mirrors.
 func (one *Mirror) Template() *template.Source { return one.template }
