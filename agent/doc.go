@@ -6,8 +6,8 @@
 // did wrong is an *Error: a stable code, a message and, where there is one, a hint.
 //
 // The parts have packages of their own: config, alarm, mirrors, server, doctor, backup and others below this one. The files
-// released*.go have the names that programs of earlier releases use; `make proto` copies the types of the configuration.
+// compat_*.go have the names that programs of earlier releases use; `make proto` copies the types of the configuration.
 //
-// The stable Go API is this package, agent/api with its generated messages, agent/client, acl and crdtstore/record. A program
+// The stable Go API is this package, agent/api, agent/api/v1, agent/client, agent/agenttest, acl and crdtstore/record. A program
 // that only talks to agents uses agent/client: it does not link the agent.
 package agent
