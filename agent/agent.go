@@ -152,6 +152,7 @@ func (r *running) open() error {
 			Hint: "the agent's user must be able to write " + filepath.Dir(c.DataDir)}
 	}
 	r.rollouts = staging.OpenTaken(c.DataDir)
+	r.rollouts.Log = a.log
 	if why := doctor.RemoteDisk(c.DataDir); why != "" {
 		a.log.Warn(why, "hint", "move it to a local disk")
 	}

@@ -18,6 +18,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record/wire"
+	"syncagent/internal/atomicfile"
 )
 
 // Block is the type of the PEM block of a key: PKCS#8, RFC 5958, as openssl genpkey -algorithm ed25519 writes it.
@@ -185,10 +186,4 @@ func CreateFile(file string, content []byte, mode fs.FileMode) (err error) {
 }
 
 // SyncDir makes the names in a directory durable.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
+func SyncDir(dir string) error { return atomicfile.SyncDir(dir) }

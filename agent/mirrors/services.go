@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"sync"
@@ -19,8 +19,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/internal/fleet"
-	"syncagent/agent/keys"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/atomicfile"
 	"syncagent/internal/pause"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -45,10 +45,12 @@ const (
 type services struct {
 	others *otherHosts
 	file   string // empty: nothing is kept
+	log    *slog.Logger
 
 	mu       sync.Mutex
 	list     map[string]*service    // by the ID of the process
 	kept     map[string]serviceInfo // by directory, as they are in the file
+	unsaved  bool                   // writing kept has failed, and that is logged
 	answered chan struct{}          // closed and replaced when one has answered
 }
 
@@ -84,8 +86,8 @@ type mirrorAnswer struct {
 }
 
 // newServices reads the file. After an error none are known. All count as gone until they report.
-func newServices(others *otherHosts, file string) (*services, error) {
-	s := &services{others: others, file: file, list: map[string]*service{}, answered: make(chan struct{})}
+func newServices(others *otherHosts, file string, log *slog.Logger) (*services, error) {
+	s := &services{others: others, file: file, log: log, list: map[string]*service{}, answered: make(chan struct{})}
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
@@ -103,21 +105,21 @@ func newServices(others *otherHosts, file string) (*services, error) {
 	return s, err
 }
 
-// save writes the file anew if something has changed. What cannot be written is missing only after a restart of the agent.
+// save writes the file if something has changed, or if the last attempt failed.
 func (s *services) save() {
 	now := map[string]serviceInfo{}
 	for _, one := range s.list {
 		now[one.status.GetDir()] = one.serviceInfo
 	}
 	text, err := json.Marshal(now)
-	if err != nil || s.file == "" || reflect.DeepEqual(now, s.kept) {
+	if err != nil || s.file == "" || !s.unsaved && reflect.DeepEqual(now, s.kept) {
 		return
 	}
-	s.kept = now
-	temp := s.file + ".new"
-	if os.WriteFile(temp, text, 0o600) == nil && os.Rename(temp, s.file) == nil {
-		_ = keys.SyncDir(filepath.Dir(s.file))
+	err = atomicfile.Write(s.file, text, 0o600)
+	if err != nil && !s.unsaved {
+		s.log.Error("cannot record the services of this host: after a restart it may miss that one has stopped", "error", err)
 	}
+	s.kept, s.unsaved = now, err != nil
 }
 
 // ended notes that a process has ended. Its service may come back.

@@ -2,8 +2,10 @@ package mirrors
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,7 +23,7 @@ func TestServicesAreRemembered(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "services.json")
 	load := func() *services {
 		t.Helper()
-		s, err := newServices(nil, file)
+		s, err := newServices(nil, file, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -90,7 +92,7 @@ func TestServicesAreRemembered(t *testing.T) {
 	if err := os.WriteFile(file, []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := newServices(nil, file); err == nil || len(s.list) > 0 {
+	if s, err := newServices(nil, file, slog.New(slog.DiscardHandler)); err == nil || len(s.list) > 0 {
 		t.Errorf("a damaged file: %v, %v", s.list, err)
 	}
 }
@@ -98,7 +100,7 @@ func TestServicesAreRemembered(t *testing.T) {
 // A process that takes the place of another one, and one that ends though another does the same, leave one service.
 func TestServiceOfTwoProcesses(t *testing.T) {
 	t.Parallel()
-	s, err := newServices(nil, filepath.Join(t.TempDir(), "services.json"))
+	s, err := newServices(nil, filepath.Join(t.TempDir(), "services.json"), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +130,7 @@ func TestServiceOfTwoProcesses(t *testing.T) {
 // Services that never came back do not keep out one that starts. Too many that run do.
 func TestGoneServicesMakeRoom(t *testing.T) {
 	t.Parallel()
-	s, err := newServices(nil, "")
+	s, err := newServices(nil, "", slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,5 +148,28 @@ func TestGoneServicesMakeRoom(t *testing.T) {
 	}
 	if err := start(2 * maxServices); err == nil || len(s.list) != maxServices {
 		t.Errorf("%d services, %v", len(s.list), err)
+	}
+}
+
+func TestFailureToSaveServicesIsLoggedOnceAndRetried(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "missing")
+	var log strings.Builder
+	s, err := newServices(nil, filepath.Join(dir, "services.json"), slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.list["id"] = &service{status: &apiv1.Mirror{Dir: "/d"}}
+	s.save()
+	s.save()
+	if n := strings.Count(log.String(), "cannot record the services"); n != 1 {
+		t.Errorf("the failure is logged %d times, want once", n)
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s.save()
+	if again, err := newServices(nil, s.file, s.log); err != nil || len(again.list) != 1 {
+		t.Errorf("after a restart: %v, %v; want the service", again.list, err)
 	}
 }

@@ -70,7 +70,7 @@ type Set struct {
 func NewSet(c *config.Config, o Options) (*Set, error) {
 	s := &Set{o: o, hosts: &otherHosts{o}, stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
 	var err error
-	s.services, err = newServices(s.hosts, filepath.Join(c.DataDir, "services.json"))
+	s.services, err = newServices(s.hosts, filepath.Join(c.DataDir, "services.json"), o.Log)
 	if err != nil {
 		o.Log.Warn("the services that kept files of this host are not known any more", "error", err)
 	}

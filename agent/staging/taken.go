@@ -1,7 +1,9 @@
 package staging
 
 import (
+	"cmp"
 	"encoding/json"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -10,6 +12,7 @@ import (
 
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/atomicfile"
 )
 
 // Taken remembers the rollouts that this host has taken, so that it takes each one once. When the policy takes away a right of the
@@ -18,6 +21,9 @@ import (
 //
 // It is kept in data_dir. It is safe for concurrent use; nil knows nothing.
 type Taken struct {
+	// Log gets the errors of writing the file; nil: the default logger. Set it before the first use.
+	Log *slog.Logger
+
 	file string
 
 	mu    sync.Mutex
@@ -96,8 +102,11 @@ func (r *Taken) leave(prefix string, at uint64) {
 func (r *Taken) save() {
 	r.left = r.left[max(0, len(r.left)-maxLeft):]
 	b, err := json.Marshal(rolloutsFile{maps.Clone(r.taken), r.left})
-	if err == nil && os.WriteFile(r.file+".new", b, 0o600) == nil {
-		_ = os.Rename(r.file+".new", r.file)
+	if err == nil {
+		err = atomicfile.Write(r.file, b, 0o600)
+	}
+	if err != nil {
+		cmp.Or(r.Log, slog.Default()).Error("cannot record which rollouts this host has taken: after a restart it may take one again", "error", err)
 	}
 }
 

@@ -1,6 +1,11 @@
 package staging
 
-import "testing"
+import (
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"testing"
+)
 
 // A host takes each rollout once, also when it was started again, and whatever order states are looked at in.
 func TestRolloutThatWasLeftDoesNotComeBack(t *testing.T) {
@@ -22,5 +27,15 @@ func TestRolloutThatWasLeftDoesNotComeBack(t *testing.T) {
 	}
 	if again := OpenTaken(dir); !again.take("/conf", "three", 1) {
 		t.Error("a restart ended it")
+	}
+}
+
+func TestFailureToSaveIsLogged(t *testing.T) {
+	var log strings.Builder
+	r := OpenTaken(filepath.Join(t.TempDir(), "missing"))
+	r.Log = slog.New(slog.NewTextHandler(&log, nil))
+	r.take("/conf", "one", 1)
+	if !strings.Contains(log.String(), "rollouts.json") {
+		t.Errorf("the log does not name the file: %q", log.String())
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"syncagent/internal/atomicfile"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -32,13 +34,7 @@ func CopyFits(dir string) bool {
 }
 
 // SyncDir makes the names in a directory durable.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
+func SyncDir(dir string) error { return atomicfile.SyncDir(dir) }
 
 // Match returns the files in a directory whose names match a pattern. filepath.Glob would take characters of the directory for a pattern, too.
 func Match(dir, pattern string) ([]string, error) {

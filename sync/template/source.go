@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/atomicfile"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
 )
@@ -50,6 +52,8 @@ type Options struct {
 	Mode uint16
 	// Memory is a file for what the last text was made of; empty: it is forgotten with the Source.
 	Memory string
+	// Log gets errors that do not stop a rendering; nil: they are not logged.
+	Log *slog.Logger
 }
 
 // Source shows the text of a template as one file. It implements mirror.Source.
@@ -95,6 +99,7 @@ func (s *Source) Path() string { return s.o.Path }
 
 // NewSource returns a Source.
 func NewSource(store Store, o Options) *Source {
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Source{store: store, o: o, last: &rendering{}}
 }
 
@@ -373,7 +378,9 @@ func (s *Source) checkMissing(ctx context.Context, used *Used) error {
 	s.mu.Lock()
 	s.known = now
 	s.mu.Unlock()
-	remember(s.o.Memory, now)
+	if err := remember(s.o.Memory, now); err != nil { // the versions in the old file are nearly as good
+		s.o.Log.Warn("cannot record which values the template used", "template", s.o.From, "error", err)
+	}
 	return nil
 }
 
@@ -407,19 +414,20 @@ func remembered(file string) map[string]record.Version {
 }
 
 // remember writes versions to a file, if there is one.
-func remember(file string, versions map[string]record.Version) {
+func remember(file string, versions map[string]record.Version) error {
 	texts := make(map[string]string, len(versions))
 	for path, v := range versions {
 		texts[path] = v.String()
 	}
 	b, err := json.Marshal(texts)
 	if err != nil || file == "" {
-		return
+		return err
 	}
 	if old, err := os.ReadFile(file); err == nil && string(old) == string(b) {
-		return
+		return nil
 	}
-	if os.WriteFile(file+".new", b, 0o600) == nil {
-		_ = os.Rename(file+".new", file) // the old ones are nearly as good
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
 	}
+	return atomicfile.Write(file, b, 0o600)
 }
