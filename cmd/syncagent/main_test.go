@@ -10,6 +10,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/configs/usertext"
 	"syncagent/test/process"
 )
@@ -33,7 +34,7 @@ const quickExit = "atexit_sleep_ms=0"
 
 func TestMain(m *testing.M) {
 	_ = os.Setenv("GORACE", quickExit) // for the commands that tests run
-	_ = umask()                        // later, other tests would make files with the mask that it sets
+	_ = userfile.Umask()               // later, other tests would make files with the mask that it sets
 	testscript.Main(m, map[string]func(){"syncagent": main, "withoutfamily": withoutFamily})
 }
 

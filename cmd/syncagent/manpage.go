@@ -13,33 +13,39 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"syncagent/cmd/syncagent/internal/cli"
 )
 
-var _ = command("", rare, (*cli).runManpage, func(_ *cli, cmd *cobra.Command, _ *none) {
-	cmd.Use = "manpage DIR"
-	cmd.Short = "Write the manual pages to a directory"
-	cmd.Long = `Write the manual pages syncagent.1, syncagent-put.1 and so on to an existing directory. The
+// manpageCommand returns the command `syncagent manpage`.
+func manpageCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "manpage DIR",
+		Short: "Write the manual pages to a directory",
+		Long: `Write the manual pages syncagent.1, syncagent-put.1 and so on to an existing directory. The
 packages install them. To install them for yourself:
 
   mkdir -p ~/.local/share/man/man1 && syncagent manpage ~/.local/share/man/man1
 
-Their date is SOURCE_DATE_EPOCH if that is set, otherwise today.`
-})
+Their date is SOURCE_DATE_EPOCH if that is set, otherwise today.`,
+		RunE: cli.Run(env, runManpage),
+	}
+}
 
 // The pages are made here because cobra/doc reads the help as Markdown, which breaks its tables and examples, and mango writes one page that
 // lacks what the commands explain.
-func (c *cli) runManpage(_ context.Context, words []string, _ none) error {
+func runManpage(_ context.Context, env *cli.Env, args []string) error {
 	date := time.Now()
 	if epoch := os.Getenv("SOURCE_DATE_EPOCH"); epoch != "" {
 		s, err := strconv.ParseInt(epoch, 10, 64)
 		if err != nil {
-			return usagef("environment SOURCE_DATE_EPOCH: %q is no number of seconds", epoch)
+			return cli.Usagef("environment SOURCE_DATE_EPOCH: %q is no number of seconds", epoch)
 		}
 		date = time.Unix(s, 0).UTC()
 	}
-	for _, cmd := range commands((&cli{}).rootCmd()) {
-		file := filepath.Join(words[0], pageName(cmd)+".1")
-		if err := os.WriteFile(file, manpage(cmd, date), 0o644); err != nil { //nolint:gosec // a manual is for everyone
+	for _, cmd := range cli.AllCommands(env.Program.Root()) {
+		file := filepath.Join(args[0], pageName(cmd)+".1")
+		if err := os.WriteFile(file, manpage(cmd, env.Program.BuildInfo().Version, date), 0o644); err != nil { //nolint:gosec // a manual is for everyone
 			return err
 		}
 	}
@@ -49,10 +55,10 @@ func (c *cli) runManpage(_ context.Context, words []string, _ none) error {
 func pageName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
 
 // manpage returns the manual page of a command, in the macros of man(7).
-func manpage(cmd *cobra.Command, date time.Time) []byte {
+func manpage(cmd *cobra.Command, version string, date time.Time) []byte {
 	var b bytes.Buffer
 	name := pageName(cmd)
-	fmt.Fprintf(&b, ".TH %s 1 \"%s\" \"syncagent %s\" syncagent\n", strings.ToUpper(name), date.Format("Jan 2006"), roff(readBuildInfo().Version))
+	fmt.Fprintf(&b, ".TH %s 1 \"%s\" \"syncagent %s\" syncagent\n", strings.ToUpper(name), date.Format("Jan 2006"), roff(version))
 	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n.SH SYNOPSIS\n.B %s\n", roff(name), roff(cmd.Short), roff(cmd.UseLine()))
 	fmt.Fprintf(&b, ".SH DESCRIPTION\n%s", roffText(cmp.Or(cmd.Long, cmd.Short+".")))
 	if cmd.HasExample() {
@@ -64,7 +70,7 @@ func manpage(cmd *cobra.Command, date time.Time) []byte {
 	if cmd.HasParent() {
 		related = append(related, pageName(cmd.Parent()))
 	}
-	for _, sub := range commands(cmd)[1:] {
+	for _, sub := range cli.AllCommands(cmd)[1:] {
 		related = append(related, pageName(sub))
 	}
 	if len(related) > 0 {

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
-	"io"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/configs"
 )
 
@@ -44,8 +47,7 @@ Every [command](#commands), as its help and manual page have it, and every [sett
 ## Commands
 
 `)
-	c := &cli{stdin: &input{}, stdout: &output{w: io.Discard}, stderr: io.Discard}
-	root := c.rootCmd()
+	root := program().Root()
 	for _, group := range root.Groups() {
 		var links []string
 		for _, cmd := range root.Commands() {
@@ -56,7 +58,7 @@ Every [command](#commands), as its help and manual page have it, and every [sett
 		fmt.Fprintf(&b, "- **%s** %s\n", group.Title, strings.Join(links, ", "))
 	}
 	b.WriteString("\n")
-	for _, cmd := range commands(root) {
+	for _, cmd := range cli.AllCommands(root) {
 		cmd.InitDefaultHelpFlag()
 		cmd.Flags().Lookup("help").Hidden = true
 		if cmd != root {
@@ -67,7 +69,7 @@ Every [command](#commands), as its help and manual page have it, and every [sett
 			text = cmd.Short + "."
 		}
 		if cmd.Name() != "put" { // four more commands repeat it
-			text = strings.Replace(text, waitHelp, "\n\n--wait and --for work as in syncagent put.", 1)
+			text = strings.Replace(text, writer.WaitHelp, "\n\n--wait and --for work as in syncagent put.", 1)
 		}
 		fmt.Fprintf(&b, "```\n%s\n\nusage: %s\n", text, cmd.UseLine())
 		if cmd.HasExample() {
@@ -80,4 +82,34 @@ Every [command](#commands), as its help and manual page have it, and every [sett
 	}
 	fmt.Fprintf(&b, "## Configuration\n\n`syncagent init` and `syncagent join` write this file to `/etc/syncagent/syncagent.yaml`.\n\n```yaml\n%s```\n", configs.Example)
 	return b.Bytes()
+}
+
+// TestCodesAreDocumented holds that docs/api.md names every code that only commands have.
+func TestCodesAreDocumented(t *testing.T) {
+	text, err := os.ReadFile("../../docs/api.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, list, _ := strings.Cut(string(text), "Commands have these as well:")
+	files, err := filepath.Glob("internal/*/*.go")
+	if err != nil || len(files) == 0 {
+		t.Fatal(files, err)
+	}
+	own := regexp.MustCompile(`(?:api\.Errorf\(|api\.Code\(|Code: )"([a-z_]+)"`)
+	found := 0
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, code := range own.FindAllSubmatch(source, -1) {
+			found++
+			if !strings.Contains(list, "`"+string(code[1])+"`") {
+				t.Errorf("%s: %s is missing in docs/api.md", file, code[1])
+			}
+		}
+	}
+	if found == 0 {
+		t.Error("no code was found in the source")
+	}
 }

@@ -5,13 +5,15 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"syncagent/cmd/syncagent/internal/cli"
 )
 
 // The overview has the usual commands only, so that nobody has to scroll.
 func TestOverviewFitsOnOneScreen(t *testing.T) {
 	const rows, columns = 36, 80
 	var stdout bytes.Buffer
-	if code := run(t.Context(), []string{"--help"}, strings.NewReader(""), &stdout, &stdout); code != exitOK {
+	if code := program().Run(t.Context(), []string{"--help"}, strings.NewReader(""), &stdout, &stdout); code != cli.ExitOK {
 		t.Fatalf("exit code %d: %s", code, stdout.String())
 	}
 	lines := strings.Split(strings.TrimSpace(stdout.String()), "\n")

@@ -23,6 +23,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/clitest"
+	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/crdtstore/record"
 )
 
@@ -35,9 +38,9 @@ var variables = sync.OnceValue(func() []string {
 	for _, key := range config.SettingKeys() {
 		names = append(names, config.EnvName(key))
 	}
-	for _, cmd := range commands((&cli{}).rootCmd()) {
+	for _, cmd := range cli.AllCommands(program().Root()) {
 		_ = cmd.ParseFlags(nil) // adds the global flags
-		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, envName(cmd, f)) })
+		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, cli.VariableOf(cmd, f)) })
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -64,7 +67,7 @@ func runHere(ts *testscript.TestScript, args []string) (code int, stdout, stderr
 	ts.Check(err)
 	ts.Check(os.Chdir(ts.MkAbs(".")))
 	defer func() { ts.Check(os.Chdir(dir)) }()
-	code = run(context.Background(), args, strings.NewReader(""), &stdout, &stderr)
+	code = program().Run(context.Background(), args, strings.NewReader(""), &stdout, &stderr)
 	return code, stdout, stderr
 }
 
@@ -105,7 +108,7 @@ func call(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	r := try(ts, args)
 	r.show()
-	if (r.code != exitOK) != neg {
+	if (r.code != cli.ExitOK) != neg {
 		ts.Fatalf("exit code %d", r.code)
 	}
 }
@@ -129,7 +132,7 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) < 1 {
 		ts.Fatalf("usage: eventually COMMAND [ARGS...]")
 	}
-	repeat(ts, args, func(r result) bool { return (r.code == exitOK) != neg })
+	repeat(ts, args, func(r result) bool { return (r.code == cli.ExitOK) != neg })
 }
 
 // await PATTERN COMMAND... repeats a command until its output matches, or with ! until it succeeds without a match.
@@ -140,7 +143,7 @@ func await(ts *testscript.TestScript, neg bool, args []string) {
 	pattern, err := regexp.Compile("(?m)" + args[0])
 	ts.Check(err)
 	repeat(ts, args[1:], func(r result) bool {
-		return pattern.MatchString(r.stdout) != neg && (r.code == exitOK || !neg)
+		return pattern.MatchString(r.stdout) != neg && (r.code == cli.ExitOK || !neg)
 	})
 }
 
@@ -341,7 +344,7 @@ func takePort(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: freeport NAME")
 	}
-	port, err := freePort(isFree)
+	port, err := hostcmd.FreePort()
 	ts.Check(err)
 	ts.Setenv(args[0], strconv.Itoa(port))
 }
@@ -352,4 +355,15 @@ func exchange(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: exchange DIR DIR")
 	}
 	ts.Check(unix.Renameat2(unix.AT_FDCWD, ts.MkAbs(args[0]), unix.AT_FDCWD, ts.MkAbs(args[1]), unix.RENAME_EXCHANGE))
+}
+
+// fakeagent SOCKET starts a Agent for the script.
+func fakeAgentCmd(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 1 {
+		ts.Fatalf("usage: fakeagent SOCKET")
+	}
+	s, err := clitest.NewAgent().Listen(ts.MkAbs(args[0]))
+	ts.Check(err)
+	ts.Defer(func() { s.Close() })
+	ts.Setenv("SYNCAGENT_SOCKET", filepath.Join(ts.Getenv("WORK"), args[0]))
 }

@@ -2,58 +2,25 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"runtime"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"syncagent/cmd/syncagent/internal/cli"
 )
 
 // version is set by the linker; a plain `go install` leaves it to the build information.
 var version = ""
 
-// buildInfo describes how this binary was built. Unknown fields are "unknown".
-type buildInfo struct {
-	Version  string `json:"version"`
-	Commit   string `json:"commit"`
-	Date     string `json:"date"`
-	Go       string `json:"go"`
-	Platform string `json:"platform"`
+// versionCommand returns the command `syncagent version`.
+func versionCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "version",
+		Short: "Print the version",
+		RunE:  cli.Run(env, runVersion),
+	}
 }
 
-func readBuildInfo() buildInfo {
-	b := buildInfo{
-		Version: version, Commit: "unknown", Date: "unknown",
-		Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
-	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		info = new(debug.BuildInfo)
-	}
-	if b.Version == "" {
-		b.Version = info.Main.Version
-	}
-	if b.Version == "" || b.Version == "(devel)" {
-		b.Version = "devel"
-	}
-	for _, s := range info.Settings {
-		switch s.Key {
-		case "vcs.revision":
-			b.Commit = s.Value
-		case "vcs.time":
-			b.Date = s.Value
-		}
-	}
-	return b
-}
-
-var _ = command("", rare, (*cli).runVersion, func(_ *cli, cmd *cobra.Command, _ *none) {
-	cmd.Use = "version"
-	cmd.Short = "Print the version"
-})
-
-func (c *cli) runVersion(_ context.Context, _ []string, _ none) error {
-	b := readBuildInfo()
-	c.show(b, func() { fmt.Fprintf(c.stdout, "syncagent %s (%s, %s)\n", b.Version, b.Go, b.Platform) })
+func runVersion(_ context.Context, env *cli.Env, _ []string) error {
+	env.ShowVersion()
 	return nil
 }

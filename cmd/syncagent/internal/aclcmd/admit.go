@@ -1,0 +1,398 @@
+package aclcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"filippo.io/edwards25519"
+	"github.com/spf13/cobra"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/configs/usertext"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+)
+
+const (
+	admitWait  = 10 * time.Second // a host is listed, and says its name, some seconds after its start
+	admitRetry = 300 * time.Millisecond
+
+	identityLineHint = "give the line that `syncagent join` printed there: syncagent acl admit 'identity NAME PEERID'"
+)
+
+type admitOptions struct {
+	adminKey          string
+	group             string
+	groupGiven        bool // else group is the default
+	all, replace, yes bool
+}
+
+// Admit returns the command `syncagent acl admit`.
+func Admit(env *cli.Env) *cobra.Command {
+	var o admitOptions
+	cmd := &cobra.Command{
+		Use:        "admit NAME...|LINE...|@FILE|-",
+		SuggestFor: []string{"accept", "approve"},
+		Short:      "Admit hosts that ran `syncagent join`",
+		Long: `Admit new hosts: add them to the policy and to a group, sign the policy with the admin key and
+put it in force. Running it again changes nothing.
+
+NAME is a host that ` + "`syncagent acl pending`" + ` lists. The command waits ten seconds (--timeout) for a
+host that has just started. LINE is what ` + "`syncagent join`" + ` printed on the new host (identity NAME
+PEERID). Lines can also come from a FILE or standard input (-).
+
+--all admits all waiting hosts, except those that were removed from the policy and those whose
+name already has rights: admit these by name. If it admits no host, the exit code is 3 if none
+was waiting, and 8 if all were left out.
+
+A reinstalled host has a new key. --replace gives it the old name, groups and rights. The old key
+loses them, and what it wrote stays. If anyone else may have the old key, run
+` + "`syncagent acl revoke NAME`" + ` first: that also voids what the key wrote.
+
+A host that joined with an invitation is already a member. Once admitted, it stays one even if
+the invitation is revoked or the host is away for a long time.`,
+		Example: "  syncagent acl admit web2 web3\n  syncagent acl admit 'identity web2 12D3KooW...'\n  syncagent acl admit @lines.txt",
+		Args: func(cmd *cobra.Command, words []string) error {
+			if o.all {
+				return cli.Args(0)(cmd, words)
+			}
+			return cli.Args(-1, "NAME")(cmd, words)
+		},
+		ValidArgsFunction: env.Completer(func(ctx context.Context, given []string) []string { return waitingNames(ctx, env, given) }),
+		PreRun:            func(cmd *cobra.Command, _ []string) { o.groupGiven = cmd.Flags().Changed("group") },
+		RunE:              cli.RunWith(env, runAdmit, &o),
+	}
+	cmd.Flags().BoolVar(&o.all, "all", false, "admit all waiting hosts")
+	cmd.Flags().BoolVar(&o.replace, "replace", false, "give the host the name of an old key, which is retired")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().StringVar(&o.group, "group", DefaultGroup, "`@NAME` of the group to add the host to")
+	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
+	cmd.MarkFlagsMutuallyExclusive("all", "replace")
+	return cmd
+}
+
+func runAdmit(ctx context.Context, env *cli.Env, args []string, o admitOptions) error {
+	hosts, err := chooseHosts(ctx, env, args, o)
+	if err == nil {
+		err = checkKeys(ctx, env, hosts)
+	}
+	if err != nil || len(hosts) == 0 {
+		return err
+	}
+	var check func(context.Context, *change) error
+	if o.replace { // only the old key loses read rights
+		check = guardLoss(env, lossOptions{keep: true, valuesOnly: true})
+	}
+	return editPolicy(ctx, env, o.adminKey, check, func(p *change) ([]byte, error) { return admitText(env, p.now, hosts, o) })
+}
+
+// chooseHosts returns the hosts that the lines or names mean, or all that wait, without those that are admitted already.
+func chooseHosts(ctx context.Context, env *cli.Env, words []string, o admitOptions) ([]acl.Identity, error) {
+	names := strings.Fields(unquoted(strings.Join(words, " ")))
+	if len(names) == 2 && acl.CheckAlias(names[0]) == nil && acl.LooksLikeKey(names[1]) { // the word identity is missing
+		return identityLines(env, []string{"identity", names[0], names[1]})
+	}
+	if !o.all && (len(names) == 0 || slices.Contains(names, "identity") || names[0] == "-" || names[0][0] == '@') {
+		return identityLines(env, words)
+	}
+	l, err := awaitHosts(ctx, env, names, o)
+	if err != nil {
+		return nil, err
+	}
+	var chosen []*apiv1.WaitingHost
+	var hosts []acl.Identity
+	if o.all {
+		chosen, err = chooseAll(env, l)
+	} else {
+		chosen, hosts, err = chooseNamed(env, l, names)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(chosen) > 0 && !o.yes && env.Stdin.IsTerminal() {
+		listWaiting(env, l, chosen)
+		if err := env.Confirm(false, "admit "+api.Counted(len(chosen), "host")); err != nil {
+			return nil, err
+		}
+	}
+	for _, h := range chosen {
+		env.Note("to admit: %s from %s, key %s", h.GetName(), h.GetAddr(), h.GetPeerId())
+		id, err := acl.ParseIdentity("identity " + h.GetName() + " " + h.GetPeerId())
+		if err != nil {
+			return nil, cli.Usagef("%v", err)
+		}
+		hosts = append(hosts, id)
+	}
+	return hosts, nil
+}
+
+// awaitHosts returns the list when it has all that the names mean, or, without names, when each host has said its name. It waits for
+// those that may come yet.
+func awaitHosts(ctx context.Context, env *cli.Env, names []string, o admitOptions) (waitingList, error) {
+	end := time.Now().Add(cmp.Or(env.Timeout, admitWait))
+	if env.Timeout < cli.ShortTimeout {
+		env.Timeout = 0 // it was for hosts that may come yet: the agent, which asks all others, has its usual time for each answer
+	}
+	for {
+		l, err := askWaiting(ctx, env)
+		if err != nil {
+			return l, err
+		}
+		complete := len(l.hosts) > 0 && !slices.ContainsFunc(l.hosts, func(h *apiv1.WaitingHost) bool { return l.whyNotAutomatic(h) != "" && h.GetName() == "" })
+		if o.replace {
+			l.replaceable = disconnectedKeys(ctx, env)
+		}
+		if !o.all {
+			missing := slices.IndexFunc(names, func(name string) bool { return len(l.named(name, false)) == 0 && !l.admitted(name) })
+			complete = missing < 0 || userfile.IsRegular(names[missing])
+		}
+		if complete || time.Now().After(end) {
+			return l, nil
+		}
+		if !pause.For(ctx, admitRetry) {
+			return l, ctx.Err()
+		}
+	}
+}
+
+// disconnectedKeys reports of which keys no host runs: neither this agent nor one that is connected to it.
+func disconnectedKeys(ctx context.Context, env *cli.Env) func(record.PublicKey) bool {
+	running := map[string]bool{}
+	if s, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{}); err == nil { // else the next call says why
+		running[s.GetPeerId()] = true
+		for _, p := range s.GetPeers() {
+			running[p.GetPeerId()] = p.GetConnected()
+		}
+	}
+	return func(key record.PublicKey) bool { return !running[key.String()] }
+}
+
+// named returns the hosts that wait with this name or key. A host that was installed anew may still be listed with its old key,
+// which is retired: without retired ones it is left out.
+func (l waitingList) named(name string, retired bool) (found []*apiv1.WaitingHost) {
+	for _, h := range l.hosts {
+		gone := slices.ContainsFunc(l.policy.File.Retired, func(r acl.Retired) bool { return r.Key.String() == h.GetPeerId() })
+		if h.GetPeerId() == name || h.GetName() == name && (retired || !gone) {
+			found = append(found, h)
+		}
+	}
+	return found
+}
+
+// admitted reports whether a name or key belongs to a member. The host of one that is to be replaced may have been installed anew,
+// unless it runs.
+func (l waitingList) admitted(name string) bool {
+	key, err := l.policy.All.Find(name)
+	retired := slices.ContainsFunc(l.policy.File.Retired, func(r acl.Retired) bool { return r.Key == key })
+	return err == nil && l.policy.All.AliasOf(key) != "" && !retired && (l.replaceable == nil || !l.replaceable(key))
+}
+
+// chooseAll returns the hosts that can be admitted without being named.
+func chooseAll(env *cli.Env, l waitingList) (chosen []*apiv1.WaitingHost, err error) {
+	for _, h := range l.hosts {
+		if why := l.whyNotAutomatic(h); why != "" {
+			env.Warn("left out %s from %s: %s", h.GetPeerId(), h.GetAddr(), why)
+			continue
+		}
+		chosen = append(chosen, h)
+	}
+	switch {
+	case len(l.hosts) == 0:
+		return nil, api.Errorf(api.CodeNotFound, "no host waits for admission").
+			WithHint("`syncagent acl pending` lists those that do, once their agents run; or %s", identityLineHint)
+	case len(chosen) == 0:
+		return nil, api.Errorf("partly", "nobody was admitted: all waiting hosts were left out").WithHint("to admit a host anyway, name it; or %s", identityLineHint)
+	case len(chosen) < len(l.hosts):
+		env.Hint("to admit a host anyway, name it; or %s", identityLineHint)
+	}
+	return chosen, nil
+}
+
+// chooseNamed returns the hosts that wait with these names or keys, and the guests among the members: hosts that came by an invitation.
+func chooseNamed(env *cli.Env, l waitingList, names []string) (chosen []*apiv1.WaitingHost, guests []acl.Identity, err error) {
+	for _, name := range names {
+		if len(l.named(name, false)) == 0 && l.admitted(name) {
+			key, _ := l.policy.All.Find(name) // admitted has found it
+			if l.policy.File.AliasOf(key) != "" {
+				env.Note("%s is admitted already", name)
+			} else {
+				guests = append(guests, acl.Identity{Alias: l.policy.All.AliasOf(key), Key: key})
+			}
+			continue
+		}
+		h, err := l.one(name)
+		if err != nil {
+			return nil, nil, err
+		}
+		if old, known := l.policy.Compiled().KeyOf(h.GetName()); known && l.replaceable != nil && !l.replaceable(old) {
+			env.Warn("the host that has been %s is connected: the one that waits with this name may be a stranger", h.GetName())
+		}
+		if !slices.Contains(chosen, h) {
+			chosen = append(chosen, h)
+		}
+	}
+	return chosen, guests, nil
+}
+
+// one returns the host that waits with a name or key.
+func (l waitingList) one(name string) (*apiv1.WaitingHost, error) {
+	found := l.named(name, false)
+	if len(found) == 0 {
+		found = l.named(name, true) // the policy says why it cannot come in
+	}
+	switch {
+	case len(found) == 0 && userfile.IsRegular(name):
+		return nil, cli.Usagef("%s is a file", name).WithHint("to admit the hosts in its lines: syncagent acl admit @%s", name)
+	case len(found) == 0:
+		return nil, api.Errorf(api.CodeNotFound, "no host %s waits for admission", name).
+			WithHint("`syncagent acl pending` lists those that do, once their agents run; or %s", identityLineHint)
+	case len(found) > 1:
+		return nil, api.Errorf(api.CodePrecondition, "%d hosts that call themselves %s wait for admission", len(found), name).
+			WithHint("choose one by its key: `syncagent acl pending` lists them")
+	}
+	own := found[0].GetName()
+	switch {
+	case acl.CheckAlias(own) != nil:
+		return nil, api.Errorf(api.CodePrecondition, "the host has no valid name").WithHint("%s", identityLineHint)
+	case name != own && l.policy.File.Names(own): // it was named by its key
+		return nil, api.Errorf(api.CodePrecondition, "the policy has rights for the name %s, by which this host calls itself", own).
+			WithHint("if it is that host: syncagent acl admit 'identity %s %s'", own, found[0].GetPeerId())
+	}
+	return found[0], nil
+}
+
+var comment = regexp.MustCompile(`(?m)#.*$`)
+
+// identityLines reads the lines of hosts to admit: the arguments, or the text of @FILE or standard input. Each line may be
+// several arguments.
+func identityLines(env *cli.Env, words []string) (hosts []acl.Identity, err error) {
+	const hint = "LINE is what `syncagent join` printed: identity NAME PEERID"
+	text, seen, err := env.TextOf("list", strings.Join(words, " "), acl.MaxText)
+	if err != nil {
+		return nil, err
+	}
+	if !seen && !strings.Contains(text, "12D3KooW") { // it may be the wrong file, which is not for the terminal
+		text = ""
+	}
+	words = strings.Fields(unquoted(comment.ReplaceAllString(text, "")))
+	lines := strings.Split(" "+strings.Join(words, " "), " identity ")
+	for _, line := range lines[1:] { // what is before the first may be the command, if that was copied, too
+		id, err := acl.ParseIdentity("identity " + line)
+		if err != nil {
+			return nil, cli.Usagef("%v", err).WithHint(hint)
+		}
+		hosts = append(hosts, id)
+	}
+	if len(hosts) == 0 {
+		return nil, cli.Usagef("no line to admit").WithHint(hint)
+	}
+	return hosts, nil
+}
+
+// checkKeys refuses keys that were mistyped, as far as anybody can tell: a host may wait with the right one, and half of all numbers of
+// that length are no keys.
+func checkKeys(ctx context.Context, env *cli.Env, hosts []acl.Identity) error {
+	var waiting []string
+	r, _ := cli.Ask(ctx, env, env.Agent().Fleet.Waiting, &apiv1.WaitingRequest{}) // without an answer the second check remains
+	for _, h := range r.GetHosts() {
+		waiting = append(waiting, h.GetPeerId())
+	}
+	for _, id := range hosts {
+		_, err := new(edwards25519.Point).SetBytes(id.Key[:])
+		near := usertext.Closest(id.Key.String(), waiting, "")
+		switch {
+		case near != "" && near != id.Key.String():
+			return cli.Usagef("the key of %s has a wrong letter: %s", id.Alias, id.Key).WithHint("did you mean %s, which waits for admission?", near)
+		case err != nil:
+			return cli.Usagef("the key of %s has a wrong letter: %s", id.Alias, id.Key).WithHint("copy the line that `syncagent join` printed on the host")
+		}
+	}
+	return nil
+}
+
+// unquoted returns a text without quotation marks. They come along when a line is copied from a message or a web page.
+func unquoted(text string) string {
+	return strings.Map(func(r rune) rune {
+		if _, odd := usertext.Typeset(string(r)); r != '\u00a0' && odd || strings.ContainsRune("\"'`", r) {
+			return -1
+		}
+		return r
+	}, text)
+}
+
+// admitText adds hosts to the text in force. It returns nil if the text has them already.
+func admitText(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOptions) (text []byte, err error) {
+	group := o.group
+	if !o.groupGiven && !now.File.HasGroup(group) {
+		env.Note("the policy has no group %s, so the host gets only the rights of *; choose a group with --group", group)
+		group = ""
+	}
+	text = now.Text
+	for _, id := range hosts {
+		text, err = admitOne(env, now, text, id, group, o)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if unlessInForce(now, text) == nil {
+		return nil, nil
+	}
+	_, err = checkPolicy("policy", text)
+	return text, err
+}
+
+// AdmitText returns the text of a policy with one more host in a group, or nil if it has the host already.
+func AdmitText(env *cli.Env, policy *acl.Signed, host acl.Identity, group string) ([]byte, error) {
+	now := &cli.Policy{Signed: policy, All: policy.File}
+	return admitText(env, now, []acl.Identity{host}, admitOptions{group: group, groupGiven: group != DefaultGroup})
+}
+
+func admitOne(env *cli.Env, p *cli.Policy, text []byte, id acl.Identity, group string, o admitOptions) (_ []byte, err error) {
+	old, taken := p.Compiled().KeyOf(id.Alias)
+	taken = taken && old != id.Key
+	hint := "`syncagent acl show` lists the identities"
+	switch guest := p.All.AliasOf(id.Key); {
+	case guest != "" && p.File.AliasOf(id.Key) == "": // it has a name and groups by its invitation
+		id.Alias = guest
+		text, err = acl.Adopt(text, p.All, id.Key)
+		if err != nil || !o.groupGiven {
+			return text, err
+		}
+	case taken && o.replace:
+		text, err = acl.Replace(text, id, time.Now().Add(time.Second))
+		if err != nil {
+			return nil, cli.Usagef("%v", err)
+		}
+		if !o.groupGiven {
+			return text, nil // it has the groups of the old key
+		}
+	case taken:
+		hint = fmt.Sprintf("if %s was installed anew, add --replace: it gets its name back, and what it wrote stays", id.Alias)
+	}
+	text, err = acl.Admit(text, id.String(), group)
+	if err != nil {
+		return nil, cli.Usagef("%v", err).WithHint("%s", hint)
+	}
+	return text, nil
+}
+
+// waitingNames returns the names of the hosts that wait for admission, without those that are given already.
+func waitingNames(ctx context.Context, env *cli.Env, given []string) (names []string) {
+	l, _ := askWaiting(ctx, env)
+	for _, h := range l.hosts {
+		if acl.CheckAlias(h.GetName()) == nil && !slices.Contains(given, h.GetName()) {
+			names = append(names, h.GetName())
+		}
+	}
+	return names
+}

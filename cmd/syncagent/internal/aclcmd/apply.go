@@ -1,0 +1,78 @@
+package aclcmd
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/crdtstore/record"
+)
+
+type applyOptions struct {
+	adminKey string
+	loss     lossOptions
+}
+
+// Apply returns the command `syncagent acl apply`.
+func Apply(env *cli.Env) *cobra.Command {
+	var o applyOptions
+	cmd := &cobra.Command{
+		Use:   "apply FILE",
+		Short: "Sign a policy file and put it in force",
+		Long: `Check a policy file, sign it with the admin key, and put it in force on this agent, which
+passes it on to the others. Network and serial are filled in.
+
+The command fails with exit code 6 if it would undo a newer change: the file is an edited copy of
+a policy that has since been replaced, or its serial is not higher than the current one. It also
+fails if live values would be lost because their authors may no longer write there: --keep keeps
+these values, --drop drops them.
+
+Keys that the file no longer names are added to it as former keys.`,
+		RunE: cli.RunWith(env, runApply, &o),
+	}
+	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
+	o.loss.add(cmd)
+	return cmd
+}
+
+func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) error {
+	text, err := readPolicy(args[0])
+	if err != nil {
+		return err
+	}
+	return applyPolicy(ctx, env, o.adminKey, guardLoss(env, o.loss), func(p *change) ([]byte, error) { return p.prepare(args[0], text) })
+}
+
+// prepare checks a text that somebody wrote, and adds the former keys that it leaves out.
+func (p *change) prepare(name string, text []byte) ([]byte, error) {
+	file, err := checkPolicy(name, text)
+	if err != nil {
+		return nil, err
+	}
+	if file.Network != (record.NetworkID{}) && file.Network != p.network {
+		return nil, api.Errorf("wrong_network", "%s is for network %s, this is %s", name, file.Network, p.network).
+			WithHint("remove its network line")
+	}
+	if p.last != nil && file.Serial > 0 && file.Serial <= p.last.Serial && !madeFrom(text, p.last) {
+		return nil, api.Errorf(api.CodePrecondition, "%s has serial %d, in force is another text with serial %d", name, file.Serial, p.last.Serial).
+			WithHint("edit the output of `syncagent acl show` and leave its signature in, so that no other change is lost; a file without a serial line replaces any policy")
+	}
+	return p.keepFormer(acl.Unsigned(text))
+}
+
+// madeFrom reports whether a text is an edited copy of a signed one. A copy of an older text would undo what others signed
+// since.
+func madeFrom(text []byte, of *acl.Signed) bool {
+	for _, s := range of.Signatures { // nothing else has them; an editor may have changed the space around them
+		if !bytes.Contains(text, []byte(base64.StdEncoding.EncodeToString(s.Sig))) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,71 @@
+package aclcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+)
+
+// Can returns the command `syncagent acl can`.
+func Can(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "can WHO OPERATION PATH",
+		Short: "Say whether somebody may read or write a path, and why",
+		Long: `Check whether the policy in force lets someone read or write a path, and show the rules that
+decide it.
+
+WHO is a name that the policy gives to a key, or a name in a client certificate such as
+cn:grafana. OPERATION is read, write or rw. The exit code is 4 if it is not allowed.`,
+		Example: "  syncagent acl can web2 read /certs/web",
+		RunE:    cli.Run(env, runCan),
+	}
+}
+
+func runCan(ctx context.Context, env *cli.Env, args []string) error {
+	who, word, at := args[0], args[1], args[2]
+	if strings.HasPrefix(word, "/") { // an operation never does
+		word, at = at, word
+	}
+	want, ok := map[string]acl.Op{"read": acl.Read, "r": acl.Read, "write": acl.Write, "w": acl.Write, "rw": acl.Read | acl.Write}[word]
+	if !ok {
+		return cli.Usagef("operation %q: want read, write or rw", word)
+	}
+	path, err := record.CleanPrefix(at)
+	if err != nil {
+		return err
+	}
+	now, err := env.Policy(ctx)
+	if err != nil {
+		return err
+	}
+	if !acl.IsSubject(who) {
+		key, err := findKey(now, who)
+		if err != nil {
+			return err
+		}
+		who = cmp.Or(now.All.AliasOf(key), who)
+	}
+	var has acl.Op
+	rules := []map[string]any{}
+	text := ""
+	for _, r := range now.Compiled().RulesAt(who, path) {
+		has |= r.Op
+		rules = append(rules, map[string]any{"line": r.Line, "who": r.Subject, "path": r.Path, "operation": r.Op.String()})
+		text += fmt.Sprintf("line %d: %s %s %s\n", r.Line, r.Subject, r.Path, r.Op)
+	}
+	allowed := want&^has == 0
+	env.Show(map[string]any{"allowed": allowed, "rules": rules}, func() { fmt.Fprint(env.Stdout, text) })
+	if allowed {
+		return nil
+	}
+	return api.Errorf(api.CodeDenied, "%s may not %s %s", who, word, path).
+		WithHint("a rule such as `%s %s %s` allows it: syncagent acl show > FILE, add it, syncagent acl apply FILE", who, path, word)
+}

@@ -1,0 +1,77 @@
+package aclcmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+type checkOptions struct {
+	onlyTests bool // print that alone, and look for no likely mistakes
+}
+
+// Check returns the command `syncagent acl check`.
+func Check(env *cli.Env) *cobra.Command {
+	var o checkOptions
+	return &cobra.Command{
+		Use:   "check [FILE]",
+		Short: "Check a policy for errors and likely mistakes, and run its tests",
+		Long: "Check a policy file, signed or not; without FILE, check the current policy of this agent. This lists\n" +
+			"all errors with line and column, runs the `test allow` and `test deny` lines, and warns of likely\nmistakes.",
+		RunE: cli.RunWith(env, runCheck, &o),
+	}
+}
+
+func runCheck(ctx context.Context, env *cli.Env, args []string, o checkOptions) error {
+	name, file, err := checkedPolicy(ctx, env, args)
+	if err != nil {
+		return err
+	}
+	tests := len(file.Tests)
+	if o.onlyTests {
+		env.Show(map[string]any{"ok": true, "tests": tests}, func() { env.Passed("%s: %d tests hold", name, tests) })
+		return nil
+	}
+	warnings := acl.Lint(file)
+	for _, w := range warnings {
+		env.Warn("%s: %s", name, w)
+	}
+	env.Show(map[string]any{
+		"ok": true, "serial": file.Serial, "identities": len(file.Identities), "rules": len(file.Rules), "tests": tests, "warnings": len(warnings),
+	}, func() {
+		env.Passed("%s: ok, %d identities, %d rules, %d tests", name, len(file.Identities), len(file.Rules), tests)
+	})
+	return nil
+}
+
+// checkedPolicy reads and checks the policy file that words name, or else the policy in force.
+func checkedPolicy(ctx context.Context, env *cli.Env, words []string) (name string, file *acl.File, err error) {
+	if len(words) > 0 {
+		text, err := readPolicy(words[0])
+		if err != nil {
+			return "", nil, err
+		}
+		file, err = checkPolicy(words[0], text)
+		return words[0], file, err
+	}
+	now, err := env.Policy(ctx)
+	if err != nil {
+		return "", nil, err
+	}
+	name = "policy in force"
+	file, err = checkPolicy(name, now.Text)
+	if bad := api.ErrorOf(err); bad != nil {
+		bad.Err = cli.ErrPolicyInForce
+		err = bad
+	}
+	return name, file, err
+}
+
+// Test returns the command `syncagent acl test`, the old name of `syncagent acl check`.
+func Test(env *cli.Env) *cobra.Command {
+	return cli.OldName("test [FILE]", "acl check", cli.RunWith(env, runCheck, &checkOptions{onlyTests: true}))
+}

@@ -1,0 +1,99 @@
+package aclcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/acl"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// Diff returns the command `syncagent acl diff`.
+func Diff(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "diff FILE",
+		Short: "Show what a policy file would change: rights and values",
+		Long: `Compare a policy file with the policy in force. The output lists
+
+  + -   rights that an identity would gain or lose at a prefix
+  =     rights that stay below a prefix where others are lost
+  ~ !   paths on this agent that would show another version, or lose their value
+
+Warnings name the hosts that could no longer read live paths.`,
+		RunE: cli.Run(env, runDiff),
+	}
+}
+
+func runDiff(ctx context.Context, env *cli.Env, args []string) error {
+	text, err := readPolicy(args[0])
+	if err != nil {
+		return err
+	}
+	if _, err := checkPolicy(args[0], text); err != nil {
+		return err
+	}
+	now, err := env.Policy(ctx)
+	if err != nil {
+		return err
+	}
+	p := &change{network: now.Network, now: now, last: now.Signed}
+	if err := p.set(acl.Unsigned(text)); err != nil {
+		return err
+	}
+	show := func(result map[string]any, words ...any) {
+		env.Show(result, func() { fmt.Fprintln(env.Stdout, words...) })
+	}
+	for _, r := range acl.Diff(p.before, p.after) {
+		for _, kind := range []struct {
+			sign, name string
+			op         acl.Op
+		}{{"+", "gained", r.Gained}, {"-", "lost", r.Lost}, {"=", "kept", r.Kept}} {
+			if kind.op != 0 {
+				show(map[string]any{"type": kind.name, "subject": r.Subject, "path": r.Path, "operation": kind.op.String()},
+					kind.sign, strings.TrimSpace(r.Subject+" "+r.Path), kind.op)
+			}
+		}
+	}
+	var changes []*apiv1.PathChange
+	reads, err := preview(ctx, env, p, func(change *apiv1.PathChange) error {
+		changes = append(changes, change)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	slices.SortFunc(changes, func(a, b *apiv1.PathChange) int { return cmp.Compare(a.GetPath(), b.GetPath()) })
+	lost := 0
+	for _, change := range changes {
+		sign := "~"
+		if change.GetLost() != "" {
+			sign = "!"
+			lost++
+		}
+		show(map[string]any{
+			"type": "path", "path": change.GetPath(), "now": change.GetNow().GetVersion(), "then": change.GetThen().GetVersion(), "lost": change.GetLost(),
+		}, sign, cmp.Or(change.GetPath(), "(a path that this agent may not read)")+" ", versionLine(change.GetNow()), "->", versionLine(change.GetThen()))
+	}
+	for _, l := range reads {
+		env.Show(map[string]any{"type": "readers", "subjects": l.Who, "path": l.Prefix, "paths": l.Paths, "unseen": l.Unseen}, func() {}) // people get warnings
+	}
+	env.Note("%d paths would change here, %d of them would lose their value", len(changes), lost)
+	for _, line := range lossLines(reads, 0) {
+		env.Warn("%s", line)
+	}
+	return nil
+}
+
+// versionLine describes an entry by its author and time.
+func versionLine(e *apiv1.Entry) string {
+	if e == nil {
+		return "nothing"
+	}
+	return cli.AuthorOf(e) + " " + cli.TimeOf(e.GetHlc())
+}

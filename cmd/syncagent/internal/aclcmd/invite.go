@@ -1,0 +1,160 @@
+package aclcmd
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/acl"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/crdtstore/record"
+)
+
+type inviteOptions struct {
+	adminKey    string
+	until, away string
+	hosts       int
+}
+
+// Invite returns the command `syncagent acl invite`.
+func Invite(env *cli.Env) *cobra.Command {
+	var o inviteOptions
+	cmd := &cobra.Command{
+		Use:   "invite [@GROUP]",
+		Short: "Let new hosts join without an admin",
+		Long: `Print an invitation: new hosts use it to join a group without an admin, for example from
+cloud-init:
+
+  syncagent join @/run/invitation
+
+The invitation is a secret: anyone who has it can add hosts to the group until it expires. In the
+policy, such a host has its name and the end of its key. A host that is away for longer than
+--away is retired: it loses its rights, and what it wrote stays.
+
+  syncagent acl retire INVITATION   ends it; the hosts stay
+  syncagent acl revoke INVITATION   also removes its hosts, and voids what they wrote
+  syncagent acl admit HOST          makes one of its hosts an ordinary member
+
+Without @GROUP, list the invitations. ` + "`syncagent hosts -l`" + ` shows which hosts joined with them.
+
+While the network is split, each part can admit as many hosts as --hosts allows.`,
+		Example: "  syncagent acl invite @web --until 90d > invitation\n  syncagent acl invite @web --until 2030-01-01 --hosts 200 --away 7d > invitation",
+		RunE:    cli.RunWith(env, runInvite, &o),
+	}
+	cmd.Flags().StringVar(&o.until, "until", "30d", "admit hosts until the date or for the time `T`")
+	cmd.Flags().IntVar(&o.hosts, "hosts", 1000, "admit at most `N` hosts at a time")
+	cmd.Flags().StringVar(&o.away, "away", "30d", "retire a host that has been silent for `D`, in days")
+	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
+	return cmd
+}
+
+// terms returns the invitation that the options describe.
+func (o *inviteOptions) terms(now time.Time) (i acl.Invitation, err error) {
+	away, err := cli.ParsePositive("--away", o.away)
+	if err != nil {
+		return i, err
+	}
+	i.Away, i.Hosts = int(away/(24*time.Hour)), o.hosts
+	switch {
+	case i.Away < 1 || i.Away > acl.MaxAwayDays || away%(24*time.Hour) != 0:
+		return i, cli.Usagef("--away %s: want whole days, 1d to %dd", o.away, acl.MaxAwayDays)
+	case i.Hosts < 1 || i.Hosts > acl.MaxInvited:
+		return i, cli.Usagef("--hosts %d: want 1 to %d", i.Hosts, acl.MaxInvited)
+	}
+	i.Until, err = time.Parse(time.DateOnly, o.until)
+	if err != nil {
+		life, err := cli.ParsePositive("--until", o.until)
+		if err != nil {
+			return i, cli.Usagef("--until %q: want a date such as 2030-01-01, or a time such as 90d", o.until)
+		}
+		i.Until = now.Add(life)
+	}
+	i.Until = i.Until.UTC().Truncate(time.Second) // as the text has it
+	if !i.Until.After(now) {
+		return i, cli.Usagef("--until %s lies in the past", o.until)
+	}
+	return i, nil
+}
+
+func runInvite(ctx context.Context, env *cli.Env, args []string, o inviteOptions) error {
+	if len(args) == 0 {
+		return listInvitations(ctx, env)
+	}
+	group := args[0]
+	i, err := o.terms(time.Now())
+	if err != nil {
+		return err
+	}
+	cfg, err := env.LoadNetworkConfig()
+	if err != nil {
+		return err
+	}
+	admin, genesis, err := hostcmd.TokenKey(cfg, o.adminKey)
+	if err != nil {
+		return err
+	}
+	_, key, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		return err
+	}
+	i.Key, i.Group = record.KeyOf(key), group
+	err = editPolicy(ctx, env, o.adminKey, nil, func(p *change) ([]byte, error) {
+		if !p.now.File.HasGroup(group) {
+			return nil, cli.Usagef("the policy has no group %s", group).WithHint("names of groups begin with @; `syncagent acl show` lists them, and a line `group @NAME` adds one")
+		}
+		i.Name = "invite-" + strings.TrimPrefix(group, "@")
+		for n := 2; p.now.File.Names(i.Name); n++ {
+			i.Name = fmt.Sprintf("invite-%s-%d", group[1:], n)
+		}
+		return acl.Invite(p.now.Text, i)
+	})
+	if err != nil {
+		return err
+	}
+	token, err := hostcmd.NewToken(ctx, env, cfg, genesis, admin, time.Until(i.Until))
+	if err != nil {
+		return err
+	}
+	hostcmd.WarnUnreachable(env, cfg, token.Bootstrap)
+	text := acl.InvitationText(token.Text, key)
+	env.Show(map[string]any{"invitation": text, "name": i.Name, "group": group, "until": i.Until.Format(time.RFC3339)}, func() { fmt.Fprintln(env.Stdout, text) })
+	env.Note("anyone who has this text can add hosts to %s until %s; to end it: syncagent acl retire %s", group, i.Until.Format(time.DateOnly), i.Name)
+	return nil
+}
+
+func listInvitations(ctx context.Context, env *cli.Env) error {
+	now, err := env.Policy(ctx)
+	if err != nil {
+		return err
+	}
+	answer, err := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{})
+	if err != nil {
+		return err
+	}
+	invitations, count := now.File.Invitations(), map[string]int{}
+	for _, h := range answer.GetHosts() {
+		for _, name := range slices.Compact(h.GetInvitations()) {
+			count[name]++
+		}
+	}
+	if len(invitations) == 0 {
+		env.Note("there is no invitation; `syncagent acl invite @GROUP` makes one")
+	}
+	cli.ShowTable(env, invitations, func(i acl.Invitation) any {
+		return map[string]any{
+			"name": i.Name, "group": i.Group, "until": i.Until.Format(time.RFC3339), "hosts": count[i.Name], "max_hosts": i.Hosts, "away_days": i.Away,
+		}
+	}, []string{"INVITATION", "GROUP", "UNTIL", "HOSTS", "AWAY"}, func(i acl.Invitation) []string {
+		return []string{i.Name, i.Group, i.Until.Format(time.DateOnly), fmt.Sprintf("%d of %d", count[i.Name], i.Hosts), strconv.Itoa(i.Away) + "d"}
+	})
+	return nil
+}

@@ -1,0 +1,63 @@
+package aclcmd
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/acl"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+)
+
+type retireOptions struct {
+	adminKey string
+	at       string
+	loss     lossOptions
+}
+
+// Retire returns the command `syncagent acl retire`.
+func Retire(env *cli.Env) *cobra.Command {
+	var o retireOptions
+	cmd := &cobra.Command{
+		Use:        "retire KEY|NAME",
+		SuggestFor: []string{"remove", "delete", "del", "rm", "leave", "forget", "evict", "kick"},
+		Short:      "Remove a host whose key is destroyed, and keep what it wrote",
+		Long: `Remove a host from the network after its key was destroyed, for example because the host
+was wiped. It loses all rights, and what it wrote until then stays. If anyone may still
+have the key, use ` + "`syncagent acl revoke`" + `: they could backdate writes.`,
+		RunE: cli.RunWith(env, runRetire, &o),
+	}
+	cmd.Flags().StringVar(&o.at, "at", "", "keep only what it wrote up to the time `T` (default: now)")
+	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
+	o.loss.add(cmd)
+	return cmd
+}
+
+func runRetire(ctx context.Context, env *cli.Env, args []string, o retireOptions) error {
+	until := time.Now()
+	if o.at != "" {
+		var err error
+		until, err = cli.ParseMoment("--at", o.at, until)
+		if err != nil {
+			return err
+		}
+	}
+	until = until.Add(time.Second) // the text has whole seconds
+	return editPolicy(ctx, env, o.adminKey, guardLoss(env, o.loss), func(p *change) ([]byte, error) {
+		text, key, err := textToEdit(p.now, args[0])
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(p.now.File.Invitations(), func(i acl.Invitation) bool { return i.Key == key }) {
+			until = until.Add(time.Minute) // the clocks of hosts that came by it may be ahead
+		}
+		text, err = acl.Retire(text, key, until)
+		if err != nil {
+			err = cli.Usagef("%v", err)
+		}
+		return text, err
+	})
+}

@@ -1,0 +1,163 @@
+package aclcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/crdtstore/record"
+)
+
+// maxKeepFile bounds a list of versions, in bytes: as many as a policy can keep, with long paths beside them.
+const maxKeepFile = 16 << 20
+
+type revokeOptions struct {
+	adminKey        string
+	since, keepFile string
+	yes             bool
+}
+
+// Revoke returns the command `syncagent acl revoke`.
+func Revoke(env *cli.Env) *cobra.Command {
+	var o revokeOptions
+	cmd := &cobra.Command{
+		Use:   "revoke KEY|NAME",
+		Short: "Revoke a compromised key and void everything it wrote",
+		Long: `Permanently revoke a compromised key. It loses all rights, its connections are closed, and
+everything it ever wrote becomes void on every agent: paths fall back to what others
+wrote before. For a host that was only wiped, use ` + "`syncagent acl retire`" + `, which keeps what the
+host wrote.
+
+The command first lists what would be lost. On a terminal it then asks for confirmation;
+in a script it revokes at once.
+
+To keep good values, list with --since what the key wrote; this revokes nothing. T is a duration
+such as 7d or a time such as 2026-11-01T00:00:00Z. Save the lines to keep in a file and pass it
+with --keep. Do not rely on the times: anyone with the key can backdate writes.
+
+To bring the host back, remove its identity.key, run ` + "`syncagent join`" + ` there again, and admit the
+new key. It can keep the old name.`,
+		RunE: cli.RunWith(env, runRevoke, &o),
+	}
+	cmd.Flags().StringVar(&o.since, "since", "", "only list what the key wrote since `T`")
+	cmd.Flags().StringVar(&o.keepFile, "keep", "", "keep the versions listed in `FILE`, one a line")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
+	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
+	cmd.MarkFlagsMutuallyExclusive("since", "keep")
+	return cmd
+}
+
+func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions) error {
+	who := args[0]
+	if o.since != "" {
+		return listWritten(ctx, env, who, o.since)
+	}
+	var keeps []acl.Keep
+	if o.keepFile != "" {
+		list, err := cli.ReadFile("list of versions", o.keepFile, maxKeepFile)
+		if err != nil {
+			return err
+		}
+		keeps, err = acl.ParseKeeps(list)
+		if err != nil {
+			return cli.Usagef("%s: %v", o.keepFile, err).WithHint("`syncagent acl revoke KEY --since T` prints a list in this format")
+		}
+	}
+	ofClient := false
+	err := editPolicy(ctx, env, o.adminKey, guardLoss(env, lossOptions{yes: o.yes, revokes: who}), func(p *change) ([]byte, error) {
+		text, key, err := textToEdit(p.now, who)
+		if err != nil {
+			return nil, err
+		}
+		if slices.Contains(p.admins, key) && p.now.File.AliasOf(key) == "" {
+			return nil, cli.Usagef("%s is an admin key, which no policy can revoke", key).
+				WithHint("remove it from admins in the configuration of every host")
+		}
+		ofClient = !p.now.Compiled().Member(key)
+		return revokeText(env, p, text, key, keeps)
+	})
+	if err != nil {
+		return err
+	}
+	env.Note("%s is revoked; replace all secrets that it could read", who)
+	if ofClient {
+		env.Hint("programs such as curl do not sign their writes over TLS: these stay, in the name of the agent that accepted them; its log names the caller")
+	}
+	return nil
+}
+
+// revokeText returns the text that revokes a key, or nil if the text in force already does all of that.
+func revokeText(env *cli.Env, p *change, text []byte, key record.PublicKey, keeps []acl.Keep) ([]byte, error) {
+	text, err := acl.Revoke(text, key, keeps)
+	if errors.Is(err, acl.ErrTooManyKeeps) {
+		return nil, tooManyKeeps(err)
+	}
+	if err != nil || unlessInForce(p.now, text) == nil {
+		return nil, err
+	}
+	file, err := acl.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	// A revocation does not wait until the tests are corrected.
+	for _, f := range acl.CompileFile(p.network, file).RunTests() {
+		env.Note("warning: a test of the policy fails now: %s", f)
+	}
+	return text, nil
+}
+
+// writtenJSON is a line of revoke --since.
+type writtenJSON struct {
+	api.EntryJSON
+	Shown bool `json:"shown"`
+}
+
+// listWritten prints what a key wrote, by path and then newest first, in the form that --keep reads.
+func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
+	after, err := cli.ParseMoment("--since", since, time.Now())
+	if err != nil {
+		return err
+	}
+	now, err := env.Policy(ctx)
+	if err != nil {
+		return err
+	}
+	key, err := findKey(now, who)
+	if err != nil {
+		return err
+	}
+	var written []*apiv1.WrittenEntry
+	request := &apiv1.WrittenRequest{Author: key.String(), Since: timestamppb.New(after)}
+	err = cli.Receive(ctx, env, env.Agent().Policy.Written, request, func(r *apiv1.WrittenResponse) error {
+		written = append(written, r.GetEntries()...)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(written, func(a, b *apiv1.WrittenEntry) int { return cmp.Compare(a.GetEntry().GetPath(), b.GetEntry().GetPath()) })
+	cli.ShowEach(env, written, func(w *apiv1.WrittenEntry) any { return writtenJSON{api.NewEntryJSON(w.GetEntry()), w.GetShown()} }, func() {
+		for _, w := range written {
+			e, state := w.GetEntry(), "superseded"
+			if e.GetDeleted() {
+				state = "delete"
+			} else if w.GetShown() {
+				state = "shown"
+			}
+			fmt.Fprintf(env.Stdout, "%s  %s  %s  %s\n", e.GetVersion(), cli.TimeOf(e.GetHlc()), state, cmp.Or(e.GetPath(), "(hidden)"))
+		}
+	})
+	env.Note("%d versions by %s; nothing is revoked yet", len(written), key)
+	return nil
+}

@@ -1,0 +1,58 @@
+package aclcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// Show returns the command `syncagent acl show`.
+func Show(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show [SERIAL]",
+		Short: "Print the policy in force on this agent, with its signatures",
+		Long:  "Print the policy in force on this agent, with its signatures. With SERIAL, print an earlier\none that `syncagent acl log` lists.",
+		RunE:  cli.Run(env, runShow),
+	}
+}
+
+func runShow(ctx context.Context, env *cli.Env, args []string) error {
+	text, err := choosePolicy(ctx, env, args)
+	if err != nil {
+		return err
+	}
+	env.Show(map[string]any{"serial": text.GetSerial(), "hash": text.GetHash(), "text": string(text.GetSigned())}, func() {
+		fmt.Fprintf(env.Stdout, "%s", text.GetSigned())
+	})
+	return nil
+}
+
+// choosePolicy returns the text with a serial or the beginning of a hash; without an argument the one in force.
+func choosePolicy(ctx context.Context, env *cli.Env, words []string) (*apiv1.PolicyText, error) {
+	r, err := cli.Ask(ctx, env, env.Agent().Policy.Log, &apiv1.LogRequest{})
+	if err != nil {
+		return nil, err
+	}
+	found := slices.DeleteFunc(r.GetTexts(), func(t *apiv1.PolicyText) bool {
+		if len(words) == 0 {
+			return !t.GetInForce()
+		}
+		return fmt.Sprint(t.GetSerial()) != words[0] && (len(words[0]) < 12 || !strings.HasPrefix(t.GetHash(), words[0]))
+	})
+	switch {
+	case len(found) == 1:
+		return found[0], nil
+	case len(words) == 0:
+		return nil, errNoPolicy()
+	case len(found) > 1:
+		return nil, cli.Usagef("%d policies have serial %s", len(found), words[0]).WithHint("use the hash of one of them, from `syncagent acl log`")
+	}
+	return nil, api.Errorf(api.CodeNotFound, "no policy %s", words[0]).WithHint("`syncagent acl log` lists them")
+}

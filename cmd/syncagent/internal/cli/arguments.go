@@ -1,0 +1,114 @@
+package cli
+
+import (
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"syncagent/agent/client"
+	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/configs/usertext"
+)
+
+// All arguments, flags and variables of a command are checked here and in variables.go before it runs. Scripts and services fail in a few ways,
+// whatever the command: a variable is not set, or a text has what a shell should have taken away.
+
+// readArguments sets the flags of a command from the environment, and checks what it was given.
+func (env *Env) readArguments(cmd *cobra.Command, words []string) error {
+	if strings.HasPrefix(cmd.Name(), cobra.ShellCompRequestCmd) {
+		return env.readEnvironment(cmd) // its words are not complete yet
+	}
+	if err := checkEmpty(cmd, words); err != nil {
+		return err
+	}
+	if err := env.readEnvironment(cmd); err != nil {
+		return err
+	}
+	if err := checkFiles(cmd, words); err != nil {
+		return err
+	}
+	if path := cmd.CommandPath(); path == "syncagent doctor" || path == "syncagent config check" {
+		return nil // they list all variables without effect
+	}
+	return env.checkVariables(cmd)
+}
+
+// readEnvironment sets the flags that the command line did not. What that says goes first, also over variables that exclude it.
+func (env *Env) readEnvironment(cmd *cobra.Command) error {
+	server, socket := env.Server, env.Socket // of the command line
+	if err := SetFromEnvironment(cmd); err != nil {
+		return err
+	}
+	switch {
+	case socket != "":
+		env.Server = server // the command line overrides the variables for --server
+	case server.Address != "":
+		env.Socket = ""
+	case server == client.Target{} && env.Server.Address == "":
+		env.Server = server // variables for the certificates of --server: this command uses none
+	}
+	return nil
+}
+
+// checkEmpty refuses empty arguments and flags. Nobody types them: they come from a variable that is not set or a command that
+// failed, and an empty prefix would mean the whole store, an empty condition none.
+func checkEmpty(cmd *cobra.Command, words []string) error {
+	for i, word := range words {
+		if name := argumentName(cmd, i); word == "" && name != "VALUE" {
+			f := Usagef("%s is empty: is the variable for it set?", name)
+			if (name == "PREFIX" || name == "PATH") && strings.Contains(cmd.Use, "PREFIX") {
+				return f.WithHint("write / for the whole store")
+			}
+			return f.WithHint("usage: %s", cmd.UseLine())
+		}
+	}
+	var err error
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		none := f.Name == "output" || f.Name == "group" // the usual output; no group
+		// --server= and the like take back a variable for one command.
+		none = none || cmd.Root().PersistentFlags().Lookup(f.Name) == f && os.Getenv(VariableOf(cmd, f)) != ""
+		if err == nil && f.Changed && !none && isEmpty(f.Value) {
+			err = Usagef("--%s is empty: is the variable for it set?", f.Name).WithHint("leave the flag out if it is to have no value")
+		}
+	})
+	return err
+}
+
+func isEmpty(v pflag.Value) bool {
+	if list, ok := v.(pflag.SliceValue); ok {
+		return len(list.GetSlice()) == 0 || slices.Contains(list.GetSlice(), "")
+	}
+	return v.Type() == "string" && v.String() == ""
+}
+
+// checkFiles refuses names of files and directories that only a shell would understand. It replaces a ~ at the beginning of flags.
+func checkFiles(cmd *cobra.Command, words []string) error {
+	isFile := func(kind string) bool { return slices.Contains([]string{"DIR", "FILE", "DEST", "TEMPLATE"}, kind) }
+	for i, word := range words {
+		if name := argumentName(cmd, i); isFile(name) {
+			if err := usertext.CheckFile("", word); err != nil {
+				return Usagef("%s %q: %v", name, word, err)
+			}
+		}
+	}
+	var failed error
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		kind, _ := pflag.UnquoteUsage(f)
+		if !f.Changed || failed != nil || !isFile(kind) && kind != "PATH" {
+			return
+		}
+		if f.Value.Type() == "string" {
+			failed = f.Value.Set(userfile.ExpandHome(f.Value.String())) // shells leave the ~ in --dir=~/x
+		}
+		if err := usertext.CheckFile("", f.Value.String()); err != nil && isFile(kind) {
+			failed = Usagef("--%s %q: %v", f.Name, f.Value, err)
+		}
+		if info, err := os.Stat(f.Value.String()); kind == "DIR" && f.Name != "from" && err == nil && !info.IsDir() { // --from takes a file, too
+			failed = Usagef("--%s %s: it is no directory", f.Name, f.Value)
+		}
+	})
+	return failed
+}

@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"syncagent/agent/client"
+	"syncagent/agent/config"
+)
+
+// Agent returns the client of the agent that --server, --socket or the configuration names. It does not connect yet. If the flags or
+// the configuration are invalid, each call of the client returns that error, so commands check errors in one place.
+func (env *Env) Agent() *client.Client {
+	if env.client != nil {
+		return env.client
+	}
+	var err error
+	env.client, err = env.Dial()
+	if err != nil {
+		env.client, _ = client.Dial("/") // never connected to
+		env.client.HTTP().Transport = failingTransport{Classify(context.Background(), err)}
+	}
+	return env.client
+}
+
+// failingTransport is the transport of a client that could not be made.
+type failingTransport struct{ reason error }
+
+// RoundTrip implements http.RoundTripper.
+func (u failingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Body != nil {
+		_ = r.Body.Close()
+	}
+	return nil, u.reason
+}
+
+// Dial returns a new client. Unlike Agent, it reports invalid flags and configurations at once.
+func (env *Env) Dial() (*client.Client, error) {
+	client, err := env.dialAgent()
+	if err == nil && env.Timeout > 0 {
+		h := client.HTTP()
+		h.Transport = idleTimeout{h.Transport, env.Timeout}
+	}
+	return client, err
+}
+
+func (env *Env) dialAgent() (*client.Client, error) {
+	if env.Server.Address != "" {
+		return env.dialServers()
+	}
+	if env.Socket != "" {
+		return client.Dial(env.Socket)
+	}
+	cfg, err := env.OptionalConfig()
+	if err != nil {
+		socket := config.Socket(config.Find(env.ConfigFile))
+		if socket == "" {
+			return nil, err
+		}
+		env.Warn("%v", err)
+		env.Hint("this command continues, because it only needs the socket; an agent that starts or reloads now refuses the file")
+		return client.Dial(socket)
+	}
+	return client.Dial(cfg.API.Socket)
+}
+
+// DialForFiles is Dial for commands that keep files up to date. They need a valid configuration, because it names the agent's own
+// directories, where they must not write.
+func (env *Env) DialForFiles() (*client.Client, error) {
+	if env.Server.Address == "" && env.Socket == "" {
+		if _, err := env.OptionalConfig(); err != nil {
+			return nil, err
+		}
+	}
+	return env.Dial()
+}
+
+// dialServers returns a client of the agents that --server names, with the certificates of the other flags.
+func (env *Env) dialServers() (*client.Client, error) {
+	var targets []client.Target
+	for _, address := range strings.Split(env.Server.Address, ",") {
+		t := env.Server
+		var socket bool
+		t.Address, socket = strings.CutPrefix(address, "unix:")
+		if socket && t.Address == "" || !socket && !strings.Contains(address, "://") {
+			return nil, Usagef("--server %s: want https://HOST:PORT, or unix:PATH for a socket; several are joined by commas", address)
+		}
+		targets = append(targets, t)
+	}
+	return client.DialTargets(targets...)
+}
+
+// Receive calls fn for each message that the agent streams. It ends after --timeout.
+func Receive[Q, A any](ctx context.Context, env *Env, call func(context.Context, *connect.Request[Q]) (*connect.ServerStreamForClient[A], error), request *Q, fn func(*A) error) error {
+	ctx, cancel := env.WithStreamTimeout(ctx)
+	defer cancel()
+	stream, err := call(ctx, connect.NewRequest(request))
+	if err != nil {
+		return err
+	}
+	defer stream.Close() //nolint:errcheck // its error is stream.Err
+	for stream.Receive() {
+		if err := fn(stream.Msg()); err != nil {
+			return err
+		}
+	}
+	return stream.Err()
+}
+
+// ShortTimeout is how long a short request may take without --timeout.
+const ShortTimeout = 30 * time.Second
+
+// WithShortTimeout limits ctx to --timeout, or to ShortTimeout without the flag.
+func (env *Env) WithShortTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, cmp.Or(env.Timeout, ShortTimeout))
+}
+
+// WithStreamTimeout limits ctx to --timeout. Without the flag there is no limit.
+func (env *Env) WithStreamTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if env.Timeout == 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, env.Timeout)
+}
+
+// Ask makes one short call of the agent. It gives up after --timeout, or after ShortTimeout without the flag.
+func Ask[Q, A any](ctx context.Context, env *Env, call func(context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q) (*A, error) {
+	return AskWithin(ctx, cmp.Or(env.Timeout, ShortTimeout), call, request)
+}
+
+// AskWithin makes one call of the agent, and gives up after limit. Zero means no limit.
+func AskWithin[Q, A any](ctx context.Context, limit time.Duration, call func(context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q) (*A, error) {
+	if limit != 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, limit)
+		defer cancel()
+	}
+	r, err := call(ctx, connect.NewRequest(request))
+	if err != nil {
+		return nil, err
+	}
+	return r.Msg, nil
+}

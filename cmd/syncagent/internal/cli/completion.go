@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+)
+
+// Limits of completion: no suggestion is better than a slow one.
+const (
+	completionTime = 2 * time.Second
+	maxCompleted   = 20000 // paths looked at
+)
+
+// Completer returns a shell completion that offers the result of words. The context of words ends after completionTime.
+func (env *Env) Completer(words func(ctx context.Context, given []string) []string) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, given []string, _ string) ([]string, cobra.ShellCompDirective) {
+		const none = cobra.ShellCompDirectiveNoFileComp
+		if env.readEnvironment(cmd) != nil {
+			return nil, none
+		}
+		ctx, cancel := context.WithTimeout(cmd.Context(), completionTime)
+		defer cancel()
+		return words(ctx, given), none | cobra.ShellCompDirectiveKeepOrder
+	}
+}
+
+// completeArgument completes an argument by what the usage of its command calls it.
+func (env *Env) completeArgument(cmd *cobra.Command, given []string, typed string) ([]string, cobra.ShellCompDirective) {
+	if _, limit := usageOf(cmd); limit >= 0 && len(given) >= limit {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	switch argumentName(cmd, len(given)) {
+	case "PATH", "PREFIX":
+		return env.completePath(cmd, given, typed)
+	case "VERSION":
+		return env.Completer(env.versionsOf)(cmd, given, typed)
+	case "KEY", "WHO":
+		return env.Completer(env.identities)(cmd, given, typed)
+	case "PEER":
+		return env.Completer(env.MemberNames)(cmd, given, typed)
+	case "DIR":
+		return nil, cobra.ShellCompDirectiveFilterDirs
+	case "OPERATION":
+		return []string{"read", "write", "rw"}, cobra.ShellCompDirectiveNoFileComp
+	}
+	return nil, cobra.ShellCompDirectiveDefault // names of files
+}
+
+// completePath completes a path from the agent, one segment at a time.
+func (env *Env) completePath(cmd *cobra.Command, given []string, typed string) ([]string, cobra.ShellCompDirective) {
+	more := false
+	words, how := env.Completer(func(ctx context.Context, _ []string) (words []string) {
+		words, more = env.nextSegments(ctx, typed)
+		return words
+	})(cmd, given, typed)
+	if more {
+		how |= cobra.ShellCompDirectiveNoSpace
+	}
+	return words, how
+}
+
+// nextSegments returns the completions of typed up to the next slash. More reports whether any of them has paths below it.
+func (env *Env) nextSegments(ctx context.Context, typed string) (words []string, more bool) {
+	if typed == "" {
+		typed = "/"
+	}
+	prefix, err := record.CleanPrefix(typed[:strings.LastIndexByte(typed, '/')+1])
+	if err != nil {
+		return nil, false
+	}
+	seen := 0
+	_, _ = env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Names: true}, func(e *apiv1.Entry) error { // what came until an error is good enough
+		seen++
+		if seen > maxCompleted {
+			return context.Canceled
+		}
+		rest, ok := strings.CutPrefix(e.GetPath(), typed)
+		if !ok {
+			return nil
+		}
+		rest, _, deeper := strings.Cut(rest, "/")
+		word := typed + rest
+		if deeper {
+			word, more = word+"/", true
+		}
+		if len(words) == 0 || words[len(words)-1] != word {
+			words = append(words, word)
+		}
+		return nil
+	})
+	return words, more
+}
+
+// versionsOf returns the versions of the first argument, each with what a shell shows beside it.
+func (env *Env) versionsOf(ctx context.Context, given []string) (words []string) {
+	if len(given) == 0 {
+		return nil
+	}
+	r, err := Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: given[0], Limit: 50})
+	if err != nil {
+		return nil
+	}
+	for _, e := range r.GetEntries() {
+		if !e.GetDropped() {
+			words = append(words, ShortVersion(e.GetVersion())+"\t"+TimeOf(e.GetHlc())+" "+AuthorOf(e)+" "+ContentOf(e))
+		}
+	}
+	return words
+}
+
+// identities returns the names in the policy, without those that are given already.
+func (env *Env) identities(ctx context.Context, given []string) (words []string) {
+	now, err := env.Policy(ctx)
+	if err != nil || len(given) > 0 {
+		return nil
+	}
+	for _, id := range now.All.Identities {
+		words = append(words, id.Alias)
+	}
+	return words
+}
+
+// MemberNames returns the names of the hosts in the policy, for completing a first argument.
+func (env *Env) MemberNames(ctx context.Context, given []string) (words []string) {
+	now, err := env.Policy(ctx)
+	if err != nil || len(given) > 0 {
+		return nil
+	}
+	p := now.Compiled()
+	for _, key := range p.Members() {
+		words = append(words, p.Alias(key))
+	}
+	return words
+}

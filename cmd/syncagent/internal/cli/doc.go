@@ -1,0 +1,18 @@
+// Package cli has what all commands share: the root command with the global flags, input and output, errors and exit codes, and the
+// client of the agent. An Env holds these for one run of the program.
+//
+// A command is a file with two functions. The first describes it, and the second does the work, so a test can call it directly:
+//
+//	func Put(env *cli.Env) *cobra.Command
+//	func runPut(ctx context.Context, env *cli.Env, args []string, o putOptions) error
+//
+// Run and RunWith join the two. The usage line determines how many arguments the command takes and how shells complete them. Before
+// it runs, environment variables set the flags that the command line left out, and empty arguments are refused (arguments.go).
+//
+// Results go to standard output through Env.Show, ShowEach and ShowTable, which follow --output. Everything else goes to standard
+// error through Env.Note, Env.Warn and Env.Hint. A command returns its error, and the table in failure.go maps the code of an
+// api.Error to the exit code. A failed write to standard output fails the command, so a full disk never looks like a short result.
+//
+// Calls of the agent block until their context ends or --timeout passes. Reads of standard input end when the command is interrupted.
+// An Env belongs to the goroutine of its command.
+package cli

@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+)
+
+// TimeOf returns the time of an HLC reading, or "-" if it is invalid.
+func TimeOf(hlc string) string {
+	h, err := record.ParseHLC(hlc)
+	if err != nil {
+		return "-"
+	}
+	return h.Time().UTC().Format(time.RFC3339)
+}
+
+// AuthorOf returns the author's alias, or the end of the key.
+func AuthorOf(e *apiv1.Entry) string {
+	switch {
+	case e.GetAlias() != "":
+		return e.GetAlias()
+	case len(e.GetAuthor()) > 8:
+		return "…" + e.GetAuthor()[len(e.GetAuthor())-8:]
+	}
+	return "-"
+}
+
+// ContentOf describes a version in one word: its size, deleted or dropped.
+func ContentOf(e *apiv1.Entry) string {
+	switch {
+	case e.GetDropped():
+		return "dropped"
+	case e.GetDeleted():
+		return "deleted"
+	}
+	return strconv.FormatInt(e.GetSize(), 10)
+}
+
+// ShortVersion returns the beginning of a version, enough to tell the versions of one path apart.
+func ShortVersion(v string) string { return v[:min(25, len(v))] }
+
+// ByteCount formats a size for people. A negative size counts as zero.
+func ByteCount(n int64) string { return api.ByteCount(uint64(max(0, n))) }
+
+// OrDash returns s, or "-" for an empty cell of a table.
+func OrDash(s string) string {
+	if s == "" {
+		return "-"
+	}
+	return s
+}
+
+// PathBelow returns the path of a relative name below a prefix.
+func PathBelow(prefix, name string) string { return strings.TrimSuffix(prefix, "/") + "/" + name }
+
+// NameBelow is the reverse of PathBelow. The name of the prefix itself is empty.
+func NameBelow(prefix, path string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(path, prefix), "/")
+}

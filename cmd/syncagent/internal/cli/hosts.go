@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+)
+
+// WaitSlack is the time that an agent has for its answer, in addition to the time that it waits for other hosts.
+const WaitSlack = 5 * time.Second
+
+// FindPeer returns the peer with an alias, a name or an ID that ends in word. An alias in the policy wins over the name that a peer
+// gives itself.
+func FindPeer(peers []*apiv1.Peer, word string) (*apiv1.Peer, error) {
+	var names []acl.Identity
+	for _, p := range peers {
+		if key, err := record.ParsePublicKey(p.GetPeerId()); err == nil {
+			names = append(names, acl.Identity{Alias: p.GetAlias(), Key: key})
+			if !slices.ContainsFunc(peers, func(o *apiv1.Peer) bool { return o.GetAlias() == p.GetName() }) {
+				names = append(names, acl.Identity{Alias: p.GetName(), Key: key})
+			}
+		}
+	}
+	key, err := acl.Find(word, names)
+	if err != nil {
+		return nil, api.Errorf(api.CodeNotFound, "%w", err).WithHint("`syncagent hosts` lists them")
+	}
+	i := slices.IndexFunc(peers, func(p *apiv1.Peer) bool { return p.GetPeerId() == key.String() })
+	if i < 0 {
+		return nil, api.Errorf(api.CodeNotFound, "no peer %s", word).WithHint("`syncagent hosts` lists them")
+	}
+	return peers[i], nil
+}
+
+// PrintHostProgress writes a table of how many paths each host has stored, mirrored and triggered. For a single path it says yes or
+// no.
+func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*apiv1.HostProgress, versions bool) {
+	head, rows := []string{"HOST", "STORED", "MIRRORED", "TRIGGERED", "PROBLEM"}, [][]string{}
+	if versions {
+		head = slices.Insert(head, 1, "VERSION")
+	}
+	alarms := env.alarmsOfLacking(ctx, hosts)
+	for _, h := range hosts {
+		count := func(n int64) string {
+			switch {
+			case h.GetStage() == 0 && h.GetVersion() == "" && h.GetError() != "":
+				return "?"
+			case h.GetPaths() > 1:
+				return fmt.Sprintf("%d of %d", n, h.GetPaths())
+			case n > 0:
+				return "yes"
+			}
+			return "no"
+		}
+		row := []string{h.GetName(), count(h.GetStored()), count(h.GetMirrored()), count(h.GetTriggered()), cmp.Or(h.GetError(), alarms[h.GetPeerId()])}
+		if h.GetUnmirrored() {
+			row[2], row[3] = "no mirror", "-"
+		}
+		if versions {
+			row = slices.Insert(row, 1, OrDash(ShortVersion(h.GetVersion())))
+		}
+		rows = append(rows, row)
+	}
+	Table(w, head, rows)
+}
+
+// alarmsOfLacking returns, by peer ID, the alarms of hosts that have not stored a write and give no reason, such as disk-full. Alarms
+// with a subject are left out: they concern a mirror or a file, and those of this write would have been reported.
+func (env *Env) alarmsOfLacking(ctx context.Context, hosts []*apiv1.HostProgress) map[string]string {
+	alarms := map[string]string{}
+	for _, h := range hosts {
+		if h.GetStage() == 0 && h.GetError() == "" {
+			alarms[h.GetPeerId()] = ""
+		}
+	}
+	if len(alarms) == 0 {
+		return nil
+	}
+	// Without an answer the table lacks only this explanation.
+	fleet, _ := AskWithin(ctx, WaitSlack, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(time.Second)})
+	for _, h := range fleet.GetHosts() {
+		if _, lacks := alarms[h.GetPeerId()]; lacks {
+			general := slices.DeleteFunc(h.GetReport().GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetSubject() != "" })
+			alarms[h.GetPeerId()] = strings.Join(api.HostProblems(&apiv1.Host{Report: &apiv1.HostReport{Alarms: general}}, false), "\n")
+		}
+	}
+	return alarms
+}

@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"errors"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+
+	"syncagent/agent/api"
+	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/configs/usertext"
+)
+
+// OpenFile opens a file that the user named. What names its role in errors.
+func OpenFile(what, name string) (*os.File, error) {
+	f, err := os.Open(userfile.ExpandHome(name)) // no shell replaces the ~ in @~/FILE
+	if err != nil {
+		return nil, ReadFailure(what, name, err)
+	}
+	return f, nil
+}
+
+// Open is OpenFile for an input that may be -, standard input.
+func (env *Env) Open(what, name string) (io.ReadCloser, error) {
+	if name == "-" {
+		return io.NopCloser(env.Stdin), nil
+	}
+	return OpenFile(what, name)
+}
+
+// TextOf returns the text that an argument stands for: the content of @FILE, standard input for -, or the argument itself. Seen
+// reports the last case, in which other users of the host can see the text.
+func (env *Env) TextOf(what, word string, limit int) (text string, seen bool, err error) {
+	var b []byte
+	if name, isFile := strings.CutPrefix(word, "@"); isFile {
+		b, err = ReadFile(what, name, limit)
+	} else if word == "-" {
+		b, err = readLimited(env.Stdin, "standard input", limit)
+	} else {
+		return word, true, nil
+	}
+	return string(b), false, err
+}
+
+// ReadFile reads a text file that the user named. More than limit bytes are an error.
+func ReadFile(what, name string, limit int) ([]byte, error) {
+	f, err := OpenFile(what, name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() //nolint:errcheck // read only
+	return readLimited(f, what+" "+name, limit)
+}
+
+// ReadLines is ReadFile for a list, and refuses a file in which no line matches like. Errors in a list quote its words, and the wrong
+// file may hold a key or passwords.
+func ReadLines(what, name string, limit int, like *regexp.Regexp) ([]byte, error) {
+	text, err := ReadFile(what, name, limit)
+	if err == nil && !like.Match(text) {
+		return nil, Usagef("%s is no %s: no line of it looks like one", name, what)
+	}
+	return text, err
+}
+
+// readLimited reads a text. More than limit bytes are an error.
+func readLimited(r io.Reader, what string, limit int) ([]byte, error) {
+	b, err := usertext.Read(r, limit)
+	if errors.Is(err, usertext.ErrTooLong) {
+		return nil, TooLarge(what, limit)
+	}
+	if err != nil {
+		return nil, api.Errorf("file", "read %s: %w", what, convert.Reason(err))
+	}
+	return b, nil
+}
+
+// TooLarge returns the error for an input of more than limit bytes.
+func TooLarge(what string, limit int) *api.Error {
+	return api.Errorf(api.CodeTooLarge, "%s is over the limit of %d bytes", what, limit)
+}

@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"syncagent/agent/api"
+	"syncagent/agent/config"
+	"syncagent/configs/usertext"
+	"syncagent/crdtstore/record"
+)
+
+// ParsePositive reads a duration above zero, such as 90s, 12h or 30d. The error does not quote other text: it may be a misplaced
+// secret.
+func ParsePositive(what, s string) (time.Duration, error) {
+	d, err := api.ParseDuration(s)
+	if err != nil {
+		return 0, Usagef("%s: want a duration such as 500ms, 30s, 12h or 7d", what)
+	}
+	if d <= 0 {
+		return 0, Usagef("%s %s: it must be above zero", what, s)
+	}
+	return d, nil
+}
+
+// ParseMoment reads a past time, or an age such as 10m. A time without a date means today. What names the flag in errors.
+func ParseMoment(what, s string, now time.Time) (time.Time, error) {
+	if ago, err := api.ParseDuration(strings.TrimSuffix(s, " ago")); err == nil && ago >= 0 {
+		return now.Add(-ago), nil
+	}
+	text := s
+	if _, err := time.Parse("15:04", s); err == nil {
+		text = now.In(time.Local).Format("2006-01-02 ") + s
+	}
+	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02 15:04", "2006-01-02"} {
+		if t, err := time.ParseInLocation(layout, text, time.Local); err == nil {
+			if t.After(now) {
+				return t, Usagef("%s %s lies in the future", what, s)
+			}
+			return t, nil
+		}
+	}
+	return time.Time{}, Usagef("%s %q: want an age such as 10m or 2d, or a time such as %s", what, s, now.Add(-time.Hour).UTC().Format(time.RFC3339))
+}
+
+// CleanPrefix checks a prefix to read from, and warns if it looks mistyped.
+func (env *Env) CleanPrefix(text string) (string, error) {
+	prefix, err := record.CleanPrefix(text)
+	if err == nil {
+		if odd := usertext.CheckPath(prefix); odd != nil {
+			env.Warn("%v", odd)
+		}
+	}
+	return prefix, err
+}
+
+// CheckOrder returns an error if the arguments PREFIX and DIR of a command are in the wrong order.
+func CheckOrder(command, prefix, dir string) error {
+	if strings.HasPrefix(prefix, "/") || !strings.HasPrefix(dir, "/") {
+		return nil
+	}
+	return api.Errorf(api.CodeBadPath, "bad path %q: it must begin with /", prefix).
+		WithHint("the prefix comes first: syncagent %s %s %s", command, dir, prefix)
+}
+
+// DurationVar adds a flag that reads durations as the configuration does, such as 500ms or 7d. The value of *to is the default.
+func DurationVar(f *pflag.FlagSet, to *time.Duration, name, usage string) {
+	f.TextVar((*config.Duration)(to), name, config.Duration(*to), usage)
+	shown := "" // zero is none
+	if *to != 0 {
+		shown = to.String()
+	}
+	f.Lookup(name).DefValue = shown
+}

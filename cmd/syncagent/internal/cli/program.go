@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/systemd"
+)
+
+// Program is a tree of commands. Package main has the whole tree; a test can run a part of it.
+type Program struct {
+	Version     string // set by the linker; empty: take it from the build information
+	AddCommands func(env *Env, root *cobra.Command)
+}
+
+// Root returns a new tree of all commands, for listing them and their flags. It cannot be executed.
+func (p Program) Root() *cobra.Command { return (&Env{Program: p}).newRoot() }
+
+// Run executes one command line and returns its exit code. The first SIGINT or SIGTERM cancels the context of the command,
+// the second kills the process.
+func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop)
+
+	env := NewEnv(ctx, stdin, stdout, stderr)
+	env.Program = p
+	root := env.newRoot()
+	root.SetArgs(args)
+	root.SetIn(env.Stdin)
+	root.SetOut(env.Stdout)
+	root.SetErr(stderr)
+	cmd, err := root.ExecuteContextC(ctx)
+	if env.Stdout.err != nil {
+		err = fmt.Errorf("print result: %w", env.Stdout.err)
+	}
+	if err == nil {
+		return ExitOK
+	}
+	e := Classify(ctx, err)
+	if e.Code == "usage" && e.Hint == "" {
+		e = e.WithHint("see `%s --help`", cmd.CommandPath())
+	}
+	const eitherStart = "syncagent agent (systemctl start syncagent)"
+	switch file := env.ConfigFile; {
+	case systemd.Agent.Reads(config.Find(file)):
+		e.Hint = strings.Replace(e.Hint, eitherStart, "systemctl start syncagent", 1)
+	case file != "" && env.Socket == "" && env.Server.Address == "":
+		e.Hint = strings.Replace(e.Hint, eitherStart, "syncagent agent --config "+file, 1)
+	}
+	hosts, _ := errors.AsType[HostProgressError](err)
+	printError(stderr, e, hosts, env.wantsJSON(args))
+	return ExitCode(e)
+}

@@ -1,0 +1,135 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+const rootShort = "Keep small values in sync across hosts, and write them to disk as files"
+
+// newRoot returns the root command with the global flags, and all commands of the program below it.
+func (env *Env) newRoot() *cobra.Command {
+	root := &cobra.Command{
+		Use:   "syncagent",
+		Short: rootShort,
+		Long: `syncagent keeps small values in sync across hosts, and writes them to disk as files.
+
+An agent runs on every host. Every host can write what the policy allows, and all hosts end up
+with the same data. To get started:
+
+  syncagent init            on the first host: prints a token
+  syncagent join TOKEN      on every other host: prints a line for ` + "`syncagent acl admit`" + `
+  syncagent agent           on every host: runs the agent
+
+Every flag can also be set by an environment variable: SYNCAGENT_SOCKET for the global flag
+--socket, SYNCAGENT_PUT_MODE for --mode of put, and so on. Flags override the environment, and
+the environment overrides the config file.
+
+Exit codes: 0 success, 1 error, 2 invalid usage, path, value, config or policy, 3 not found,
+4 denied, 5 agent unreachable, 6 precondition failed, 7 stored, but not yet by as many agents
+as requested, 8 some of many failed, 130 interrupted.`,
+		SilenceErrors:     true,
+		SilenceUsage:      true,
+		PersistentPreRunE: env.prepare,
+		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
+	}
+	f := root.PersistentFlags()
+	f.SortFlags = false
+	f.StringVar(&env.ConfigFile, "config", "", "config `FILE` (default: the user's, else /etc/syncagent/syncagent.yaml)")
+	f.StringVar(&env.Socket, "socket", "", "`PATH` of the agent's socket (default: api.socket of the config)")
+	f.StringVar(&env.Server.Address, "server", "", "agents on other hosts: `URL,...` such as https://web1:7426; if one is down, the next is used")
+	f.StringVar(&env.Server.Cert, "cert", "", "client certificate `FILE` for --server (default: created from the identity key)")
+	f.StringVar(&env.Server.Key, "key-file", "", "key `FILE` of the client certificate, or an identity key")
+	f.StringVar(&env.Server.CA, "ca", "", "CA certificates `FILE` to verify --server (default: those of the system)")
+	f.StringVarP(&env.Format, "output", "o", "", "output `FORMAT`: text or json")
+	f.BoolVarP(&env.Quiet, "quiet", "q", false, "print results and errors only")
+	f.BoolVarP(&env.Verbose, "verbose", "v", false, "print more details")
+	DurationVar(f, &env.Timeout, "timeout", "give up after `D` (default 30s for short requests, none for streams)")
+	root.SetFlagErrorFunc(flagFailure)
+	env.Program.AddCommands(env, root)
+	env.deriveArguments(root)
+	whole := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, words []string) {
+		if cmd == root {
+			env.printOverview(root)
+		} else {
+			whole(cmd, words)
+		}
+	})
+	root.InitDefaultHelpCmd()
+	help, _, _ := root.Find([]string{"help"})
+	help.Short, help.Long, help.Run = "Show help for a command", "", nil
+	help.RunE = func(_ *cobra.Command, words []string) error {
+		cmd, rest, err := root.Find(words)
+		if err != nil {
+			return err
+		}
+		if len(rest) > 0 {
+			return cmd.Args(cmd, rest)
+		}
+		cmd.InitDefaultHelpFlag()
+		whole(cmd, nil) // also without a name: the overview is for --help
+		return nil
+	}
+	version := root.Flags().Bool("version", false, "print the version")
+	overview := root.RunE
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if *version {
+			env.ShowVersion()
+			return nil
+		}
+		return overview(cmd, args)
+	}
+	return root
+}
+
+// RareSection is the section of the help that only `syncagent help` lists, so that `syncagent --help` fits on one screen.
+const RareSection = "rare"
+
+// printOverview prints the commands that people use most.
+func (env *Env) printOverview(root *cobra.Command) {
+	fmt.Fprintf(env.Stdout, "%s.\n\nUsage: syncagent COMMAND\n", rootShort)
+	for _, g := range root.Groups() {
+		if g.ID == RareSection {
+			continue
+		}
+		fmt.Fprintf(env.Stdout, "\n%s\n", g.Title)
+		for _, cmd := range root.Commands() {
+			if cmd.GroupID == g.ID {
+				fmt.Fprintf(env.Stdout, "  %-11s %s\n", cmd.Name(), cmd.Short)
+			}
+		}
+	}
+	fmt.Fprint(env.Stdout, "\n`syncagent COMMAND --help` explains a command.\n"+
+		"`syncagent help` has the first steps, more commands, flags and the exit codes.\n")
+}
+
+// prepare runs before every command: it completes what the command was given, and makes the checks that all commands share.
+func (env *Env) prepare(cmd *cobra.Command, words []string) error {
+	if err := env.readArguments(cmd, words); err != nil {
+		return err
+	}
+	known := []string{"", "text", "json"}
+	if formats, ok := cmd.Annotations["formats"]; ok {
+		known = append(known, strings.Fields(formats)...)
+	}
+	if !slices.Contains(known, env.Format) {
+		return Usagef("output format %q: %s supports %s", env.Format, cmd.CommandPath(), strings.Join(known[1:], ", "))
+	}
+	if err := checkExclusive(cmd); err != nil {
+		return err
+	}
+	switch s := env.Server; {
+	case s.Address != "" && env.Socket != "":
+		return Usagef("--socket and --server exclude each other")
+	case s.Address == "" && (s.Cert != "" || s.Key != "" || s.CA != ""):
+		return Usagef("--cert, --key-file and --ca need --server")
+	}
+	if env.Timeout < 0 {
+		return Usagef("--timeout %s: it cannot be negative", env.Timeout)
+	}
+	return nil
+}

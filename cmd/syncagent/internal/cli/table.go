@@ -1,0 +1,114 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// Colour is an ANSI colour code.
+type Colour string
+
+// The colours of errors, success and warnings.
+const (
+	Red    Colour = "31"
+	Green  Colour = "32"
+	Yellow Colour = "33"
+)
+
+// Paint returns text in a colour if the output is a terminal that shows it.
+func (o *Output) Paint(c Colour, text string) string {
+	if !o.IsTerminal() || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" {
+		return text
+	}
+	return "\x1b[" + string(c) + "m" + text + "\x1b[0m"
+}
+
+var painted = regexp.MustCompile("\x1b\\[[0-9]*m")
+
+func width(cell string) int { return utf8.RuneCountInString(painted.ReplaceAllString(cell, "")) }
+
+// Table writes rows in aligned columns. An empty head prints none.
+func Table(w io.Writer, head []string, rows [][]string) {
+	if len(head) > 0 {
+		rows = slices.Insert(slices.Clone(rows), 0, head)
+	}
+	new(Columns).Print(w, rows)
+}
+
+// Columns holds the column widths of a table that is written in parts. A later part can only widen them.
+type Columns []int
+
+func (c *Columns) widen(rows [][]string) {
+	for _, r := range rows {
+		for i, cell := range r {
+			if i == len(*c) {
+				*c = append(*c, 0)
+			}
+			(*c)[i] = max((*c)[i], width(cell))
+		}
+	}
+}
+
+// Print writes the next rows of the table.
+func (c *Columns) Print(w io.Writer, rows [][]string) {
+	c.widen(rows)
+	for _, r := range rows {
+		var line strings.Builder
+		for i, cell := range r {
+			line.WriteString(cell)
+			if i < len(r)-1 {
+				line.WriteString(strings.Repeat(" ", (*c)[i]-width(cell)+2))
+			}
+		}
+		fmt.Fprintln(w, strings.TrimRight(line.String(), " "))
+	}
+}
+
+const (
+	tableWidth   = 100
+	minTextWidth = 30 // columns for wrapped text, however wide the others are
+)
+
+// WrappedTable is a table whose last column is text for people: it is wrapped to keep lines within tableWidth.
+func WrappedTable(w io.Writer, head []string, rows [][]string) {
+	var widths Columns
+	widths.widen(append(rows, head))
+	last, left := len(head)-1, tableWidth
+	for _, width := range widths[:last] {
+		left -= width + 2
+	}
+	var out [][]string
+	for _, r := range rows {
+		for i, line := range Wrap(r[last], max(minTextWidth, left)) {
+			if i > 0 {
+				r = make([]string, len(head))
+			}
+			out = append(out, append(slices.Clone(r[:last]), line))
+		}
+	}
+	Table(w, head, out)
+}
+
+// Wrap breaks text at spaces into lines of at most limit bytes, if no word is longer. Lines that continue are indented.
+func Wrap(text string, limit int) (lines []string) {
+	for line := range strings.SplitSeq(text, "\n") {
+		for len(line) > limit {
+			cut := strings.LastIndexByte(line[:limit+1], ' ')
+			if cut < 3 { // only the indent is before a long word
+				next := strings.IndexByte(line[limit:], ' ')
+				if next < 0 {
+					break
+				}
+				cut = limit + next
+			}
+			lines, line = append(lines, line[:cut]), "  "+line[cut+1:]
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}

@@ -1,0 +1,185 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"syncagent/agent/config"
+	"syncagent/configs/usertext"
+	"syncagent/sync/mirror"
+)
+
+// VariableOf returns the environment variable of a flag: SYNCAGENT_FLAG for a global flag, and SYNCAGENT_COMMAND_FLAG for a command's
+// own.
+func VariableOf(cmd *cobra.Command, f *pflag.Flag) string {
+	words := []string{cmd.Root().Name(), f.Name}
+	if cmd.Root().PersistentFlags().Lookup(f.Name) != f {
+		words = append(strings.Fields(cmd.CommandPath()), f.Name)
+	}
+	return strings.ToUpper(strings.ReplaceAll(strings.Join(words, "_"), "-", "_"))
+}
+
+// SetFromEnvironment sets the flags that the command line did not. An empty variable counts as not set.
+func SetFromEnvironment(cmd *cobra.Command) error {
+	var errs []error
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Changed || f.Name == "help" || f.Name == "version" { // those two are for the command line alone
+			return
+		}
+		name := VariableOf(cmd, f)
+		value := os.Getenv(name)
+		if value == "" {
+			return
+		}
+		if err := setFromText(cmd, f, value); err != nil {
+			errs = append(errs, Usagef("environment %s: %v", name, err))
+		}
+	})
+	return errors.Join(errs...)
+}
+
+// setFromText sets a flag from a variable. One variable has the whole list of a flag that may be repeated.
+func setFromText(cmd *cobra.Command, f *pflag.Flag, text string) error {
+	list, ok := f.Value.(pflag.SliceValue)
+	if !ok {
+		return wanted(cmd.Flags().Set(f.Name, text))
+	}
+	words := config.ParseList(text)
+	if kind, _ := pflag.UnquoteUsage(f); kind == "PATTERN" {
+		for _, w := range words {
+			if err := mirror.CheckPattern(w); err != nil {
+				return err
+			}
+		}
+		if !slices.Contains(words, text) && !json.Valid([]byte(text)) && mirror.CheckPattern(text) == nil {
+			words = append(words, text) // one name with spaces
+		}
+	}
+	f.Changed = true
+	return list.Replace(words)
+}
+
+// wanted returns what is wrong with the value of a flag, without the flag: the caller names what set it.
+func wanted(err error) error {
+	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
+		return err
+	}
+	switch kind := bad.GetFlag().Value.Type(); kind {
+	case "bool":
+		return fmt.Errorf("want true or false, not %q", bad.GetValue())
+	case "int", "int32", "uint32":
+		return fmt.Errorf("want a whole number, not %q", bad.GetValue())
+	}
+	return bad.Unwrap()
+}
+
+// foreignVariable is a variable that is none of ours. Installers and Kubernetes set some; mirrors, rollouts and tests give others
+// to the commands that they run, and these may call this program.
+var foreignVariable = regexp.MustCompile(`^SYNCAGENT_(VERSION|(.*_)?PORT(_.*)?|(.*_)?SERVICE_.*|STAGED|PREFIX|DIR|CHANGED|WRITE|HOSTS|FAILPOINT|FAULT|CLOCK|TEST_.*)$`)
+
+// unknownVariables lists the environment variables that look like ours and set nothing, and those that would set something.
+func (env *Env) unknownVariables() (unknown, known []string) {
+	for _, v := range os.Environ() {
+		name, value, _ := strings.Cut(v, "=")
+		if !strings.HasPrefix(name, "SYNCAGENT_") || value == "" || foreignVariable.MatchString(name) {
+			continue
+		}
+		if known == nil {
+			known = env.knownVariables()
+		}
+		if !slices.Contains(known, name) {
+			unknown = append(unknown, name)
+		}
+	}
+	slices.Sort(unknown)
+	return unknown, known
+}
+
+// knownVariables lists the variables that set something in the configuration or a flag of some command.
+func (env *Env) knownVariables() (names []string) {
+	for _, key := range config.SettingKeys() {
+		names = append(names, config.EnvName(key))
+	}
+	for _, cmd := range AllCommands(env.Program.Root()) {
+		add := func(f *pflag.Flag) { names = append(names, VariableOf(cmd, f)) }
+		cmd.PersistentFlags().VisitAll(add)
+		cmd.Flags().VisitAll(add)
+	}
+	return names
+}
+
+// noEffect says that a variable sets nothing, and which one was probably meant. OnlyFile reports that it is a setting of the configuration
+// that no variable can set.
+func noEffect(name, near string) (text string, onlyFile bool) {
+	text = fmt.Sprintf("the variable %s has no effect", name)
+	for _, key := range config.FileKeys() {
+		if name == config.EnvName(key) {
+			return fmt.Sprintf("%s: %s can only be set in the configuration file", text, key), true
+		}
+	}
+	if near != "" {
+		text += fmt.Sprintf(" (did you mean %s?)", near)
+	}
+	return text, false
+}
+
+// IneffectiveVariables describes environment variables that were meant for this program and have no effect.
+func (env *Env) IneffectiveVariables() (stray []string) {
+	unknown, known := env.unknownVariables()
+	for _, name := range unknown {
+		near := usertext.Nearest(name, known)
+		if text, onlyFile := noEffect(name, near); near != "" || onlyFile {
+			stray = append(stray, text)
+		}
+	}
+	return stray
+}
+
+// checkVariables refuses variables that were meant for this command and set nothing. A service has no other way to set a flag, and
+// nobody reads its output: without this a misspelt name takes away a check, or the narrow mode of a key.
+func (env *Env) checkVariables(cmd *cobra.Command) error {
+	unknown, _ := env.unknownVariables()
+	if len(unknown) == 0 || !cmd.HasParent() {
+		return nil
+	}
+	reads := []string{config.EnvName("api.socket")}
+	isAgent := cmd.CommandPath() == "syncagent agent"
+	if isAgent {
+		for _, key := range config.SettingKeys() {
+			reads = append(reads, config.EnvName(key))
+		}
+	}
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Changed { // else the command line has what the variable was to say
+			reads = append(reads, VariableOf(cmd, f))
+		}
+	})
+	own := VariableOf(cmd, &pflag.Flag{}) // what all of this command's variables begin with
+	for _, name := range unknown {
+		word := strings.TrimPrefix(name, "SYNCAGENT_")
+		rest, isOwn := strings.CutPrefix(name, own)
+		near := usertext.Closest(word, reads, "SYNCAGENT_")
+		for _, known := range reads {
+			if near == "" && (known == own+word || isOwn && strings.HasSuffix(known, rest)) {
+				near = known
+			}
+		}
+		text, onlyFile := noEffect(name, near)
+		switch {
+		case near != "", isAgent && onlyFile:
+			return Usagef("%s", text)
+		case isOwn:
+			return Usagef("%s", text).WithHint("`%s --help` lists the flags: %s and the name of one", cmd.CommandPath(), own)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,151 @@
+package datacmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"connectrpc.com/connect"
+	"filippo.io/age"
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/cmd/syncagent/internal/userfile"
+)
+
+type backupOptions struct{ recipients []string }
+
+// Backup returns the command `syncagent backup`.
+func Backup(env *cli.Env) *cobra.Command {
+	var o backupOptions
+	cmd := &cobra.Command{
+		Use:        "backup FILE|-",
+		SuggestFor: []string{"snapshot", "dump", "save"},
+		Short:      "Back up everything this agent holds",
+		Long: `Back up everything this agent holds to one compressed file: a snapshot with history and policies.
+Writes continue during the backup. "-" is standard output. The backup contains no keys, and only
+what the agent may read: keep copies of identity.key and admin.key elsewhere.
+
+You do not need a backup to replace a single host: it fetches everything from the others.
+A backup is for the loss of all hosts.
+
+With --recipient age1... the file is encrypted for that age identity (age-keygen makes
+one). Otherwise anyone with the file can read the values; its mode is 0600.
+
+syncagent restore-backup restores it, and with --dry-run only verifies it.`,
+		Example: "  syncagent backup /var/backups/syncagent-$(date +%F)",
+		RunE:    cli.RunWith(env, runBackup, &o),
+	}
+	cmd.Flags().StringArrayVar(&o.recipients, "recipient", nil, "encrypt for the age recipient `AGE1...`; may be repeated")
+	return cmd
+}
+
+func parseRecipients(words []string) ([]age.Recipient, error) {
+	var to []age.Recipient
+	for _, w := range words {
+		r, err := age.ParseX25519Recipient(w)
+		if err != nil {
+			return nil, cli.Usagef("--recipient: want an age recipient, which begins with age1").
+				WithHint("age-keygen -o FILE makes an identity and prints its recipient")
+		}
+		to = append(to, r)
+	}
+	return to, nil
+}
+
+func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions) error {
+	name := args[0]
+	if name == "-" && env.Stdout.IsTerminal() {
+		return cli.Usagef("refusing to write a backup to a terminal: name a file, or use a pipe")
+	}
+	to, err := parseRecipients(o.recipients)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := env.WithStreamTimeout(ctx)
+	defer cancel()
+	stream, err := env.Agent().Agent.Backup(ctx, connect.NewRequest(&apiv1.BackupRequest{}))
+	if err != nil {
+		return err
+	}
+	defer stream.Close() //nolint:errcheck // its error is stream.Err
+	if !stream.Receive() {
+		return stream.Err() // before a file is made
+	}
+	var out io.Writer = env.Stdout
+	finish := func(err error) error { return err }
+	if name != "-" {
+		f, err := userfile.Create(name, 0o600)
+		if err != nil {
+			return cli.CreateFailure("file", name, err)
+		}
+		out, finish = f, f.Finish
+	}
+	last, size, err := copyBackup(env, stream, out, to)
+	if e := finish(err); e != nil && err == nil {
+		return api.Errorf("file", "write %s: %w", name, convert.Reason(e))
+	}
+	if err != nil {
+		return err
+	}
+	if n := last.GetMissingEntries(); n > 0 {
+		env.Note("the backup lacks %d entries that had not arrived at this agent", n)
+	}
+	switch {
+	case name != "-" && env.JSON():
+		cli.PrintJSON(env.Stdout, map[string]any{
+			"file": name, "bytes": size, "blocks": last.GetBlocks(), "entries": last.GetEntries(), "view_digest": last.GetViewDigest(),
+		})
+	case name != "-":
+		env.Note("%d entries in %s, %d bytes", last.GetEntries(), name, size)
+	}
+	return nil
+}
+
+// copyBackup writes the data of a stream whose first message was received already, and returns the last message.
+func copyBackup(env *cli.Env, stream *connect.ServerStreamForClient[apiv1.BackupResponse], w io.Writer, to []age.Recipient) (*apiv1.BackupResponse, int64, error) {
+	counted := &countingWriter{w: w}
+	var out io.WriteCloser = counted
+	if len(to) > 0 {
+		encrypted, err := age.Encrypt(counted, to...)
+		if err != nil {
+			return nil, 0, fmt.Errorf("encrypt backup: %w", err)
+		}
+		out = encrypted
+	}
+	bar := env.NewProgress("backing up", "blocks")
+	defer bar.End()
+	var last *apiv1.BackupResponse
+	for more := true; more; more = stream.Receive() {
+		last = stream.Msg()
+		if _, err := out.Write(last.GetData()); err != nil {
+			return nil, 0, fmt.Errorf("write backup: %w", convert.Reason(err))
+		}
+		bar.Set(int(last.GetBlocksDone()), int(last.GetBlocks()))
+	}
+	if err := stream.Err(); err != nil {
+		return nil, 0, err
+	}
+	if last.GetViewDigest() == "" {
+		return nil, 0, errors.New("the backup is incomplete: the agent ended the stream early")
+	}
+	return last, counted.n, out.Close()
+}
+
+// countingWriter counts bytes. Close does nothing: the file is closed where it was opened.
+type countingWriter struct {
+	w io.Writer
+	n int64
+}
+
+func (c *countingWriter) Write(b []byte) (int, error) {
+	n, err := c.w.Write(b)
+	c.n += int64(n)
+	return n, err
+}
+
+func (c *countingWriter) Close() error { return nil }

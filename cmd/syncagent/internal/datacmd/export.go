@@ -1,0 +1,276 @@
+package datacmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/cmd/syncagent/internal/userfile"
+)
+
+type exportOptions struct{ format, backup, identity string }
+
+// Export returns the command `syncagent export`.
+func Export(env *cli.Env) *cobra.Command {
+	var o exportOptions
+	cmd := &cobra.Command{
+		Use:        "export PREFIX DEST",
+		SuggestFor: []string{"download"},
+		Short:      "Export values to a directory, a tar file or JSON lines",
+		Long: `Copy everything below PREFIX to DEST: a new or empty directory, a tar file (.tar, .tar.gz or
+.tgz) or JSON lines (.json or .jsonl). "-" is standard output, with JSON lines unless
+--format says tar.
+
+Names are relative to PREFIX, so that "import DEST PREFIX" restores the values. Files get the
+mode of their value, or 0600. A path with other paths below it cannot be a file: in a directory
+or tar file it is left out and reported, and the exit code is 8.
+
+An export is not a backup: it has no history, authors or expiry times.
+
+With --backup, read the values from a backup instead of the agent, which need not run. Use
+this to restore older values: export them, check them, and import them again.`,
+		RunE: cli.RunWith(env, runExport, &o),
+	}
+	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of DEST: dir, tar or json (default: by its name)")
+	cmd.Flags().StringVar(&o.backup, "backup", "", "read the values from the backup in `FILE`")
+	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt the backup with the age identity in `FILE`")
+	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{"dir", "tar", "json"}, cobra.ShellCompDirectiveNoFileComp))
+	return cmd
+}
+
+// Formats of an export. An import takes them, too.
+const (
+	formatDir  = "dir"
+	formatTar  = "tar"
+	formatJSON = "json"
+)
+
+// exportFormat returns the format that the name of a destination implies.
+func exportFormat(dest string) string {
+	info, err := os.Stat(dest)
+	switch {
+	case dest == "-":
+		return formatJSON
+	case err == nil && info.IsDir(), strings.HasSuffix(dest, "/"):
+		return formatDir
+	case strings.HasSuffix(dest, ".tar"), zipped(dest):
+		return formatTar
+	case strings.HasSuffix(dest, ".json"), strings.HasSuffix(dest, ".jsonl"):
+		return formatJSON
+	}
+	return formatDir
+}
+
+func zipped(name string) bool {
+	return strings.HasSuffix(name, ".tar.gz") || strings.HasSuffix(name, ".tgz")
+}
+
+// lister calls fn for every entry at and below prefix, ascending by path, from one state. Without values, value is empty.
+type lister func(ctx context.Context, prefix string, values bool, fn func(e *apiv1.Entry, value io.Reader) error) error
+
+// listAgent lists what the agent shows.
+func listAgent(env *cli.Env) lister {
+	return func(ctx context.Context, prefix string, values bool, fn func(*apiv1.Entry, io.Reader) error) error {
+		_, err := env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Values: values}, func(e *apiv1.Entry) error {
+			if !values || !e.GetLarge() {
+				return fn(e, bytes.NewReader(e.GetValue()))
+			}
+			_, r, err := env.Agent().Download(ctx, e.GetPath(), e.GetVersion())
+			if err != nil {
+				return err
+			}
+			defer r.Close() //nolint:errcheck // read only
+			return fn(e, r)
+		})
+		return err
+	}
+}
+
+// listBackup lists a backup. Each call opens the file again, because a backup can be read only once.
+func listBackup(env *cli.Env, file, identity string) lister {
+	return func(ctx context.Context, prefix string, _ bool, fn func(*apiv1.Entry, io.Reader) error) error {
+		cfg, err := env.LoadNetworkConfig()
+		if err != nil {
+			return err
+		}
+		b, err := openBackup(env, file, identity)
+		if err != nil {
+			return err
+		}
+		defer b.Close()
+		return b.List(ctx, cfg, prefix, fn)
+	}
+}
+
+func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions) error {
+	prefix, dest := args[0], args[1]
+	if err := cli.CheckOrder("export", prefix, dest); err != nil {
+		return err
+	}
+	list := listAgent(env)
+	if o.backup == "-" {
+		return cli.Usagef("--backup -: want a file, because the backup is read more than once")
+	}
+	if o.backup != "" {
+		list = listBackup(env, o.backup, o.identity)
+	}
+	prefix, err := env.CleanPrefix(prefix)
+	if err != nil {
+		return err
+	}
+	as := cmp.Or(o.format, exportFormat(dest))
+	var above map[string]bool
+	total := 0 // unknown
+	if as != formatJSON {
+		above, total, err = directories(ctx, list, prefix)
+		if err != nil {
+			return err
+		}
+		if total == 1 && prefix != "/" && !above[prefix] {
+			return cli.Usagef("%s is one value, not a prefix", prefix).WithHint("`syncagent get %s > FILE` writes it to a file", prefix)
+		}
+	}
+	out, finish, err := openExport(env, dest, as)
+	if err != nil {
+		return err
+	}
+	var bar *cli.Progress
+	if dest != "-" {
+		bar = env.NewProgress("exporting", "paths")
+		bar.Set(0, total)
+	}
+	written, left := 0, 0
+	var faulty error // of the destination, not of the agent
+	err = list(ctx, prefix, true, func(e *apiv1.Entry, value io.Reader) error {
+		bar.Step()
+		name := cli.NameBelow(prefix, e.GetPath())
+		switch {
+		case name == "":
+			bar.Clear()
+			warnLeftOut(env, e.GetPath(), "it is the prefix itself")
+		case above[e.GetPath()]:
+			bar.Clear()
+			warnLeftOut(env, e.GetPath(), "there are paths below it")
+		default:
+			written++
+			in := &agentReader{Reader: value}
+			err := out.Write(name, e, in)
+			if in.failed == nil {
+				faulty = err
+			}
+			return err
+		}
+		left++
+		return nil
+	})
+	bar.End()
+	if err != nil && faulty == nil {
+		_ = finish(err) // the agent's error is the one that counts
+		return err
+	}
+	if faulty == nil {
+		faulty = out.Close()
+	}
+	err = finish(faulty)
+	if err != nil {
+		return api.Errorf("file", "write %s: %w", dest, convert.Reason(err))
+	}
+	if dest != "-" {
+		env.Note("%d exported", written)
+	}
+	if left > 0 {
+		return api.Errorf("partly", "left out %d paths", left).WithHint("the reasons are listed above")
+	}
+	return nil
+}
+
+func warnLeftOut(env *cli.Env, path, why string) {
+	fmt.Fprintf(env.Stderr, "syncagent: left out %s: %s\n", path, why)
+}
+
+// agentReader records whether reading from the agent failed.
+type agentReader struct {
+	io.Reader
+	failed error
+}
+
+func (a *agentReader) Read(p []byte) (int, error) {
+	n, err := a.Reader.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		a.failed = err
+	}
+	return n, err
+}
+
+// directories returns the paths that have others below them, and the number of all paths.
+func directories(ctx context.Context, list lister, prefix string) (above map[string]bool, total int, err error) {
+	above = map[string]bool{}
+	err = list(ctx, prefix, false, func(e *apiv1.Entry, _ io.Reader) error {
+		total++
+		for p := path.Dir(e.GetPath()); p != "/" && !above[p]; p = path.Dir(p) {
+			above[p] = true
+		}
+		return nil
+	})
+	return above, total, err
+}
+
+// openExport opens a destination. Finish gives a file its name, if it is complete; a directory keeps what was written.
+func openExport(env *cli.Env, dest, as string) (out convert.Writer, finish func(error) error, err error) {
+	to := io.Writer(env.Stdout)
+	finish = func(err error) error { return err }
+	switch as {
+	case formatDir:
+		root, err := emptyDir(dest)
+		if err != nil {
+			return nil, nil, err
+		}
+		return convert.ToDir(root), func(err error) error { return errors.Join(err, root.Close()) }, nil
+	case formatTar, formatJSON:
+	default:
+		return nil, nil, cli.Usagef("format %q: want dir, tar or json", as)
+	}
+	if dest != "-" {
+		f, err := userfile.Create(dest, 0o600)
+		if err != nil {
+			return nil, nil, cli.CreateFailure("destination", dest, err)
+		}
+		to, finish = f, f.Finish
+	}
+	if as == formatTar {
+		return convert.ToTar(to, zipped(dest)), finish, nil
+	}
+	return convert.ToLines(to), finish, nil
+}
+
+// emptyDir opens a directory that is new or empty.
+func emptyDir(name string) (*os.Root, error) {
+	if err := os.MkdirAll(name, 0o700); err != nil {
+		return nil, cli.CreateFailure("destination", name, err)
+	}
+	root, err := os.OpenRoot(name)
+	if err != nil {
+		return nil, cli.CreateFailure("destination", name, err)
+	}
+	entries, err := fs.ReadDir(root.FS(), ".")
+	if err == nil && len(entries) > 0 {
+		err = cli.Usagef("%s is not empty", name).WithHint("to update an existing directory, use `syncagent mirror --once`")
+	}
+	if err != nil {
+		return nil, errors.Join(err, root.Close())
+	}
+	return root, nil
+}

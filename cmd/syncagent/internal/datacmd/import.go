@@ -1,0 +1,208 @@
+package datacmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/cmd/syncagent/internal/mirrorcmd"
+	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/crdtstore/record"
+)
+
+var importHelp = `Import the files of a directory: DIR/a/b becomes PREFIX/a/b. Files that have not changed are
+not written again. An import of many files consists of several atomic writes with at most
+1,000 files each; a file over 256 KiB is a write of its own.
+
+Import also reads the output of these commands, plain or compressed with gzip, bzip2 or zstd. "-"
+is standard input. The format is detected, or given with --format:
+
+` + convert.Help() + `
+The mode of a file is imported unless it is 0644 or 0664, the usual mode of new files. Then
+the path keeps its mode; if it has none, mirrors use their file_mode. Values from Vault and
+from Secrets get 0600 if the path has no mode.
+
+Special files, files over the agent's limits.value and names that cannot be paths are left out
+and reported, and the exit code is 8. So are symbolic links in DIR without --follow-links.
+
+--include and --exclude select files by patterns, as in syncagent mirror. Version control such
+as .git and temporary files of common tools are left out unless --include names them or PREFIX
+has them already.
+
+--delete also deletes the paths below PREFIX that are not in DIR. The paths of files that
+were left out or could not be read stay.
+
+--watch continues after the import and follows all changes in DIR, like a mirror with
+--mode push --preserve-mode. It keeps a marker file in DIR. The agent signs these writes, so
+it cannot be used with --key.`
+
+// importFormats are those of --format.
+var importFormats = append([]string{formatDir}, convert.Names()...)
+
+type importOptions struct {
+	writer.Options
+	writer.ImportOptions
+	watch, follow bool
+	format        string
+}
+
+// Import returns the command `syncagent import`.
+func Import(env *cli.Env) *cobra.Command {
+	var o importOptions
+	cmd := &cobra.Command{
+		Use:        "import FILE|DIR|- PREFIX",
+		SuggestFor: []string{"upload", "load", "copy", "cp", "publish"},
+		Short:      "Import a directory, a tar file or the export of another store",
+		Long:       importHelp,
+		Args: func(cmd *cobra.Command, words []string) error {
+			if len(words) > 2 {
+				return cli.Usagef("import reads one directory or file, not %d", len(words)-1).
+					WithHint("to import several files, name the directory that they are in: syncagent import DIR PREFIX")
+			}
+			return cli.Args(2, "FILE|DIR|-", "PREFIX")(cmd, words)
+		},
+		RunE: cli.RunWith(env, runImport, &o),
+	}
+	cmd.Flags().BoolVar(&o.Delete, "delete", false, "also delete the paths below PREFIX that are not in DIR")
+	cmd.Flags().BoolVarP(&o.Yes, "yes", "y", false, "with --delete, continue even if DIR is empty")
+	cmd.Flags().BoolVarP(&o.DryRun, "dry-run", "n", false, "print what would be written and deleted, but change nothing")
+	cmd.Flags().BoolVar(&o.watch, "watch", false, "continue, and follow all changes in DIR")
+	cmd.Flags().BoolVar(&o.follow, "follow-links", false, "follow symbolic links in DIR, even to files outside of it")
+	cmd.Flags().StringArrayVar(&o.Include, "include", nil, "import only what matches `PATTERN`; may be repeated")
+	cmd.Flags().StringArrayVar(&o.Exclude, "exclude", nil, "leave out what matches `PATTERN`; may be repeated")
+	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of the input: "+oneOf(importFormats)+" (default: detected)")
+	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(importFormats, cobra.ShellCompDirectiveNoFileComp))
+	o.AddWaitFlags(env, cmd)
+	cmd.MarkFlagsMutuallyExclusive("watch", "dry-run")
+	cmd.MarkFlagsMutuallyExclusive("watch", "follow-links")
+	o.AddKeyFlag(cmd)
+	cmd.MarkFlagsMutuallyExclusive("watch", "key") // later changes in DIR are written as the agent
+	return cmd
+}
+
+func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions) error {
+	w, err := writer.New(ctx, env, o.Options)
+	if err != nil {
+		return err
+	}
+	source, prefix := args[0], args[1]
+	if _, err := os.Stat(prefix); err == nil && prefix[0] != '/' && strings.HasPrefix(source, "/") {
+		return api.Errorf(api.CodeBadPath, "bad path %q: it must begin with /", prefix).
+			WithHint("the directory comes first: syncagent import %s %s", prefix, source)
+	}
+	prefix, err = record.CleanPrefix(prefix)
+	if err != nil {
+		return err
+	}
+	if o.format != "" && !slices.Contains(importFormats, o.format) {
+		return cli.Usagef("--format %q: want %s", o.format, oneOf(importFormats))
+	}
+	in, err := openImport(env, source, &o)
+	if err != nil {
+		return err
+	}
+	defer in.Close() //nolint:errcheck // read only
+	i, err := writer.NewImporter(w, prefix, o.ImportOptions, source)
+	if err != nil {
+		return err
+	}
+	copied := i.Copy(ctx, in)
+	if errors.Is(copied, convert.ErrInput) {
+		copied = cmp.Or(ctx.Err(), error(badImport(api.ErrorOf(copied), source, prefix))) // an input that was interrupted is not invalid
+	}
+	err = i.Finish(copied)
+	if copied != nil {
+		return err
+	}
+	if late := w.Await(ctx); late != nil {
+		return late
+	}
+	if !o.watch {
+		return err
+	}
+	return mirrorcmd.Push(ctx, env, prefix, source, o.Include, o.Exclude)
+}
+
+func openImport(env *cli.Env, name string, o *importOptions) (in writer.Input, err error) {
+	dir := false
+	if name != "-" {
+		info, err := os.Stat(name)
+		if err != nil {
+			return in, noInput(name, err)
+		}
+		dir = info.IsDir()
+	}
+	if err := o.checkInput(name, dir); err != nil {
+		return in, err
+	}
+	if dir {
+		files, err := convert.OpenDir(name, o.follow)
+		if err != nil {
+			return in, cli.ReadFailure("directory", name, err)
+		}
+		return writer.Input{Read: files.Read, Count: files.Count, Close: files.Close}, nil
+	}
+	stream, err := env.Open("input", name)
+	if err != nil {
+		return in, err
+	}
+	read := func(fn func(*convert.Value) error) error { return convert.Read(stream, o.format, fn) }
+	return writer.Input{Read: read, Close: stream.Close}, nil
+}
+
+// checkInput returns an error if the flags do not suit the input.
+func (o *importOptions) checkInput(name string, dir bool) error {
+	switch {
+	case o.format != "" && name != "-" && dir != (o.format == formatDir):
+		return cli.Usagef("%s does not have the format %s", name, o.format)
+	case o.watch && !dir:
+		return cli.Usagef("--watch needs a directory, not %s", name)
+	case o.follow && !dir:
+		return cli.Usagef("--follow-links needs a directory, not %s", name).WithHint("for an archive, tar -h stores what links lead to")
+	}
+	return nil
+}
+
+// noInput returns the error for an input that does not exist, and may be an address.
+func noInput(name string, err error) error {
+	switch bad := cli.Usagef("%s is an address, not a file", name); {
+	case strings.HasPrefix(name, "git@"), strings.HasPrefix(name, "ssh://"), strings.Contains(name, "://") && strings.HasSuffix(name, ".git"):
+		return bad.WithHint("clone it first: git clone %s DIR && syncagent import DIR PREFIX", name)
+	case strings.Contains(name, "://"):
+		return bad.WithHint("download it first: curl -fsSL %s | syncagent import - PREFIX", name)
+	}
+	return cli.ReadFailure("input", name, err)
+}
+
+// badImport returns the failure for an invalid input. It replaces the placeholders in the hint, unless the shell would need
+// quotation marks.
+func badImport(bad *api.Error, file, prefix string) *api.Error {
+	f := api.Errorf(bad.Code, "cannot read the input: %s", bad.Message).WithHint("%s", bad.Hint)
+	if file == "-" {
+		return f
+	}
+	f.Message = file + ": " + f.Message
+	if !strings.ContainsFunc(file+prefix, func(r rune) bool {
+		return !strings.ContainsRune("/._-+@%,:=", r) && !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	}) {
+		at := cli.PathBelow(prefix, filepath.Base(file))
+		f.Hint = strings.NewReplacer("PATH @FILE", at+" @"+file, "FILE", file, "PREFIX", prefix).Replace(f.Hint)
+	}
+	return f
+}
+
+// oneOf joins words for a sentence.
+func oneOf(words []string) string {
+	last := len(words) - 1
+	return strings.Join(words[:last], ", ") + " or " + words[last]
+}

@@ -1,0 +1,269 @@
+package datacmd
+
+import (
+	"bufio"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+	"filippo.io/age/armor"
+	"github.com/spf13/cobra"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	"syncagent/agent/backup"
+	"syncagent/agent/config"
+	"syncagent/agent/keys"
+	"syncagent/cmd/syncagent/internal/aclcmd"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/crdtstore/record"
+)
+
+type restoreBackupOptions struct {
+	adminKey        string
+	identity, group string
+	dryRun          bool
+}
+
+// RestoreBackup returns the command `syncagent restore-backup`.
+func RestoreBackup(env *cli.Env) *cobra.Command {
+	var o restoreBackupOptions
+	cmd := &cobra.Command{
+		Use:   "restore-backup FILE|-",
+		Short: "Fill a stopped agent's store from a backup",
+		Long: `Fill a stopped agent's store from a backup; "-" is standard input. The data directory must be
+empty. Every signature and hash is verified, and entries that this host may not read are left
+out.
+
+Use this only after the loss of all hosts. If one is left, join and admit the new host instead:
+it then also gets later writes. To restore older values in a running network, see
+` + "`syncagent export --backup`" + `.
+
+The host first needs an identity and a configuration for the backup's network: its old ones,
+or new ones from ` + "`syncagent join`" + ` with the token that --dry-run prints. With --admin-key,
+--dry-run prints a new token, and restore-backup admits an identity that the backup's policy
+does not have.`,
+		RunE: cli.RunWith(env, runRestoreBackup, &o),
+	}
+	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt with the age identity in `FILE`")
+	cmd.Flags().StringVar(&o.adminKey, "admin-key", "", "admit this host, or sign a new token, with the key in `FILE`")
+	cmd.Flags().StringVar(&o.group, "group", aclcmd.DefaultGroup, "`@NAME` of the group to add this host to")
+	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only verify the backup and print what it contains")
+	return cmd
+}
+
+func runRestoreBackup(ctx context.Context, env *cli.Env, args []string, o restoreBackupOptions) error {
+	ctx, cancel := env.WithStreamTimeout(ctx)
+	defer cancel()
+	b, err := openBackup(env, args[0], o.identity)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	total := int(b.Head.Blocks)
+	bar := env.NewProgress("reading the backup", "blocks")
+	defer bar.End()
+	b.OnProgress(func(blocks int64) { bar.Set(int(blocks), total) })
+	if o.dryRun {
+		return checkBackup(ctx, env, b, o, bar)
+	}
+	return fillFrom(ctx, env, b, o, bar)
+}
+
+// openBackup opens the file and leaves it open until the process ends.
+func openBackup(env *cli.Env, name, identityFile string) (*backup.Backup, error) {
+	file, err := env.Open("backup", name)
+	if err != nil {
+		return nil, err
+	}
+	plainText, err := decrypted(file, identityFile)
+	if err != nil {
+		return nil, err
+	}
+	b, err := backup.Open(plainText)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return b, nil
+}
+
+// decrypted returns the plain content of a file that may be encrypted.
+func decrypted(file io.Reader, identityFile string) (io.Reader, error) {
+	const binary = "age-encryption.org/"
+	r := bufio.NewReaderSize(file, 64<<10)
+	begins, _ := r.Peek(len(armor.Header)) // a shorter file is no backup in any case
+	armored := string(begins) == armor.Header
+	if !armored && !strings.HasPrefix(string(begins), binary) {
+		return r, nil
+	}
+	if identityFile == "" {
+		return nil, cli.Usagef("the backup is encrypted").WithHint("pass the age identity that can decrypt it: --identity FILE")
+	}
+	text, err := cli.ReadFile("age identity", identityFile, 1<<20)
+	if err != nil {
+		return nil, err
+	}
+	identities, err := age.ParseIdentities(strings.NewReader(string(text)))
+	if err != nil {
+		// The library's error could quote the line, which is a secret.
+		return nil, cli.Usagef("%s has no age identity", identityFile).WithHint("use a file from age-keygen, with a line that begins with AGE-SECRET-KEY-")
+	}
+	var from io.Reader = r
+	if armored {
+		from = armor.NewReader(r)
+	}
+	out, err := age.Decrypt(from, identities...)
+	if noMatch := new(age.NoIdentityMatchError); errors.As(err, &noMatch) {
+		return nil, cli.Usagef("the identity in %s cannot decrypt this backup", identityFile).WithHint("use the identity of a recipient for whom the backup was encrypted")
+	}
+	if err != nil {
+		return nil, api.Errorf(api.CodeBadBackup, "decrypt backup: %w", err)
+	}
+	return out, nil
+}
+
+// checkBackup verifies a backup and prints what it holds.
+func checkBackup(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreBackupOptions, bar *cli.Progress) error {
+	blocks, entries, err := b.Check(ctx)
+	bar.End()
+	if err != nil {
+		return err
+	}
+	h := b.Head
+	if o.adminKey != "" {
+		h.Token, err = freshToken(h.Token, o.adminKey)
+		if err != nil {
+			return err
+		}
+	}
+	env.Show(map[string]any{
+		"ok": true, "network": h.Network, "peer_id": h.PeerID, "name": h.Name, "time": h.Time.Format(time.RFC3339), "blocks": blocks,
+		"entries": h.Entries, "missing_entries": h.Missing, "view_digest": h.ViewDigest, "token": h.Token,
+	}, func() {
+		cli.Table(env.Stdout, nil, [][]string{
+			{"made", h.Time.Format(time.RFC3339) + " by " + h.Name + " " + h.PeerID},
+			{"network", h.Network},
+			{"holds", fmt.Sprintf("%d entries; %d with their history, in %d blocks", h.Entries, entries, blocks)},
+			{"lacks", fmt.Sprintf("%d entries that the agent lacked itself", h.Missing)},
+			{"view digest", h.ViewDigest},
+			{"token", h.Token},
+		})
+	})
+	return nil
+}
+
+// freshToken signs a token again, with a new expiry: the one in a backup may have expired.
+func freshToken(text, adminKeyFile string) (string, error) {
+	t, err := acl.ParseToken(text)
+	if err != nil {
+		return "", api.Errorf("bad_token", "token in the backup: %w", err)
+	}
+	key, err := keys.Load(adminKeyFile)
+	if err != nil {
+		return "", err
+	}
+	t.Expires = time.Now().Add(hostcmd.DefaultTokenLife)
+	fresh, err := t.Sign(key)
+	if err != nil {
+		return "", cli.Usagef("admin key %s: %v", adminKeyFile, err)
+	}
+	return fresh, nil
+}
+
+// fillFrom restores into the data directory of the configuration.
+func fillFrom(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreBackupOptions, bar *cli.Progress) error {
+	cfg, err := env.LoadNetworkConfig()
+	if err != nil {
+		return err
+	}
+	if cfg.Network != b.Head.Network {
+		return api.Errorf(api.CodeWrongNetwork, "the backup is of network %s, %s of %s", b.Head.Network, cfg.File, cfg.Network).
+			WithHint("join that network in another directory: syncagent join TOKEN --dir DIR, with the token that --dry-run prints")
+	}
+	key, err := keys.Load(cfg.IdentityFile())
+	if err != nil {
+		return err
+	}
+	admission, err := admittingPolicy(env, cfg, b, record.KeyOf(key), o)
+	if err != nil {
+		return err
+	}
+	var policies [][]byte
+	if admission != nil {
+		policies = append(policies, admission)
+	}
+	got, err := b.Restore(ctx, cfg, policies...)
+	bar.End()
+	if err != nil {
+		return err
+	}
+	if admission != nil {
+		if err := userfile.Write(cfg.PolicyFile(), admission, 0o644); err != nil {
+			env.Note("the policy is in the store, but the copy beside the configuration could not be written: %v", err)
+		}
+	}
+	if left := b.Head.Entries - got.Stats.Entries; left > 0 {
+		env.Note("%d of the backup's %d entries are missing: this identity may not read them, or they have expired", left, b.Head.Entries)
+	}
+	if b.Head.PeerID == record.KeyOf(key).String() {
+		env.Note("warning: the backup was made with this identity; make sure that its old agent never runs again: one identity must not run twice")
+	}
+	env.Show(map[string]any{"blocks": got.Blocks, "entries": got.Stats.Entries, "view_digest": fmt.Sprintf("%x", got.Stats.ViewDigest)}, func() {
+		env.Note("%d entries restored; next: %s", got.Stats.Entries, hostcmd.StartCommand(cfg.File, " --config "+cfg.File))
+	})
+	return nil
+}
+
+// admittingPolicy returns a signed policy that admits this host, or nil if the backup's policy does.
+func admittingPolicy(env *cli.Env, cfg config.Config, b *backup.Backup, self record.PublicKey, o restoreBackupOptions) ([]byte, error) {
+	now, err := b.Policy(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if now == nil {
+		return nil, api.Errorf(api.CodeBadPolicy, "no policy in the backup is signed by one of the admins in %s", cfg.File).
+			WithHint("set admins there to those of the network")
+	}
+	network, err := record.ParseNetworkID(cfg.Network)
+	if err != nil {
+		return nil, err
+	}
+	if acl.Compile(network, now, []*acl.Signed{now}).Member(self) {
+		return nil, nil
+	}
+	host := acl.Identity{Alias: cfg.AgentName(), Key: self}
+	admin, err := hostcmd.PolicyKey(cfg, o.adminKey)
+	if o.adminKey == "" && api.CodeOf(err) == api.CodeNoKeyFile {
+		return nil, api.Errorf(api.CodeDenied, "the backup's policy does not admit this host, %s", host).
+			WithHint("admit it with --admin-key FILE, or restore the identity.key of an admitted host")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return signAdmission(env, cfg, now, network, admin, host, o.group)
+}
+
+// signAdmission adds a host to a text and signs it. The serial is also above that of the join token, because this host
+// accepts no older policy.
+func signAdmission(env *cli.Env, cfg config.Config, now *acl.Signed, network record.NetworkID, admin ed25519.PrivateKey, host acl.Identity, into string) ([]byte, error) {
+	text, err := aclcmd.AdmitText(env, now, host, into)
+	if err != nil {
+		return nil, err
+	}
+	if text == nil {
+		return nil, api.Errorf(api.CodeDenied, "the backup's policy names this host, but does not let it replicate").
+			WithHint("add it to a group with the peer operation: --group @NAME")
+	}
+	serial := now.Serial
+	if t, err := hostcmd.LoadToken(cfg); err == nil {
+		serial = max(serial, t.PolicySerial)
+	}
+	return acl.Sign(acl.SetHeader(text, network, serial+1), network, admin), nil
+}

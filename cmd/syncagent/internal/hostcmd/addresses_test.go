@@ -1,0 +1,98 @@
+package hostcmd
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"testing"
+
+	"syncagent/agent/config"
+)
+
+func TestFreePort(t *testing.T) {
+	if port, err := freePort(func(port int) bool { return port == 22000 }); port != 22000 || err != nil {
+		t.Errorf("freePort = %d, %v, want 22000", port, err)
+	}
+	if port, err := freePort(func(int) bool { return false }); err == nil {
+		t.Errorf("freePort = %d, want an error", port)
+	}
+	given := map[int]bool{}
+	for range 1000 {
+		port, err := freePort(func(int) bool { return true })
+		if given[port] || err != nil {
+			t.Fatalf("freePort = %d again, %v, and its agent may not run yet", port, err)
+		}
+		given[port] = true
+	}
+}
+
+func TestIsFree(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	u, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer u.Close()
+	for _, port := range []int{l.Addr().(*net.TCPAddr).Port, u.LocalAddr().(*net.UDPAddr).Port} {
+		if isFree(port) {
+			t.Errorf("port %d is free, though somebody listens on loopback", port)
+		}
+	}
+}
+
+// TestTokenNamesWhatIsAnnounced holds that other hosts can use the addresses in a token, in whatever form they were announced.
+func TestTokenNamesWhatIsAnnounced(t *testing.T) {
+	const id = "12D3KooWGzBG4mGYyTGPxtF6cZE2Pt4WGTkEFbMZSYdLdiEnZVbk"
+	cfg := config.Config{Announce: []string{"web1:7424", "/dns/web1/tcp/7424", "/dns/web1/udp/7424/quic-v1"}}
+	var got []string
+	for _, a := range cfg.Addresses() {
+		got = append(got, withPeer(a, id))
+	}
+	if want := []string{"web1:7424", "/dns/web1/tcp/7424/p2p/" + id, "/dns/web1/udp/7424/quic-v1/p2p/" + id}; !slices.Equal(got, want) {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestMergePeers(t *testing.T) {
+	known := []string{"/ip4/1.1.1.1/tcp/1/p2p/A", "/ip4/1.1.1.2/tcp/1/p2p/A", "/ip4/2.2.2.2/tcp/1/p2p/B", "db1:7424"}
+	for _, row := range []struct{ added, want []string }{
+		{nil, known},
+		{[]string{"db1:7424"}, []string{"db1:7424", known[0], known[1], known[2]}},
+		{[]string{"/dns4/a/tcp/1/p2p/A"}, []string{"/dns4/a/tcp/1/p2p/A", known[2], known[3]}},
+	} {
+		if got := mergePeers(known, row.added); !slices.Equal(got, row.want) {
+			t.Errorf("mergePeers(%s) = %s, want %s", row.added, got, row.want)
+		}
+	}
+}
+
+// TestListenAddressesShareOnePort: 0 becomes one free port, other ports stay.
+func TestListenAddressesShareOnePort(t *testing.T) {
+	got, err := listenAddresses([]string{"/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/udp/0/quic-v1", "/ip4/127.0.0.1/tcp/4001"}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var tcp, udp int
+	_, err = fmt.Sscanf(got[0]+" "+got[1], "/ip4/127.0.0.1/tcp/%d /ip4/127.0.0.1/udp/%d/quic-v1", &tcp, &udp)
+	if err != nil || tcp != udp || tcp == 0 || got[2] != "/ip4/127.0.0.1/tcp/4001" {
+		t.Errorf("listenAddresses = %s: %v", got, err)
+	}
+}
+
+func TestAddressesOfOtherHosts(t *testing.T) {
+	for address, remote := range map[string]bool{
+		"db1:7424": true, "localhost:7424": false, "127.0.0.1:7424": false, "[::1]:7424": false, "[2001:db8::1]:7424": true,
+		"/ip4/127.0.0.1/tcp/7424/p2p/X": false, "/ip6/::1/tcp/7424": false, "/ip4/0.0.0.0/tcp/7424": true, "/dns4/db1/tcp/7424": true,
+	} {
+		if got := anyRemote([]string{address}); got != remote {
+			t.Errorf("%s: %v", address, got)
+		}
+	}
+	if anyRemote(nil) {
+		t.Error("no address leads somewhere")
+	}
+}

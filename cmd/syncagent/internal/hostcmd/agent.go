@@ -1,0 +1,108 @@
+package hostcmd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"syncagent/agent"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/systemd"
+)
+
+type agentOptions struct{ readyFD int }
+
+// Agent returns the command `syncagent agent`.
+func Agent(env *cli.Env) *cobra.Command {
+	var o agentOptions
+	cmd := &cobra.Command{
+		Use:        "agent",
+		SuggestFor: []string{"run", "start", "server", "serve", "daemon", "up"},
+		Short:      "Run the agent",
+		Long: `Run this host's agent in the foreground until SIGTERM or SIGINT.
+
+Under systemd, use Type=notify and WatchdogSec: the agent reports when it is ready and that
+it is alive. For other supervisors, --ready-fd N writes a line to file descriptor N when it
+is ready. SIGHUP reloads the configuration, like syncagent reload.
+
+On a host with systemd, root cannot run the agent on a store that belongs to the user
+syncagent: the service could not open the files afterwards.`,
+		RunE: cli.RunWith(env, runAgent, &o),
+	}
+	cmd.Flags().IntVar(&o.readyFD, "ready-fd", -1, "write a line to file descriptor `N` when ready")
+	return cmd
+}
+
+func runAgent(ctx context.Context, env *cli.Env, _ []string, o agentOptions) error {
+	load := func() (agent.Config, error) {
+		cfg, err := env.LoadConfig(env.ConfigOverrides())
+		return agent.ConfigOf(cfg), err
+	}
+	cfg, err := load()
+	if err != nil {
+		return err
+	}
+	if err := systemd.Agent.RefuseRoot(cfg.DataDir); err != nil {
+		return err
+	}
+	log, levels, err := agent.NewLogger(env.Stderr, cfg.Log)
+	if err != nil {
+		return err
+	}
+	for _, stray := range env.IneffectiveVariables() {
+		log.Warn(stray)
+	}
+	ready, err := readyFile(o.readyFD)
+	if err != nil {
+		return err
+	}
+	a, err := agent.New(cfg, agent.Options{
+		Version: env.Program.BuildInfo().Version, Log: log, Levels: levels,
+		OnReady: func() { notifyReady(ready) }, Load: load,
+	})
+	if err != nil {
+		return err
+	}
+	hup := make(chan os.Signal, 1)
+	signal.Notify(hup, syscall.SIGHUP)
+	defer signal.Stop(hup)
+	go func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-hup:
+				a.ReloadFile()
+			}
+		}
+	}()
+	return a.Run(ctx)
+}
+
+// readyFile checks the descriptor of --ready-fd before the agent starts. It returns nil without --ready-fd.
+func readyFile(fd int) (*os.File, error) {
+	if fd < 0 {
+		return nil, nil
+	}
+	if _, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil {
+		return nil, cli.Usagef("--ready-fd %d: %v", fd, err)
+	}
+	unix.CloseOnExec(fd) // commands of triggers must not hold it open
+	return os.NewFile(uintptr(fd), "ready-fd"), nil
+}
+
+// notifyReady writes the line and closes the descriptor. It ignores errors: the reader may have exited.
+func notifyReady(f *os.File) {
+	if f == nil {
+		return
+	}
+	_, _ = fmt.Fprintln(f, "ready")
+	if f.Fd() > 2 {
+		_ = f.Close()
+	}
+}

@@ -1,0 +1,82 @@
+package hostcmd
+
+import (
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/certs"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+const (
+	authorityName = "syncagent"
+	authorityLife = 3650 * 24 * time.Hour // as the default of cert ca
+)
+
+type certOptions struct {
+	dir, expires string
+	ca, caKey    string
+	name, key    string // of an authority; of an identity
+	renew        bool
+}
+
+// Cert returns the command `syncagent cert`.
+func Cert() *cobra.Command {
+	return &cobra.Command{
+		Use:        "cert",
+		SuggestFor: []string{"tls"},
+		Short:      "Create certificates for the API over TLS",
+		Long: `Create certificates for the API over TLS, if you have no certificate authority:
+
+  syncagent cert server                    for this host: api.tls.cert and api.tls.key
+  syncagent cert server web2 10.0.0.5      for another agent, by the same authority
+  syncagent cert client grafana            for a read-only client: cn:grafana in the policy
+  syncagent cert client --key deploy.key   for an identity key, which needs no authority
+
+The first one also creates the authority, ca.crt and ca.key. Clients need ca.crt; do not keep
+ca.key on the hosts. Keys get mode 0600. Existing files are only overwritten by
+` + "`syncagent cert server --renew`" + `.`,
+	}
+}
+
+func (o *certOptions) add(cmd *cobra.Command, expires string) {
+	cmd.Flags().StringVar(&o.dir, "dir", ".", "write the files to `DIR`")
+	cmd.Flags().StringVar(&o.expires, "expires", expires, "the certificate is valid for `D`")
+}
+
+func (o *certOptions) addAuthority(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&o.ca, "ca", "", "certificate `FILE` of the authority (default: ca.crt in --dir)")
+	cmd.Flags().StringVar(&o.caKey, "ca-key", "", "key `FILE` of the authority (default: that of --ca, with the extension .key)")
+}
+
+func (o *certOptions) files(name string) certs.Files {
+	return certs.Files{Cert: filepath.Join(o.dir, name+".crt"), Key: filepath.Join(o.dir, name+".key")}
+}
+
+func (o *certOptions) life() (time.Duration, error) { return cli.ParsePositive("--expires", o.expires) }
+
+func (o *certOptions) authority() (*certs.Authority, error) {
+	files := o.files("ca")
+	if o.ca != "" {
+		files = certs.Files{Cert: o.ca, Key: withExtension(o.ca, ".key")}
+	}
+	if o.caKey != "" {
+		files.Key = o.caKey
+	}
+	return certs.LoadAuthority(files)
+}
+
+func withExtension(file, extension string) string {
+	return strings.TrimSuffix(file, filepath.Ext(file)) + extension
+}
+
+// showWritten prints the names of the files that a command has written, unless it failed.
+func showWritten(env *cli.Env, files certs.Files, err error) error {
+	if err == nil {
+		env.Show(map[string]string{"cert": files.Cert, "key": files.Key}, func() { env.Note("wrote %s and %s", files.Cert, files.Key) })
+	}
+	return err
+}

@@ -1,0 +1,144 @@
+package hostcmd
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	"syncagent/agent/certs"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/userfile"
+)
+
+// CertServer returns the command `syncagent cert server`.
+func CertServer(env *cli.Env) *cobra.Command {
+	var o certOptions
+	cmd := &cobra.Command{
+		Use:   "server [HOST...]",
+		Short: "Create a server certificate for an agent: server.crt and server.key",
+		Long: `Create a server certificate for an agent: server.crt and server.key. Clients can reach the
+agent at the given DNS names and IP addresses; without any, at those of this host.
+
+If --dir has no authority yet and --ca names none, the command creates one there first.
+
+With --renew, replace the two files with a new certificate and key. The certificate keeps the
+names of the old one unless you give others. Both files keep their owner, and a running agent
+uses them without a restart.`,
+		RunE: cli.RunWith(env, runCertServer, &o),
+	}
+	o.add(cmd, "365d")
+	o.addAuthority(cmd)
+	cmd.Flags().BoolVar(&o.renew, "renew", false, "replace the certificate in --dir with a new one")
+	return cmd
+}
+
+func runCertServer(_ context.Context, env *cli.Env, hosts []string, o certOptions) error {
+	life, err := o.life()
+	if err != nil {
+		return err
+	}
+	files, create := o.files("server"), (*certs.Authority).Server
+	if o.renew {
+		create = replaceServer
+		hosts, err = namesIn(files, hosts)
+	} else {
+		if len(hosts) == 0 {
+			hosts, err = ownNames()
+			if err != nil {
+				return err
+			}
+			env.Note("for clients that connect to %s", strings.Join(hosts, ", "))
+		}
+		err = firstAuthority(env, o)
+	}
+	if err != nil {
+		return err
+	}
+	authority, err := o.authority()
+	if err != nil {
+		return err
+	}
+	return showWritten(env, files, create(authority, files, hosts, life))
+}
+
+// namesIn returns hosts, or without any the names in a certificate that is to be renewed.
+func namesIn(old certs.Files, hosts []string) ([]string, error) {
+	pair, err := tls.LoadX509KeyPair(old.Cert, old.Key)
+	if err != nil {
+		return nil, api.Errorf("file", "no certificate to renew: %w", err).WithHint("--dir names its directory; without --renew a new one is made")
+	}
+	if len(hosts) == 0 {
+		hosts = pair.Leaf.DNSNames
+		for _, ip := range pair.Leaf.IPAddresses {
+			hosts = append(hosts, ip.String())
+		}
+	}
+	return hosts, nil
+}
+
+// replaceServer is Server for files that exist.
+func replaceServer(authority *certs.Authority, old certs.Files, hosts []string, life time.Duration) error {
+	dir := filepath.Dir(old.Cert)
+	temp, err := os.MkdirTemp(dir, ".syncagent-new-*")
+	if err != nil {
+		return cli.CreateFailure("directory", dir, err)
+	}
+	defer os.RemoveAll(temp) //nolint:errcheck // it has nothing that anybody needs
+	next := (&certOptions{dir: temp}).files("server")
+	if err := authority.Server(next, hosts, life); err != nil {
+		return err
+	}
+	for from, to := range map[string]string{next.Key: old.Key, next.Cert: old.Cert} {
+		text, err := os.ReadFile(from)
+		if err == nil {
+			err = userfile.Write(to, text, userfile.KeepMode)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// firstAuthority creates an authority if none is there or named.
+func firstAuthority(env *cli.Env, o certOptions) error {
+	files := o.files("ca")
+	if o.ca != "" || o.caKey != "" || len(userfile.Existing(files.Cert, files.Key)) > 0 {
+		return nil
+	}
+	if err := certs.CreateAuthority(files, authorityName, authorityLife); err != nil {
+		return err
+	}
+	env.Note("wrote the new authority %s, which clients need, and %s: keep this key safe, and away from the hosts", files.Cert, files.Key)
+	return nil
+}
+
+// ownNames returns the names and addresses by which others reach this host.
+func ownNames() ([]string, error) {
+	name, err := os.Hostname()
+	if err != nil {
+		return nil, cli.Usagef("no name of this host: %v", err).WithHint("name it: syncagent cert server HOST")
+	}
+	names := []string{name}
+	if name != "localhost" {
+		names = append(names, "localhost")
+	}
+	addrs, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil, fmt.Errorf("read the addresses of this host: %w", err)
+	}
+	for _, a := range addrs {
+		if n, ok := a.(*net.IPNet); ok && !n.IP.IsLinkLocalUnicast() {
+			names = append(names, n.IP.String())
+		}
+	}
+	return names, nil
+}

@@ -1,0 +1,125 @@
+package hostcmd
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/acl"
+	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/crdtstore/record"
+)
+
+type initOptions struct {
+	setupOptions
+	admins []string
+}
+
+// Init returns the command `syncagent init`.
+func Init(env *cli.Env) *cobra.Command {
+	var o initOptions
+	cmd := &cobra.Command{
+		Use:   "init",
+		Short: "Create a new network with this host as its first member",
+		Long: `Create a new network with this host as its first member. This creates an identity, an admin
+key, a policy and a configuration. The last line on stdout is a join token for the other
+hosts. The token is not secret.
+
+The first policy lets every admitted host read and write everything; policy.txt explains how to
+restrict it. Anyone with admin.key controls the policy: keep a copy of it in a safe place.
+
+Running init again changes nothing and prints a new token. If this host was part of a network
+and only its configuration is missing, init explains how to join that network again.`,
+		RunE: cli.RunWith(env, runInit, &o),
+	}
+	o.add(cmd)
+	cmd.Flags().StringSliceVar(&o.admins, "admin", nil, "`PUBKEY` (12D3KooW...) of another admin")
+	return cmd
+}
+
+func runInit(ctx context.Context, env *cli.Env, _ []string, o initOptions) error {
+	s, err := beginSetup(env, o.setupOptions)
+	switch {
+	case err != nil:
+		return err
+	case s.old.Network != "":
+		return initialisedAlready(ctx, env, s, o.setupOptions)
+	case s.leftovers != nil:
+		return s.leftovers.refuseInit(s.layout, o.name)
+	}
+	var pinned []record.PublicKey
+	for _, text := range o.admins {
+		key, err := record.ParsePublicKey(text)
+		if err != nil {
+			return cli.Usagef("--admin: %v", err)
+		}
+		pinned = append(pinned, key)
+	}
+	kept := userfile.Existing(s.cfg.IdentityFile(), s.cfg.AdminKeyFile())
+	identity, err := s.makeFiles()
+	if err != nil {
+		return err
+	}
+	admin, err := loadOrCreateKey(s.cfg.AdminKeyFile())
+	if err != nil {
+		return err
+	}
+	token, err := writeNetwork(ctx, env, &s.cfg, newGenesis(admin, pinned), admin, record.KeyOf(identity))
+	if err != nil {
+		return err
+	}
+	if err := saveConfig(s.old, s.cfg); err != nil { // last: without a configuration the next init starts over
+		return err
+	}
+	env.Note("this host is %s %s, the first member of network %s", s.cfg.Name, record.KeyOf(identity), s.cfg.Network)
+	env.Note("wrote %s, and in the same directory identity.key, admin.key and policy.txt", s.file)
+	for _, file := range kept {
+		env.Note("using the existing %s", file)
+	}
+	env.Note("next: run `%s`, and `syncagent join TOKEN` on every other host, with this token:", StartCommand(s.file, s.flag()))
+	WarnUnreachable(env, s.cfg, token.Bootstrap)
+	showToken(env, token)
+	return nil
+}
+
+func initialisedAlready(ctx context.Context, env *cli.Env, s setup, o setupOptions) error {
+	cfg := s.old
+	env.Note("%s is part of network %s already: nothing changed", cfg.AgentName(), cfg.Network)
+	noteIgnored(env, o, cfg)
+	if len(userfile.Existing(cfg.IdentityFile())) == 0 {
+		env.Warn("%s is missing: restore it, or create a new identity with `syncagent join \"$(cat %s)\"%s`", cfg.IdentityFile(), cfg.TokenFile(), s.flag())
+	}
+	return printToken(ctx, env, cfg, "", DefaultTokenLife)
+}
+
+// writeNetwork writes the first policy and the token of a new network beside the configuration, and returns the token.
+func writeNetwork(ctx context.Context, env *cli.Env, cfg *config.Config, g record.Genesis, admin ed25519.PrivateKey, host record.PublicKey) (SignedToken, error) {
+	network := g.ID()
+	cfg.Network = network.String()
+	for _, k := range g.Admins {
+		cfg.Admins = append(cfg.Admins, k.String())
+	}
+	text := acl.InitialPolicy(network, cfg.Name, host)
+	if err := userfile.Write(cfg.PolicyFile(), acl.Sign(text, network, admin), 0o644); err != nil {
+		return SignedToken{}, err
+	}
+	token, err := NewToken(ctx, env, *cfg, g, admin, DefaultTokenLife)
+	if err != nil {
+		return token, err
+	}
+	return token, token.save(*cfg)
+}
+
+// newGenesis returns a new genesis, from whose hash the network gets its ID.
+func newGenesis(admin ed25519.PrivateKey, pinned []record.PublicKey) record.Genesis {
+	g := record.Genesis{Admins: append(pinned, record.KeyOf(admin))}
+	_, _ = rand.Read(g.Nonce[:]) // it cannot fail since Go 1.24
+	slices.SortFunc(g.Admins, record.CompareKeys)
+	g.Admins = slices.Compact(g.Admins)
+	return g
+}

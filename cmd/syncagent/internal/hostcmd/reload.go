@@ -1,0 +1,59 @@
+package hostcmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// Reload returns the command `syncagent reload`.
+func Reload(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:        "reload",
+		SuggestFor: []string{"restart"},
+		Short:      "Reload the agent's configuration",
+		Long: `Reload the configuration of the running agent.
+
+These settings take effect at once, also if only a file has changed that they name:
+
+  ` + strings.Join(cli.Wrap(strings.Join(config.Reloadable(), ", "), 90), "\n  ") + `
+
+The output names other changed settings, which need a restart, and the mirrors, triggers and local
+rules that were removed.
+
+If the new configuration has an error or another network, nothing changes, and an alarm stays
+until a reload succeeds.`,
+		RunE: cli.Run(env, runReload),
+	}
+}
+
+func runReload(ctx context.Context, env *cli.Env, _ []string) error {
+	r, err := cli.Ask(ctx, env, env.Agent().Agent.Reload, &apiv1.ReloadRequest{})
+	if err != nil {
+		return err
+	}
+	env.Show(cli.MessageJSON(r), func() {
+		for _, key := range r.GetApplied() {
+			fmt.Fprintf(env.Stdout, "%s: in force\n", key)
+		}
+		for _, key := range r.GetWaiting() {
+			fmt.Fprintf(env.Stdout, "%s: waits for a restart\n", key)
+		}
+		for _, name := range r.GetRemoved() {
+			fmt.Fprintf(env.Stdout, "%s: removed\n", name)
+		}
+		for _, w := range r.GetWarnings() {
+			env.Note("%s", w)
+		}
+		if len(r.GetApplied())+len(r.GetWaiting()) == 0 {
+			env.Note("nothing has changed")
+		}
+	})
+	return nil
+}

@@ -1,0 +1,65 @@
+package mirrorcmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+type confirmOptions struct{ allHosts bool }
+
+// Confirm returns the command `syncagent mirror confirm`.
+func Confirm(env *cli.Env) *cobra.Command {
+	var o confirmOptions
+	cmd := &cobra.Command{
+		Use:   "confirm NAME",
+		Short: "Let a mirror make the changes that it is holding",
+		Long: `Let a mirror on this host make the changes that it holds. NAME is its name in the configuration,
+else its prefix; for a mirror that runs as "syncagent mirror PREFIX DIR" it is the directory.
+
+A mirror holds removals, and reports that in status, if
+
+  - more than max_delete of its files would be removed at once
+  - all files of a directory that it publishes are missing
+  - the policy no longer lets this host read the files
+  - paths were deleted, and data_dir was lost since
+
+With waves, a mirror also holds each change until the hosts before it have been free of errors
+for a while, and longer if one of them stopped the change. Confirm applies it now.
+
+With --all-hosts, the mirrors on all other hosts do the same; hosts that are off do it later.
+This host needs the right to write the paths. Paths that are deleted again later need another
+confirmation.
+
+If a service ("syncagent mirror" or "syncagent render --follow") was removed from this host on
+purpose, confirm clears its alarm, and nothing waits for the service any longer.`,
+		RunE: cli.RunWith(env, runConfirm, &o),
+	}
+	cmd.Flags().BoolVar(&o.allHosts, "all-hosts", false, "confirm the removal of these paths on all hosts")
+	return cmd
+}
+
+func runConfirm(ctx context.Context, env *cli.Env, args []string, o confirmOptions) error {
+	r, err := cli.Ask(ctx, env, env.Agent().Agent.ConfirmMirror, &apiv1.ConfirmMirrorRequest{Name: args[0], AllHosts: o.allHosts})
+	if err != nil {
+		return err
+	}
+	env.Show(cli.MessageJSON(r), func() {
+		what := fmt.Sprintf("removing %d files", r.GetRemovals())
+		switch {
+		case r.GetChanges() > 0:
+			what = fmt.Sprintf("taking the change of %d files now", r.GetChanges())
+		case r.GetRemovals() == 0 && !o.allHosts:
+			what = args[0] + " does not run, and is not expected any more"
+		}
+		if o.allHosts {
+			what += fmt.Sprintf(" here; confirmed for all hosts: %d paths", r.GetAllHosts())
+		}
+		env.Note("%s", what)
+	})
+	return nil
+}

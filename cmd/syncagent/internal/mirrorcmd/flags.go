@@ -1,0 +1,172 @@
+package mirrorcmd
+
+import (
+	"errors"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent"
+	"syncagent/agent/api"
+	"syncagent/agent/config"
+	"syncagent/agent/mirrors"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/sync/trigger"
+)
+
+// fileFlags are the flags that mirror and render share, except those of settings.
+type fileFlags struct {
+	stateDir string
+	service  string         // empty: the command runs by itself
+	cmd      *cobra.Command // that has the flags
+}
+
+// add adds these flags, and one for each field of settings that has the tag flag.
+func (f *fileFlags) add(cmd *cobra.Command, settings any) {
+	f.cmd = cmd
+	of := reflect.ValueOf(settings).Elem()
+	for _, field := range reflect.VisibleFields(of.Type()) {
+		if field.Tag.Get("flag") != "" {
+			settingFlag(cmd, field.Tag, of.FieldByIndex(field.Index).Addr().Interface())
+		}
+	}
+	cmd.Flags().StringVar(&f.stateDir, "state-dir", "", "`DIR` for the journal (default: $XDG_STATE_HOME/syncagent)")
+	cmd.Flags().StringVar(&f.service, "service", "", "do this as a service called `NAME` from now on, as root (see syncagent services)")
+}
+
+// flagName returns the flag of the setting with a key.
+func flagName(key string) string {
+	if key == "timeout" { // all commands have a flag of this name
+		return "command-timeout"
+	}
+	return strings.ReplaceAll(key, "_", "-")
+}
+
+// settingFlag adds the flag of a setting. What it points to is the default.
+func settingFlag(cmd *cobra.Command, tag reflect.StructTag, to any) {
+	fl, name := cmd.Flags(), flagName(tag.Get("yaml"))
+	usage := strings.NewReplacer("<", "`", ">", "`").Replace(tag.Get("flag"))
+	switch to := to.(type) {
+	case *string:
+		fl.StringVar(to, name, *to, usage)
+	case *bool:
+		fl.BoolVar(to, name, *to, usage)
+	case *int:
+		fl.IntVar(to, name, *to, usage)
+	case *[]string:
+		switch name {
+		case "check", "on-change":
+			fl.Var((*shellLine)(to), name, usage)
+		case "waves":
+			fl.StringSliceVar(to, name, nil, usage)
+		default: // a pattern may have commas
+			fl.StringArrayVar(to, name, nil, usage)
+		}
+	case *config.Duration:
+		cli.DurationVar(fl, (*time.Duration)(to), name, usage)
+	case *config.Share:
+		fl.TextVar(to, name, *to, usage)
+	case *config.FileMode:
+		fl.Var((*fileMode)(to), name, usage)
+	case *config.DebounceConfig:
+		fl.Var((*debounce)(to), name, usage)
+	}
+	if words := strings.Fields(tag.Get("oneof")); len(words) > 0 {
+		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+	}
+}
+
+// newSetup checks the flags, and returns what a mirror or template needs besides its settings.
+func newSetup(env *cli.Env, f *fileFlags, m *config.ChangeConfig) (s mirrors.Setup, err error) {
+	for _, fault := range m.Faults() {
+		return s, cli.Usagef("--%s: %s", flagName(strings.TrimPrefix(fault.Key, ".")), strings.ReplaceAll(fault.Message, "on_change", "--on-change"))
+	}
+	switch {
+	case m.Timeout == 0:
+		return s, cli.Usagef("--command-timeout 0s: want a duration up to %s", trigger.MaxTimeout)
+	case m.Debounce.Min > 0 && m.Rollback:
+		return s, cli.Usagef("--debounce cannot be used with --rollback, which runs --on-change at once")
+	}
+	s.Shell = true
+	s.StateDir, err = f.journalDir()
+	if err != nil {
+		return s, err
+	}
+	s.Log, _, err = agent.NewLogger(env.Stderr, agent.LogConfig{Level: env.LogLevel(), Format: "auto"})
+	return s, err
+}
+
+// journalDir returns where a mirror records which files it wrote: it removes only those.
+func (f *fileFlags) journalDir() (string, error) {
+	if f.stateDir != "" {
+		return filepath.Abs(f.stateDir)
+	}
+	state, err := userfile.StateHome()
+	if err != nil {
+		return "", cli.Usagef("no place for the mirror's journal: %v", err).WithHint("choose a directory with --state-dir")
+	}
+	return filepath.Join(state, "syncagent", "mirrors"), nil
+}
+
+// debounce is a flag with how long commands wait for quiet, such as 1s, and how long at most: 1s:4s.
+type debounce config.DebounceConfig
+
+func (d *debounce) String() string {
+	switch {
+	case *d == (debounce{}):
+		return ""
+	case d.Max == 0:
+		return d.Min.String()
+	}
+	return d.Min.String() + ":" + d.Max.String()
+}
+
+func (d *debounce) Set(text string) error {
+	quiet, most, both := strings.Cut(text, ":")
+	var set debounce
+	err := set.Min.UnmarshalText([]byte(quiet))
+	if both && err == nil {
+		err = set.Max.UnmarshalText([]byte(most))
+	}
+	if err != nil || set.Min <= 0 || both && set.Max < set.Min {
+		return errors.New("want a time such as 1s, or the least and the most: 1s:4s")
+	}
+	*d = set
+	return nil
+}
+
+func (d *debounce) Type() string { return "debounce" }
+
+// fileMode is a flag with permission bits, such as 0640. Zero means that none are given.
+type fileMode uint32
+
+func (m *fileMode) String() string { return config.FileMode(*m).String() }
+
+func (m *fileMode) Set(text string) error {
+	bits, err := api.ParseMode(text)
+	if err == nil {
+		*m = fileMode(bits)
+	}
+	return err
+}
+
+func (m *fileMode) Type() string { return "mode" }
+
+// shellLine is a flag with a command for the shell, as the settings check and on_change hold it: a list with this one text.
+type shellLine []string
+
+func (l *shellLine) String() string { return strings.Join(*l, "") }
+
+func (l *shellLine) Set(text string) error {
+	*l = nil
+	if text != "" {
+		*l = shellLine{text}
+	}
+	return nil
+}
+
+func (l *shellLine) Type() string { return "string" }

@@ -1,0 +1,31 @@
+package mirrorcmd
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+
+	"syncagent/agent/config"
+)
+
+// Every setting of mirrors and templates has a flag, except those that only an agent needs.
+func TestEverySettingOfAMirrorHasAFlag(t *testing.T) {
+	t.Parallel()
+	root := mirrorProgram.Root()
+	for _, on := range []struct {
+		command  string
+		settings any
+		not      []string // arguments, and what has a meaning in an agent only
+	}{
+		{"mirror", config.MirrorConfig{}, []string{"name", "prefix", "dir", "paused"}},
+		{"render", config.TemplateConfig{}, []string{"name", "source", "destination", "paused"}},
+	} {
+		cmd, _, _ := root.Find([]string{on.command})
+		for _, field := range reflect.VisibleFields(reflect.TypeOf(on.settings)) {
+			key := field.Tag.Get("yaml")
+			if !field.Anonymous && cmd.Flags().Lookup(flagName(key)) == nil && !slices.Contains(on.not, key) {
+				t.Errorf("syncagent %s has no flag --%s: give the setting %s the tag flag", on.command, flagName(key), key)
+			}
+		}
+	}
+}

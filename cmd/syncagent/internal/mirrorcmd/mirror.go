@@ -1,0 +1,360 @@
+package mirrorcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"path"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"syncagent/agent"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/client"
+	"syncagent/agent/config"
+	"syncagent/agent/mirrors"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+	"syncagent/sync/mirror"
+	"syncagent/sync/trigger"
+)
+
+// mirrorOptions are the options of mirror.
+type mirrorOptions struct {
+	fileFlags
+	settings     config.MirrorConfig
+	once, dryRun bool
+}
+
+// newMirrorOptions returns the options with the defaults that the help shows.
+func newMirrorOptions() (f mirrorOptions) {
+	f.settings = config.DefaultMirror()
+	f.settings.Swap, f.settings.MaxDelete, f.settings.Timeout = string(mirror.SwapFiles), 0.5, config.Duration(trigger.DefaultTimeout)
+	return f
+}
+
+// Mirror returns the command `syncagent mirror`.
+func Mirror(env *cli.Env) *cobra.Command {
+	f := newMirrorOptions()
+	cmd := &cobra.Command{
+		Use:   "mirror PREFIX DIR",
+		Short: "Keep a directory equal to a prefix",
+		Long: `Keep the files in DIR equal to the values at and below PREFIX. With PREFIX /certs,
+/certs/web/tls.key becomes DIR/web/tls.key. Each file always has the complete content of one
+version. The mirror removes only files that it wrote, and reverts local changes to them,
+unless --drift says keep or report. If PREFIX is one path, DIR is its file, such as
+/etc/ssl/tls.key, or the directory for it.
+
+With --mode push, PREFIX follows DIR: the mirror writes new and changed files to the store,
+and deletes the paths of removed files. With --mode both, changes go both ways; of two
+conflicting changes the later one wins, and the other stays in the history.
+
+The command runs until it is interrupted. With --once, it updates DIR and exits. The exit code is
+8 if some paths cannot be written as files. It is 6 if more than half of the files (and more than
+20) would be removed, or if files disappeared from the store without a known deletion. --dry-run
+prints what --once would do.
+
+--include and --exclude select paths by patterns such as "*.pem" (a name in any directory) or
+"web/**" (from the top). Other files are left alone.
+
+--check runs a shell command before a change goes live. It sees the new files under their names
+in DIR, as "nginx -t" needs. $SYNCAGENT_STAGED is a directory with all files after the change. A
+check that uses both $SYNCAGENT_STAGED and $SYNCAGENT_DIR can compare them: it sees the old files
+in DIR. If the command fails, the old files stay, and the change is tried again later.
+--on-change runs a shell command after a change. With --rollback, the old files are restored
+if it fails. Both commands read the changed paths from standard input.
+
+With --swap directory, all files change at once: the names in DIR are symbolic links through
+DIR/.syncagent-data to a directory with one state of PREFIX.
+
+--triggers-dir names a directory of JSON files, named NAME or NAME.json, such as
+
+  {"path": "/certs/web", "command": "systemctl reload nginx"}
+
+The command runs after files at or below path have changed.
+
+With --service NAME, a systemd service does this from now on, as root. The agent itself can keep
+mirrors that need no privileges: see mirrors in its configuration.`,
+		RunE: cli.RunWith(env, runMirror, &f),
+	}
+	fl := cmd.Flags()
+	fl.BoolVar(&f.once, "once", false, "update DIR and exit")
+	fl.BoolVarP(&f.dryRun, "dry-run", "n", false, "print what --once would do, but change nothing")
+	f.add(cmd, &f.settings)
+	return cmd
+}
+
+func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions) error {
+	if err := cli.CheckOrder("mirror", args[0], args[1]); err != nil {
+		return err
+	}
+	return keepDirectory(ctx, env, args[0], args[1], f)
+}
+
+// Push writes all changes in dir to the store until ctx ends, as `syncagent mirror --mode push --preserve-mode` does.
+func Push(ctx context.Context, env *cli.Env, prefix, dir string, include, exclude []string) error {
+	f := newMirrorOptions()
+	f.settings.Mode, f.settings.PreserveMode = string(mirror.ModePush), true
+	f.settings.Include, f.settings.Exclude = include, exclude
+	return keepDirectory(ctx, env, prefix, dir, f)
+}
+
+// singleFile returns what to mirror if prefix is a path with a value: the prefix above it, with only this file.
+func singleFile(ctx context.Context, client *client.Client, prefix, dir string, f *mirrorOptions) (above, root string, err error) {
+	if len(f.settings.Include) > 0 {
+		return prefix, dir, nil
+	}
+	single, err := isValue(ctx, client, prefix)
+	for e := api.ErrorOf(err); e != nil && e.Code == api.CodeUnreachable && !f.once && !f.dryRun && f.service == ""; e = api.ErrorOf(err) {
+		if !pause.For(ctx, time.Second) { // a service may start before the agent
+			return "", "", ctx.Err()
+		}
+		single, err = isValue(ctx, client, prefix)
+	}
+	if err != nil || !single {
+		return prefix, dir, nil //nolint:nilerr // the mirror meets the error again
+	}
+	name := path.Base(prefix)
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() { // else it goes into the directory, as with cp
+		if filepath.Base(dir) != name {
+			return "", "", cli.Usagef("%s is one value, and its file has the name %s", prefix, name).
+				WithHint("syncagent mirror %s %s", prefix, filepath.Join(filepath.Dir(dir), name))
+		}
+		dir = filepath.Dir(dir)
+	}
+	f.settings.Include = []string{"/" + mirror.Escape(name)}
+	return path.Dir(prefix), dir, nil
+}
+
+// isValue reports whether there is or was a value at a path, and none below it.
+func isValue(ctx context.Context, client *client.Client, path string) (bool, error) {
+	r, err := client.KV.History(ctx, connect.NewRequest(&apiv1.HistoryRequest{Path: path, Limit: 1}))
+	if err != nil {
+		return false, err
+	}
+	below, err := client.KV.Count(ctx, connect.NewRequest(&apiv1.CountRequest{Prefix: path}))
+	itself := int64(1)
+	if r.Msg.GetEntries()[0].GetDeleted() {
+		itself = 0
+	}
+	return err == nil && below.Msg.GetCount() <= itself, err
+}
+
+func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirrorOptions) error {
+	prefix, err := env.CleanPrefix(prefix)
+	if err != nil {
+		return err
+	}
+	client, err := env.DialForFiles()
+	if err != nil {
+		return err
+	}
+	if f.settings.Mode == "pull" {
+		mirrors.ForFiles(client)
+	}
+	m, faults, err := newMirror(env, client, prefix, dir, f) // checks the flags before the agent is asked
+	if err != nil {
+		return err
+	}
+	defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
+	above, root, err := singleFile(ctx, client, prefix, dir, &f)
+	if err == nil && f.service != "" {
+		to, target := m.Status().Dir, m.Status().Dir
+		if root != dir { // it names a single file
+			target = filepath.Dir(to)
+		}
+		return startService(env, f.fileFlags, prefix, to, target)
+	}
+	if err == nil && above != prefix {
+		m, faults, err = newMirror(env, client, above, root, f)
+	}
+	if err != nil {
+		return err
+	}
+	if faults != nil {
+		env.Note("some triggers are invalid and do not run: %v", faults)
+	}
+	ctx, cancel := env.WithStreamTimeout(ctx)
+	defer cancel()
+	if f.dryRun {
+		return previewMirror(ctx, env, m)
+	}
+	if !f.once {
+		return serveMirror(ctx, env, client, m)
+	}
+	done := env.Busy("updating the files")
+	err = m.Once(ctx)
+	done()
+	if err != nil {
+		return mirrorFailure(err)
+	}
+	if faults != nil {
+		return api.Errorf("partly", "the directory is up to date, but some triggers are invalid: %w", faults)
+	}
+	if m.Status().Files == 0 && f.settings.Mode == "pull" {
+		env.Note("nothing that this host may read lies below %s, so %s has no files of it", above, root)
+	}
+	return nil
+}
+
+// startWait is how long a service manager waits for the files of a mirror. A host must start although its agent has none yet.
+const startWait = 20 * time.Second
+
+// serveMirror runs a mirror until ctx ends, or the terminal is closed.
+func serveMirror(ctx context.Context, env *cli.Env, client *client.Client, m *mirrors.Mirror) error {
+	ctx, stop := untilHangup(ctx)
+	defer stop()
+	go func() {
+		for !m.Filled() {
+			if !pause.For(ctx, 50*time.Millisecond) {
+				return
+			}
+		}
+		agent.NotifyReady()
+	}()
+	if env.Server.Address != "" { // the agent is on another host
+		client = nil
+	}
+	return m.Serve(ctx, client)
+}
+
+// untilHangup returns a context that ends when the terminal of this process is closed. SIGHUP for another reason changes nothing:
+// by that, programs with templates are told to read them again, which ours do by themselves.
+func untilHangup(ctx context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	hup := make(chan os.Signal, 1)
+	if hadTerminal := hasTerminal(); !signal.Ignored(syscall.SIGHUP) { // else nohup started it
+		signal.Notify(hup, syscall.SIGHUP)
+		go func() {
+			for range hup {
+				if hadTerminal && !hasTerminal() {
+					cancel(mirrors.ErrHangup)
+				}
+			}
+		}()
+	}
+	return ctx, func() { signal.Stop(hup); close(hup); cancel(nil) }
+}
+
+func hasTerminal() bool {
+	f, err := os.OpenFile("/dev/tty", os.O_RDWR|syscall.O_NOCTTY, 0)
+	return err == nil && f.Close() == nil
+}
+
+// newMirror makes a mirror of the flags. Faults name triggers that cannot run, beside others that can.
+func newMirror(env *cli.Env, client *client.Client, prefix, dir string, f mirrorOptions) (m *mirrors.Mirror, faults, err error) {
+	set := f.settings
+	switch {
+	case set.Mode == "pull" && (set.PreserveMode || set.ConflictCopy):
+		return nil, nil, cli.Usagef("--preserve-mode and --conflict-copy cannot be used with --mode pull")
+	case set.Mode == "push" && (len(set.Check)+len(set.OnChange) > 0 || set.ConflictCopy):
+		return nil, nil, cli.Usagef("--check, --on-change and --conflict-copy cannot be used with --mode push, which changes no files")
+	}
+	s, err := newSetup(env, &f.fileFlags, &set.ChangeConfig)
+	if err != nil {
+		return nil, nil, err
+	}
+	set.Dir, err = filepath.Abs(dir)
+	if err != nil {
+		return nil, nil, cli.ReadFailure("directory", dir, err)
+	}
+	set.Prefix, set.Name = prefix, set.Dir
+	if set.ConflictCopy {
+		s.Host, err = os.Hostname()
+		if err != nil {
+			return nil, nil, fmt.Errorf("name conflict copies: %w", err)
+		}
+	}
+	taken := []string{s.StateDir}
+	if set.TriggersDir != "" {
+		taken = append(taken, set.TriggersDir)
+		s.Triggers, faults = trigger.Load(set.TriggersDir)
+		if faults != nil && len(s.Triggers) == 0 {
+			return nil, nil, api.Errorf("bad_trigger", "%w", faults)
+		}
+		for _, t := range s.Triggers { // it may be for another mirror with the same directory
+			if !record.Covers(prefix, t.Path) && !record.Covers(t.Path, prefix) {
+				env.Warn("trigger %s never runs here: %s is not mirrored", t.Name, t.Path)
+			}
+		}
+		for _, name := range trigger.LeftOut(set.TriggersDir) {
+			env.Warn("%s is no trigger for the dot in its name: name it NAME or NAME.json", filepath.Join(set.TriggersDir, name))
+		}
+	}
+	if err := checkPlace(env, set.Dir, taken...); err != nil {
+		return nil, nil, err
+	}
+	m, err = mirrors.New(&set, mirrors.Store{Client: client}, s)
+	if err != nil {
+		return nil, nil, api.Errorf("usage", "%w", err)
+	}
+	return m, faults, nil
+}
+
+// checkPlace refuses files in a place that is taken, or that the agent of this host uses.
+func checkPlace(env *cli.Env, path string, taken ...string) error {
+	if cfg, err := env.LoadConfig(nil); err == nil {
+		taken = append(taken, cfg.OwnFiles()...)
+	}
+	if err := mirror.CheckDirs([]string{path}, taken); err != nil {
+		return api.Errorf("usage", "%w", err)
+	}
+	return nil
+}
+
+// previewMirror prints what the mirror would change.
+func previewMirror(ctx context.Context, env *cli.Env, m *mirrors.Mirror) error {
+	steps, err := m.Preview(ctx)
+	if err != nil {
+		return mirrorFailure(err)
+	}
+	cli.ShowEach(env, steps, func(s mirror.Step) any { return stepJSON{string(s.Verb), s.Path, s.Reason} }, func() {
+		for _, s := range steps {
+			reason := ""
+			if s.Reason != "" {
+				reason = ": " + s.Reason
+			}
+			fmt.Fprintf(env.Stdout, "%s %s%s\n", s.Verb, s.Path, reason)
+		}
+	})
+	return nil
+}
+
+// stepJSON is a line of mirror --dry-run.
+type stepJSON struct {
+	Verb   string `json:"verb"`
+	Path   string `json:"path"`
+	Reason string `json:"reason,omitempty"`
+}
+
+// mirrorFailure turns the error of a mirror into one with an exit code and a hint.
+func mirrorFailure(err error) error {
+	switch {
+	case errors.Is(err, mirror.ErrHeld):
+		return api.Errorf("held", "%w", err).
+			WithHint("nothing was removed; to remove that many files, repeat with --max-delete 1")
+	case errors.Is(err, mirror.ErrRetained):
+		return api.Errorf("held", "%w", err).
+			WithHint("nothing was removed; delete the files yourself if you do not need them; `syncagent acl revert SERIAL` restores a lost read right")
+	case errors.Is(err, mirror.ErrHalted):
+		halt, _ := errors.AsType[*mirror.HaltError](err)
+		if halt.Behind != "" {
+			return api.Errorf("halted", "%w", err).WithHint("write %s in place of %s", halt.Behind, halt.Dir)
+		}
+		return api.Errorf("halted", "%w", err).
+			WithHint("restore the directory; or remove %s, so that the mirror starts over and treats all files there as foreign", halt.Journal)
+	case errors.Is(err, mirror.ErrBusy):
+		return api.Errorf(api.CodeInUse, "%w", err)
+	case errors.Is(err, mirror.ErrIncomplete):
+		return api.Errorf("partly", "%w", err)
+	}
+	return err
+}

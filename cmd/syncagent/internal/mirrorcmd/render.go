@@ -1,0 +1,253 @@
+package mirrorcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/rogpeppe/go-internal/diff"
+	"github.com/spf13/cobra"
+
+	"syncagent/agent"
+	"syncagent/agent/api"
+	"syncagent/agent/config"
+	"syncagent/agent/mirrors"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/sync/mirror"
+	"syncagent/sync/template"
+	"syncagent/sync/trigger"
+)
+
+// renderOptions are the options of render.
+type renderOptions struct {
+	fileFlags
+	template       config.TemplateConfig
+	dryRun, follow bool
+	fromConfig     string
+}
+
+// Render returns the command `syncagent render`.
+func Render(env *cli.Env) *cobra.Command {
+	f := renderOptions{template: config.TemplateConfig{Prefix: "/", Functions: string(template.Consul), LeftDelim: "{{", RightDelim: "}}"}}
+	f.template.Timeout = config.Duration(trigger.DefaultTimeout)
+	cmd := &cobra.Command{
+		Use:        "render TEMPLATE [FILE]",
+		SuggestFor: []string{"template"},
+		Short:      "Make a file from a template and values",
+		Long: `Render a template from values of the store, and print the text or write it to FILE.
+
+The template uses the syntax of Go's text/template and the functions of consul-template, or those
+of confd with --functions confd. TEMPLATE is a file, or with --from-store the path of a value;
+such a template sees no files and no environment variables.
+
+All values are read from one state of the store. If a value that the template needs is missing,
+nothing is written, and the exit code is 3. --dry-run prints what would change in FILE, as a
+diff.
+
+FILE is replaced as a whole, and keeps its mode and owner. --check runs a shell command before
+the change goes live; it sees the new file as FILE. If it fails, the old file stays. --on-change
+runs a shell command after a change. With --rollback, the old file is restored if it fails.
+
+With --follow, the command renders again whenever a value changes, until it is interrupted. With
+--service NAME, a systemd service does this from now on, as root. Templates that need no
+privileges can also be rendered by the agent: see the setting templates in its configuration.`,
+		Args: func(cmd *cobra.Command, words []string) error {
+			if f.fromConfig != "" {
+				return cli.Args(0)(cmd, words)
+			}
+			return cli.Args(2, "TEMPLATE")(cmd, words)
+		},
+		RunE: cli.RunWith(env, runRender, &f),
+	}
+	fl := cmd.Flags()
+	fl.BoolVarP(&f.dryRun, "dry-run", "n", false, "print what would change in FILE, but change nothing")
+	fl.BoolVar(&f.follow, "follow", false, "render FILE again whenever a value changes, until interrupted")
+	cmd.MarkFlagsMutuallyExclusive("follow", "dry-run")
+	fl.StringVar(&f.fromConfig, "from-config", "", "convert `FILE`, a configuration of consul-template or confd, or a directory of them, and print the setting templates")
+	f.add(cmd, &f.template)
+	return cmd
+}
+
+func runRender(ctx context.Context, env *cli.Env, args []string, f renderOptions) error {
+	if f.fromConfig != "" {
+		return printPeerTemplates(env, f.fromConfig)
+	}
+	if len(args) == 1 && (f.follow || f.service != "") {
+		return cli.Usagef("--follow and --service need FILE")
+	}
+	if len(args) == 1 {
+		return renderInto(ctx, env, args[0], "", f)
+	}
+	return render(ctx, env, args[0], args[1], f)
+}
+
+// templateFrom returns the settings of a template, and the store that it is rendered from.
+func templateFrom(env *cli.Env, from, file string, f renderOptions) (t *config.TemplateConfig, store mirrors.Store, err error) {
+	t = &f.template
+	t.Prefix, err = env.CleanPrefix(t.Prefix)
+	if err != nil {
+		return nil, store, err
+	}
+	if t.Functions != string(template.Consul) && t.Functions != string(template.Confd) {
+		return nil, store, cli.Usagef("--functions %s: want %s or %s", t.Functions, template.Consul, template.Confd)
+	}
+	if t.FromStore {
+		from, err = env.CleanPrefix(from)
+		if err != nil {
+			return nil, store, err
+		}
+	}
+	if _, err := os.Stat(from); errors.Is(err, fs.ErrNotExist) && !t.FromStore {
+		return nil, store, api.Errorf("bad_template", "read %s: no such file or directory", from).
+			WithHint("for a template that is a value of the store, add --from-store")
+	}
+	t.Source, t.Destination = from, file
+	store.Client, err = env.DialForFiles()
+	if err != nil {
+		return nil, store, err
+	}
+	mirrors.ForFiles(store.Client)
+	store.Prefix = t.Prefix
+	return t, store, nil
+}
+
+// printPeerTemplates prints the configuration of another program as that of the agent.
+func printPeerTemplates(env *cli.Env, file string) error {
+	text, err := config.PeerTemplates(file)
+	if _, unread := errors.AsType[*fs.PathError](err); unread {
+		return cli.ReadFailure("file", file, err)
+	}
+	if err != nil {
+		return api.Errorf("bad_config", "%w", err)
+	}
+	_, err = fmt.Fprint(env.Stdout, text)
+	return err
+}
+
+// renderInto writes the text into a device or pipe, or without a file to standard output.
+func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOptions) error {
+	if f.follow {
+		return cli.Usagef("--follow needs a regular file, which %s is not", file)
+	}
+	t, store, err := templateFrom(env, from, cmp.Or(file, "/stdout"), f)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := env.WithShortTimeout(ctx)
+	defer cancel()
+	text, err := mirrors.TemplateSource(t, t.Destination, store, "").Render(ctx)
+	if err != nil {
+		return renderFailure(err, f)
+	}
+	if file == "" {
+		_, err = env.Stdout.Write(text)
+		return err
+	}
+	return userfile.Write(file, text, 0o644)
+}
+
+func render(ctx context.Context, env *cli.Env, from, file string, f renderOptions) error {
+	file, err := filepath.Abs(file)
+	if err != nil {
+		return cli.ReadFailure("file", file, err)
+	}
+	if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() && !info.IsDir() && !f.dryRun {
+		return renderInto(ctx, env, from, file, f)
+	}
+	file, err = template.Behind(file)
+	if err != nil {
+		return api.Errorf("usage", "%w", err)
+	}
+	t, store, err := templateFrom(env, from, file, f)
+	if err != nil {
+		return err
+	}
+	m, err := newTemplate(env, t, store, f)
+	if err != nil {
+		return err
+	}
+	if f.service != "" {
+		if !t.FromStore {
+			from, err = filepath.Abs(from)
+			if err != nil {
+				return cli.ReadFailure("template", from, err)
+			}
+		}
+		return startService(env, f.fileFlags, from, file, file)
+	}
+	ctx, cancel := env.WithStreamTimeout(ctx)
+	defer cancel()
+	if f.follow {
+		defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
+		return serveMirror(ctx, env, store.Client, m)
+	}
+	text, err := m.Template().Render(ctx)
+	if err != nil {
+		return renderFailure(err, f)
+	}
+	if !f.dryRun {
+		err := m.Once(ctx)
+		if _, why, ok := strings.Cut(fmt.Sprint(err), ", first "); ok && errors.Is(err, mirror.ErrIncomplete) { // it has but one file
+			return api.Errorf("partly", "%s", why)
+		}
+		if errors.Is(err, mirror.ErrBusy) {
+			return api.Errorf(api.CodeInUse, "the agent or another process keeps %s up to date", file).
+				WithHint("`syncagent status` shows its template; --dry-run shows what this one would change")
+		}
+		return mirrorFailure(err)
+	}
+	old, err := os.ReadFile(file)
+	name := file
+	if errors.Is(err, fs.ErrNotExist) {
+		name, err = os.DevNull, nil
+	}
+	if err != nil {
+		return cli.ReadFailure("file", file, err)
+	}
+	_, err = env.Stdout.Write(diff.Diff(name, old, file, text))
+	return err
+}
+
+// newTemplate checks the flags, and makes what keeps the file of a template.
+func newTemplate(env *cli.Env, t *config.TemplateConfig, store mirrors.Store, f renderOptions) (*mirrors.Mirror, error) {
+	file := t.Destination
+	s, err := newSetup(env, &f.fileFlags, &t.ChangeConfig)
+	if err != nil {
+		return nil, err
+	}
+	if info, err := os.Stat(file); err == nil && info.IsDir() {
+		return nil, cli.Usagef("%s is a directory: name the file in it", file)
+	}
+	if err := checkPlace(env, file); err != nil {
+		return nil, err
+	}
+	s.Once = !f.follow
+	m, err := mirrors.NewTemplate(t, file, store, s)
+	if err != nil {
+		return nil, api.Errorf("usage", "%w", err)
+	}
+	return m, nil
+}
+
+// renderFailure turns the reason why there is no text into one with an exit code.
+func renderFailure(err error, f renderOptions) error {
+	fallback := "keyOrDefault KEY VALUE"
+	if f.template.Functions == string(template.Confd) {
+		fallback = "getv KEY VALUE"
+	}
+	if missing, ok := errors.AsType[*template.MissingError](err); ok {
+		return api.Errorf(api.CodeNotFound, "%w", err).
+			WithHint("put it there: syncagent put %s VALUE; or use %s in the template", missing.Paths[0], fallback)
+	}
+	if api.ErrorOf(err).Code != api.CodeInternal || errors.Is(err, context.Canceled) {
+		return err
+	}
+	return api.Errorf("bad_template", "%w", err)
+}

@@ -1,0 +1,145 @@
+package mirrorcmd
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/clitest"
+	"syncagent/cmd/syncagent/internal/userfile"
+)
+
+// mirrorProgram has only the commands under test.
+var mirrorProgram = cli.Program{AddCommands: func(env *cli.Env, root *cobra.Command) { root.AddCommand(Mirror(env), Render(env)) }}
+
+// TestServiceHasTheFlags holds that a service gets the flags of its command, as the variables in its file set them.
+func TestServiceHasTheFlags(t *testing.T) {
+	given := []string{
+		"--on-change", `printf "%s\n" '$x' \\ >/dev/null; : # not "the end"`, "--check", "first line\nsecond line", "--exclude", "*.bak", "--exclude", "a b",
+		"--debounce", "1s", "--command-timeout", "1m30s", "--max-delete", "20%", "--file-mode", "0600", "--preserve-mode", "--rollback", "--triggers-dir", "/etc/t",
+		"--owner", " x ", "--waves", "1,10%,all", "--hold", "20s", "--service", "web",
+	}
+	typed, _, _ := mirrorProgram.Root().Find([]string{"mirror"})
+	if err := typed.ParseFlags(given); err != nil {
+		t.Fatal(err)
+	}
+	s := service{"mirror", "web", "/certs/web", `/etc/a "b" $c`}
+	text, err := s.settings(typed)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	started, _, _ := mirrorProgram.Root().Find([]string{"mirror"})
+	for _, line := range strings.Split(strings.TrimSuffix(text, "\"\n"), "\"\n") {
+		name, value, _ := strings.Cut(line, `="`)
+		t.Setenv(name, escaped.ReplaceAllString(value, "$1"))
+	}
+	if err := cli.SetFromEnvironment(started); err != nil {
+		t.Error(err)
+	}
+	typed.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if got := started.Flags().Lookup(f.Name); f.Name != "service" && got.Value.String() != f.Value.String() {
+			t.Errorf("--%s %q is %q in the service", f.Name, f.Value, got.Value)
+		}
+	})
+
+	file := filepath.Join(t.TempDir(), "mirror-web.env")
+	for _, text := range []string{text, "# of a user\nDIR='/etc/a \"b\" $c'\n PREFIX=/certs/web \n"} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := readService(file); err != nil || got != s {
+			t.Errorf("read %+v, %v from\n%s", got, err, text)
+		}
+	}
+}
+
+func TestServiceNeedsAnUnclaimedTarget(t *testing.T) {
+	for _, tc := range []struct {
+		dir, mode, state string
+		refused          bool
+	}{
+		{"/etc/a", "pull", "ok", true},
+		{"/etc/a", "pull", "held", true},
+		{"/etc/a", "template", "incomplete", true},
+		{"/etc/a", "pull", "gone", false},
+		{"/etc/a", "pull", "failing", false}, // such as a mirror of the agent that may not write there
+		{"/etc", "pull", "ok", false},
+		{"/etc/a/file", "template", "ok", false},
+	} {
+		err := checkUnclaimed([]*apiv1.Mirror{{Dir: tc.dir, Mode: tc.mode, State: tc.state}}, "/etc/a")
+		if (err != nil) != tc.refused {
+			t.Errorf("%+v: %v", tc, err)
+		}
+	}
+}
+
+// mirroringAgent reports one mirror as soon as a service has a file, as if systemd had started it.
+type mirroringAgent struct {
+	apiv1connect.UnimplementedAgentHandler
+	dir string
+}
+
+func (a mirroringAgent) Status(context.Context, *connect.Request[apiv1.StatusRequest]) (*connect.Response[apiv1.StatusResponse], error) {
+	r := &apiv1.StatusResponse{}
+	if len(userfile.Existing(filepath.Join(serviceFiles, "mirror-first.env"))) > 0 {
+		r.Mirrors = []*apiv1.Mirror{{Dir: a.dir, Prefix: "/a", Mode: "pull", State: "ok", Files: 1}}
+	}
+	return connect.NewResponse(r), nil
+}
+
+// oneValue has a history only for /b/key, which makes that path a single file.
+type oneValue struct{ *clitest.Agent }
+
+func (oneValue) History(_ context.Context, r *connect.Request[apiv1.HistoryRequest]) (*connect.Response[apiv1.HistoryResponse], error) {
+	if r.Msg.GetPath() != "/b/key" {
+		return nil, clitest.Error(connect.CodeNotFound, "not_found", "not found")
+	}
+	return connect.NewResponse(&apiv1.HistoryResponse{Entries: []*apiv1.Entry{{}}}), nil
+}
+
+func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
+	oldFiles, oldHidden := serviceFiles, hiddenDirs
+	t.Cleanup(func() { serviceFiles, hiddenDirs = oldFiles, oldHidden })
+	serviceFiles, hiddenDirs = t.TempDir(), regexp.MustCompile(`^$`)
+	dir, bin := t.TempDir(), t.TempDir()
+	if err := os.Symlink("/bin/true", filepath.Join(bin, "systemctl")); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", bin)
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	mux := http.NewServeMux()
+	mux.Handle(apiv1connect.NewKVHandler(oneValue{clitest.NewAgent()}))
+	mux.Handle(apiv1connect.NewAgentHandler(mirroringAgent{dir: dir}))
+	socket := clitest.Serve(t, mux)
+	for _, step := range []struct{ args, says string }{
+		{"/a DIR --service first", "is up to date"},
+		{"/a DIR --service first", "is up to date"},
+		{"/a DIR --service first --file-mode 0600", "is up to date"},
+		{"/b DIR --service second", "already has a mirror"},
+		{"/b/key DIR/key --service second", "already has a mirror"},
+	} {
+		var stderr strings.Builder
+		args := strings.Fields("mirror --socket " + socket + " " + strings.Replace(step.args, "DIR", dir, 1))
+		mirrorProgram.Run(t.Context(), args, strings.NewReader(""), io.Discard, &stderr)
+		if !strings.Contains(stderr.String(), step.says) {
+			t.Errorf("%s: %s", step.args, &stderr)
+		}
+	}
+	text, err := os.ReadFile(filepath.Join(serviceFiles, "mirror-first.env"))
+	if err != nil || !strings.Contains(string(text), "600") || len(userfile.Existing(filepath.Join(serviceFiles, "mirror-second.env"))) > 0 {
+		t.Errorf("want only the first service, with its new mode: %s, %v", text, err)
+	}
+}

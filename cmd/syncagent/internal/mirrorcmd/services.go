@@ -1,0 +1,48 @@
+package mirrorcmd
+
+import (
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/systemd"
+)
+
+// Services returns the command `syncagent services`.
+func Services(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:        "services",
+		SuggestFor: []string{"service", "units"},
+		Short:      "List and remove the services that keep files",
+		Long: `List the services on this host that keep files. "syncagent mirror" and "syncagent render" create
+them with --service NAME. Each is a systemd unit such as syncagent-mirror@NAME, and runs as root.
+Its log is in "journalctl -u UNIT"; its settings are in /etc/syncagent/mirror-NAME.env or
+render-NAME.env.`,
+		RunE: cli.Run(env, runServices),
+	}
+}
+
+func runServices(ctx context.Context, env *cli.Env, _ []string) error {
+	all, err := readServices()
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	show := []string{"show", "--property=ActiveState", "--value"}
+	for _, s := range all {
+		show = append(show, s.unit())
+	}
+	out, err := systemd.Ctl(ctx, show...)
+	if err != nil {
+		return err
+	}
+	state := map[service]string{}
+	for i, word := range strings.Fields(out) {
+		state[all[i]] = word
+	}
+	cli.ShowTable(env, all, func(s service) any {
+		return map[string]string{"unit": s.unit(), "state": state[s], "from": s.from, "to": s.to}
+	}, []string{"UNIT", "STATE", "FROM", "TO"}, func(s service) []string { return []string{s.unit(), state[s], s.from, s.to} })
+	return nil
+}

@@ -1,0 +1,38 @@
+package rolloutcmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+type continueOptions struct{ probe string }
+
+// Continue returns the command `syncagent rollout continue`.
+func Continue(env *cli.Env) *cobra.Command {
+	var o continueOptions
+	cmd := &cobra.Command{
+		Use:   "continue PREFIX",
+		Short: "Take the next steps of a rollout that was interrupted",
+		Long: `Take the next steps of a rollout whose command was interrupted, on this or another host. The
+steps, --hold and --step-timeout are those of its start. Give --probe again if you used it there.`,
+		RunE: cli.RunWith(env, runContinue, &o),
+	}
+	addProbe(cmd, &o.probe)
+	return cmd
+}
+
+func runContinue(ctx context.Context, env *cli.Env, args []string, o continueOptions) error {
+	s, err := openRollout(ctx, env, args[0])
+	if err != nil {
+		return err
+	}
+	if s.Driven() {
+		return api.Errorf(api.CodePrecondition, "%s takes the steps of this rollout", s.Host).
+			WithHint("interrupt the command there first; if that host is gone, try again in two minutes")
+	}
+	return takeSteps(ctx, env, s, o.probe)
+}

@@ -1,0 +1,117 @@
+package rolloutcmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/rollout"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/writer"
+)
+
+type startOptions struct {
+	rollout.Plan
+	from, probe    string
+	remove, dryRun bool
+}
+
+// Start returns the command `syncagent rollout start`.
+func Start(env *cli.Env) *cobra.Command {
+	o := startOptions{Plan: rollout.Plan{Hold: rollout.DefaultHold, Timeout: rollout.DefaultTimeout}}
+	cmd := &cobra.Command{
+		Use:   "start PREFIX --from DIR",
+		Short: "Change files on a few hosts first, then on all",
+		Long: `Change the files of many hosts in steps: first on a few hosts, then on more, then on all.
+
+DIR contains the new files. Only those that differ from the current values are rolled out: at
+most 500, of up to 256 KiB. If PREFIX is one path, DIR is its file.
+
+A step is a number of hosts, a percentage such as 10%, a name or pattern such as web1 or
+"web-eu*", or all. The last step is always all. After each step, the mirrors, templates and
+commands (check, on_change) of the hosts that have the change must be free of errors for --hold,
+and --probe must succeed. Then the next step begins. If a host reports an error, the probe keeps
+failing, or a step takes longer than --step-timeout, the change is taken back: all hosts get
+their old files again.
+
+Until the end, "syncagent get" shows the old values everywhere, and hosts that no step has
+reached keep their files. The values are written with the last step. Hosts that are off, and
+mirrors that publish their files (mode push or both), change only then.
+
+The command has to run until the end. If it is interrupted, the rollout stays where it is, and
+"syncagent rollout continue PREFIX" takes the next steps, on any host that may write there.
+
+The exit code is 6 if the change was taken back.`,
+		Example: "  syncagent rollout start /conf/nginx --from ./nginx --steps web1,10%,all\n  syncagent rollout start /conf/app.yaml --from app.yaml --probe 'curl -fsS http://web1/health'",
+		RunE:    cli.RunWith(env, runStart, &o),
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.from, "from", "", "`DIR` (or file) with the new files")
+	f.StringSliceVar(&o.Steps, "steps", rollout.DefaultSteps, "`STEPS` by which hosts get the change")
+	cli.DurationVar(f, &o.Hold, "hold", "wait for `D` after each step; the hosts must stay free of errors")
+	cli.DurationVar(f, &o.Timeout, "step-timeout", "`D` that a step may take")
+	f.BoolVar(&o.remove, "delete", false, "also delete the paths below PREFIX that are not in DIR")
+	f.BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would change, but change nothing")
+	addProbe(cmd, &o.probe)
+	return cmd
+}
+
+// check completes the steps, and says what is wrong with the options.
+func (o *startOptions) check() (err error) {
+	if o.from == "" {
+		return cli.Usagef("what shall change? name the new files with --from DIR")
+	}
+	o.Steps, err = rollout.ParseSteps(o.Steps)
+	if err != nil {
+		return cli.Usagef("%v", err)
+	}
+	if o.probe != "" && strings.TrimSpace(o.probe) == "" {
+		return cli.Usagef("--probe has no command")
+	}
+	if o.Hold < 0 || o.Timeout <= o.Hold {
+		return cli.Usagef("--step-timeout must be longer than --hold")
+	}
+	return nil
+}
+
+func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) error {
+	if err := o.check(); err != nil {
+		return err
+	}
+	prefix, err := env.CleanPrefix(args[0])
+	if err != nil {
+		return err
+	}
+	prefix, changes, err := writer.ChangesFrom(ctx, env, prefix, o.from, o.remove)
+	if err != nil {
+		return err
+	}
+	if len(changes) == 0 {
+		env.Note("nothing to do: the values below %s are those of %s", prefix, o.from)
+		return nil
+	}
+	if err := rollout.Check(ctx, env.Agent(), prefix, changes); err != nil {
+		return err
+	}
+	for _, change := range changes {
+		verb := "put"
+		if change.Remove {
+			verb = "delete"
+		}
+		if o.dryRun {
+			fmt.Fprintf(env.Stdout, "%s %s\n", verb, change.Path)
+		} else {
+			env.Note("%s %s", verb, change.Path)
+		}
+	}
+	if o.dryRun {
+		return nil
+	}
+	s, err := rollout.Begin(ctx, env.Agent(), prefix, agentName(ctx, env), o.Plan, changes)
+	if err != nil {
+		return mayNotWrite(prefix, err)
+	}
+	return takeSteps(ctx, env, s, o.probe)
+}

@@ -1,0 +1,38 @@
+package rolloutcmd
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/rollout"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// Stop returns the command `syncagent rollout stop`.
+func Stop(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "stop PREFIX",
+		Short: "End a rollout and take its change back",
+		Long:  "End a rollout and take its change back: all hosts get their old files again.",
+		RunE:  cli.Run(env, runStop),
+	}
+}
+
+func runStop(ctx context.Context, env *cli.Env, args []string) error {
+	s, err := openRollout(ctx, env, args[0])
+	if errors.Is(err, rollout.ErrInvalid) {
+		s = &rollout.Status{}
+		s.Prefix, err = env.CleanPrefix(args[0])
+	}
+	if err != nil {
+		return err
+	}
+	s.Host = agentName(ctx, env)
+	if err := s.TakeBack(ctx, env.Agent(), "somebody stopped it"); err != nil {
+		return mayNotWrite(s.Prefix, err)
+	}
+	env.Note("the change of %s is taken back", s.Prefix)
+	return nil
+}

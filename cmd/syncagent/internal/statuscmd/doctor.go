@@ -1,0 +1,182 @@
+package statuscmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/config"
+	"syncagent/agent/doctor"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/userfile"
+)
+
+type doctorOptions struct {
+	bundle             string
+	rewrite, backwards bool
+}
+
+// Doctor returns the command `syncagent doctor`.
+func Doctor(env *cli.Env) *cobra.Command {
+	var o doctorOptions
+	cmd := &cobra.Command{
+		Use:        "doctor [PEER]",
+		SuggestFor: []string{"diagnose", "debug", "validate", "verify", "compare", "cmp"},
+		Short:      "Find out what is wrong here, or why a peer has other data",
+		Long: `Check for common problems: the configuration, keys and their modes, the agent and its alarms, the
+disk, every bootstrap address over TCP or UDP, clocks, the policy, mirrors and triggers. This
+changes nothing. Each problem comes with a hint on how to fix it. The exit code is 1 if a check
+failed, and 0 if there are only warnings.
+
+With PEER, compare this agent with that one: blocks, policies and clocks, and the version of every
+path that both may read. For each path that differs, the output says why one side is behind: the
+write has not arrived there, or the policy or the clock hides it. At most 1,000 paths are printed.
+The exit code is 1 if something differs or the peer cannot be asked. PEER is an alias, a name or
+the end of an ID. No values are transferred.
+
+--reset-clock repairs a host that made writes while its clock was ahead. It sets the agent's
+time back to the clock. Values with a time in the future are hidden until then; these paths
+show earlier versions.
+
+--scrub makes the agent rewrite its store at the next start, so that no deleted or withdrawn
+value remains on the disk. This needs as much free disk space as the store has.
+
+--bundle writes a .tar.gz for support to FILE: settings, findings, status, metrics and
+goroutines. It contains no values, keys, policies or commands, but names of hosts and paths.`,
+		RunE: cli.RunWith(env, runDoctor, &o),
+	}
+	cmd.Flags().StringVar(&o.bundle, "bundle", "", "write diagnostic data for support to `FILE`")
+	cmd.Flags().BoolVar(&o.rewrite, "scrub", false, "remove all traces of deleted values from the disk at the next start")
+	cmd.Flags().BoolVar(&o.backwards, "reset-clock", false, "set agent time back to this host's clock")
+	cmd.MarkFlagsMutuallyExclusive("scrub", "reset-clock", "bundle")
+	return cmd
+}
+
+func runDoctor(ctx context.Context, env *cli.Env, args []string, o doctorOptions) error {
+	if len(args) > 0 && o != (doctorOptions{}) {
+		return cli.Usagef("--scrub, --reset-clock and --bundle are for this host: leave out %s", args[0])
+	}
+	if len(args) > 0 {
+		return compareWith(ctx, env, args[0])
+	}
+	cfg, err := env.LoadConfig(env.ConfigOverrides())
+	if err != nil {
+		f := cli.Classify(ctx, err)
+		return showFindings(env, []doctor.Finding{{Check: "config", Severity: doctor.SeverityFail, Message: f.Message, Hint: f.Hint}})
+	}
+	if _, err := env.Dial(); err != nil { // the command line is wrong, and not the host
+		return err
+	}
+	limited, cancel := env.WithShortTimeout(ctx)
+	defer cancel()
+	switch {
+	case o.backwards:
+		return resetClock(ctx, env)
+	case o.rewrite:
+		return scrub(ctx, env)
+	case o.bundle != "":
+		return writeBundle(limited, env, o.bundle, cfg)
+	}
+	findings := doctor.Diagnose(limited, cfg, env.Agent(), env.Program.BuildInfo().Version)
+	for _, stray := range env.IneffectiveVariables() {
+		findings = append(findings, doctor.Finding{Check: "variables", Severity: doctor.SeverityWarn, Message: stray})
+	}
+	if ctx.Err() != nil {
+		return ctx.Err() // interrupted: the findings are incomplete
+	}
+	return showFindings(env, findings)
+}
+
+func resetClock(ctx context.Context, env *cli.Env) error {
+	r, err := cli.Ask(ctx, env, env.Agent().Agent.ResetClock, &apiv1.ResetClockRequest{})
+	if err != nil {
+		return err
+	}
+	result := map[string]any{"back_s": r.GetBackS()}
+	until := r.GetUntil().AsTime().Format(time.RFC3339)
+	if len(r.GetHidden()) > 0 {
+		result["hidden"], result["until"] = r.GetHidden(), until
+	}
+	env.Show(result, func() {
+		back := time.Duration(r.GetBackS() * float64(time.Second))
+		if back == 0 {
+			fmt.Fprintln(env.Stdout, "agent time is not ahead of this host's clock; nothing is changed")
+			return
+		}
+		fmt.Fprintf(env.Stdout, "set agent time back by %s; values written ahead of time are hidden until their time has come\n", back.Round(time.Second))
+		if len(r.GetHidden()) > 0 {
+			fmt.Fprintf(env.Stdout, "they then replace newer writes: if you write one of these paths before %s, write it again after that time:\n  %s\n",
+				until, strings.Join(r.GetHidden(), "\n  "))
+		}
+	})
+	return nil
+}
+
+func scrub(ctx context.Context, env *cli.Env) error {
+	if _, err := cli.Ask(ctx, env, env.Agent().Agent.Scrub, &apiv1.ScrubRequest{}); err != nil {
+		return err
+	}
+	env.Show(map[string]any{"scrub": "next start"}, func() { fmt.Fprintln(env.Stdout, "the store will be rewritten at the next start: restart the agent") })
+	return nil
+}
+
+// showFindings fails if one of them is a failure.
+func showFindings(env *cli.Env, findings []doctor.Finding) error {
+	cli.ShowEach(env, findings, func(f doctor.Finding) any { return f }, func() {
+		for _, f := range findings {
+			printFinding(env, f)
+		}
+	})
+	failed := 0
+	for _, f := range findings {
+		if f.Severity == doctor.SeverityFail {
+			failed++
+		}
+	}
+	if failed > 0 {
+		return api.Errorf("doctor", "%d of %d checks failed", failed, len(findings))
+	}
+	return nil
+}
+
+func printFinding(env *cli.Env, f doctor.Finding) {
+	const indent = "                 "
+	word, shade := string(f.Severity), cli.Green
+	switch f.Severity {
+	case doctor.SeverityOK:
+		if env.Quiet {
+			return
+		}
+	case doctor.SeverityFail:
+		word, shade = "FAIL", cli.Red
+	case doctor.SeverityWarn:
+		shade = cli.Yellow
+	}
+	fmt.Fprintf(env.Stdout, "%s %-10s %s\n", env.Stdout.Paint(shade, fmt.Sprintf("%-5s", word)), f.Check, strings.ReplaceAll(f.Message, "\n", "\n"+indent))
+	if f.Hint != "" {
+		fmt.Fprintln(env.Stdout, indent+strings.ReplaceAll(f.Hint, "\n", "\n"+indent))
+	}
+}
+
+// writeBundle writes what support needs to a file with mode 0600.
+func writeBundle(ctx context.Context, env *cli.Env, name string, cfg config.Config) error {
+	f, err := userfile.Create(name, 0o600)
+	if err == nil {
+		err = f.Finish(doctor.Bundle(ctx, f, cfg, env.Agent(), env.Program.BuildInfo().Version, env.Program.BuildInfo()))
+	}
+	if err != nil {
+		return cli.CreateFailure("bundle", name, err)
+	}
+	env.Note("wrote %s; review it before you send it, it names hosts, paths and settings. Send the agent's log too (journalctl -u syncagent)", name)
+	return nil
+}
+
+// Diff returns the command `syncagent diff`, the old name of `syncagent doctor PEER`.
+func Diff(env *cli.Env) *cobra.Command {
+	return cli.OldName("diff PEER", "doctor PEER", cli.RunWith(env, runDoctor, &doctorOptions{}))
+}

@@ -1,0 +1,190 @@
+package statuscmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+type hostsOptions struct {
+	long, connections bool
+}
+
+// Hosts returns the command `syncagent hosts`.
+func Hosts(env *cli.Env) *cobra.Command {
+	var o hostsOptions
+	cmd := &cobra.Command{
+		Use:        "hosts [PATH|PREFIX]",
+		Aliases:    []string{"members", "nodes"},
+		SuggestFor: []string{"fleet", "cluster", "member", "servers", "connections"},
+		Short:      "Show all hosts, or which of them have the current values of a path",
+		Long: `Show all hosts of the network: which are behind, and where mirrors or commands fail, with the
+reason. The agent asks all hosts, if necessary through others.
+
+  ok       it has everything that this host has, and no alarms
+  behind   it lacks blocks or values, or is still starting
+  alarm    the last column says what is wrong; -l also prints what to do
+  silent   it is connected, but did not answer within --timeout (3s)
+  away     it cannot be reached, not even through other hosts
+
+Reasons can contain path names. You see only those that you and this host may read.
+
+With a PATH or PREFIX, show which hosts have its current values, and why others do not:
+
+  stored      on the host's disk
+  mirrored    in the directories of its mirrors
+  triggered   the commands that run after a change have succeeded
+
+This asks only hosts that may read the path; a note names the others. The exit code is 0 if all
+hosts are done, and 7 otherwise.
+
+With --connections, list how this agent is connected to the others: state, round trip, last sync
+and clock skew.
+
+"syncagent acl admit" adds a host, "syncagent acl retire" removes one.`,
+		RunE: cli.RunWith(env, runHosts, &o),
+	}
+	cmd.Flags().BoolVarP(&o.long, "long", "l", false, "also print numbers of values and mirrors, the policy, and what to do")
+	cmd.Flags().BoolVar(&o.connections, "connections", false, "list the connections of this agent")
+	return cmd
+}
+
+// hostsTimeout is how long the agent may wait for other hosts; nil: it chooses.
+func hostsTimeout(env *cli.Env) *durationpb.Duration {
+	if env.Timeout == 0 {
+		return nil
+	}
+	return durationpb.New(env.Timeout)
+}
+
+// answerTimeout is the limit of an answer that needs those of other hosts. For them --timeout counts, and the agent has its usual
+// time in addition.
+func answerTimeout(env *cli.Env) time.Duration { return env.Timeout + cli.ShortTimeout }
+
+func runHosts(ctx context.Context, env *cli.Env, args []string, o hostsOptions) error {
+	switch {
+	case o.connections && len(args) > 0:
+		return cli.Usagef("--connections is about this agent: leave out %s", args[0])
+	case o.connections:
+		return listConnections(ctx, env, o.long)
+	case len(args) > 0:
+		return ShowHostsWith(ctx, env, args[0])
+	}
+	answer, err := cli.AskWithin(ctx, answerTimeout(env), env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: hostsTimeout(env)})
+	if err != nil {
+		return err
+	}
+	hosts := answer.GetHosts()
+	cli.ShowEach(env, hosts, hostJSON, func() { printHosts(env, hosts, o) })
+	return nil
+}
+
+// hostJSON is one host as hosts prints it for programs. What its report would say is only known if reports is true.
+func hostJSON(h *apiv1.Host) any {
+	r := h.GetReport()
+	return map[string]any{
+		"name": h.GetName(), "peer_id": h.GetPeerId(), "version": h.GetVersion(), "state": api.HostStateName(h.GetState()), "error": h.GetError(),
+		"behind": h.GetBehind(), "reports": r != nil, "missing_entries": r.GetMissingEntries(), "entries": r.GetEntries(),
+		"mirrors": r.GetMirrors(), "policy_serial": r.GetPolicySerial(), "alarms": cli.MessagesJSON(r.GetAlarms()), "more_alarms": r.GetMoreAlarms(),
+		"invitations": append([]string{}, h.GetInvitations()...),
+	}
+}
+
+func printHosts(env *cli.Env, hosts []*apiv1.Host, o hostsOptions) {
+	head := []string{"HOST", "STATE", "BEHIND", "VERSION", "PROBLEM"}
+	if o.long {
+		head = slices.Insert(head, 3, "VALUES", "MIRRORS", "POLICY", "INVITATION")
+	}
+	var rows [][]string
+	count := map[string]int{}
+	for _, h := range hosts {
+		count[api.HostStateName(h.GetState())]++
+		rows = append(rows, hostRow(env, h, o))
+	}
+	cli.WrappedTable(env.Stdout, head, rows)
+	if len(hosts) <= 3 {
+		return
+	}
+	var parts []string
+	for _, state := range []string{"ok", "behind", "alarm", "silent", "away"} {
+		if count[state] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", count[state], state))
+		}
+	}
+	env.Note("%d hosts: %s", len(hosts), strings.Join(parts, ", "))
+}
+
+func hostRow(env *cli.Env, h *apiv1.Host, o hostsOptions) []string {
+	shade := cli.Yellow
+	switch h.GetState() {
+	case apiv1.HostState_HOST_STATE_OK:
+		shade = cli.Green
+	case apiv1.HostState_HOST_STATE_ALARM:
+		shade = cli.Red
+	}
+	row := []string{h.GetName(), env.Stdout.Paint(shade, api.HostStateName(h.GetState())), cli.OrDash(api.HostBehind(h)), cli.OrDash(h.GetVersion()),
+		strings.Join(api.HostProblems(h, o.long), "\n")}
+	if !o.long {
+		return row
+	}
+	values, mirrors, policy := "-", "-", "-"
+	if r := h.GetReport(); r != nil {
+		values, mirrors, policy = strconv.FormatInt(r.GetEntries(), 10), strconv.FormatInt(r.GetMirrors(), 10), strconv.FormatUint(r.GetPolicySerial(), 10)
+	}
+	return slices.Insert(row, 3, values, mirrors, policy, cli.OrDash(strings.Join(h.GetInvitations(), ",")))
+}
+
+// ShowHostsWith shows which hosts have the current values at and below a path.
+func ShowHostsWith(ctx context.Context, env *cli.Env, path string) error {
+	prefix, err := env.CleanPrefix(path)
+	if err != nil {
+		return err
+	}
+	r, err := cli.AskWithin(ctx, answerTimeout(env), env.Agent().KV.Rollout, &apiv1.RolloutRequest{Path: prefix, Timeout: hostsTimeout(env)})
+	if err != nil {
+		return err
+	}
+	hosts := r.GetHosts()
+	noteUnreadable(ctx, env, prefix, hosts)
+	cli.ShowEach(env, hosts, cli.MessageJSON, func() { env.PrintHostProgress(ctx, env.Stdout, hosts, true) })
+	behind := 0
+	for _, h := range hosts {
+		if h.GetError() != "" || h.GetStored() != h.GetPaths() || !h.GetUnmirrored() && h.GetStage() != apiv1.Stage_STAGE_TRIGGERED {
+			behind++
+		}
+	}
+	if behind > 0 {
+		return api.Errorf(api.CodeReplicas, "%d of %d agents are not done", behind, len(hosts))
+	}
+	return nil
+}
+
+// noteUnreadable names the members that are not asked because they have no right to read there. It prints nothing if the
+// caller may not see the policy.
+func noteUnreadable(ctx context.Context, env *cli.Env, prefix string, asked []*apiv1.HostProgress) {
+	now, err := env.Policy(ctx)
+	if err != nil {
+		return
+	}
+	policy := now.Compiled()
+	var names []string
+	for _, key := range policy.Members() {
+		if !slices.ContainsFunc(asked, func(h *apiv1.HostProgress) bool { return h.GetPeerId() == key.String() }) && !policy.MayReadPath(key, prefix) {
+			names = append(names, policy.Alias(key))
+		}
+	}
+	if len(names) > 0 {
+		slices.Sort(names)
+		env.Note("not asked: %s: the policy gives no right to read %s", strings.Join(names, ", "), prefix)
+	}
+}

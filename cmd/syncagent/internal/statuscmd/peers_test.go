@@ -1,0 +1,49 @@
+package statuscmd
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/clitest"
+)
+
+// pausable is an agent that notes which calls came.
+type pausable struct {
+	apiv1connect.UnimplementedAgentHandler
+	calls []string
+}
+
+func (p *pausable) PausePeers(context.Context, *connect.Request[apiv1.PausePeersRequest]) (*connect.Response[apiv1.PausePeersResponse], error) {
+	p.calls = append(p.calls, "pause")
+	return connect.NewResponse(&apiv1.PausePeersResponse{}), nil
+}
+
+func (p *pausable) ResumePeers(context.Context, *connect.Request[apiv1.ResumePeersRequest]) (*connect.Response[apiv1.ResumePeersResponse], error) {
+	p.calls = append(p.calls, "resume")
+	return connect.NewResponse(&apiv1.ResumePeersResponse{}), nil
+}
+
+// A pause says how to end it, and resume ends it.
+func TestPauseAndResumePeers(t *testing.T) {
+	agent := &pausable{}
+	mux := http.NewServeMux()
+	mux.Handle(apiv1connect.NewAgentHandler(agent))
+	var stderr bytes.Buffer
+	env := &cli.Env{Socket: clitest.Serve(t, mux), Stderr: &stderr}
+	defer env.Agent().Close()
+	if err := runPeersPause(t.Context(), env, nil); err != nil || !strings.Contains(stderr.String(), "`syncagent peers resume`") {
+		t.Errorf("pause: %v, %q", err, stderr.String())
+	}
+	if err := runPeersResume(t.Context(), env, nil); err != nil || !slices.Equal(agent.calls, []string{"pause", "resume"}) {
+		t.Errorf("resume: %v, calls %q", err, agent.calls)
+	}
+}

@@ -1,0 +1,225 @@
+package statuscmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/alarm"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+type statusOptions struct{ all bool }
+
+// Status returns the command `syncagent status`.
+func Status(env *cli.Env) *cobra.Command {
+	var o statusOptions
+	cmd := &cobra.Command{
+		Use:        "status",
+		SuggestFor: []string{"info", "health", "logs", "state"},
+		Short:      "Show the state of this host's agent",
+		RunE:       cli.RunWith(env, runStatus, &o),
+	}
+	cmd.Flags().BoolVar(&o.all, "all", false, "show all hosts, as syncagent hosts does")
+	return cmd
+}
+
+func runStatus(ctx context.Context, env *cli.Env, _ []string, o statusOptions) error {
+	if o.all {
+		return runHosts(ctx, env, nil, hostsOptions{})
+	}
+	s, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	env.Show(cli.MessageJSON(s), func() { printStatus(env, s) })
+	return nil
+}
+
+// printStatus prints the status as text, alarms first.
+func printStatus(env *cli.Env, s *apiv1.StatusResponse) {
+	for _, a := range s.GetAlarms() {
+		fmt.Fprintf(env.Stdout, "%s     %s\n", env.Stdout.Paint(cli.Red, "ALARM"), alarmText(a))
+		if a.GetHint() != "" {
+			fmt.Fprintf(env.Stdout, "          %s\n", a.GetHint())
+		}
+	}
+	fmt.Fprintf(env.Stdout, "%s  %s  syncagent %s, up %s\n", s.GetName(), s.GetPeerId(), s.GetVersion(),
+		time.Duration(s.GetUptimeS()*float64(time.Second)).Round(time.Second))
+	connected := slices.DeleteFunc(slices.Clone(s.GetPeers()), func(p *apiv1.Peer) bool { return !p.GetConnected() })
+	equal := slices.DeleteFunc(slices.Clone(connected), func(p *apiv1.Peer) bool { return !p.GetEqual() })
+	policy := "none yet: nothing can be read or written"
+	if s.GetPolicySerial() > 0 {
+		policy = fmt.Sprintf("serial %d", s.GetPolicySerial())
+	}
+	var rows [][]string
+	add := func(what, format string, args ...any) {
+		rows = append(rows, []string{what, strings.TrimSpace(fmt.Sprintf(format, args...))})
+	}
+	add("state", "%s", stateOf(env, s))
+	add("policy", "%s", policy)
+	add("peers", "%d known, %d connected, %d of them with the same blocks", len(s.GetPeers()), len(connected), len(equal))
+	add("entries", "%s", entriesLine(s))
+	add("view", "%s", s.GetViewDigest())
+	add("blocks", "%d, %d heads, digest %s", s.GetBlocks(), s.GetHeads(), s.GetBlockDigest())
+	add("disk", "%s free", api.ByteCount(s.GetDiskFree()))
+	add("network", "%s", s.GetNetwork())
+	if page := env.PageAddress(); page != "" {
+		add("page", "%s", page)
+	}
+	if h := s.GetOwnHistory(); h != nil {
+		add("history", "%s", historyLine(h))
+	}
+	for _, m := range s.GetMirrors() {
+		kind, name := "mirror", m.GetPrefix()+" -> "+m.GetDir()
+		if m.GetMode() == api.ModeTemplate {
+			kind = "template"
+		}
+		if m.GetPrefix() == "" { // it is not for this caller
+			name = m.GetName()
+		}
+		add(kind, "%s: %s, %d files, %d pending  %s", name, env.Stdout.Paint(mirrorColour(m), m.GetState()), m.GetFiles(), m.GetPending(), m.GetLastError())
+		notes := m.GetNotes()
+		if m.GetReplaced() != "" {
+			notes = slices.Insert(slices.Clone(notes), 0, "files that were there before are kept for 30 days in "+m.GetReplaced())
+		}
+		for _, note := range notes {
+			rows = append(rows, []string{"", "  " + visible(note)})
+		}
+		rows = append(rows, outputRows(m.GetLastOutput())...)
+	}
+	for _, t := range s.GetTriggers() {
+		add("trigger", "%s", triggerLine(t))
+		if t.GetLastExit() != 0 {
+			rows = append(rows, outputRows(t.GetLastOutput())...)
+		}
+	}
+	for _, x := range s.GetIndexes() {
+		add("index", "%s", indexLine(x))
+	}
+	cli.Table(env.Stdout, nil, rows)
+}
+
+// stateOf describes the state of an agent in a few words.
+func stateOf(env *cli.Env, s *apiv1.StatusResponse) string {
+	switch {
+	case s.GetPaused():
+		return env.Stdout.Paint(cli.Yellow, "paused: no connections to peers")
+	case s.GetReady() && s.GetPolicySerial() == 0:
+		return env.Stdout.Paint(cli.Yellow, "waits for admission")
+	case s.GetReady():
+		return env.Stdout.Paint(cli.Green, "ready")
+	case alarm.DiskHangs(s):
+		return env.Stdout.Paint(cli.Yellow, "waiting for the disk")
+	}
+	return env.Stdout.Paint(cli.Yellow, "starting")
+}
+
+func mirrorColour(m *apiv1.Mirror) cli.Colour {
+	switch {
+	case m.GetState() == "ok":
+		return cli.Green
+	case m.GetLastError() != "":
+		return cli.Red
+	}
+	return cli.Yellow
+}
+
+// outputRows returns the last lines that a command printed, where it says why it failed.
+func outputRows(output string) (rows [][]string) {
+	const most = 10
+	lines := strings.Split(strings.TrimSpace(output), "\n")
+	for _, line := range lines[max(0, len(lines)-most):] {
+		line = visible(line)
+		if line != "" {
+			rows = append(rows, []string{"", "  | " + line})
+		}
+	}
+	return rows
+}
+
+// visible returns a line of a command's output without control characters.
+func visible(line string) string {
+	return strings.TrimSpace(strings.Map(func(r rune) rune {
+		switch {
+		case r == '\t':
+			return ' '
+		case unicode.IsPrint(r):
+			return r
+		}
+		return -1
+	}, line))
+}
+
+func indexLine(x *apiv1.Index) string {
+	line := fmt.Sprintf("%s: %d entries, %d values", x.GetName(), x.GetEntries(), x.GetValues())
+	if x.GetLeftOut() > 0 {
+		line += fmt.Sprintf(", %d left out: no JSON", x.GetLeftOut())
+	}
+	if !x.GetReady() {
+		line += ", being built"
+	}
+	return line
+}
+
+// alarmText returns the code, subject, message and start of an alarm. Subject and message are not for every caller.
+func alarmText(a *apiv1.Alarm) string {
+	words := []string{a.GetCode(), a.GetSubject(), strings.TrimSpace(a.GetMessage())}
+	words = slices.DeleteFunc(words, func(w string) bool { return w == "" })
+	return strings.Join(words, ": ") + " (since " + a.GetSince().AsTime().Format(time.RFC3339) + ")"
+}
+
+func entriesLine(s *apiv1.StatusResponse) string {
+	line := strconv.FormatInt(s.GetEntries(), 10)
+	for _, part := range []struct {
+		n    int64
+		what string
+	}{
+		{s.GetMissingEntries(), "still to be fetched"},
+		{s.GetWithheldEntries(), "not for this agent"},
+		{s.GetPending(), "blocks waiting"},
+	} {
+		if part.n > 0 {
+			line += fmt.Sprintf(", %d %s", part.n, part.what)
+		}
+	}
+	return line
+}
+
+func triggerLine(t *apiv1.Trigger) string {
+	line := ""
+	if t.GetCommand() != "" {
+		line = fmt.Sprintf("%s %q: ", t.GetPath(), t.GetCommand())
+	} else if t.GetPath() != "" {
+		line = t.GetPath() + ": "
+	}
+	if t.LastExit == nil {
+		line += "has not run"
+	} else {
+		line += fmt.Sprintf("%d runs, last exit %d", t.GetRuns(), t.GetLastExit())
+	}
+	if t.GetPending() {
+		line += ", pending"
+	}
+	return line
+}
+
+// historyLine says how large the history that this agent wrote is, and when it goes.
+func historyLine(h *apiv1.OwnHistory) string {
+	line := cli.ByteCount(h.GetBytes()) + " of writes made here, " + cli.ByteCount(h.GetNeededBytes()) + " still count"
+	switch {
+	case h.GetStays() != "":
+		return line + "; " + h.GetStays()
+	case h.GetBytes() > h.GetNeededBytes():
+		return line + "; the others go by themselves when they are more"
+	}
+	return line
+}

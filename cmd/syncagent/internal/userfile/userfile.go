@@ -1,0 +1,143 @@
+package userfile
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+
+	"syncagent/agent/keys"
+	"syncagent/cmd/syncagent/internal/convert"
+)
+
+// KeepMode is the mode that keeps the mode, owner and group of the existing file. An agent may need them to read it.
+const KeepMode fs.FileMode = 0
+
+// Write replaces a file as a whole and durably: a crash leaves the old content or the new one.
+func Write(name string, content []byte, mode fs.FileMode) error {
+	f, err := Create(name, mode)
+	if err == nil {
+		_, err = f.Write(content)
+		err = f.Finish(err)
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", name, convert.Reason(err))
+	}
+	return nil
+}
+
+// File is a file under a temporary name, until Finish gives it its real one.
+type File struct {
+	*os.File
+	name string // empty: what is written to is no regular file, and stays where it is
+}
+
+// ownOutput names the files that this process has open, such as /dev/stdout. They may be regular.
+var ownOutput = regexp.MustCompile(`^(/dev/(stdout|stderr|fd/\d+)|/proc/self/fd/\d+)$`)
+
+// Create starts a file that will replace a regular file or the target of a link. It opens devices and pipes directly.
+func Create(name string, mode fs.FileMode) (*File, error) {
+	info, err := os.Stat(name)
+	switch {
+	case err != nil && (mode == KeepMode || !errors.Is(err, fs.ErrNotExist)):
+		return nil, err // also for a link that the kernel does not let this user follow
+	case err == nil && info.IsDir():
+		return nil, syscall.EISDIR
+	case err == nil && (!info.Mode().IsRegular() || ownOutput.MatchString(name)):
+		f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0)
+		return &File{f, ""}, err
+	}
+	name = linked(name)
+	f, err := os.CreateTemp(filepath.Dir(name), ".syncagent-new-*")
+	if err != nil {
+		return nil, err
+	}
+	if mode == KeepMode {
+		owner := info.Sys().(*syscall.Stat_t)
+		mode, err = info.Mode().Perm(), f.Chown(int(owner.Uid), int(owner.Gid))
+	}
+	err = errors.Join(err, f.Chmod(mode))
+	if err != nil {
+		return nil, errors.Join(err, f.Close(), os.Remove(f.Name()))
+	}
+	return &File{f, name}, nil
+}
+
+// linked returns the file that a link leads to, which need not exist.
+func linked(name string) string {
+	for target, err := os.Readlink(name); err == nil; target, err = os.Readlink(name) {
+		if !filepath.IsAbs(target) {
+			target = filepath.Join(filepath.Dir(name), target)
+		}
+		name = target
+	}
+	return name
+}
+
+// Finish syncs the file and gives it its name. If err is not nil, it removes the file and returns err.
+func (f *File) Finish(err error) error {
+	if f.name == "" {
+		return errors.Join(err, f.Close())
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	err = errors.Join(err, f.Close())
+	if err == nil {
+		err = os.Rename(f.File.Name(), f.name)
+	}
+	if err != nil {
+		_ = os.Remove(f.File.Name()) // it is incomplete
+		return err
+	}
+	return keys.SyncDir(filepath.Dir(f.name))
+}
+
+// IsRegular reports whether there is a regular file of that name.
+func IsRegular(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// Existing returns the files that exist.
+func Existing(files ...string) []string {
+	return slices.DeleteFunc(files, func(file string) bool {
+		_, err := os.Lstat(file)
+		return err != nil
+	})
+}
+
+// Umask returns the file mode creation mask of this process. The only way to read it is to set it, so it is read once.
+var Umask = sync.OnceValue(func() uint32 {
+	mask := syscall.Umask(0o077)
+	syscall.Umask(mask)
+	return uint32(mask)
+})
+
+// ExpandHome replaces a ~ at the beginning of a file's name by the caller's home directory.
+func ExpandHome(name string) string {
+	below, ok := strings.CutPrefix(name, "~/")
+	home, err := os.UserHomeDir()
+	if !ok || err != nil {
+		return name
+	}
+	return filepath.Join(home, below)
+}
+
+// StateHome returns $XDG_STATE_HOME, or ~/.local/state.
+func StateHome() (string, error) {
+	if dir := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(dir) {
+		return dir, nil
+	}
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return "", err
+	}
+	return filepath.Join(home, ".local", "state"), nil
+}

@@ -1,0 +1,140 @@
+package valuecmd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+)
+
+// versionJSON is a line of history.
+type versionJSON struct {
+	api.EntryJSON
+	Dropped bool   `json:"dropped,omitempty"`
+	Host    string `json:"host,omitempty"`
+}
+
+type historyOptions struct {
+	limit        int
+	values, long bool
+}
+
+// History returns the command `syncagent history`.
+func History(env *cli.Env) *cobra.Command {
+	var o historyOptions
+	cmd := &cobra.Command{
+		Use:        "history PATH|PREFIX",
+		SuggestFor: []string{"log", "versions", "blame", "who", "changes", "audit"},
+		Short:      "List the versions of a path, or who changed what below a prefix",
+		Long: `List the known versions of a path, newest first, including those that lost to a later write
+of another host. If a client signed a version with its own key, HOST is the host that took the
+write.
+
+For a prefix, list who last wrote or deleted each path below it, and when. If PREFIX is a path
+itself, end it with a slash.
+
+Replaced values are kept for seven days, or longer if store.history says so. Versions whose
+value is gone are marked "dropped". "syncagent restore PATH VERSION" brings an earlier value back.`,
+		RunE: cli.RunWith(env, runHistory, &o),
+	}
+	cmd.Flags().IntVarP(&o.limit, "limit", "n", 100, "list at most `N` versions, up to 1000")
+	cmd.Flags().BoolVarP(&o.long, "long", "l", false, "on a terminal, print the versions in full")
+	cmd.Flags().BoolVar(&o.values, "values", false, "with -o json, include the values")
+	return cmd
+}
+
+func runHistory(ctx context.Context, env *cli.Env, args []string, o historyOptions) error {
+	path, err := record.CleanPrefix(args[0])
+	if err != nil {
+		return err
+	}
+	if o.limit < 1 || o.limit > 1000 {
+		return cli.Usagef("--limit %d: want 1 to 1000", o.limit)
+	}
+	if path == "/" || strings.HasSuffix(args[0], "/") {
+		return historyBelow(ctx, env, path, nil, o)
+	}
+	request := &apiv1.HistoryRequest{Path: path, Limit: int32(o.limit), Values: o.values && env.JSON(), Hosts: true}
+	r, err := cli.Ask(ctx, env, env.Agent().KV.History, request)
+	if e := api.ErrorOf(err); e != nil && e.Message == api.UnknownField { // an older agent does not name hosts
+		request.Hosts = false
+		r, err = cli.Ask(ctx, env, env.Agent().KV.History, request)
+	}
+	if api.CodeOf(err) == api.CodeNotFound {
+		return historyBelow(ctx, env, path, err, o)
+	}
+	if err != nil {
+		return err
+	}
+	printHistory(env, r, o.long || !env.Stdout.IsTerminal())
+	return nil
+}
+
+// historyBelow lists the last change of each path at and below a prefix, the latest first. It returns none if there are none.
+func historyBelow(ctx context.Context, env *cli.Env, prefix string, none error, o historyOptions) error {
+	ctx, cancel := env.WithStreamTimeout(ctx)
+	defer cancel()
+	bar := env.NewProgress("reading", "paths")
+	defer bar.End()
+	var changes []*apiv1.Entry // the latest, and at most as many older ones
+	total := 0
+	latest := func() {
+		slices.SortStableFunc(changes, func(a, b *apiv1.Entry) int { return cmp.Compare(b.GetVersion(), a.GetVersion()) })
+		changes = changes[:min(o.limit, len(changes))]
+	}
+	for _, deleted := range []bool{false, true} {
+		_, err := env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: deleted}, func(e *apiv1.Entry) error {
+			total++
+			bar.Step()
+			changes = append(changes, e)
+			if len(changes) >= 2*o.limit+1000 {
+				latest()
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if total == 0 {
+		return none
+	}
+	latest()
+	bar.End()
+	cli.ShowTable(env, changes, func(e *apiv1.Entry) any {
+		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), ""}
+	}, []string{"WRITTEN", "AUTHOR", "BYTES", "PATH"}, func(e *apiv1.Entry) []string {
+		return []string{cli.TimeOf(e.GetHlc()), cli.AuthorOf(e), cli.ContentOf(e), e.GetPath()}
+	})
+	if total > o.limit {
+		env.Note("%d more paths changed earlier; use --limit to list more", total-o.limit)
+	}
+	return nil
+}
+
+// printHistory prints versions in full if long is set.
+func printHistory(env *cli.Env, r *apiv1.HistoryResponse, long bool) {
+	head := []string{"WRITTEN", "AUTHOR", "BYTES", "VERSION"}
+	if len(r.GetHosts()) > 0 {
+		head = append(head, "HOST")
+	}
+	cli.ShowTable(env, r.GetEntries(), func(e *apiv1.Entry) any {
+		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), r.GetHosts()[e.GetVersion()]}
+	}, head, func(e *apiv1.Entry) []string {
+		version := e.GetVersion()
+		if !long {
+			version = cli.ShortVersion(version)
+		}
+		return []string{cli.TimeOf(e.GetHlc()), cli.AuthorOf(e), cli.ContentOf(e), version, r.GetHosts()[e.GetVersion()]}[:len(head)]
+	})
+	if r.GetMore() {
+		env.Note("there are older versions; use --limit to list more")
+	}
+}

@@ -1,0 +1,51 @@
+package valuecmd
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+)
+
+// writeJSON is what put, rm and batch print.
+type writeJSON struct {
+	Version string `json:"version"`
+	HLC     string `json:"hlc"`
+	Paths   int64  `json:"paths"`
+}
+
+// printWrite prints the version of a write as JSON, and otherwise only on a terminal.
+func printWrite(env *cli.Env, w *apiv1.WriteResponse, done string) {
+	switch {
+	case env.JSON():
+		cli.PrintJSON(env.Stdout, writeJSON{Version: w.GetVersion(), HLC: w.GetHlc(), Paths: w.GetPaths()})
+	case env.Stdout.IsTerminal() && !env.Quiet:
+		fmt.Fprintf(env.Stdout, "%s, version %s\n", done, w.GetVersion())
+	}
+}
+
+// explainMissing adds to a "not found" error of a path how many paths lie below it and the command that takes them, or who deleted it.
+func explainMissing(ctx context.Context, env *cli.Env, path string, err error, command string) error {
+	e := api.ErrorOf(err)
+	if e == nil || e.Code != api.CodeNotFound {
+		return err
+	}
+	if below, err := cli.Ask(ctx, env, env.Agent().KV.Count, &apiv1.CountRequest{Prefix: path}); err == nil && below.GetCount() > 0 {
+		return e.WithHint("paths below it: %d (%s %s)", below.GetCount(), command, path)
+	}
+	r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 1})
+	if err != nil || !r.GetEntries()[0].GetDeleted() {
+		return e
+	}
+	last := r.GetEntries()[0]
+	hlc, err := record.ParseHLC(last.GetHlc())
+	if err != nil {
+		return e
+	}
+	before := hlc.Time().Add(-time.Millisecond).UTC().Format(time.RFC3339Nano)
+	return e.WithHint("%s deleted it at %s; `syncagent restore %s --at %s` brings it back", cli.AuthorOf(last), cli.TimeOf(last.GetHlc()), path, before)
+}

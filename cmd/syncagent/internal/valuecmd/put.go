@@ -1,0 +1,168 @@
+package valuecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/configs/usertext"
+	"syncagent/crdtstore/record"
+)
+
+type putOptions struct {
+	writer.Options
+	mode, ttl, ifVersion string
+	ifAbsent             bool
+}
+
+// Put returns the command `syncagent put`.
+func Put(env *cli.Env) *cobra.Command {
+	var o putOptions
+	cmd := &cobra.Command{
+		Use:        "put PATH VALUE|-|@FILE",
+		SuggestFor: []string{"set", "write", "edit", "add"},
+		Short:      "Write the value of a path",
+		Long: `Write the value of a path. When put returns, the value is safe on the disk of this agent, which
+then sends it to the others.
+
+VALUE is the value itself, "-" for standard input, or "@FILE" for a file. Use one of the last
+two for secrets: other users of the host can see the arguments of a process. An empty file or
+input is an error; only the argument '' stores an empty value. The maximum size is limits.value
+of the agent, 64 MiB by default.
+
+If the path has no mode and other users cannot read FILE, the path gets the mode of FILE.
+
+--if-version and --if-absent check the current state on this agent. They keep programs on the
+same host from overwriting each other. If two hosts write at the same time, both can succeed,
+and the later write wins.`,
+		Example: "  syncagent put /certs/web/tls.key @tls.key --mode 0600\n  date | syncagent put /hosts/web1/seen - --ttl 1h",
+		RunE:    cli.RunWith(env, runPut, &o),
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.mode, "mode", "", "`MODE` of the file in mirrors, such as 0600; default removes the stored mode")
+	f.StringVar(&o.ttl, "ttl", "", "expire after `D`, such as 90s, 12h or 30d")
+	f.StringVar(&o.ifVersion, "if-version", "", "write only if the current version on this agent is `V`")
+	f.BoolVar(&o.ifAbsent, "if-absent", false, "write only if the path does not exist on this agent")
+	o.AddKeyFlag(cmd)
+	o.AddWaitFlags(env, cmd)
+	cmd.MarkFlagsMutuallyExclusive("if-version", "if-absent")
+	return cmd
+}
+
+func runPut(ctx context.Context, env *cli.Env, args []string, o putOptions) error {
+	w, err := writer.New(ctx, env, o.Options)
+	if err != nil {
+		return err
+	}
+	path, value := args[0], args[1]
+	if !strings.HasPrefix(path, "/") { // it may be the value, so it is not quoted
+		f := api.Errorf(api.CodeBadPath, "bad path: it must begin with /")
+		if record.CheckPath(value) == nil {
+			return f.WithHint("the path comes first: syncagent put %s VALUE, or @FILE for the content of a file", value)
+		}
+		return f.WithHint("the path comes first: syncagent put /certs/web/tls.key @tls.key")
+	}
+	if err := checkNewPath(path); err != nil {
+		return err
+	}
+	r := &apiv1.PutRequest{Path: path, IfAbsent: o.ifAbsent}
+	if err := setMode(r, o.mode); err != nil {
+		return err
+	}
+	if err := setTTL(r, o.ttl); err != nil {
+		return err
+	}
+	if err := checkFileName(env, path, value); err != nil {
+		return err
+	}
+	small, large, mode, err := valueOf(env, value)
+	if err != nil {
+		return err
+	}
+	r.Value = small
+	r.IfVersion, err = condition(ctx, env, path, o.ifVersion)
+	if err != nil {
+		return err
+	}
+	if file, ok := strings.CutPrefix(value, "@"); ok {
+		if err := checkPrefix(ctx, env, path, file); err != nil {
+			return err
+		}
+		takeMode(ctx, env, r, mode)
+	}
+	done, err := w.Write(ctx, writer.PutOps(r), large)
+	if err != nil {
+		return err
+	}
+	printWrite(env, done, path+" written")
+	return w.Await(ctx)
+}
+
+// checkNewPath refuses a path that looks like another one: a web page or chat left a space at its end, or something invisible.
+func checkNewPath(path string) error {
+	if err := record.CheckPath(path); err != nil {
+		return err
+	}
+	last, _ := utf8.DecodeLastRuneInString(path)
+	if _, invisible := usertext.Invisible(string(last)); invisible || last == ' ' {
+		return api.Errorf(api.CodeBadPath, "bad path %q: it ends in a space or an invisible character, %U", path, last)
+	}
+	return nil
+}
+
+// takeMode gives a path without a mode that of the value's file, if that keeps others out: mirrors would let everybody read a key.
+func takeMode(ctx context.Context, env *cli.Env, r *apiv1.PutRequest, file fs.FileMode) {
+	const others = 0o044
+	if r.Mode != nil || r.GetDefaultMode() || file == 0 || file&others == others {
+		return
+	}
+	h, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: r.GetPath(), Limit: 10})
+	if err == nil && slices.ContainsFunc(h.GetEntries(), func(e *apiv1.Entry) bool { return e.Mode != nil }) {
+		return // the path has one already, which somebody chose
+	}
+	r.Mode = new(uint32(file))
+	env.Note("the path gets the mode %04o of the file; --mode sets another", file)
+}
+
+// checkPrefix asks a user who names a prefix for a file, as one does with cp. No mirror can write a file there.
+func checkPrefix(ctx context.Context, env *cli.Env, at, file string) error {
+	ctx, cancel := env.WithShortTimeout(ctx)
+	defer cancel()
+	first := ""
+	_, err := env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: at, Names: true}, func(e *apiv1.Entry) error {
+		first = e.GetPath()
+		return errFirst
+	})
+	if !errors.Is(err, errFirst) || first == at { // other errors are those of the put
+		return nil
+	}
+	return env.WarnAndAsk(false, []string{fmt.Sprintf("%s has other paths below it, such as %s, so mirrors cannot write a file of this name", at, first)},
+		fmt.Sprintf("`syncagent put %s @%s` stores the file below it", cli.PathBelow(at, filepath.Base(file)), file), "store the file at "+at+" itself")
+}
+
+var errFirst = errors.New("the first entry is enough")
+
+// checkFileName asks a user whose value is the name of a file, and who probably means its content.
+func checkFileName(env *cli.Env, path, value string) error {
+	info, _ := os.Stat(value)                                                                      // nil unless there is such a file
+	if info == nil || !strings.ContainsAny(value, "./") || info.IsDir() && filepath.IsAbs(value) { // a directory such as /var/log is a usual value
+		return nil
+	}
+	means := fmt.Sprintf("`syncagent put %s @%s` stores the content of the file", path, value)
+	if info.IsDir() {
+		means = fmt.Sprintf("`syncagent import %s %s` stores the files of the directory", value, path)
+	}
+	return env.WarnAndAsk(false, []string{"the value is the name of a file"}, means, "store the name itself as the value")
+}

@@ -1,0 +1,268 @@
+package valuecmd
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/crdtstore/record"
+)
+
+type restoreOptions struct {
+	writer.Options
+	ifVersion, at string
+	dryRun, yes   bool
+	deleted       bool
+}
+
+// Restore returns the command `syncagent restore`.
+func Restore(env *cli.Env) *cobra.Command {
+	var o restoreOptions
+	cmd := &cobra.Command{
+		Use:        "restore PATH VERSION | restore PREFIX --at TIME | restore PREFIX --deleted",
+		SuggestFor: []string{"undo", "revert", "rollback", "undelete", "recover"},
+		Short:      "Undo changes of a path, or of everything below a prefix",
+		Long: `Undo changes of a path, or of everything below a prefix.
+
+restore PATH VERSION restores one version that "syncagent history" lists.
+
+restore PREFIX --at TIME brings everything at and below PREFIX back to its state at TIME. Values
+that were deleted or changed since then come back. Paths that were added since then are deleted,
+after a question; in a script, pass -y. TIME is an age such as 10m or 2d, a time of today such
+as 10:30, or one such as 2026-12-18T10:30:00Z.
+
+restore PREFIX --deleted brings back what was deleted at and below PREFIX, with its last value.
+"syncagent ls --deleted" lists it. Other paths do not change.
+
+--dry-run prints what would change. A restore is an ordinary write: it creates new versions and
+needs the right to write. It changes up to 1,000 paths at once. Restored values do not expire.
+Old values are kept for seven days, or longer if store.history says so.`,
+		Example: "  syncagent restore /conf --at 10m --dry-run\n  syncagent restore /conf --at 10m",
+		Args:    cli.Args(2, "PATH"),
+		RunE:    cli.RunWith(env, runRestore, &o),
+	}
+	cmd.Flags().StringVar(&o.ifVersion, "if-version", "", "write only if the current version on this agent is `V`")
+	cmd.Flags().StringVar(&o.at, "at", "", "restore everything at and below PREFIX as it was at `TIME`, a time or an age")
+	cmd.Flags().BoolVar(&o.deleted, "deleted", false, "restore what was deleted at and below PREFIX")
+	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "with --at or --deleted, print what would change, but change nothing")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "with --at, delete what is newer without asking")
+	o.AddWaitFlags(env, cmd)
+	cmd.MarkFlagsMutuallyExclusive("if-version", "at", "deleted")
+	return cmd
+}
+
+func runRestore(ctx context.Context, env *cli.Env, args []string, o restoreOptions) error {
+	w, err := writer.New(ctx, env, o.Options)
+	if err != nil {
+		return err
+	}
+	at := args[0]
+	switch many := o.at != "" || o.deleted; {
+	case at != "" && at[0] != '/' && userfile.IsRegular(at):
+		return cli.Usagef("%s is a file, not a path", at).
+			WithHint("to fill a stopped agent's store from a backup: syncagent restore-backup %s\nto take single values from it: syncagent export PREFIX DIR --backup %[1]s", at)
+	case many && len(args) == 2:
+		return cli.Usagef("name a VERSION, --at TIME or --deleted, not two of them")
+	case !many && len(args) == 1:
+		return cli.Usagef("which version of %s?", at).
+			WithHint("`syncagent history %s` lists them; `syncagent restore %s --at 10m` restores how it was 10 minutes ago, and with --deleted what was deleted", at, at)
+	case !many && o.dryRun:
+		return cli.Usagef("--dry-run goes with --at and --deleted")
+	}
+	if len(args) == 1 {
+		err = restoreTree(ctx, env, w, at, o)
+	} else {
+		err = restoreVersion(ctx, env, w, at, args[1], o)
+	}
+	if err != nil {
+		return err
+	}
+	return w.Await(ctx)
+}
+
+func restoreVersion(ctx context.Context, env *cli.Env, w *writer.Writer, path, version string, o restoreOptions) error {
+	err := record.CheckPath(path)
+	if err != nil {
+		return err
+	}
+	version, err = wholeVersion(ctx, env, path, version)
+	if err != nil {
+		return err
+	}
+	if version == "" {
+		return api.Errorf(api.CodeNotFound, "%s has no such version", path).WithHint("`syncagent history %s` lists the versions", path)
+	}
+	r := &apiv1.RestoreRequest{Path: path, Version: version}
+	r.IfVersion, err = condition(ctx, env, path, o.ifVersion)
+	if err != nil {
+		return err
+	}
+	done, err := w.Restore(ctx, r)
+	if err != nil {
+		return err
+	}
+	printWrite(env, done, path+" restored")
+	return nil
+}
+
+// restoreTree restores what has changed below a prefix since a time, or what was deleted.
+func restoreTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix string, o restoreOptions) error {
+	prefix, err := record.CleanPrefix(prefix)
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	at := now
+	if !o.deleted {
+		at, err = cli.ParseMoment("--at", o.at, now)
+		if err != nil {
+			return err
+		}
+	}
+	w.DryRun = o.dryRun
+	r := restorer{Writer: w, env: env}
+	when := ""
+	if o.deleted {
+		err = r.restoreDeleted(ctx, prefix)
+	} else {
+		when = ", as it was at " + at.UTC().Format(time.RFC3339)
+		err = r.restoreSince(ctx, prefix, at, o.yes)
+	}
+	if err == nil {
+		err = r.Flush(ctx)
+	}
+	if err != nil {
+		return r.Failure(err, "restored")
+	}
+	unless := ""
+	if o.dryRun {
+		unless = "nothing has changed; without --dry-run: "
+	}
+	env.Note("%s%d paths restored, %d deleted%s", unless, r.restored, r.deleted, when)
+	if r.restored+r.deleted > 0 && !o.dryRun {
+		env.Note("to undo this: syncagent restore %s --at %s", prefix, now.UTC().Format(time.RFC3339Nano))
+	}
+	if r.lost > 0 {
+		return api.Errorf("partly", "%d paths stay as they are: this agent no longer has what they were", r.lost).
+			WithHint("another agent may keep more (store.history), or a backup has it")
+	}
+	return nil
+}
+
+// restorer writes entries as they were.
+type restorer struct {
+	*writer.Writer
+	env                     *cli.Env
+	bar                     *cli.Progress
+	restored, deleted, lost int
+}
+
+// restoreSince restores what has changed since a time. It asks before it deletes what is newer.
+func (r *restorer) restoreSince(ctx context.Context, prefix string, at time.Time, yes bool) error {
+	changed := 0 // unknown
+	if !yes && !r.DryRun {
+		var err error
+		changed, err = r.confirmDeletes(ctx, prefix, at)
+		if err != nil {
+			return err
+		}
+	}
+	r.bar = r.NewProgress("restoring", "paths")
+	defer r.bar.End()
+	r.bar.Set(0, changed)
+	_, err := r.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: at.UnixMilli(), Values: true}, func(e *apiv1.Entry) error {
+		return r.restoreEntry(ctx, e) // the list is of one state: what is written meanwhile does not change it
+	})
+	return err
+}
+
+// confirmDeletes asks before a restore that would delete what is newer. It returns how many paths have changed.
+func (r *restorer) confirmDeletes(ctx context.Context, prefix string, at time.Time) (changed int, err error) {
+	newer := 0
+	bar := r.env.NewProgress("comparing", "changed paths")
+	_, err = r.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: at.UnixMilli()}, func(e *apiv1.Entry) error {
+		changed++
+		bar.Step()
+		if e.GetDeleted() {
+			newer++
+		}
+		return nil
+	})
+	bar.End()
+	if err != nil || newer == 0 {
+		return changed, err
+	}
+	return changed, r.env.Confirm(false, fmt.Sprintf("delete %d paths at and below %s that were not there at %s", newer, prefix, at.UTC().Format(time.RFC3339)))
+}
+
+// restoreDeleted restores what was deleted. What has expired stays away.
+func (r *restorer) restoreDeleted(ctx context.Context, prefix string) error {
+	r.bar = r.NewProgress("restoring", "paths")
+	defer r.bar.End()
+	_, err := r.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, BeforeDelete: true, Values: true}, func(e *apiv1.Entry) error {
+		return r.restoreEntry(ctx, e)
+	})
+	if e := api.ErrorOf(err); e != nil && e.Message == api.UnknownField && r.restored+r.lost == 0 {
+		return r.restoreByHistory(ctx, prefix)
+	}
+	return err
+}
+
+// restoreByHistory is restoreDeleted for an older agent, with a request for each path.
+func (r *restorer) restoreByHistory(ctx context.Context, prefix string) error {
+	_, err := r.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: true}, func(e *apiv1.Entry) error {
+		if e.GetExpires() != nil {
+			return nil
+		}
+		h, err := cli.Ask(ctx, r.env, r.env.Agent().KV.History, &apiv1.HistoryRequest{Path: e.GetPath(), Limit: 100, Values: true})
+		if err != nil {
+			return err
+		}
+		for _, old := range h.GetEntries() {
+			switch {
+			case old.GetExpires() != nil && old.GetExpires().AsTime().Before(time.Now()):
+				return nil
+			case !old.GetDeleted():
+				return r.restoreEntry(ctx, old)
+			}
+		}
+		return r.restoreEntry(ctx, &apiv1.Entry{Path: e.GetPath(), Dropped: true}) // only the delete is left
+	})
+	return err
+}
+
+func (r *restorer) restoreEntry(ctx context.Context, e *apiv1.Entry) error {
+	r.bar.Step()
+	path := e.GetPath()
+	switch {
+	case e.GetDropped():
+		r.lost++
+		r.bar.Clear()
+		fmt.Fprintf(r.env.Stderr, "syncagent: %s stays as it is\n", path)
+		return nil
+	case e.GetDeleted():
+		r.deleted++
+		return r.Change(ctx, "delete", path, 0, writer.DeleteOp(path))
+	}
+	r.restored++
+	if !e.GetLarge() {
+		put := &apiv1.PutRequest{Path: path, Value: e.GetValue(), Mode: e.Mode, DefaultMode: e.Mode == nil, Narrow: true}
+		return r.Change(ctx, "restore", path, len(put.Value), &apiv1.Op{Op: &apiv1.Op_Put{Put: put}})
+	}
+	r.Announce("restore", path)
+	if r.DryRun {
+		return nil
+	}
+	if err := r.Flush(ctx); err != nil {
+		return err
+	}
+	_, err := r.Restore(ctx, &apiv1.RestoreRequest{Path: path, Version: e.GetVersion()})
+	return err
+}

@@ -1,0 +1,214 @@
+package valuecmd
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/crdtstore/record"
+)
+
+type rmOptions struct {
+	writer.Options
+	recursive, yes, dryRun, force bool
+	ifVersion                     string
+}
+
+// Rm returns the command `syncagent rm`.
+func Rm(env *cli.Env) *cobra.Command {
+	var o rmOptions
+	cmd := &cobra.Command{
+		Use:        "rm PATH | rm -r PREFIX",
+		SuggestFor: []string{"del", "delete", "remove"},
+		Short:      "Delete a path, or all paths below a prefix",
+		Long: `Delete a path, or with -r all paths at and below a prefix.
+
+rm -r asks for confirmation; in a script, pass -y. It deletes the paths that exist when it
+starts, in atomic writes of up to 1,000 paths. Deleted values can be restored for seven days:
+see syncagent history and syncagent restore.`,
+		RunE: cli.RunWith(env, runRm, &o),
+	}
+	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "delete all paths at and below the prefix")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "print the paths that would be deleted, but delete nothing")
+	cmd.Flags().BoolVarP(&o.force, "force", "f", false, "succeed even if there is nothing to delete")
+	cmd.Flags().StringVar(&o.ifVersion, "if-version", "", "delete only if the current version on this agent is `V`")
+	o.AddKeyFlag(cmd)
+	o.AddWaitFlags(env, cmd)
+	cmd.MarkFlagsMutuallyExclusive("if-version", "recursive")
+	return cmd
+}
+
+func runRm(ctx context.Context, env *cli.Env, args []string, o rmOptions) error {
+	w, err := writer.New(ctx, env, o.Options)
+	if err != nil {
+		return err
+	}
+	if o.recursive {
+		err = removeTree(ctx, env, w, args[0], o)
+	} else {
+		err = removeOne(ctx, env, w, args[0], o)
+	}
+	if err != nil {
+		return err
+	}
+	return w.Await(ctx)
+}
+
+func removeOne(ctx context.Context, env *cli.Env, w *writer.Writer, path string, o rmOptions) error {
+	err := record.CheckPath(path)
+	if err != nil {
+		return err
+	}
+	r := &apiv1.DeleteRequest{Path: path}
+	r.IfVersion, err = condition(ctx, env, path, o.ifVersion)
+	if err != nil {
+		return err
+	}
+	if o.dryRun || o.Key != "" { // the agent may read what a key may only write
+		_, err := cli.Ask(ctx, env, env.Agent().KV.Get, &apiv1.GetRequest{Path: path, WithoutValue: true})
+		if o.dryRun && err == nil {
+			fmt.Fprintln(env.Stdout, path)
+		}
+		if o.dryRun || err != nil && api.CodeOf(err) != api.CodeDenied {
+			return explainMissing(ctx, env, path, o.ignoreNotFound(err), "syncagent rm -r")
+		}
+		r.AllowMissing = true
+	}
+	ops := []*apiv1.Op{{Op: &apiv1.Op_Delete{Delete: r}}}
+	done, err := w.Write(ctx, ops, nil)
+	if o.force && r.IfVersion == "" && api.CodeOf(err) == api.CodeDenied { // perhaps to see whether it is there
+		r.AllowMissing = true
+		done, err = w.Write(ctx, ops, nil)
+	}
+	if err != nil {
+		return explainMissing(ctx, env, path, o.ignoreNotFound(err), "syncagent rm -r")
+	}
+	printWrite(env, done, path+" deleted")
+	return nil
+}
+
+// ignoreNotFound drops a "not found" error with --force.
+func (o rmOptions) ignoreNotFound(err error) error {
+	if o.force && api.CodeOf(err) == api.CodeNotFound {
+		return nil
+	}
+	return err
+}
+
+func removeTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix string, o rmOptions) error {
+	prefix, err := record.CleanPrefix(prefix)
+	if err != nil {
+		return err
+	}
+	var paths writer.Spool // those that the user confirms: a path that is added in the meantime stays
+	defer paths.Close()
+	bar := env.NewProgress("listing", "paths")
+	_, err = env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Names: true}, func(e *apiv1.Entry) error {
+		bar.Step()
+		paths.Add(e.GetPath())
+		return nil
+	})
+	bar.End()
+	switch {
+	case err != nil:
+		return err
+	case paths.Count == 0 && o.force:
+		return nil
+	case paths.Count == 0:
+		return api.Errorf(api.CodeNotFound, "nothing at or below %s", prefix)
+	case o.dryRun:
+		return paths.Each(func(path string) error {
+			_, err := fmt.Fprintln(env.Stdout, path)
+			return err
+		})
+	}
+	if err := env.Confirm(o.yes, fmt.Sprintf("delete %d paths at and below %s", paths.Count, prefix)); err != nil {
+		return err
+	}
+	return removeAll(ctx, env, w, &paths)
+}
+
+const (
+	manyPaths   = 20_000  // from so many paths on, the agent's cache cannot hold what it reads for each of them
+	sortedPaths = 100_000 // are in memory at a time
+)
+
+// removeAll deletes paths. A path that was deleted meanwhile is no error.
+func removeAll(ctx context.Context, env *cli.Env, w *writer.Writer, paths *writer.Spool) error {
+	var bar *cli.Progress
+	if !env.Stdout.IsTerminal() { // there each write prints a line
+		bar = env.NewProgress("deleting", "paths")
+	}
+	defer bar.End()
+	w.OnWrite = func(r *apiv1.WriteResponse) {
+		printWrite(env, r, fmt.Sprintf("%d of %d paths deleted", w.Written, paths.Count))
+		bar.Set(w.Written, paths.Count)
+	}
+	remove := func(path string) error { return w.Add(ctx, path, 0, writer.DeleteOp(path)) }
+	var err error
+	if network, known := networkForOrder(ctx, env, paths); known {
+		err = inOrderOfStore(network, paths, sortedPaths, remove)
+	} else {
+		err = paths.Each(remove)
+	}
+	if err == nil {
+		err = w.Flush(ctx)
+	}
+	return w.Failure(err, "deleted")
+}
+
+// networkForOrder returns the network of the agent if there are so many paths that their order matters. Without it deletes take longer.
+func networkForOrder(ctx context.Context, env *cli.Env, paths *writer.Spool) (network record.NetworkID, known bool) {
+	if paths.Count <= manyPaths {
+		return network, false
+	}
+	request := &apiv1.ClockRequest{}
+	_ = paths.Each(func(path string) error {
+		request.Paths = []string{path}
+		return errFirst
+	})
+	r, _ := cli.Ask(ctx, env, env.Agent().KV.Clock, request) // no answer names no network
+	network, err := record.ParseNetworkID(r.GetNetwork())
+	return network, err == nil
+}
+
+// inOrderOfStore calls fn for paths in the order in which the agents of a network read them: by their keys, from the highest down. Then an
+// agent steps from each path to the next, and reads each block of its disk once. Keys are hashes, so equal ranges of them have about as many
+// paths: each pass over the spool sorts one range of about perPass paths.
+func inOrderOfStore(network record.NetworkID, paths *writer.Spool, perPass int, fn func(path string) error) error {
+	type keyed struct {
+		key  record.Tag
+		path string
+	}
+	var sorted []keyed
+	passes := uint64((paths.Count + perPass - 1) / perPass)
+	for pass := range passes {
+		sorted = sorted[:0]
+		err := paths.Each(func(path string) error {
+			key := network.PathKey(path)
+			if uint64(binary.BigEndian.Uint32(key[:]))*passes>>32 == passes-1-pass {
+				sorted = append(sorted, keyed{key, path})
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		slices.SortFunc(sorted, func(a, b keyed) int { return bytes.Compare(b.key[:], a.key[:]) })
+		for _, one := range sorted {
+			if err := fn(one.path); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package valuecmd
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+type watchOptions struct {
+	since  string
+	values bool
+}
+
+// Watch returns the command `syncagent watch`.
+func Watch(env *cli.Env) *cobra.Command {
+	var o watchOptions
+	cmd := &cobra.Command{
+		Use:        "watch PREFIX...",
+		SuggestFor: []string{"tail", "follow", "events", "monitor"},
+		Short:      "Print changes as they happen",
+		Long: `Print the current values at and below the prefixes, then "synced", then every change when it
+becomes visible on this agent, until interrupted.
+
+With -o json, each line has a cursor. watch --since CURSOR resumes after that line without
+missing a change. If the cursor is too old or from another agent, it prints "reset" and starts
+over with the current values. "more":true means that the next line belongs to the same write.
+
+With several agents (--server A,B,...), watch continues with the next one if the connection
+is lost. It prints the differences between the two as one write, and misses nothing.`,
+		RunE: cli.RunWith(env, runWatch, &o),
+	}
+	cmd.Flags().StringVar(&o.since, "since", "", "resume after the line with this `CURSOR`")
+	cmd.Flags().BoolVar(&o.values, "values", false, "with -o json, include the values")
+	return cmd
+}
+
+func runWatch(ctx context.Context, env *cli.Env, prefixes []string, o watchOptions) error {
+	r := &apiv1.WatchRequest{Since: o.since, Values: o.values}
+	for _, p := range prefixes {
+		prefix, err := env.CleanPrefix(p)
+		if err != nil {
+			return err
+		}
+		r.Prefixes = append(r.Prefixes, prefix)
+	}
+	ctx, cancel := env.WithStreamTimeout(ctx)
+	defer cancel()
+	show := func(e *apiv1.Event) error {
+		printEvent(env, e)
+		return env.Stdout.Err()
+	}
+	if env.Agent().Agents() > 1 {
+		return env.Agent().Follow(ctx, r, show)
+	}
+	err := cli.Receive(ctx, env, env.Agent().KV.Watch, r, func(w *apiv1.WatchResponse) error {
+		for _, e := range w.GetEvents() {
+			if err := show(e); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if e := api.ErrorOf(err); ctx.Err() == nil && env.Stdout.Err() == nil && (e == nil || e.Code == api.CodeUnreachable) {
+		// An agent closes the connections of callers that have lost their rights. The next call says so.
+		_, again := cli.Ask(ctx, env, env.Agent().Agent.ID, &apiv1.IDRequest{})
+		if api.CodeOf(again) == api.CodeDenied {
+			return again
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return api.Errorf("unreachable", "the agent ended the watch").
+		WithHint("run it again with --since and the last cursor, so that no change is missed")
+}
+
+func printEvent(env *cli.Env, e *apiv1.Event) {
+	entry := e.GetEntry()
+	if env.JSON() {
+		cli.PrintJSON(env.Stdout, api.NewEventJSON(e))
+		return
+	}
+	when := time.Now().UTC().Format(time.RFC3339)
+	if entry.GetHlc() != "" {
+		when = cli.TimeOf(entry.GetHlc())
+	}
+	name := api.EventName(e.GetType())
+	switch e.GetType() {
+	case apiv1.EventType_EVENT_TYPE_PUT:
+		fmt.Fprintf(env.Stdout, "%s %-6s %s  %d bytes  %s\n", when, name, entry.GetPath(), entry.GetSize(), cli.AuthorOf(entry))
+	case apiv1.EventType_EVENT_TYPE_DELETE:
+		fmt.Fprintf(env.Stdout, "%s %-6s %s  %s\n", when, name, entry.GetPath(), cli.AuthorOf(entry))
+	default:
+		fmt.Fprintf(env.Stdout, "%s %s\n", when, name)
+	}
+}

@@ -1,0 +1,103 @@
+package writer
+
+import (
+	"context"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"syncagent/agent/rollout"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/convert"
+)
+
+// ChangesFrom returns the changes of a rollout: it compares the files of a directory with the values below a prefix, as an import
+// does. If from is a file, prefix is its path, and the prefix above it is returned. A file that an import would leave out is an error,
+// because a partial change could do harm.
+func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove bool) (string, []rollout.Change, error) {
+	info, err := os.Stat(from)
+	if err != nil {
+		return "", nil, cli.ReadFailure("new files", from, err)
+	}
+	dir, target := from, ""
+	if !info.IsDir() {
+		if remove || prefix == "/" {
+			return "", nil, cli.Usagef("%s is a file: name the path that it is for, and leave out --delete", from)
+		}
+		dir, target, prefix = filepath.Dir(from), prefix, path.Dir(prefix)
+	}
+	files, err := convert.OpenDir(dir, false)
+	if err != nil {
+		return "", nil, cli.ReadFailure("directory", dir, err)
+	}
+	defer files.Close() //nolint:errcheck // read only
+	i, err := NewImporter(&Writer{env: env, hold: true}, prefix, ImportOptions{Delete: remove}, dir)
+	if err != nil {
+		return "", nil, err
+	}
+	have := map[string]bool{}
+	if err := i.below(ctx, func(path string) { have[path] = true }); err != nil {
+		return "", nil, err
+	}
+	take := func(v *convert.Value) error { return i.take(ctx, v) }
+	if target == "" {
+		err = files.Read(take)
+	} else {
+		for at := range have {
+			if strings.HasPrefix(at, target+"/") {
+				return "", nil, cli.Usagef("%s has values below it, and %s is one file", target, from).
+					WithHint("name the path of the file: %s", cli.PathBelow(target, filepath.Base(from)))
+			}
+		}
+		err = files.File(filepath.Base(from), func(v *convert.Value) error {
+			v.Name = path.Base(target)
+			return take(v)
+		})
+	}
+	if err == nil {
+		err = i.compareBatch(ctx)
+	}
+	if err != nil {
+		return "", nil, err
+	}
+	i.noteRemarks()
+	if i.report == (importReport{}) {
+		return "", nil, cli.Usagef("%s has no files", from).
+			WithHint("`syncagent rm --recursive %s` deletes all values below it, for all hosts at once", prefix)
+	}
+	if remove {
+		if err := i.deleteRest(ctx); err != nil {
+			return "", nil, err
+		}
+	}
+	var changes []rollout.Change
+	for _, op := range i.writer.ops {
+		if put := op.GetPut(); put != nil {
+			changes = append(changes, rollout.Change{Path: put.GetPath(), Value: put.GetValue(), Mode: put.Mode})
+		} else {
+			changes = append(changes, rollout.Change{Path: op.GetDelete().GetPath(), Remove: true})
+		}
+	}
+	slices.SortFunc(changes, func(a, b rollout.Change) int { return strings.Compare(a.Path, b.Path) })
+	return prefix, changes, collision(have, changes)
+}
+
+// collision returns an error if a change makes a path both a file and a directory: hosts would not have the file. After are the paths
+// that the store shows.
+func collision(after map[string]bool, changes []rollout.Change) error {
+	changed := map[string]bool{}
+	for _, c := range changes {
+		after[c.Path], changed[c.Path] = !c.Remove, true
+	}
+	for _, at := range slices.Sorted(maps.Keys(after)) {
+		for dir := path.Dir(at); after[at] && dir != "/"; dir = path.Dir(dir) {
+			if after[dir] && (changed[at] || changed[dir]) {
+				return cli.Usagef("%s would be a file, and the directory of %s", dir, at).WithHint("delete one of them first, or roll out with --delete")
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,478 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror"
+)
+
+// shown is what an import compares of a path in the store. Zero: nothing.
+type shown struct {
+	sum  [sha256.Size]byte
+	mode uint32
+}
+
+// ImportOptions say which files an Importer takes, and what it does with the other paths below its prefix.
+type ImportOptions struct {
+	Delete           bool     // delete the paths that the input lacks
+	Yes              bool     // delete them even if the directory is empty
+	DryRun           bool     // print the changes instead of writing them
+	Include, Exclude []string // patterns, as for a mirror
+}
+
+// Importer compares the values of a directory or stream with the store, and writes what differs. Some 1,000 values are compared at a
+// time, and only they are in memory.
+type Importer struct {
+	ImportOptions
+	env    *cli.Env
+	prefix string
+	filter *mirror.Filter
+	stream bool // the input is no directory
+	writer *Writer
+	bar    *cli.Progress
+	report importReport
+
+	waits   map[string]incoming   // small values that were not compared yet, by path: of two for one path the later counts
+	bytes   int                   // of their content
+	rest    map[[16]byte]struct{} // for --delete: hashes of the paths that the store had at the start, and the input did not have so far
+	empty   bool                  // the input had no values so far
+	tools   map[string]bool       // whether the store has something below a name as tools give it to their own files
+	skipped []string              // paths that were left out; --delete keeps everything at and below them
+	links   int                   // of them, symbolic links
+	remarks map[string][]string   // what was left out because nobody misses it
+}
+
+// incoming is a value of the input.
+type incoming struct {
+	*convert.Value
+	content []byte
+}
+
+// importReport counts what an import did.
+type importReport struct {
+	Written   int `json:"written"`
+	Unchanged int `json:"unchanged"`
+	Deleted   int `json:"deleted"`
+	Skipped   int `json:"skipped"`
+}
+
+// NewImporter returns an Importer that writes below prefix. Source is the name of its input.
+func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Importer, error) {
+	filter, err := mirror.NewFilter(o.Include, o.Exclude, prefix, source)
+	if err != nil {
+		return nil, cli.Usagef("%v", err)
+	}
+	w.DryRun = o.DryRun
+	i := &Importer{
+		ImportOptions: o, env: w.env, prefix: prefix, filter: filter, writer: w,
+		waits: map[string]incoming{}, rest: map[[16]byte]struct{}{}, empty: true, tools: map[string]bool{}, remarks: map[string][]string{},
+	}
+	return i, nil
+}
+
+// Copy imports all values of an input.
+func (i *Importer) Copy(ctx context.Context, in Input) error {
+	i.stream = in.Count == nil
+	i.bar = i.writer.NewProgress("importing", "files")
+	defer i.bar.End()
+	if i.bar != nil && !i.stream { // counting reads all directories
+		i.bar.Set(0, in.Count())
+	}
+	var err error
+	if i.Delete {
+		err = i.below(ctx, func(path string) { i.rest[hashOf(path)] = struct{}{} })
+	}
+	if err == nil {
+		err = in.Read(func(v *convert.Value) error { return i.take(ctx, v) })
+	}
+	if err == nil {
+		err = i.compareBatch(ctx)
+	}
+	if err == nil && i.Delete {
+		err = i.deleteRest(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return i.writer.Flush(ctx)
+}
+
+// ask returns what the store shows of paths. Changes of them that were collected are written first.
+func (i *Importer) ask(ctx context.Context, paths []string) (map[string]shown, error) {
+	have := make(map[string]shown, len(paths))
+	for _, path := range paths {
+		have[path] = shown{}
+	}
+	for _, op := range i.writer.ops {
+		if _, again := have[op.GetPut().GetPath()]; again {
+			if err := i.writer.Flush(ctx); err != nil {
+				return nil, err
+			}
+			break
+		}
+	}
+	_, err := i.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: i.prefix, Paths: paths, Values: true}, func(e *apiv1.Entry) error {
+		s := shown{sha256.Sum256(e.GetValue()), e.GetMode()}
+		if e.GetLarge() {
+			copy(s.sum[:], e.GetLargeId())
+		}
+		have[e.GetPath()] = s
+		return nil
+	})
+	return have, err
+}
+
+// take imports one value.
+func (i *Importer) take(ctx context.Context, v *convert.Value) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	i.bar.Step()
+	if !i.selects(ctx, v) {
+		return nil
+	}
+	path := cli.PathBelow(i.prefix, strings.TrimPrefix(v.Name, "/"))
+	if err := cmp.Or(v.LeftOut, checkWritable(path)); err != nil {
+		return i.skip(path, v.Name, err)
+	}
+	if v.Link != "" {
+		return i.link(ctx, path, v)
+	}
+	return i.put(ctx, path, v)
+}
+
+// selects reports whether a value is one to import. Like a mirror, an import leaves out the files of version control and of tools, and
+// those of mirrors.
+func (i *Importer) selects(ctx context.Context, v *convert.Value) bool {
+	name := strings.TrimPrefix(v.Name, "/")
+	if !i.filter.Takes(name) || strings.Contains("/"+name, "/.syncagent") {
+		return false
+	}
+	tool := mirror.LeftOut(name)
+	mac := i.stream && strings.HasPrefix(filepath.Base(tool), "._") // an archive shows by the content which of them are a Mac's
+	if v.File != 0 && !mac && tool != "" && !i.filter.Names(name) && !i.has(ctx, tool) {
+		v.Remark = "files of version control and temporary files of tools, which --include would take"
+	}
+	if v.Remark != "" {
+		i.remarks[v.Remark] = append(i.remarks[v.Remark], name)
+	}
+	return v.Remark == ""
+}
+
+// has reports whether the store has something at or below a name.
+func (i *Importer) has(ctx context.Context, name string) bool {
+	has, asked := i.tools[name]
+	if !asked {
+		r, err := cli.Ask(ctx, i.env, i.env.Agent().KV.Count, &apiv1.CountRequest{Prefix: cli.PathBelow(i.prefix, name)})
+		has = err == nil && r.GetCount() > 0
+		i.tools[name] = has
+	}
+	return has
+}
+
+// after returns what the store shows after a put to a path that shows old, and sets the mode of the put: for files see mirror.ModeOf.
+// Without one the path keeps its own. A mode that follows from a strict umask counts, unless the path has a stricter one.
+func after(put *apiv1.PutRequest, v *convert.Value, old shown, sum [sha256.Size]byte) shown {
+	put.Mode = v.Mode
+	if v.File != 0 {
+		m := uint32(mirror.ModeOf(v.File, 0))
+		if m != 0 && (m != 0o666&^userfile.Umask() || old.mode == 0 || m&^old.mode == 0) {
+			put.Mode = &m
+		}
+	}
+	if v.Secret && old.mode == 0 {
+		put.Mode = new(uint32(0o600))
+	}
+	if put.Mode == nil {
+		return shown{sum, old.mode}
+	}
+	return shown{sum, put.GetMode()}
+}
+
+// put takes a value, which is written unless the store has the same content and mode.
+func (i *Importer) put(ctx context.Context, path string, v *convert.Value) error {
+	small, large, err := ReadValue(v.Content)
+	if err != nil {
+		return i.unreadable(path, v, err)
+	}
+	i.empty = false
+	delete(i.rest, hashOf(path))
+	if large != nil {
+		return i.putLarge(ctx, path, v, large)
+	}
+	i.waits[path] = incoming{v, small}
+	i.bytes += len(small)
+	if len(i.waits) == maxBatchPaths || i.bytes > maxBatchBytes {
+		return i.compareBatch(ctx)
+	}
+	return nil
+}
+
+// compareBatch compares the values that wait, and collects those that differ for the next write.
+func (i *Importer) compareBatch(ctx context.Context) error {
+	if len(i.waits) == 0 {
+		return nil
+	}
+	paths := slices.Sorted(maps.Keys(i.waits))
+	have, err := i.ask(ctx, paths)
+	if err != nil {
+		return err
+	}
+	for _, path := range paths {
+		v, old := i.waits[path], have[path]
+		put := &apiv1.PutRequest{Path: path, Value: v.content}
+		if after(put, v.Value, old, sha256.Sum256(v.content)) == old {
+			i.report.Unchanged++
+			continue
+		}
+		i.report.Written++
+		if err := i.writer.Change(ctx, "put", path, len(v.content), PutOps(put)[0]); err != nil {
+			return err
+		}
+	}
+	i.bytes = 0
+	clear(i.waits)
+	return nil
+}
+
+// putLarge writes a file over 256 KiB by itself, after the files before it. A file over the agent's limit is left out. If the store may
+// have the same content, the file is compared first. A stream can be read only once: it is compared while it is sent, and the upload is
+// cancelled at its end.
+func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, value io.Reader) error {
+	if i.writer.hold {
+		return api.Errorf(api.CodeTooLarge, "%s: files of a rollout have at most %d bytes", v.Name, record.MaxInlineValue).
+			WithHint("`syncagent put` writes larger ones, for all hosts at once")
+	}
+	if err := i.compareBatch(ctx); err != nil {
+		return err
+	}
+	have, err := i.ask(ctx, []string{path})
+	if err != nil {
+		return err
+	}
+	old, put, content := have[path], &apiv1.PutRequest{Path: path}, value
+	file, again := value.(io.Seeker)
+	if now := after(put, v, old, old.sum); now == old && old != (shown{}) {
+		content = &unlessSame{Reader: value, sum: old.sum}
+		if again || i.DryRun {
+			_, err = io.Copy(io.Discard, content)
+			content = value
+		}
+		if err == nil && again {
+			_, err = file.Seek(0, io.SeekStart)
+		}
+		if err != nil && !errors.Is(err, errUnchanged) {
+			return i.unreadable(path, v, err)
+		}
+	}
+	if err == nil {
+		i.writer.Announce("put", path)
+		if !i.DryRun {
+			err = i.writer.putLarge(ctx, put, content)
+		}
+	}
+	switch {
+	case err == nil:
+		i.report.Written++
+	case errors.Is(err, errUnchanged):
+		i.report.Unchanged++
+		return nil
+	case api.CodeOf(err) == api.CodeTooLarge:
+		return i.skip(path, v.Name, api.ErrorOf(err))
+	}
+	return err
+}
+
+var errUnchanged = errors.New("the store shows it already")
+
+// unlessInForce reads a large value, and returns errUnchanged at its end if the hash of its chunk list is sum: by that the store identifies
+// large values.
+type unlessSame struct {
+	io.Reader
+	sum  [sha256.Size]byte
+	list record.ChunkList
+	rest []byte // unread part of a chunk
+}
+
+func (u *unlessSame) Read(p []byte) (int, error) {
+	if len(u.rest) == 0 {
+		var err error
+		u.rest, err = record.ReadChunk(u.Reader)
+		if err != nil {
+			return 0, err
+		}
+		if len(u.rest) == 0 {
+			if sha256.Sum256(u.list.Encode()) == u.sum {
+				return 0, errUnchanged
+			}
+			return 0, io.EOF
+		}
+		u.list.Size += uint64(len(u.rest))
+		u.list.Chunks = append(u.list.Chunks, record.ChunkID(u.rest))
+	}
+	n := copy(p, u.rest)
+	u.rest = u.rest[n:]
+	return n, nil
+}
+
+// link imports a file of an archive whose content came before under another name. The store has it by now.
+func (i *Importer) link(ctx context.Context, path string, v *convert.Value) error {
+	target := cli.PathBelow(i.prefix, v.Link)
+	err := i.compareBatch(ctx)
+	if err == nil {
+		err = i.writer.Flush(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	lost := fmt.Errorf("a hard link to %q, which was not imported", v.Link)
+	if !i.filter.Takes(v.Link) || slices.Contains(i.skipped, target) {
+		return i.skip(path, v.Name, lost)
+	}
+	_, content, err := i.env.Agent().Download(ctx, target, "")
+	switch {
+	case api.CodeOf(err) == api.CodeNotFound && i.DryRun:
+		i.report.Written++
+		i.writer.Announce("put", path)
+		return nil
+	case api.CodeOf(err) == api.CodeNotFound:
+		return i.skip(path, v.Name, lost)
+	case err != nil:
+		return err
+	}
+	defer content.Close() //nolint:errcheck // read only
+	v.Content = content
+	return i.put(ctx, path, v)
+}
+
+// unreadable leaves a file out, or ends the import if the whole input is invalid.
+func (i *Importer) unreadable(path string, v *convert.Value, err error) error {
+	if errors.Is(err, convert.ErrInput) {
+		return err
+	}
+	return i.skip(path, v.Name, convert.Reason(err))
+}
+
+// below calls fn for the paths of the store that an import can replace. What stands at the prefix itself is no file below DIR.
+func (i *Importer) below(ctx context.Context, fn func(path string)) error {
+	_, err := i.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: i.prefix, Names: true}, func(e *apiv1.Entry) error {
+		name := cli.NameBelow(i.prefix, e.GetPath())
+		if name != "" && i.filter.Takes(name) {
+			fn(e.GetPath())
+		}
+		return nil
+	})
+	return err
+}
+
+// deleteRest deletes the paths that the store had at the start and the input does not have.
+func (i *Importer) deleteRest(ctx context.Context) error {
+	var gone []string
+	err := i.below(ctx, func(path string) {
+		left := slices.ContainsFunc(i.skipped, func(s string) bool { return record.Covers(s, path) })
+		if _, rest := i.rest[hashOf(path)]; rest && !left {
+			gone = append(gone, path)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if i.empty && len(gone) > 0 && i.stream {
+		return api.Errorf("held", "the input has no values, so --delete deletes none of the %d paths", len(gone)).
+			WithHint("to delete them, use `syncagent rm -r PREFIX`")
+	}
+	if i.empty && len(gone) > 0 && !i.Yes && !i.DryRun {
+		return api.Errorf("held", "the directory has no files: --delete would delete all %d paths", len(gone)).
+			WithHint("to delete them, add -y")
+	}
+	for _, path := range gone {
+		i.report.Deleted++
+		if err := i.writer.Change(ctx, "delete", path, 0, DeleteOp(path)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// skip reports a file that is left out. --delete keeps its path and everything below it. A rollout may leave nothing out.
+func (i *Importer) skip(path, name string, err error) error {
+	if i.writer.hold {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	i.report.Skipped++
+	i.bar.Clear()
+	i.skipped = append(i.skipped, path)
+	if errors.Is(err, convert.ErrLink) {
+		i.links++
+	}
+	fmt.Fprintf(i.env.Stderr, "syncagent: left out %q: %v\n", name, err)
+	return nil
+}
+
+// Finish prints the counts, and returns the error of the command. Err is the result of Copy.
+func (i *Importer) Finish(err error) error {
+	r := i.report
+	if err != nil {
+		return i.writer.Failure(err, "wrote")
+	}
+	switch {
+	case i.DryRun:
+		i.env.Note("nothing has changed; without --dry-run: %d written, %d unchanged, %d deleted", r.Written, r.Unchanged, r.Deleted)
+	case i.env.JSON():
+		cli.PrintJSON(i.env.Stdout, r)
+	default:
+		i.env.Note("%d written, %d unchanged, %d deleted", r.Written, r.Unchanged, r.Deleted)
+	}
+	i.noteRemarks()
+	if r.Skipped == 0 {
+		return nil
+	}
+	hint := "the reasons are listed above"
+	if i.links > 0 && !i.stream {
+		hint += "\nto import what the links lead to, add --follow-links"
+	}
+	return api.Errorf("partly", "left out %d files", r.Skipped).WithHint("%s", hint)
+}
+
+// noteRemarks says what was left out because nobody misses it.
+func (i *Importer) noteRemarks() {
+	for remark, names := range i.remarks {
+		i.env.Note("left out %d %s, first %s", len(names), remark, names[0])
+	}
+}
+
+// hashOf returns what an import remembers of a path.
+func hashOf(path string) [16]byte {
+	sum := sha256.Sum256([]byte(path))
+	return [16]byte(sum[:16])
+}
+
+// checkWritable returns an error if a user cannot write path.
+func checkWritable(path string) error {
+	if record.Reserved(path) {
+		return errors.New("/.sys is reserved")
+	}
+	return record.CheckPath(path)
+}
+
+// Input is an open directory or stream.
+type Input struct {
+	Read  func(fn func(*convert.Value) error) error
+	Count func() int // of files; nil: it is a stream
+	Close func() error
+}

@@ -1,0 +1,207 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+const (
+	waitTime = 10 * time.Second // without --timeout
+	maxWait  = 10 * time.Minute // as long as an agent waits
+)
+
+// WaitHelp ends the help of every command with --wait.
+const WaitHelp = `
+
+With --wait, the command returns when these hosts have the write:
+
+  N           N hosts, including this one
+  all         all hosts that may read it
+  connected   those of them that are connected
+  HOST,...    the named hosts: alias, name or end of the ID
+
+--for selects the stage that they must reach:
+
+  stored      on the host's disk (default)
+  mirrored    in the directories of its mirrors
+  triggered   the commands that run after a change have succeeded
+
+Hosts without a mirror for the paths count only for stored. If the hosts need longer than --timeout
+(10s; for triggered, their splay is added) or a command fails, the exit code is 7, and the progress
+of each host is printed. After the timeout, hosts have one more second to say where they stand.`
+
+// AddWaitFlags adds --wait and --for to a command, and their description to its help.
+func (o *Options) AddWaitFlags(env *cli.Env, cmd *cobra.Command) {
+	cmd.Long += WaitHelp
+	cmd.Flags().StringVar(&o.Wait, "wait", "", "wait until these hosts have the write: `N|all|connected|HOST,...`; exit code 7 after --timeout (10s)")
+	cmd.Flags().StringVar(&o.Stage, "for", "", "`STAGE` to wait for: stored (default), mirrored or triggered")
+	_ = cmd.RegisterFlagCompletionFunc("wait", env.Completer(func(ctx context.Context, _ []string) []string {
+		return append([]string{"all", "connected"}, env.MemberNames(ctx, nil)...)
+	}))
+	_ = cmd.RegisterFlagCompletionFunc("for", cobra.FixedCompletions([]string{"stored", "mirrored", "triggered"}, cobra.ShellCompDirectiveNoFileComp))
+}
+
+// waitRequest returns a request that lacks only the write and the timeout, or nil without --wait. It finds the hosts that the user named
+// before anything is written.
+func waitRequest(ctx context.Context, env *cli.Env, who, stageName string) (*apiv1.WaitRequest, error) {
+	stage := apiv1.Stage_value["STAGE_"+strings.ToUpper(cmp.Or(stageName, "stored"))]
+	r := &apiv1.WaitRequest{Stage: apiv1.Stage(stage), Connected: who == "connected"}
+	n, err := strconv.ParseInt(who, 10, 16)
+	switch {
+	case stage == 0:
+		return nil, cli.Usagef("--for %q: want stored, mirrored or triggered", stageName)
+	case who == "" && stageName != "":
+		return nil, cli.Usagef("--for needs --wait").WithHint("--wait all waits for all agents that may read the paths")
+	case who == "":
+		return nil, nil
+	case who == "all", r.GetConnected():
+	case err == nil && n >= 1:
+		r.Agents = int32(n)
+	case err == nil || strings.Trim(who, "-0123456789") == "":
+		return nil, cli.Usagef("--wait %q: want a number of agents including this one, all, connected, or names of hosts", who)
+	default:
+		r.Hosts, err = findHosts(ctx, env, strings.Split(who, ","))
+		return r, err
+	}
+	return r, nil
+}
+
+// findHosts returns the IDs of the hosts with these names.
+func findHosts(ctx context.Context, env *cli.Env, names []string) (ids []string, err error) {
+	if slices.ContainsFunc(names, func(name string) bool { return strings.TrimSpace(name) == "" }) {
+		return nil, cli.Usagef("--wait %q: a host name is empty", strings.Join(names, ","))
+	}
+	s, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
+	if err != nil {
+		return nil, err
+	}
+	hosts := append(s.GetPeers(), &apiv1.Peer{PeerId: s.GetPeerId(), Name: s.GetName()})
+	for _, name := range names {
+		p, err := cli.FindPeer(hosts, strings.TrimSpace(name))
+		if err != nil {
+			f := cli.Classify(ctx, err)
+			return nil, cli.Usagef("--wait: %s; nothing was written", f.Message).WithHint("%s", f.Hint)
+		}
+		ids = append(ids, p.GetPeerId())
+	}
+	return ids, nil
+}
+
+// write is what one atomic write changed.
+type write struct {
+	version string
+	paths   []string
+}
+
+// remember keeps a write for Await.
+func (w *Writer) remember(version string, ops []*apiv1.Op) {
+	for _, op := range ops {
+		w.writes.Add(cmp.Or(op.GetDelete().GetPath(), op.GetPut().GetPath()))
+	}
+	w.writes.Add(version)
+	w.waits++
+}
+
+// Await returns when the hosts of --wait have all writes of this command.
+func (w *Writer) Await(ctx context.Context) error {
+	defer w.writes.Close()
+	deadline := time.Now().Add(cmp.Or(w.env.Timeout, waitTime))
+	var paths []string
+	n := 0
+	return w.writes.Each(func(line string) error {
+		if strings.HasPrefix(line, "/") {
+			paths = append(paths, line)
+			return nil
+		}
+		one := write{line, paths}
+		paths = nil
+		n++
+		return w.awaitWrite(ctx, one, n, deadline)
+	})
+}
+
+// awaitWrite waits for write number n of the command.
+func (w *Writer) awaitWrite(ctx context.Context, one write, n int, deadline time.Time) error {
+	left := max(time.Until(deadline), time.Millisecond)
+	if w.env.Timeout == 0 && w.wait.GetStage() == apiv1.Stage_STAGE_TRIGGERED {
+		left = 0 // the agent knows how long the hosts delay their commands
+	}
+	r, err := w.askWait(ctx, one, left)
+	if err != nil || r.GetDone() {
+		return err
+	}
+	what := ""
+	if w.waits > 1 {
+		what = fmt.Sprintf("write %d of %d: ", n, w.waits)
+	}
+	return w.waitFailure(ctx, r, what)
+}
+
+// askWait waits for one write. With a timeout of 0 the agent chooses one.
+func (w *Writer) askWait(ctx context.Context, one write, timeout time.Duration) (*apiv1.WaitResponse, error) {
+	question := proto.CloneOf(w.wait)
+	question.Paths, question.Version = one.paths, one.version
+	if timeout > 0 {
+		question.Timeout = durationpb.New(timeout)
+	}
+	r, err := cli.AskWithin(ctx, cmp.Or(timeout, maxWait)+cli.WaitSlack, w.agent.KV.Wait, question)
+	if e := api.ErrorOf(err); e != nil {
+		if ctx.Err() != nil {
+			return nil, err // interrupted
+		}
+		return nil, api.Errorf("replicas", "stored on this agent, but the state of the others is unknown: %w", e).WithHint("%s", e.Hint)
+	}
+	return r, nil
+}
+
+// waitFailure reports the progress of each agent.
+func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, what string) error {
+	if !w.env.JSON() {
+		w.env.PrintHostProgress(ctx, w.env.Stderr, r.GetHosts(), false)
+	}
+	var lacking, failed []string
+	stage := w.wait.GetStage()
+	unmirrored := stage > apiv1.Stage_STAGE_STORED
+	for _, h := range r.GetHosts() {
+		switch {
+		case h.GetStage() >= stage, h.GetUnmirrored() && h.GetStage() > 0:
+		case h.GetStage() > 0 && h.GetError() != "":
+			failed = append(failed, h.GetName())
+		default:
+			lacking = append(lacking, h.GetName())
+		}
+		unmirrored = unmirrored && h.GetUnmirrored()
+	}
+	word := "stored, but " + what + "not " + api.EnumWord(stage.Descriptor(), stage.Number())
+	if stage == apiv1.Stage_STAGE_STORED {
+		word = "stored here, but " + what + "not"
+	}
+	f := api.Errorf("replicas", "%s on all requested agents", word).
+		WithHint("the others get it as soon as they are connected; `syncagent hosts --connections` shows the connections, `syncagent hosts PATH` the progress")
+	if len(failed) > 0 {
+		f.Message += ": failed on " + strings.Join(failed, ", ")
+		f.Hint = "`syncagent status` on the host shows the cause, `syncagent hosts PATH` the progress"
+	}
+	if len(lacking) > 0 {
+		f.Message += ": not confirmed by " + strings.Join(lacking, ", ")
+	}
+	if unmirrored {
+		f.Message += ": no agent has a mirror for it"
+		f.Hint = "no host has had a mirror for it: `syncagent mirror` and the setting `mirrors` make one"
+	}
+	f.Err = cli.HostProgressError(cli.MessagesJSON(r.GetHosts()))
+	return f
+}

@@ -1,0 +1,69 @@
+package writer
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/clitest"
+)
+
+// An agent that does not answer whether others have a write changes nothing about its being stored: exit code 7.
+func TestWaitForAnAgentThatFallsSilent(t *testing.T) {
+	socket := clitest.ServeSilent(t)
+	w, err := New(t.Context(), &cli.Env{Socket: socket}, Options{Wait: "all"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = w.askWait(t.Context(), write{"v", []string{"/a"}}, 50*time.Millisecond-cli.WaitSlack)
+	if f := cli.Classify(t.Context(), err); cli.ExitCode(f) != cli.ExitReplicas {
+		t.Errorf("exit code %d: %v", cli.ExitCode(f), err)
+	}
+	interrupted, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err = w.askWait(interrupted, write{"v", []string{"/a"}}, time.Minute)
+	if f := cli.Classify(interrupted, err); cli.ExitCode(f) != cli.ExitInterrupted {
+		t.Errorf("exit code %d: %v", cli.ExitCode(f), err)
+	}
+}
+
+// fullFleet has a host whose disk is full.
+type fullFleet struct {
+	apiv1connect.UnimplementedFleetHandler
+}
+
+func (fullFleet) Hosts(context.Context, *connect.Request[apiv1.HostsRequest]) (*connect.Response[apiv1.HostsResponse], error) {
+	alarms := []*apiv1.Alarm{{Code: "disk-full", Message: "0 MiB free"}, {Code: "certificate-ends", Subject: "/other"}}
+	return connect.NewResponse(&apiv1.HostsResponse{Hosts: []*apiv1.Host{{PeerId: "3", Report: &apiv1.HostReport{Alarms: alarms}}}}), nil
+}
+
+// A host that cannot store a write knows nothing of it, so only its alarms say why.
+func TestFailedWaitShowsTheAlarmOfAHostThatLacksTheWrite(t *testing.T) {
+	_, handler := apiv1connect.NewFleetHandler(fullFleet{})
+	var stderr strings.Builder
+	w, err := New(t.Context(), &cli.Env{Socket: clitest.Serve(t, handler), Stderr: &stderr}, Options{Wait: "all", Stage: "mirrored"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{{Name: "web3", PeerId: "3", Paths: 1}}}, "")
+	if got := strings.Join(strings.Fields(stderr.String()), " "); err == nil || !strings.HasSuffix(got, "web3 no no no disk-full: 0 MiB free") {
+		t.Errorf("%v: %s", err, got)
+	}
+}
+
+// A mirror can fail without any command, so the hint must fit both.
+func TestFailedWaitBlamesNoCommand(t *testing.T) {
+	w := &Writer{env: &cli.Env{Format: "json"}, wait: &apiv1.WaitRequest{Stage: apiv1.Stage_STAGE_MIRRORED}}
+	full := &apiv1.HostProgress{Name: "web3", Stage: apiv1.Stage_STAGE_STORED, Error: "mirror /a: no space left on device"}
+	e := api.ErrorOf(w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{full}}, ""))
+	if !strings.Contains(e.Message, "failed on web3") || strings.Contains(e.Hint, "command") {
+		t.Errorf("%s; hint: %s", e.Message, e.Hint)
+	}
+}

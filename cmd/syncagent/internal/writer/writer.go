@@ -1,0 +1,223 @@
+package writer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/client"
+	"syncagent/agent/keys"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+)
+
+// Limits of one request that changes many paths. They are well below those of a write (1,024 slots, 16 MiB) and of a block
+// (512 KiB), so that a request always fits.
+const (
+	maxBatchPaths     = 1000
+	maxBatchBytes     = 4 << 20   // values
+	maxBatchSlotBytes = 440 << 10 // what the paths cost in a block
+)
+
+// slotBytes is what one path costs in a block: the entry's ID, and a tag for each of its segments.
+func slotBytes(path string) int { return 33 + 16*strings.Count(path, "/") }
+
+// Options are the options that all writing commands share.
+type Options struct {
+	Key         string // file of the key that signs the writes; empty: the agent signs
+	Wait, Stage string // of --wait and --for
+}
+
+// AddKeyFlag adds --key, which signs the writes with the user's key.
+func (o *Options) AddKeyFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&o.Key, "key", "", "sign the write with the identity key in `FILE`, and use its rights instead of the agent's")
+}
+
+// Writer sends the writes of one command. Write sends one at once. Add and Change collect changes, and send them in atomic writes that
+// stay below all limits. The command calls Flush after its last change, and Await at its end.
+type Writer struct {
+	env     *cli.Env
+	agent   *client.Client             // it signs with the key of --key
+	Written int                        // changes sent
+	OnWrite func(*apiv1.WriteResponse) // called after every write; may be nil
+	DryRun  bool                       // Change prints the change instead of adding it
+	hold    bool                       // nothing is sent: a rollout takes ops
+
+	ops              []*apiv1.Op // collected, and not sent yet
+	bytes, slotBytes int         // of ops
+
+	wait   *apiv1.WaitRequest // nil without --wait
+	waits  int                // writes that --wait is for
+	writes Spool              // of each of them the paths, then the version
+}
+
+// New returns a Writer. It checks the options first, so a wrong one fails before anything is written.
+func New(ctx context.Context, env *cli.Env, o Options) (w *Writer, err error) {
+	w = &Writer{env: env}
+	w.wait, err = waitRequest(ctx, env, o.Wait, o.Stage)
+	if err != nil {
+		return nil, err
+	}
+	w.agent, err = signingAgent(env, o.Key)
+	return w, err
+}
+
+// signingAgent returns a client that signs its writes with the key in a file. Without a file the agent signs.
+func signingAgent(env *cli.Env, keyFile string) (*client.Client, error) {
+	if keyFile == "" {
+		return env.Agent(), nil
+	}
+	key, err := keys.Load(keyFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, api.Errorf(api.CodeNoKeyFile, "no key file %s", keyFile).WithHint("`syncagent id new --out %s` creates one", keyFile)
+	}
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := env.OptionalConfig()
+	if err != nil {
+		return nil, err
+	}
+	return env.Agent().WithKey(key, cfg.Network), nil // without a configuration the agent names the network
+}
+
+// Write sends one atomic write. Content is the value of a large put, or nil; sending it has no time limit without --timeout.
+func (w *Writer) Write(ctx context.Context, ops []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error) {
+	limited := w.env.WithShortTimeout
+	if content != nil {
+		limited = w.env.WithStreamTimeout
+	}
+	ctx, cancel := limited(ctx)
+	defer cancel()
+	r, err := w.agent.Write(ctx, ops, content)
+	if err == nil {
+		w.wrote(r, ops)
+	}
+	return r, err
+}
+
+// Restore writes an earlier version of a path again.
+func (w *Writer) Restore(ctx context.Context, request *apiv1.RestoreRequest) (*apiv1.WriteResponse, error) {
+	r, err := cli.Ask(ctx, w.env, w.agent.KV.Restore, request)
+	if err == nil {
+		w.wrote(r, PutOps(&apiv1.PutRequest{Path: request.GetPath()}))
+	}
+	return r, err
+}
+
+// PutOps returns the operations of a write that has one put.
+func PutOps(put *apiv1.PutRequest) []*apiv1.Op { return []*apiv1.Op{{Op: &apiv1.Op_Put{Put: put}}} }
+
+// Change is Announce and Add. With --dry-run it adds nothing.
+func (w *Writer) Change(ctx context.Context, verb, path string, size int, op *apiv1.Op) error {
+	w.Announce(verb, path)
+	if w.DryRun {
+		return nil
+	}
+	return w.Add(ctx, path, size, op)
+}
+
+// NewProgress starts a progress line, unless Announce prints a line for each path.
+func (w *Writer) NewProgress(doing, unit string) *cli.Progress {
+	if w.DryRun || w.env.Verbose {
+		return nil
+	}
+	return w.env.NewProgress(doing, unit)
+}
+
+// Announce prints a change of a path, with --dry-run or --verbose.
+func (w *Writer) Announce(verb, path string) {
+	if w.hold {
+		return
+	}
+	if w.DryRun {
+		fmt.Fprintf(w.env.Stdout, "%s %s\n", verb, path)
+	} else if w.env.Verbose {
+		w.env.Note("%s %s", verb, path)
+	}
+}
+
+// Add appends a change of path to a value of size bytes. If the request would become too large, it sends the earlier
+// changes first.
+func (w *Writer) Add(ctx context.Context, path string, size int, op *apiv1.Op) error {
+	full := len(w.ops) == maxBatchPaths || w.bytes+size > maxBatchBytes || w.slotBytes+slotBytes(path) > maxBatchSlotBytes
+	if full {
+		if err := w.Flush(ctx); err != nil {
+			return err
+		}
+	}
+	w.ops = append(w.ops, op)
+	w.bytes += size
+	w.slotBytes += slotBytes(path)
+	return nil
+}
+
+// putLarge writes a value over 256 KiB, after the collected changes.
+func (w *Writer) putLarge(ctx context.Context, put *apiv1.PutRequest, content io.Reader) error {
+	if err := w.Flush(ctx); err != nil {
+		return err
+	}
+	_, err := w.Write(ctx, PutOps(put), content)
+	return err
+}
+
+// Flush sends the collected changes.
+func (w *Writer) Flush(ctx context.Context) error {
+	if len(w.ops) == 0 || w.hold {
+		return nil
+	}
+	if _, err := w.Write(ctx, w.ops, nil); err != nil {
+		return err
+	}
+	w.ops, w.bytes, w.slotBytes = nil, 0, 0
+	return nil
+}
+
+// wrote counts a write, and remembers it for --wait.
+func (w *Writer) wrote(r *apiv1.WriteResponse, ops []*apiv1.Op) {
+	w.Written += len(ops)
+	if w.wait != nil {
+		w.remember(r.GetVersion(), ops)
+	}
+	if w.OnWrite != nil {
+		w.OnWrite(r)
+	}
+}
+
+// Failure returns err, with exit code 8 if anything was written before it.
+func (w *Writer) Failure(err error, done string) error {
+	if err == nil || w.Written == 0 {
+		return err
+	}
+	return api.Errorf("partly", "%s %d paths, then: %w", done, w.Written, api.ErrorOf(err))
+}
+
+// DeleteOp returns a delete that also succeeds if the path is missing.
+func DeleteOp(path string) *apiv1.Op {
+	return &apiv1.Op{Op: &apiv1.Op_Delete{Delete: &apiv1.DeleteRequest{Path: path, AllowMissing: true}}}
+}
+
+// ReadValue reads a value of up to 256 KiB. It returns a larger one as a reader that is at its beginning, and can seek to it if r can.
+func ReadValue(r io.Reader) (small []byte, large io.Reader, err error) {
+	small, err = io.ReadAll(io.LimitReader(r, record.MaxInlineValue+1))
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the value: %w", err)
+	}
+	if len(small) <= record.MaxInlineValue {
+		return small, nil, nil
+	}
+	if s, ok := r.(io.Seeker); ok {
+		if _, err := s.Seek(0, io.SeekStart); err == nil { // a pipe returns an error
+			return nil, r, nil
+		}
+	}
+	return nil, io.MultiReader(bytes.NewReader(small), r), nil
+}
