@@ -162,6 +162,13 @@ var guards = []guard{
 	// Who calls the API.
 	{"values that drip in", `c.left = min(c.left-time.Since(began)+time.Duration(bytes)*time.Second/minRate, c.timeout)`,
 		`c.left = c.timeout + time.Duration(bytes) + time.Since(began)`, "TestUploadThatDrips", ""},
+	{"root's own quota", `if access.CallerOf(ctx).Privileged {`, `if access.CallerOf(ctx).Privileged && false {`, "TestRootHasItsOwnQuota", "root is locked out"},
+	{"root replaces the connections of users", `case user.privileged && !other.privileged:`, `case false:`, "TestUsersShareConnections", "root gets in among"},
+	{"users share connections", `if weight > highest {`, `if weight > highest && user.privileged {`, "TestUsersShareConnections", "another gets half"},
+	{"credentials pass the limit", `if l.takes(c) {`, `if !l.admit(c, &l.conns) || l.takes(c) {`, "TestCredentialComesThroughAFullSocket", "the service starts with"},
+	{"a credential is whole", `_, err = io.CopyN(c, value, size)`, `_, err = io.Copy(c, value)`, "TestCredentialIsWholeOrRefused", "the value ends early"},
+	{"a credential is refused by its size", `_, _ = c.Write(refusal[:])`, `_, _ = c.Write(refusal[:0])`, "TestCredentialIsWholeOrRefused", "systemd gets"},
+	{"credentials outlast a stop", `	l.finishCredentials()`, ``, "TestStopWaitsForCredentials", "the agent ends before"},
 	{"rights of a caller to write", `if !c.MayWrite(p, op.Path) {`, `if false {`, "TestCallerIsNarrowed", "put elsewhere"},
 	{"rights of a caller to read", `return p.MayReadPath(s.Self, path) && access.CallerOf(ctx).MayRead(p, path)`,
 		`return p.MayReadPath(s.Self, path)`, "TestCallerIsNarrowed", "get of a neighbour"},

@@ -34,14 +34,15 @@ func (s writes) Many(ctx context.Context, r *connect.Request[apiv1.ManyRequest])
 		s.answered(ctx, method, false, err, time.Since(start))
 		results[i] = writeResult(written, err)
 	}
+	requests := &s.quotaOf(ctx).requests
 	var allowed [][]crdtstore.Op
 	var places []int // of these in the request
 	for i, one := range all {
-		if !s.requests.enter() {
+		if !requests.enter() {
 			answer(i, nil, errBusy)
 			continue
 		}
-		defer s.requests.leave()
+		defer requests.leave()
 		ops, err := s.values.CheckedOps(ctx, one)
 		if err != nil {
 			answer(i, nil, err)

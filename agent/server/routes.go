@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -102,9 +103,10 @@ func (s *Server) asCaller(next http.Handler) http.Handler {
 // limited refuses more requests at once than configured, and sets their deadline.
 func (s *Server) limited(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		room, open := &s.requests, func(float64) {}
+		quota := s.quotaOf(r.Context())
+		room, open := &quota.requests, func(float64) {}
 		if r.URL.Path == apiv1connect.KVWatchProcedure || isRawWatch(r) {
-			room, open = &s.watches, s.metrics.watches.Add
+			room, open = &quota.watches, s.metrics.watches.Add
 		}
 		if !room.enter() {
 			s.metrics.requests.WithLabelValues("refused", string(api.CodeBusy)).Inc()
@@ -148,6 +150,17 @@ func (s *Server) raw(w http.ResponseWriter, r *http.Request, serve func(http.Res
 
 // errBusy refuses what a limit has no room for.
 var errBusy error = &api.Error{Code: api.CodeBusy, Message: "too many requests at once", Hint: api.CodeBusy.Hint()}
+
+// quota is what a class of callers may have under way.
+type quota struct{ requests, watches limit }
+
+// quotaOf returns the quota of the caller. Root has its own, so that no user can keep the operator or a mirror's service out.
+func (s *Server) quotaOf(ctx context.Context) *quota {
+	if access.CallerOf(ctx).Privileged {
+		return &s.privileged
+	}
+	return &s.others
+}
 
 // limit bounds how many are inside at once. It may change meanwhile: those inside stay. The zero value lets nobody in.
 // It is safe for concurrent use.

@@ -48,7 +48,7 @@ type Options struct {
 
 // Settings are what can change while a server runs.
 type Settings struct {
-	Requests, Watches int  // answered at once, at most; without any, all are refused
+	Requests, Watches int  // answered at once, at most, for each quota; without any, all are refused
 	LogRequests       bool // at level info; failed ones are logged in any case
 }
 
@@ -64,8 +64,8 @@ type Server struct {
 	stop     context.Context //nolint:containedctx // ends all streams when the agent stops; it is no request's context
 
 	timeout     time.Duration // of requests that are no streams
-	requests    limit
-	watches     limit
+	privileged  quota         // of root and the agent's own user
+	others      quota
 	challenges  limit // that wait for their answer
 	logRequests atomic.Bool
 }
@@ -88,8 +88,10 @@ func New(stop context.Context, o Options) *Server {
 
 // Use puts settings in force. Requests that are being answered stay.
 func (s *Server) Use(c Settings) {
-	s.requests.set(c.Requests)
-	s.watches.set(c.Watches)
+	for _, q := range []*quota{&s.privileged, &s.others} {
+		q.requests.set(c.Requests)
+		q.watches.set(c.Watches)
+	}
 	s.logRequests.Store(c.LogRequests)
 }
 

@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/kv"
+	"syncagent/agent/server/access"
 )
 
 // waitUntil polls a condition for up to a minute.
@@ -87,7 +88,7 @@ func TestRequestTimeout(t *testing.T) {
 }
 
 func TestRequestLimit(t *testing.T) {
-	s := startServer(t, func(s *Server) { s.watches.set(1) })
+	s := startServer(t, func(s *Server) { s.privileged.watches.set(1) })
 	first, err := s.client.KV.Watch(t.Context(), connect.NewRequest(&apiv1.WatchRequest{Prefixes: []string{"/"}}))
 	if err != nil {
 		t.Fatal(err)
@@ -103,6 +104,30 @@ func TestRequestLimit(t *testing.T) {
 }
 
 // JSON by hand, as curl sends it.
+// Users who have all the requests and watches that they may take none away from root.
+func TestRootHasItsOwnQuota(t *testing.T) {
+	s := startServer(t, func(s *Server) { s.Use(Settings{Requests: 1, Watches: 1}) })
+	user, watch := s.clientOf(t, access.AsAgent("uid 1000")), &apiv1.WatchRequest{Prefixes: []string{"/"}}
+	held, err := user.KV.Watch(t.Context(), connect.NewRequest(watch))
+	if err != nil {
+		t.Fatal(err)
+	}
+	events(t, held, 1)
+	s.others.requests.enter() // a request that does not end
+	status := connect.NewRequest(&apiv1.StatusRequest{})
+	if _, err := user.Agent.Status(t.Context(), status); err == nil || kv.ErrorOf(err).Code != api.CodeBusy {
+		t.Errorf("a user beyond the limit: %v", err)
+	}
+	if _, err := s.client.Agent.Status(t.Context(), connect.NewRequest(&apiv1.StatusRequest{})); err != nil {
+		t.Errorf("root is locked out: %v", err)
+	}
+	own, err := s.client.KV.Watch(t.Context(), connect.NewRequest(watch))
+	if err != nil {
+		t.Fatal(err)
+	}
+	events(t, own, 1)
+}
+
 func TestConnectJSON(t *testing.T) {
 	s := startServer(t)
 	r, body := s.do(t, "POST", "/syncagent.v1.KV/Put", `{"path":"/j","value":"aGk="}`, "Content-Type", "application/json")

@@ -158,11 +158,11 @@ func TestWatchEndsWhenItsCallerLeaves(t *testing.T) {
 			t.Fatal(err)
 		}
 		events(t, stream, 1)
-		if s.watches.inside.Load() != 1 {
-			t.Errorf("%s: %d watches", name, s.watches.inside.Load())
+		if s.privileged.watches.inside.Load() != 1 {
+			t.Errorf("%s: %d watches", name, s.privileged.watches.inside.Load())
 		}
 		cancel()
-		waitUntil(t, name+": the watch ended", func() bool { return s.watches.inside.Load() == 0 })
+		waitUntil(t, name+": the watch ended", func() bool { return s.privileged.watches.inside.Load() == 0 })
 	}
 }
 

@@ -22,6 +22,8 @@ type Caller struct {
 	Control bool
 	// Policy: it may see the policy texts, and apply another one that admins have signed.
 	Policy bool
+	// Privileged: it is root or the agent's own user, on the socket. Other callers cannot use up its connections and requests.
+	Privileged bool
 	// Mark ends the cursors that it is given. A cursor with another mark was given out under other rights, so nobody can
 	// say what was missed since.
 	Mark string

@@ -96,8 +96,11 @@ func (l LocalRules) Local(own uint32, of Credentials) (*Caller, error) {
 	if of.UID == noID {
 		name = "uid unknown"
 	}
-	if len(l) == 0 || of.UID == 0 || of.UID == own {
-		return AsAgent(name), nil
+	privileged := of.UID == 0 || of.UID == own
+	if len(l) == 0 || privileged {
+		c := AsAgent(name)
+		c.Privileged = privileged
+		return c, nil
 	}
 	var mine localRights
 	control, text := false, ""

@@ -1,6 +1,7 @@
 package listen
 
 import (
+	"container/list"
 	"context"
 	"crypto/tls"
 	"net"
@@ -15,21 +16,18 @@ type Listener struct {
 	net.Listener
 	tls   *tls.Config                                      // nil: none; its handshake identifies callers
 	local func(access.Credentials) (*access.Caller, error) // identifies callers on the socket
-	limit int                                              // open connections; more are closed at once
-	full  func()                                           // called for each of those; may be nil
+	full  func()                                           // called for each connection that is closed for lack of room; may be nil
 	takes func(*conn) bool                                 // whether a connection of the socket has no requests, and is answered
 
-	mu    sync.Mutex
-	conns map[*conn]struct{}
+	conns pool
 }
-
-// maxConns bounds the open connections of a listener.
-const maxConns = 1 << 14
 
 // conn is one connection.
 type conn struct {
 	net.Conn
-	listener *Listener
+	owner owner
+	pool  *pool         // nil: it counts nowhere
+	place *list.Element // in the pool, under its lock; nil: it has left
 
 	mu       sync.Mutex
 	identify func() (*access.Caller, error) // nil until the other side has shown who it is
@@ -38,7 +36,7 @@ type conn struct {
 }
 
 func newListener(l net.Listener) *Listener {
-	return &Listener{Listener: l, limit: maxConns, conns: map[*conn]struct{}{}}
+	return &Listener{Listener: l, conns: pool{limit: connLimit()}}
 }
 
 // Accept implements net.Listener.
@@ -48,38 +46,42 @@ func (l *Listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		c := &conn{Conn: accepted, listener: l}
-		if !l.add(c) {
-			_ = accepted.Close()
-			if l.full != nil {
-				l.full()
-			}
-			continue
-		}
+		c := &conn{Conn: accepted}
 		if u, ok := accepted.(*net.UnixConn); ok {
-			of, err := access.CredentialsOf(u)
-			if err != nil { // gone already
-				_ = c.Close()
-				continue
-			}
-			_ = c.setIdentity(func() (*access.Caller, error) { return l.local(of) }) // the answer to its request says it
-			if l.takes(c) {
+			l.identifyLocal(c, u)
+			if l.takes(c) { // before the limit: closing it would hand out an empty credential
 				continue
 			}
 		}
-		return c, nil
+		if l.admit(c, &l.conns) {
+			return c, nil
+		}
 	}
 }
 
-// add reports whether the limit allows one more connection.
-func (l *Listener) add(c *conn) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.conns) >= l.limit {
-		return false
+// identifyLocal asks the kernel who opened a connection. If that fails, or the user may do nothing, the answer to a request says so.
+func (l *Listener) identifyLocal(c *conn, u *net.UnixConn) {
+	of, err := access.CredentialsOf(u)
+	_ = c.setIdentity(func() (*access.Caller, error) {
+		if err != nil {
+			return nil, err
+		}
+		return l.local(of)
+	})
+	c.owner = owner{uid: of.UID, privileged: c.err == nil && c.caller.Privileged}
+}
+
+// admit counts a connection in a pool, and closes the one for which that has no room. It reports whether c stays open.
+func (l *Listener) admit(c *conn, p *pool) bool {
+	c.pool = p
+	surplus := p.add(c)
+	if surplus != nil {
+		_ = surplus.Close()
+		if l.full != nil {
+			l.full()
+		}
 	}
-	l.conns[c] = struct{}{}
-	return true
+	return surplus != c
 }
 
 // TLSConfig is the configuration to serve with, nil without TLS.
@@ -87,22 +89,16 @@ func (l *Listener) TLSConfig() *tls.Config { return l.tls }
 
 // Recheck identifies the callers of all open connections again, and closes those whose rights have changed.
 func (l *Listener) Recheck() {
-	l.mu.Lock()
-	conns := make([]*conn, 0, len(l.conns))
-	for c := range l.conns {
-		conns = append(conns, c)
-	}
-	l.mu.Unlock()
-	for _, c := range conns {
+	for _, c := range l.conns.all() {
 		c.recheck()
 	}
 }
 
 // Close implements net.Conn.
 func (c *conn) Close() error {
-	c.listener.mu.Lock()
-	delete(c.listener.conns, c)
-	c.listener.mu.Unlock()
+	if c.pool != nil {
+		c.pool.remove(c)
+	}
 	return c.Conn.Close()
 }
 

@@ -3,6 +3,8 @@
 // Open opens the unix socket and, if configured, a TLS port. What else the settings name (a group, a certificate, an
 // address) may be missing: that listener opens as soon as it is there. While Run runs, files that change are taken
 // over, and connections whose callers have lost or changed their rights are closed.
+//
+// No user of the host can lock others out by opening connections, and root always gets in: see pool.
 package listen
 
 import (
@@ -15,6 +17,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -61,6 +64,9 @@ type Listeners struct {
 	rules   atomic.Pointer[access.LocalRules]
 	token   atomic.Pointer[string]
 
+	credentials pool           // connections of unprivileged users that get a credential
+	answering   sync.WaitGroup // all that get one
+
 	changed      chan struct{}
 	interval     time.Duration // between two calls of Refresh
 	groupMissing bool          // the socket is not open to its group yet; owned by Open, then by Run
@@ -96,7 +102,7 @@ func Open(c Config, o Options) (*Listeners, error) {
 
 func newListeners(o Options) *Listeners {
 	return &Listeners{options: o, metrics: newMetrics(o.Registerer), auth: &tlsAuth{options: o, now: time.Now},
-		changed: make(chan struct{}, 1), interval: refreshEvery}
+		changed: make(chan struct{}, 1), interval: refreshEvery, credentials: pool{limit: maxCredentialConns, rotate: true}}
 }
 
 // Socket is the listener on the unix socket.
@@ -124,19 +130,20 @@ func (l *Listeners) refused(listener string) func() {
 	return func() {
 		l.metrics.refused.Inc()
 		sometimes.Do(func() {
-			l.options.Log.Warn("connection closed, too many are open", "listener", listener, "limit", maxConns,
+			l.options.Log.Warn("connection closed, too many are open", "listener", listener, "limit", connLimit(),
 				"hint", "find the client that opens them and does not close them")
 		})
 	}
 }
 
-// Close closes all listeners. Those that were served are closed already.
+// Close closes all listeners. Those that were served are closed already. It waits for credentials that are on their way.
 func (l *Listeners) Close() {
 	for _, each := range []*Listener{l.socket, l.tls} {
 		if each != nil {
 			_ = each.Listener.Close()
 		}
 	}
+	l.finishCredentials()
 }
 
 // Check refuses files that c names anew and that are invalid: the operator who reloads is there to fix them.

@@ -55,8 +55,8 @@ func TestReloadClosesConnectionsAtOnce(t *testing.T) {
 	l, _ := testListeners(c)
 	l.interval = 24 * time.Hour
 	ours, theirs := net.Pipe()
-	open := &conn{Conn: ours, listener: l.socket}
-	l.socket.add(open)
+	open := &conn{Conn: ours}
+	l.socket.admit(open, &l.socket.conns)
 	if err := open.setIdentity(func() (*access.Caller, error) { return l.rules.Load().Local(0, access.Credentials{UID: 54321}) }); err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func TestConnectionLimit(t *testing.T) {
 	all.options.Log = slog.New(slog.NewTextHandler(&log, nil))
 	l := newListener(tcp)
 	defer l.Close() //nolint:errcheck // it is only listened on
-	l.limit, l.full = 2, all.refused("api.tls.listen")
+	l.conns.limit, l.full = 2, all.refused("api.tls.listen")
 	in := make(chan net.Conn)
 	go func() {
 		for {

@@ -13,7 +13,7 @@ import (
 
 // TCP listens on the address that a setting names, as soon as that can be done. Report gets the error of each attempt.
 func TCP(setting, address string, report func(error)) net.Listener {
-	return listenLate(address, func() (net.Listener, error) { return listenTCP(setting, address) }, report)
+	return newListener(listenLate(address, func() (net.Listener, error) { return listenTCP(setting, address) }, report))
 }
 
 func listenTCP(setting, address string) (net.Listener, error) {
