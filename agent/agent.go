@@ -134,6 +134,7 @@ type running struct {
 	metrics *metrics
 	store   *crdtstore.Store
 	node    *p2p.Node
+	clock   alarm.Clock
 	mirrors *mirrors.Set
 	indexes *index.Set
 	server  *server.Server // while it serves
@@ -162,6 +163,7 @@ func (r *running) open() error {
 	if err := r.openNode(); err != nil {
 		return err
 	}
+	r.clock = alarm.Clock{Peers: ownNetwork{r.node}.Peers, Alarms: a.alarms, Ahead: r.store.ClockAhead, Refuse: r.store.RefuseWrites}
 	var err error
 	r.mirrors, err = mirrors.NewSet(c, mirrors.Options{
 		Store: r.ownStore(), CatchUp: r.caughtUp, Alarms: a.alarms, Log: a.log.With("part", "mirrors"),
@@ -208,7 +210,8 @@ func (r *running) openStore() error {
 			r.node.PolicyChanged()
 			r.api.Recheck()
 		},
-		OnWants: func() { r.node.WantsChanged() },
+		OnWants:    func() { r.node.WantsChanged() },
+		ClockDoubt: r.clock.Doubt,
 	})
 	if err != nil {
 		return openError(err, c)
@@ -320,11 +323,10 @@ func (r *running) serveFront(ctx context.Context) error {
 	group.Go(func() error { return r.indexes.Run(ctx) })
 	certificates := certs.New(r.store, r.mirrors.Shown, a.alarms.Replace, a.log, r.metrics.registry)
 	group.Go(func() error { return certificates.Run(ctx) })
-	clock := alarm.Clock{Peers: ownNetwork{r.node}.Peers, Alarms: a.alarms, Ahead: r.store.ClockAhead, Refuse: r.store.RefuseWrites}
-	group.Go(func() error { return repeat(ctx, guardInterval, clock.Look) })
+	group.Go(func() error { return repeat(ctx, guardInterval, r.clock.Look) })
 	a.checkNames(time.Now())
 	group.Go(func() error { return repeat(ctx, retryInterval, a.checkNames) })
-	policies := alarm.Policies{Peers: clock.Peers, Serial: func() uint64 { return r.store.Policy().Serial() }, Alarms: a.alarms}
+	policies := alarm.Policies{Peers: r.clock.Peers, Serial: func() uint64 { return r.store.Policy().Serial() }, Alarms: a.alarms}
 	group.Go(func() error { return repeat(ctx, guardInterval, policies.Look) })
 	disk := r.disk()
 	group.Go(func() error { return repeat(ctx, time.Second, disk.Look) })

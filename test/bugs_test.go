@@ -69,7 +69,7 @@ var bugs = []bug{
 	{"forget-unready", simulated(300), []edit{{`l.unready.Add(u)`, `if BUG { return true, nil }; SAME`}}},
 	{"keep-chunks", simulated(300), []edit{{`again || s.pins[ref] > 0`, orBug}}},
 	{"renew-less", simulated(300), []edit{{`if !next.Fits(w) {`, `if BUG && w.ID()[0]%8 == 0 { continue }; SAME`}}},
-	{"drop-held", by("crdtstore", "TestReplacedValueStaysAsLongAsItIsShown"), []edit{{`err != nil || stays`, `SAME && !BUG`}}},
+	{"drop-held", by("crdtstore", "TestReplacedValueStaysAsLongAsItIsShown"), []edit{{`needed = needed || stays`, `SAME && !BUG`}}},
 
 	// What a path shows.
 	{"write-below", simulated(300), []edit{{`crdtstore/internal/apply/local.go: hlc = max(hlc, top.Version.HLC.Next())`, skipped}}},

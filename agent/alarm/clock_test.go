@@ -112,3 +112,22 @@ func TestClockGuardWithFewPeers(t *testing.T) {
 		})
 	}
 }
+
+// TestClockDoubt: one peer with another time is enough, and only a peer that agrees ends the doubt.
+func TestClockDoubt(t *testing.T) {
+	var peers []*apiv1.Peer
+	g := Clock{
+		Peers: func() []*apiv1.Peer { return peers }, Alarms: New(slog.New(slog.DiscardHandler)),
+		Ahead: func() (time.Duration, string) { return 0, "" }, Refuse: func(string) {},
+	}
+	far, near := []*apiv1.Peer{{Connected: true, ClockSkewMs: new(3_600_000.0)}}, []*apiv1.Peer{{Connected: true, ClockSkewMs: new(20.0)}}
+	for i, step := range []struct {
+		peers []*apiv1.Peer
+		doubt bool
+	}{{nil, false}, {far, true}, {nil, true}, {near, false}, {nil, false}} {
+		peers = step.peers
+		if got := g.Doubt(); (got != "") != step.doubt {
+			t.Errorf("step %d: %q", i, got)
+		}
+	}
+}

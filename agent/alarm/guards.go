@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
@@ -70,20 +71,45 @@ func agreesWithClock(ahead time.Duration, skews []time.Duration) bool {
 	return ahead > 2*ClockLimit && slices.ContainsFunc(skews, func(s time.Duration) bool { return (s + ahead).Abs() <= ClockLimit })
 }
 
-// Clock makes the store refuse writes while the clock is off, and raises an alarm for it.
+// Clock makes the store refuse writes while the clock is off, and raises an alarm for it. Its methods are safe for concurrent use.
 type Clock struct {
 	Peers  func() []*apiv1.Peer
 	Alarms *Alarms
 	// Ahead is how far agent time is ahead of this host's clock, and why the store refuses writes for it, if it does.
 	Ahead  func() (time.Duration, string)
 	Refuse func(reason string) // empty: accept again
-	off    bool
+
+	mu    sync.Mutex
+	off   bool   // most peers disagreed, and none has agreed since
+	apart bool   // no peer agreed when clocks were last compared
+	alarm string // the message; empty: it is not raised
 }
 
 // Look compares the clocks.
 func (g *Clock) Look(time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.look()
+}
+
+// Doubt compares the clocks, and returns why agent time cannot be relied on, or an empty string. A doubt outlasts the connection to the
+// peer that caused it.
+func (g *Clock) Doubt() string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.look()
+	if g.alarm == "" && g.apart {
+		return "agent time was far from that of all peers, and no connected peer can confirm that it is right"
+	}
+	return g.alarm
+}
+
+func (g *Clock) look() {
 	skews := skewsOf(g.Peers())
 	g.off = clockOff(g.off, skews)
+	if len(skews) > 0 {
+		g.apart = !slices.ContainsFunc(skews, func(s time.Duration) bool { return s.Abs() <= ClockLimit })
+	}
 	ahead, refused := g.Ahead()
 	reason := ""
 	switch {
@@ -95,16 +121,19 @@ func (g *Clock) Look(time.Time) {
 	g.Refuse(reason)
 	switch why := cmp.Or(refused, reason); {
 	case why != "":
-		g.Alarms.Raise(codeClock, "", why+"; writes are refused")
-	case len(skews) > 0 && !slices.ContainsFunc(skews, func(s time.Duration) bool { return s.Abs() <= ClockLimit }):
-		g.Alarms.Raise(codeClock, "", clockMessage(skews)+"; with so few hosts it is unclear whose clock is wrong, so writes continue: "+
-			"other hosts show a write from the future when its time comes")
+		g.alarm = why + "; writes are refused"
+	case len(skews) > 0 && g.apart:
+		g.alarm = clockMessage(skews) + "; with so few hosts it is unclear whose clock is wrong, so writes continue: " +
+			"other hosts show a write from the future when its time comes"
 	case ahead > 2*ClockLimit:
-		g.Alarms.Raise(codeClock, "", fmt.Sprintf("this host's clock is %s behind the writes of other hosts; agent time follows them, and writes continue",
-			ahead.Round(time.Second)))
+		g.alarm = fmt.Sprintf("this host's clock is %s behind the writes of other hosts; agent time follows them, and writes continue",
+			ahead.Round(time.Second))
 	default:
+		g.alarm = ""
 		g.Alarms.Clear(codeClock, "")
+		return
 	}
+	g.Alarms.Raise(codeClock, "", g.alarm)
 }
 
 // hangsAfter is how long a step of the store may wait for the disk. A slow disk finishes each within some seconds.

@@ -67,6 +67,9 @@ var Kinds = []Kind{
 		"check the disk; when nothing is missing any more, remove the old store that the message names", true},
 	{"entry-lost", "one value of a write is lost on all hosts; the rest of the write is shown without it",
 		"write the value again, or start a host that may still have it", true},
+	{"value-orphaned", "this host shows values that the host which published them has dropped, so new hosts do not get them: " +
+		"they were deleted while this host was away, or a revoked key withdrew or replaced them",
+		"write the values that you need again, and delete the others; unless a revocation caused this, they go after a week", false},
 	{"diverged", "a peer has different data, and nothing explains it: a disk is damaged, or the program has a bug",
 		"run syncagent doctor PEER on both hosts, and syncagent doctor; report the bug with what they print", false},
 	{"invalid-data", "another host sent data that a working agent never sends",

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -116,6 +117,14 @@ func (r *ClockReset) hides(l *Loop) error {
 		}
 		return true, nil
 	})
+}
+
+// ClockRefusal returns why local writes are refused because of the clock, or an empty string.
+func (l *Loop) ClockRefusal() string {
+	if reason := l.clockRefusal.Load(); reason != nil {
+		return cmp.Or(l.ahead.Load().refusal, *reason)
+	}
+	return l.ahead.Load().refusal
 }
 
 // RefuseWrites makes local writes fail with an error that wraps ErrClock, until it is called with an empty reason.

@@ -10,18 +10,14 @@ import (
 )
 
 // An agent deletes what a mark replaces: first the blocks, and with them the slots that are in no other chain. It may still need one
-// of those writes: for its history, or because it shows that version until the newer one arrives. Such a block stays until a later
-// sweep.
-
-// showReplacedFor is how long this agent shows a value that its maker no longer publishes, although nothing newer is known. It
-// was deleted while this agent was away, for longer than deletes are kept.
-const showReplacedFor = view.Horizon
+// of those writes (stay.go). Such a block stays until a later sweep.
 
 // sweeping is what the apply loop notes while replaced blocks are being dropped.
 type sweeping struct {
 	taken    map[record.ID]bool // writes that came meanwhile, which the sweep does not see; nil: there is no sweep
 	outdated bool               // marks came meanwhile
 	shown    bool               // something that is replaced is still shown
+	orphans  orphans
 }
 
 // BeginSweep returns the chains of which replaced blocks may be here, with the number of the last one. swept says up to
@@ -38,6 +34,7 @@ func (t *Turn) BeginSweep(swept map[chain.ID]uint64) map[chain.ID]uint64 {
 		t.loop.sweeping.taken = make(map[record.ID]bool)
 	} else {
 		t.loop.showsReplaced.Store(false)
+		t.loop.alarmOrphans(orphans{})
 	}
 	return chains
 }
@@ -45,6 +42,7 @@ func (t *Turn) BeginSweep(swept map[chain.ID]uint64) map[chain.ID]uint64 {
 // EndSweep ends what BeginSweep began.
 func (t *Turn) EndSweep() {
 	t.loop.showsReplaced.Store(t.loop.sweeping.shown || t.loop.sweeping.outdated)
+	t.loop.alarmOrphans(t.loop.sweeping.orphans)
 	t.loop.sweeping = sweeping{}
 }
 
@@ -56,28 +54,39 @@ func (t *Turn) DropChain(id chain.ID, replaced uint64) {
 }
 
 // DropBlock drops a replaced block with the writes that stand nowhere else, unless something of them must stay. caughtUp
-// is the agent time at which the last complete sync began.
+// is the agent time at which the last complete sync began, or 0 if that time cannot be trusted.
 func (t *Turn) DropBlock(b *record.Block, elsewhere func(write record.ID) bool, caughtUp int64) (dropped bool, err error) {
-	var gone [][]*view.Slot // of each write
+	published := func(id record.ID) bool { return elsewhere(id) || t.loop.sweeping.taken[id] }
+	if err := t.repeatOwn(b, published); err != nil {
+		return false, err
+	}
+	var slots []*view.Slot
+	gone := make(map[record.ID]bool)
 	for _, w := range b.Writes {
 		id := w.ID()
-		if elsewhere(id) || t.loop.sweeping.taken[id] || w.Marks(t.loop.Network) != nil {
+		if published(id) || gone[id] || w.Marks(t.loop.Network) != nil {
 			continue
 		}
-		slots, err := t.storedSlots(w, id)
+		stored, err := t.storedSlots(w, id)
 		if err != nil {
 			return false, err
 		}
-		if stays, err := t.stay(slots, t.chains.Marks[chain.Of(b)], caughtUp); err != nil || stays {
+		slots, gone[id] = append(slots, stored...), true
+	}
+	needed := false
+	for _, s := range slots { // all of them: an orphan is reported or ended even if its block stays
+		stays, err := t.stay(s, b, gone, caughtUp)
+		if err != nil {
 			return false, err
 		}
-		gone = append(gone, slots)
+		needed = needed || stays
 	}
-	for _, slots := range gone {
-		for _, s := range slots {
-			if err := t.dropSlot(s); err != nil {
-				return false, err
-			}
+	if needed {
+		return false, nil
+	}
+	for _, s := range slots {
+		if err := t.dropSlot(s); err != nil {
+			return false, err
 		}
 	}
 	t.dropFromChain(b)
@@ -102,37 +111,6 @@ func (t *Turn) storedSlots(w *record.Write, id record.ID) (slots []*view.Slot, e
 		}
 	}
 	return slots, nil
-}
-
-// stay reports whether this agent still needs the slots of a write that its maker no longer publishes.
-func (t *Turn) stay(slots []*view.Slot, m chain.Mark, caughtUp int64) (bool, error) {
-	for _, stored := range slots {
-		if !stored.Has() {
-			continue
-		}
-		p, err := t.path(stored.PathKey(), true)
-		if err != nil {
-			return false, err
-		}
-		s := p.find(stored.Version)
-		if s == nil {
-			continue
-		}
-		if view.Highest(p.slots, t.rules()) != s {
-			return true, nil // kept for the history, or until the policy has been judged for long enough
-		}
-		if err := s.Load(t.read); err != nil {
-			return false, t.damaged(err)
-		}
-		if len(p.slots) == 1 && !s.Visible(t.now) {
-			continue // a delete that no longer hides anything
-		}
-		if t.now-m.Came < showReplacedFor.Milliseconds() || caughtUp < m.Came {
-			t.loop.sweeping.shown = true
-			return true, nil
-		}
-	}
-	return false, nil
 }
 
 // dropSlot drops a slot. Only if something of it is held or wanted, the path has to be judged again: that is the costly part.

@@ -26,11 +26,8 @@ func (t *Turn) put(req *Write) error {
 	if f := t.policy.Format(); f > record.LastFormat {
 		return fmt.Errorf("%w: %d, and this agent writes %d", ErrFormat, f, record.LastFormat)
 	}
-	if ahead := t.loop.ahead.Load(); ahead.refusal != "" {
-		return fmt.Errorf("%w: %s", ErrClock, ahead.refusal)
-	}
-	if reason := t.loop.clockRefusal.Load(); reason != nil && *reason != "" {
-		return fmt.Errorf("%w: %s", ErrClock, *reason)
+	if reason := t.loop.ClockRefusal(); reason != "" {
+		return fmt.Errorf("%w: %s", ErrClock, reason)
 	}
 	if req.relay != nil {
 		return t.relay(req)

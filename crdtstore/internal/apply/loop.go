@@ -127,6 +127,7 @@ type memory struct {
 	chain       chain.ID     // the own chain; none before the first own block of this run
 	engine      *engine.Engine
 	sweeping    sweeping
+	orphanAlarm string // the message of the alarm about orphans
 
 	// What came too early, and what has not come.
 	parked  *incoming.Cache[record.Digest, *Parcel]      // blocks that wait for the one before them

@@ -26,6 +26,12 @@ func (t *Turn) takeMarks(b *record.Block) {
 				continue
 			}
 			now := chain.Mark{Seq: m.Seq, Came: t.now}
+			if !t.rules().Due(record.Version{HLC: w.HLC}) { // its maker's clock was ahead, so it may have dropped what has not expired
+				now.Came = w.HLC.Milli()
+			}
+			if id == t.loop.chain {
+				t.overtaken = id
+			}
 			t.changeChains(func(s *chain.State) { s.Replace(id, now) })
 			t.rows.Set(schema.MarkKey(id), append(schema.U64(now.Seq), schema.U64(uint64(now.Came))...))
 			if t.chains.Ends[id].Seq > 0 {

@@ -148,7 +148,7 @@ func (t *Turn) dropEntry(s *view.Slot) error {
 	if withdrawn {
 		t.rows.Set(schema.ScrubKey, nil)
 	}
-	err := t.free(s, withdrawn)
+	err := errors.Join(t.free(s, withdrawn), t.forgetHidden(s))
 	t.release(s)
 	s.Drop()
 	return err

@@ -190,6 +190,13 @@ func (t *Turn) finishPath(p *pathState) error {
 	if err != nil {
 		return err
 	}
+	before, err := t.shownBefore(p, path)
+	if err != nil {
+		return err
+	}
+	if err := t.keepHistory(p, before.Version); err != nil {
+		return err
+	}
 	for _, s := range p.result.Drops {
 		if err := t.dropEntry(s); err != nil {
 			return err
@@ -219,7 +226,7 @@ func (t *Turn) finishPath(p *pathState) error {
 	if path == "" {
 		return nil
 	}
-	return t.show(p, path, shown)
+	return t.show(p, path, before, shown)
 }
 
 // nameOf returns the path's name, or an empty string if no entry of it is held.
@@ -299,7 +306,7 @@ func (t *Turn) setTimer(ms int64, path record.Tag) {
 
 // shownBefore reads the view row of a path, as it was before the turn. Without a row it returns the zero value.
 func (t *Turn) shownBefore(p *pathState, path string) (none schema.Shown, err error) {
-	if p.isNew {
+	if p.isNew || path == "" {
 		return none, nil
 	}
 	value, there, err := t.view.Get(schema.ShownKey(path))
@@ -310,11 +317,7 @@ func (t *Turn) shownBefore(p *pathState, path string) (none schema.Shown, err er
 }
 
 // show updates the view row of a path to what is shown, and with it digest, count and feed.
-func (t *Turn) show(p *pathState, path string, shown *view.Slot) error {
-	old, err := t.shownBefore(p, path)
-	if err != nil {
-		return err
-	}
+func (t *Turn) show(p *pathState, path string, old schema.Shown, shown *view.Slot) error {
 	var now schema.Shown
 	if shown != nil {
 		now = schema.Shown{Version: shown.Version, Visible: shown.Visible(t.now)}

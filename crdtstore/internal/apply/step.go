@@ -74,6 +74,9 @@ func (t *Turn) collect(full bool) (done ended, err error) {
 	if err != nil {
 		return done, err
 	}
+	if err := t.repeatRunning(); err != nil {
+		return done, err
+	}
 	return done, t.takeWrites(full)
 }
 

@@ -57,6 +57,8 @@ type Turn struct {
 	bulk     bool            // entries that are taken now go into the segment
 	out      []record.Outgoing
 
+	overtaken chain.ID // the running chain, if a mark of another store replaces it in this turn
+
 	refusal error  // what the caller of a task is told; the turn stands
 	then    func() // to be done once the turn is durable, before others learn of it; nil: nothing
 }
@@ -133,7 +135,7 @@ func (t *Turn) slotCost(s *record.Slot) int {
 	const name = 20 // of a segment of the path
 	cost := 250 + (16+name)*len(s.Tags)
 	if !t.loop.known.isNew(s.PathKey()) {
-		cost += 200
+		cost += 280
 	}
 	return cost
 }

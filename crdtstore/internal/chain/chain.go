@@ -39,7 +39,7 @@ type End struct {
 // The zero value replaces none.
 type Mark struct {
 	Seq  uint64
-	Came int64 // agent time at which it came, Unix milliseconds
+	Came int64 // agent time at which it came, or its date if it came early, Unix milliseconds
 }
 
 // Covers reports whether a block with this number is replaced.

@@ -34,6 +34,7 @@ type Agent struct {
 	mono  time.Duration // monotonic clock at that reading
 	slept time.Duration // by how much agent time jumped last, because this agent was off or its machine slept
 	woke  int64         // agent time after that
+	jumps uint64        // how often agent time was set, or jumped ahead
 	steps steps
 }
 
@@ -51,6 +52,7 @@ func (c *Agent) Set(ms int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.time = ms
+	c.jumps++
 }
 
 // Milli returns agent time in Unix milliseconds.
@@ -65,6 +67,7 @@ func (c *Agent) Milli() int64 {
 	c.time = max(wall.UnixMilli(), before+elapsed)
 	if jump := c.time - before - elapsed; before != 0 && jump > sleepFrom.Milliseconds() {
 		c.slept, c.woke = time.Duration(jump)*time.Millisecond, c.time
+		c.jumps++
 	}
 	return c.time
 }
@@ -78,6 +81,14 @@ func (c *Agent) SleptFor() time.Duration {
 		return 0
 	}
 	return c.slept
+}
+
+// Jumps counts how often agent time was set, or jumped ahead by more than an hour. A comparison with other clocks holds until the next jump.
+func (c *Agent) Jumps() uint64 {
+	c.Milli()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.jumps
 }
 
 // Time returns agent time.

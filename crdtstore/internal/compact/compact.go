@@ -47,10 +47,11 @@ type History struct {
 type Compactor struct {
 	WindowWrites int // a window ends with the block that fills it; tests make it small
 
-	loop     *apply.Loop
-	peers    peers
-	caughtUp atomic.Int64            // agent time at which the last complete sync began, Unix milliseconds
-	last     atomic.Pointer[History] // of the own chains
+	loop    *apply.Loop
+	peers   peers
+	contact contact
+	doubt   func() string           // compares the clocks, and says why this agent's is in doubt
+	last    atomic.Pointer[History] // of the own chains
 
 	compacting sync.Mutex
 	swept      map[chain.ID]uint64 // the last replaced block of chains of which no such block is here; compacting guards it
@@ -59,9 +60,12 @@ type Compactor struct {
 	progress Progress
 }
 
-// New returns the compactor of a loop's store.
-func New(loop *apply.Loop) (*Compactor, error) {
-	c := &Compactor{WindowWrites: windowWrites, loop: loop, swept: make(map[chain.ID]uint64)}
+// New returns the compactor of a loop's store. doubt may be nil; crdtstore.Options.ClockDoubt explains it.
+func New(loop *apply.Loop, doubt func() string) (*Compactor, error) {
+	if doubt == nil {
+		doubt = func() string { return "" }
+	}
+	c := &Compactor{WindowWrites: windowWrites, loop: loop, doubt: doubt, swept: make(map[chain.ID]uint64)}
 	v := loop.DB.View()
 	defer v.Close()
 	return c, c.peers.load(v)

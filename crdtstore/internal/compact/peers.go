@@ -72,12 +72,3 @@ func (p *peers) store(t *apply.Turn) error {
 	}
 	return nil
 }
-
-// CaughtUp notes that this agent has everything that a member had at this time, by agent time.
-func (c *Compactor) CaughtUp(at time.Time) {
-	for ms := at.UnixMilli(); ; {
-		if before := c.caughtUp.Load(); ms <= before || c.caughtUp.CompareAndSwap(before, ms) {
-			return
-		}
-	}
-}

@@ -33,6 +33,10 @@ func (c *Compactor) ownChains(d *chain.State) (chains []span) {
 
 // Renew replaces all own chains. It ends them before it looks at what is needed: a write that came between the two would be lost.
 func (c *Compactor) Renew(ctx context.Context, do Run) error {
+	jumps := c.loop.Clock.Jumps()
+	if err := c.checkClock(); err != nil {
+		return err
+	}
 	var chains []span
 	var rules *view.Rules
 	var generation uint64 // of the policy in rules
@@ -82,6 +86,9 @@ func (c *Compactor) Renew(ctx context.Context, do Run) error {
 	if err != nil {
 		return err
 	}
+	if c.loop.Clock.Jumps() != jumps {
+		return fmt.Errorf("%w: the clock jumped during the compaction", ErrStays)
+	}
 	var marks []record.Mark
 	for _, own := range chains {
 		marks = append(marks, record.Mark{Incarnation: own.id.Incarnation, Seq: own.end})
@@ -95,16 +102,13 @@ func (c *Compactor) Renew(ctx context.Context, do Run) error {
 // mayRenew reports why this agent cannot say which of its writes count, or should not, and nil if it can.
 func (c *Compactor) mayRenew() error {
 	policy := c.loop.Policy()
-	_, wrongClock := c.loop.ClockAhead()
 	switch {
 	case !policy.Member(c.loop.Self):
 		return fmt.Errorf("%w: this agent is no member", ErrStays)
-	case wrongClock != "":
-		return fmt.Errorf("%w: the clock is wrong", ErrStays)
 	case !c.peers.gone(c.loop.Clock.Milli()) && policy.Format() < record.LastFormat:
 		return fmt.Errorf("%w: a member that runs an earlier version was here in the last seven days; install this version there", ErrStays)
-	case c.caughtUp.Load() < c.loop.Opened && len(policy.Members()) > 1:
-		return fmt.Errorf("%w: no other member was reached since the start", ErrStays)
+	case c.caughtUp() == 0 && len(policy.Members()) > 1:
+		return fmt.Errorf("%w: no other member was reached since the start, or since the clock jumped", ErrStays)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package compact
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -31,8 +32,12 @@ func (c *Compactor) Sweep(do Run) (freed int64, err error) {
 	c.begin(step)
 	v := c.loop.DB.View()
 	defer v.Close()
-	for id, replaced := range chains {
-		size, err := c.sweepChain(do, v, id, replaced)
+	caughtUp := c.caughtUp()
+	if c.checkClock() != nil {
+		caughtUp = 0 // so nothing that is shown goes
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(chains), olderFirst) {
+		size, err := c.sweepChain(do, v, id, chains[id], caughtUp)
 		freed += size
 		if err != nil {
 			return freed, err
@@ -41,7 +46,12 @@ func (c *Compactor) Sweep(do Run) (freed int64, err error) {
 	return freed, do(func(t *apply.Turn) error { t.EndSweep(); return nil })
 }
 
-func (c *Compactor) sweepChain(do Run, v disk.View, id chain.ID, replaced uint64) (freed int64, err error) {
+// olderFirst orders chains by their beginning: a delete can go only after the versions that it hides.
+func olderFirst(a, b chain.ID) int {
+	return cmp.Or(cmp.Compare(a.Incarnation, b.Incarnation), record.CompareKeys(a.Origin, b.Origin))
+}
+
+func (c *Compactor) sweepChain(do Run, v disk.View, id chain.ID, replaced uint64, caughtUp int64) (freed int64, err error) {
 	left, relayed := false, false
 	read := func(b *record.Block) error {
 		relayed = relayed || slices.ContainsFunc(b.Writes, func(w *record.Write) bool { return w.Sig != nil })
@@ -51,7 +61,7 @@ func (c *Compactor) sweepChain(do Run, v disk.View, id chain.ID, replaced uint64
 		if err := c.flagElsewhere(v, w, id.Origin, relayed); err != nil {
 			return err
 		}
-		size, stays, err := c.sweepWindow(do, v, *w)
+		size, stays, err := c.sweepWindow(do, v, *w, caughtUp)
 		freed, left = freed+size, left || stays
 		return err
 	})
@@ -67,7 +77,7 @@ func (c *Compactor) sweepChain(do Run, v disk.View, id chain.ID, replaced uint64
 
 // sweepWindow drops the blocks of a window, but not the flagged writes. It reports whether a block is left. It takes a copy of the
 // window, because a turn may come after it has returned.
-func (c *Compactor) sweepWindow(do Run, v disk.View, w window) (freed int64, left bool, err error) {
+func (c *Compactor) sweepWindow(do Run, v disk.View, w window, caughtUp int64) (freed int64, left bool, err error) {
 	var piece []*record.Block
 	rows := 0
 	flush := func() error {
@@ -75,7 +85,7 @@ func (c *Compactor) sweepWindow(do Run, v disk.View, w window) (freed int64, lef
 		piece, rows = nil, 0
 		return do(func(t *apply.Turn) error {
 			for _, b := range blocks {
-				dropped, err := t.DropBlock(b, w.flagged, c.caughtUp.Load())
+				dropped, err := t.DropBlock(b, w.flagged, caughtUp)
 				if err != nil {
 					return err
 				}

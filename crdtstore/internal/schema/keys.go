@@ -73,6 +73,9 @@ func SlotKey(path record.Tag, v record.Version) []byte {
 	return v.Append(append(append(make([]byte, 0, 1+len(path)+record.VersionSize), 's'), path[:]...))
 }
 
+// HiddenKey names row r: the agent time at which this agent stopped showing a version whose entry it still holds. The row is optional.
+func HiddenKey(path record.Tag, v record.Version) []byte { return v.Append(Key('r', path[:])) }
+
 // UnreadyKey names row u: a write of which something is missing, see missing.Write.
 func UnreadyKey(write record.ID) []byte { return Key('u', write[:]) }
 

@@ -124,8 +124,8 @@ func (out *Verdict) expires(s *Slot, r *Rules) {
 	}
 }
 
-// retire decides whether a superseded entry is kept. It is kept for the horizon after it was superseded, if one of these
-// is true:
+// retire decides whether a superseded entry is kept. Its history counts from the date of the next version, or from when
+// this agent stopped showing it, whichever is later. It is kept that long if one of these is true:
 //   - It was the last one of its half minute, so any state of the path can be brought back, and a path that changes all
 //     the time has at most 2,880 versions a day.
 //   - It is one of the newest ten of the path.
@@ -133,7 +133,7 @@ func (out *Verdict) expires(s *Slot, r *Rules) {
 //
 // An entry whose chunks have not all come is not kept.
 func (out *Verdict) retire(s, above *Slot, r *Rules, authors map[record.PublicKey]bool, older *int) {
-	until := above.Version.HLC.Milli() + r.History.Milliseconds()
+	until := max(above.Version.HLC.Milli(), s.Hidden) + r.History.Milliseconds()
 	last := s.Version.HLC.Milli()/KeepEvery.Milliseconds() != above.Version.HLC.Milli()/KeepEvery.Milliseconds()
 	if until <= r.Now || !r.Holds(s) || !last && *older >= KeepNewest && authors[s.Author] {
 		out.Drops = append(out.Drops, s)

@@ -53,6 +53,10 @@ type Slot struct {
 	Expires uint64
 	Chunks  []record.ID // of the value, nil if it is not chunked
 
+	// Hidden is the agent time at which this agent stopped showing the slot, Unix milliseconds. It has a row of its own, which is read
+	// only before the entry is dropped. 0: not known.
+	Hidden int64
+
 	Changed bool // the row must be written at the end of the turn
 	Partial bool // a chunk is not here at present; no row says so, the turn finds it out
 }

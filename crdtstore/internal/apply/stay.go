@@ -1,0 +1,188 @@
+package apply
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"syncagent/crdtstore/internal/chain"
+	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/internal/view"
+	"syncagent/crdtstore/record"
+)
+
+// A mark is the word of one agent, which judged by its own clock, policy and settings. This file decides what this agent keeps of a
+// write that no chain repeats:
+//
+//   - A slot whose entry is held for the history stays.
+//   - The highest slot of a path stays as long as there is a lower one, which would be shown or fetched in its place.
+//   - A value that is still shown is an orphan. Normally it was deleted while this agent was away, and the delete is forgotten. It
+//     is reported, and goes after a week. It stays for good if a change of the policy explains why it is not repeated.
+
+// showOrphansFor is how long an orphan is shown, counted from its mark.
+const showOrphansFor = view.Horizon
+
+// standing is the place of a slot among those of its path.
+type standing struct {
+	highest bool // it is allowed and due, and no higher slot is
+	voided  bool // if highest: the policy does not allow some higher slot
+	hides   bool // if highest: there is a lower slot
+}
+
+// standingOf finds the place of a slot, as if the given writes were gone from below it. Mostly it reads one row: a path may have millions.
+func (t *Turn) standingOf(s *view.Slot, gone map[record.ID]bool) (at standing, err error) {
+	rules, key := t.rules(), s.PathKey()
+	err = schema.ScanSlots(t.view, key[:], nil, true, func(k []byte, other *view.Slot) (bool, error) {
+		switch order := other.Version.Compare(s.Version); {
+		case t.rows.Changes(k): // dropped in this turn
+			return true, nil
+		case order > 0:
+			allowed := rules.Allowed(other)
+			at.voided = at.voided || !allowed
+			return !allowed || !rules.Due(other.Version), nil
+		case order == 0:
+			at.highest = rules.Allowed(s) && rules.Due(s.Version)
+			return at.highest, nil
+		}
+		at.hides = !gone[other.Version.Write] && other.State != view.Void
+		return !at.hides, nil
+	})
+	return at, err
+}
+
+// stay reports whether this agent still needs a slot of a replaced block. gone has the writes that go with the block.
+func (t *Turn) stay(s *view.Slot, b *record.Block, gone map[record.ID]bool, caughtUp int64) (bool, error) {
+	at, err := t.standingOf(s, gone)
+	switch {
+	case err != nil:
+		return false, err
+	case !at.highest:
+		return s.Has(), nil
+	case !s.Has():
+		return at.hides, nil
+	}
+	if err := s.Load(t.read); err != nil {
+		return false, t.damaged(err)
+	}
+	if !s.Visible(t.now) {
+		return at.hides, nil
+	}
+	came := t.chains.Marks[chain.Of(b)].Came
+	switch {
+	case caughtUp < came: // a newer version may be on its way
+	case at.voided || t.policy.Revoked(b.Origin) || t.now-came < showOrphansFor.Milliseconds():
+		t.loop.sweeping.orphans.add(s)
+	default:
+		return false, t.void(s)
+	}
+	t.loop.sweeping.shown = true
+	return true, nil
+}
+
+// void ends an orphan and all lower versions of its path, as the forgotten delete would have. Their blocks may have to stay.
+func (t *Turn) void(orphan *view.Slot) error {
+	p, err := t.path(orphan.PathKey(), true)
+	if err != nil {
+		return err
+	}
+	if _, err := t.nameOf(p); err != nil { // while something tells it
+		return err
+	}
+	for _, s := range p.slots {
+		if s.Version.Compare(orphan.Version) > 0 || s.State == view.Void {
+			continue
+		}
+		if s.Has() {
+			if err := t.dropEntry(s); err != nil {
+				return err
+			}
+		}
+		s.State, s.Changed = view.Void, true
+	}
+	p.dirty = true
+	return nil
+}
+
+// orphans counts the orphans that a sweep finds.
+type orphans struct {
+	paths map[record.Tag]bool
+	first string // the lowest path
+}
+
+func (o *orphans) add(s *view.Slot) {
+	if o.paths == nil {
+		o.paths = make(map[record.Tag]bool)
+	}
+	o.paths[s.PathKey()] = true
+	o.first = min(cmp.Or(o.first, s.Path), s.Path)
+}
+
+// alarmOrphans raises or ends the alarm about orphans.
+func (l *Loop) alarmOrphans(o orphans) {
+	message := ""
+	if len(o.paths) > 0 {
+		message = fmt.Sprintf("this host has %d values that the host which published them has dropped; the first is %s", len(o.paths), o.first)
+	}
+	if message != l.orphanAlarm {
+		l.orphanAlarm = message
+		l.Alarm("value-orphaned", message)
+	}
+}
+
+// An agent can publish its own orphans again. It has some if a copy of it compacted without knowing them: the machine was cloned, or set
+// back to a snapshot. Only writes that are younger than deletesLeast are repeated, because nobody has forgotten a delete of those.
+
+// deletesLeast is how long every agent remembers its deletes, whatever its settings: the least store.deletes.
+const deletesLeast = 30 * 24 * time.Hour
+
+// repeatOwn publishes again those writes of a replaced own block that are still the last word on a path.
+func (t *Turn) repeatOwn(b *record.Block, elsewhere func(record.ID) bool) error {
+	if b.Origin != t.loop.Self {
+		return nil
+	}
+	var again []*record.Write // a part of one block fits into one
+	for _, w := range b.Writes {
+		id := w.ID()
+		if t.now-w.HLC.Milli() >= min(deletesLeast, t.loop.Deletes).Milliseconds() || elsewhere(id) {
+			continue
+		}
+		slots, err := t.storedSlots(w, id)
+		if err != nil {
+			return err
+		}
+		for _, s := range slices.DeleteFunc(slots, func(s *view.Slot) bool { return !s.Has() }) {
+			at, err := t.standingOf(s, nil)
+			if err != nil {
+				return err
+			}
+			if at.highest {
+				again = append(again, w)
+				break
+			}
+		}
+	}
+	if len(again) == 0 {
+		return nil
+	}
+	_, err := t.MakeBlock(again)
+	return err
+}
+
+// repeatedAtOnce is how many blocks of the running chain are looked at in the turn that finds it replaced. The sweep does the rest.
+const repeatedAtOnce = 16
+
+// repeatRunning repeats the latest writes of the running chain if a copy of this agent has replaced it. No other agent takes those blocks.
+func (t *Turn) repeatRunning() error {
+	id := t.overtaken
+	if id == (chain.ID{}) {
+		return nil
+	}
+	end := min(t.chains.Ends[id].Seq, t.chains.Marks[id].Seq)
+	return schema.EachBlock(t.view, id, max(end, repeatedAtOnce)-repeatedAtOnce+1, end, func(b *record.Block) error {
+		if !t.hasRoom() {
+			return nil
+		}
+		return t.repeatOwn(b, func(record.ID) bool { return false })
+	})
+}
