@@ -65,6 +65,7 @@ type Item struct {
 	Size    int64     // bytes
 	Entry   record.ID
 	Deleted bool   // only in events and history
+	Awaited bool   // only in history, with Size -1: the value has not arrived yet, and is being fetched
 	Value   []byte // nil unless asked for, and for a large value
 	// Chunks are those of a large value, whether or not values were asked for. Store.Content reads it.
 	Chunks []record.ID

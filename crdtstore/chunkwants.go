@@ -12,18 +12,28 @@ import (
 )
 
 // ChunkWants returns up to limit chunks to ask a peer for now. The peer may read all of them. While the disk is nearly
-// full there are none.
-func (s *Store) ChunkWants(peer record.PublicKey, limit int) []record.ChunkWant {
+// full there are none, and while it refuses chunks very few.
+func (s *Store) ChunkWants(peer record.PublicKey, limit int) (wants []record.ChunkWant) {
 	if s.loop.CheckRoom() != nil {
 		return nil
 	}
-	return s.loop.Wants.Chunks(peer, s.Policy(), s.clock.Milli(), limit)
+	now := s.clock.Milli()
+	s.loop.Refusals.Fetch(limit, now, func(limit int) bool {
+		wants = s.loop.Wants.Chunks(peer, s.Policy(), now, limit)
+		return len(wants) > 0
+	})
+	if s.loop.Wants.AnyAgain() { // a version was abandoned
+		s.loop.Wake()
+	}
+	return wants
 }
 
 // storeChunk stores a pinned chunk, and notes which values are complete with it.
 func (s *Store) storeChunk(ref chunks.Ref, data []byte) error {
 	defer s.clock.Begin()()
-	if err := s.chunks.Put(ref, data); err != nil {
+	err := s.chunks.Put(ref, data)
+	s.loop.Refusals.Note(err, s.clock.Milli())
+	if err != nil {
 		return err
 	}
 	s.loop.Wants.Came(ref, s.clock.Milli())
@@ -35,7 +45,7 @@ func (s *Store) storeChunk(ref chunks.Ref, data []byte) error {
 // record.ErrFormat means that the peer sent something else.
 func (s *Store) TakeChunk(_ context.Context, from record.PublicKey, want record.ChunkWant, a record.Answer) error {
 	if a.Status != record.Here {
-		s.loop.Wants.Refused(from, want.PathKey, want.Version, s.clock.Milli())
+		s.loop.Wants.Refused(from, want.PathKey, want.Version, a.Status, s.clock.Milli())
 		s.loop.Wants.Unanswered(want)
 		return nil
 	}

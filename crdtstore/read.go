@@ -315,6 +315,7 @@ func (n *Snapshot) History(path string, values bool) ([]Item, error) {
 			continue
 		}
 		item := Item{Path: path, Version: s.Version, Author: s.Author, Entry: s.Entry, Size: -1}
+		item.Awaited = n.s.loop.Wants.Awaits(s.PathKey(), s.Version)
 		if s.Holds() {
 			item, err = n.itemOf(path, s, values)
 			if err != nil {

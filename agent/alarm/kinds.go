@@ -11,6 +11,7 @@ const (
 	CodeNoPolicy  = "no-policy"
 	CodeNoMember  = "no-member"
 	CodeBadPolicy = "bad-policy"
+	CodeEntryLost = "entry-lost"
 	CodeClosed    = p2p.AlarmClosed
 )
 
@@ -54,6 +55,8 @@ var Kinds = []Kind{
 	{"old-version", "the policy requires a block format that this version does not support: this host writes nothing",
 		"install the version of syncagent that the other hosts run", false},
 	{"disk-full", "less than store.min_free is left: the agent refuses writes and data from other agents", "free space on the disk of data_dir, or lower store.min_free", false},
+	{"not-stored", "the disk of data_dir refused a write: large values do not arrive, and writes may wait or fail",
+		"fix what the message names: check free space and inodes (df -h, df -i), quotas, and the permissions of data_dir. The agent tries again", false},
 	{codeDiskHangs, "the disk of data_dir has not finished a write for more than ten seconds: writes wait, and only data in memory can be read",
 		"check the disk and the kernel's log (dmesg); writes continue when the disk answers", false},
 	{codeClock, "this host's clock, or agent time, differs from that of other hosts by more than five minutes: writes are refused, unless the message says that they continue",
@@ -65,11 +68,11 @@ var Kinds = []Kind{
 		"start a host that may still have it, write the value again, or export it from a backup (syncagent export --backup)", false},
 	{"store-damaged", "the store was damaged; it was moved aside, and a new one was filled from its valid parts and from the peers",
 		"check the disk; when nothing is missing any more, remove the old store that the message names", true},
-	{"entry-lost", "one value of a write is lost on all hosts; the rest of the write is shown without it",
-		"write the value again, or start a host that may still have it", true},
 	{"value-orphaned", "this host shows values that the host which published them has dropped, so new hosts do not get them: " +
 		"they were deleted while this host was away, or a revoked key withdrew or replaced them",
 		"write the values that you need again, and delete the others; unless a revocation caused this, they go after a week", false},
+	{CodeEntryLost, "no host that answers has the newest value of a path, so this host stopped waiting for it: the path shows an older value or none. It is reported once: a restart ends the alarm",
+		"write the value again, start a host that may still have it, or export it from a backup (syncagent export --backup)", false},
 	{"diverged", "a peer has different data, and nothing explains it: a disk is damaged, or the program has a bug",
 		"run syncagent doctor PEER on both hosts, and syncagent doctor; report the bug with what they print", false},
 	{"invalid-data", "another host sent data that a working agent never sends",

@@ -161,12 +161,20 @@ func freeBytes(dir string) (uint64, bool) {
 	return s.Bavail * uint64(s.Bsize), true
 }
 
+// outOfInodes reports whether no file can be made on the disk of a directory. Some file systems do not count inodes.
+func outOfInodes(dir string) bool {
+	var s unix.Statfs_t
+	return unix.Statfs(dir, &s) == nil && s.Files > 0 && s.Ffree == 0
+}
+
 func (d *diagnosis) disk(free uint64, known bool) {
 	const mib = 1 << 20
 	least := uint64(d.config.Store.MinFree)
 	switch {
 	case !known:
 		d.warn("disk", "run doctor as the agent's user", "the free space of %s is unknown", d.config.DataDir)
+	case outOfInodes(d.config.DataDir):
+		d.fail("disk", "remove files there; df -i counts them", "no free inodes on the disk of %s: nothing new can be stored", d.config.DataDir)
 	case free < least:
 		d.fail("disk", "free space, or lower store.min_free", "%d MiB free on the disk of %s, less than store.min_free (%s): writes are refused",
 			free/mib, d.config.DataDir, d.config.Store.MinFree)

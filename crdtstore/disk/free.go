@@ -20,6 +20,12 @@ func Free(dir string) (bytes uint64, ok bool) {
 	return st.Bavail * uint64(st.Bsize), true //nolint:gosec // a block size is positive
 }
 
+// OutOfInodes reports whether no file can be made below dir, however many bytes are free.
+func OutOfInodes(dir string) bool {
+	var st unix.Statfs_t
+	return dir != "" && unix.Statfs(dir, &st) == nil && st.Files > 0 && st.Ffree == 0 // btrfs reports no inodes at all
+}
+
 // CopyFits reports whether there is space for a second copy of the DB in dir.
 func CopyFits(dir string) bool {
 	needed := uint64(4 * memtable) // logs

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"syncagent/acl"
+	"syncagent/agent/alarm"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
@@ -143,9 +144,11 @@ func (q *Querier) describe(ctx context.Context, h *apiv1.Host, key record.Public
 	h.State = stateOfHost(h)
 }
 
+// stateOfHost sums up a report. A value that no host has is listed as a problem, but is not the fault of the host that reports it.
 func stateOfHost(h *apiv1.Host) apiv1.HostState {
+	ofHost := func(a *apiv1.Alarm) bool { return a.GetCode() != alarm.CodeEntryLost }
 	switch r := h.GetReport(); {
-	case len(r.GetAlarms()) > 0:
+	case slices.ContainsFunc(r.GetAlarms(), ofHost):
 		return apiv1.HostState_HOST_STATE_ALARM
 	case h.GetBehind() > 0 || r.GetMissingEntries() > 0 || !r.GetReady():
 		return apiv1.HostState_HOST_STATE_BEHIND

@@ -26,6 +26,7 @@ func (t *Turn) conclude(ended ended) error {
 	l.Chains.Update(t.changes)
 	l.stats.Store(l.newStats())
 	l.alarmLost(t.now - lostAfter)
+	l.alarmGivenUp()
 	fault.Point("turn.before-acknowledge")
 	t.acknowledge()
 	fault.Point("turn.after-acknowledge")

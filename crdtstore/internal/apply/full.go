@@ -16,8 +16,13 @@ import (
 
 // errFull returns the answer to writes while the reserve of free disk is used up.
 func (l *Loop) errFull() error {
+	if disk.OutOfInodes(l.Dir) {
+		return fmt.Errorf("%w: %s", disk.ErrFull, noInodes)
+	}
 	return fmt.Errorf("%w: less than %d MiB free; free some space or lower store.min_free", disk.ErrFull, l.MinFree>>20)
 }
+
+const noInodes = "the disk of data_dir has no free inodes (df -i); remove files there"
 
 // CheckRoom fails if the reserve of free disk is used up.
 func (l *Loop) CheckRoom() error {
@@ -35,14 +40,23 @@ func (l *Loop) diskIsFull() bool {
 		return full
 	}
 	l.full = full
-	if !full {
+	switch {
+	case !full:
 		l.Alarm("disk-full", "")
-	} else {
+	case disk.OutOfInodes(l.Dir):
+		l.Alarm("disk-full", "writes and data from other agents are refused: "+noInodes)
+	case ok && free >= max(l.MinFree, ampleSpace):
+		l.Alarm("disk-full", fmt.Sprintf("the store cannot make a file in data_dir, although %d MiB are free: writes and data from other agents "+
+			"are refused; check quotas, permissions and the limit of open files", free>>20))
+	default:
 		l.Alarm("disk-full", fmt.Sprintf("%d MiB free, %d MiB are kept in reserve: writes and data from other agents are refused; "+
 			"free some space or lower store.min_free", free>>20, l.MinFree>>20))
 	}
 	return full
 }
+
+// ampleSpace is more bytes than any file of the store needs.
+const ampleSpace = 256 << 20
 
 // refuse answers all requests while there is no room even for the store's own rows, and then waits a moment.
 func (l *Loop) refuse(ctx context.Context) {
@@ -59,9 +73,12 @@ func (l *Loop) commit(r *disk.Rows) error {
 }
 
 func (l *Loop) awaitRoom(store func() error) error {
-	for {
+	for waited := false; ; waited = true {
 		err := store()
 		full := errors.Is(err, disk.ErrFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+		if full || waited {
+			l.Refusals.Note(err, l.Clock.Milli())
+		}
 		if !full || l.ending == nil {
 			return err
 		}

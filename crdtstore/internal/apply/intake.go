@@ -19,10 +19,15 @@ func (t *Turn) due() error {
 	l := t.loop
 	if t.now-l.minute >= 60_000 {
 		l.minute = t.now
+		l.Wants.AskAgain()
+		if l.Wants.Len() == 0 {
+			l.Refusals.expire(t.now)
+		}
 		if err := t.touchOld(); err != nil {
 			return err
 		}
 	}
+	t.giveUp()
 	if err := t.takeAgain(); err != nil {
 		return err
 	}

@@ -93,7 +93,7 @@ func (c *slotScan) endPath() {
 			c.damaged++
 		}
 	}
-	c.wanted = append(c.wanted, missingSlots(verdict.Wants)...)
+	c.wanted = append(c.wanted, c.turn.missingSlots(verdict.Wants, "")...)
 	c.turn.loop.noteUnreadable(c.key, verdict.Shown, 0) // nobody knows since when
 	c.slots = c.slots[:0]
 }

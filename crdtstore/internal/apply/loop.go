@@ -97,11 +97,13 @@ type Loop struct {
 
 	// Set before Run, by the goroutine that makes the turns.
 	Callbacks Callbacks
+	Filling   bool // from a backup or a damaged store, until EndFilling: nothing is given up, and replaced blocks are taken
 
 	// For all goroutines.
-	Chains chain.Shared  // as of the last turn that is concluded
-	Wants  *missing.List // what to ask other agents for
-	Made   atomic.Int64  // bytes of own blocks; compaction resets it
+	Chains   chain.Shared  // as of the last turn that is concluded
+	Wants    *missing.List // what to ask other agents for
+	Refusals *Refusals     // of the disk
+	Made     atomic.Int64  // bytes of own blocks; compaction resets it
 
 	memory
 	published
@@ -134,6 +136,9 @@ type memory struct {
 	early   *incoming.Cache[record.ID, *record.Received] // entries that came before their blocks
 	unready *missing.Writes                              // writes of which something is missing
 	minute  int64                                        // agent time of the last look at old unready writes
+
+	lost     lostPaths          // values that no host has
+	released map[record.ID]bool // unready writes that EndFilling shows
 
 	unreadable map[record.Tag]unreadable // shown values that have lost a chunk
 	lostAlarm  string                    // the message of the alarm about them
@@ -184,12 +189,14 @@ func Load(c Config) (*Loop, error) {
 	l := &Loop{
 		Config: c, Self: record.KeyOf(c.Key), Wants: missing.New(c.Chunks.Has), inbox: make(chan Request, 256), stopped: make(chan struct{}),
 		memory: memory{
+			lost:  lostPaths{reported: make(map[record.Tag]record.Version), alarmed: make(map[record.Tag]string)},
 			known: pathSet{}, unreadable: make(map[record.Tag]unreadable),
 			share: turnShare, unready: missing.NewWrites(), segments: segments{all: make(map[uint64]*segment)},
 			parked: incoming.New[record.Digest, *Parcel](parkedBlocks, parkedBytes),
 			early:  incoming.New[record.ID, *record.Received](earlyCount, earlyBytes),
 		},
 	}
+	l.Refusals = &Refusals{alarm: c.Alarm}
 	l.marked = make(chan struct{}, 1)
 	l.ahead.Store(&clockAhead{})
 	if err := l.load(); err != nil {
@@ -231,7 +238,7 @@ type Stats struct {
 	Judging     bool  // the view is being updated after a policy change
 	Unready     int   // writes of which entries are still missing
 	Parked      int   // blocks waiting for blocks that they name
-	Missing     int   // entries this agent may read, wants and lacks
+	Missing     int   // entries this agent may read, wants and lacks, without those that it has given up
 	Withheld    int64 // slots it may not read
 	Serial      uint64
 	PolicyHash  [32]byte

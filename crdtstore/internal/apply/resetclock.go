@@ -36,7 +36,7 @@ func (t *Turn) ResetClock() (reset ClockReset, err error) {
 	t.feed = append(t.feed, schema.FeedItem{Kind: schema.FeedPolicy})
 	t.then = func() {
 		l.Clock.Set(t.now)
-		l.Wants.ForgetTimes()
+		l.Wants.ForgetTimes(t.now)
 		l.RefuseWrites("") // the guard that refused them checks the clock again
 		l.ahead.Store(&clockAhead{})
 		l.force.Store(&InForce{l.Policy(), l.counters.Generation})

@@ -69,6 +69,9 @@ func (l *Loop) busy() bool {
 // idle returns how long the apply loop may sleep if no request comes.
 func (l *Loop) idle() time.Duration {
 	ms := time.Minute.Milliseconds()
+	if l.Wants.Len() > 0 {
+		ms = giveUpIdle
+	}
 	if l.unsynced {
 		ms = time.Second.Milliseconds()
 	}

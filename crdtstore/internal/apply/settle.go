@@ -76,11 +76,11 @@ func (t *Turn) settle() error {
 }
 
 // missingSlots returns slots as ones that lack their entry, or chunks of their value.
-func missingSlots(slots []*view.Slot) []missing.Slot {
+func (t *Turn) missingSlots(slots []*view.Slot, path string) []missing.Slot {
 	out := make([]missing.Slot, len(slots))
 	for i, s := range slots {
 		want := record.Want{PathKey: s.PathKey(), Version: s.Version, Entry: s.Entry}
-		out[i] = missing.Slot{Want: want, Tags: s.Tags, Author: s.Author, Chunks: s.Chunks}
+		out[i] = missing.Slot{Want: want, Tags: s.Tags, Author: s.Author, Chunks: s.Chunks, Path: path, Since: t.now}
 	}
 	return out
 }
@@ -147,12 +147,8 @@ func (t *Turn) slotSettled(u *missing.Write, r *view.Rules) (bool, error) {
 	case p.result.Shown != nil && p.result.Shown.Version.Compare(v) > 0:
 		return true, nil
 	}
-	if t.now-u.HLC.Milli() <= view.Horizon.Milliseconds() || t.now-u.Arrived <= 60_000 || !t.loop.Wants.Hopeless(key, v, t.now) {
-		return false, nil // its entry may still come
-	}
-	t.loop.Alarm("entry-lost", fmt.Sprintf("an entry of write %s-%s is lost on all agents; "+
-		"the rest of the write is shown without it", u.HLC, u.ID))
-	return true, nil
+	_, givenUp := t.loop.Wants.GivenUp(key, v)
+	return t.loop.released[u.ID] || givenUp && t.now-u.HLC.Milli() > view.Horizon.Milliseconds(), nil
 }
 
 // finish turns the verdicts into rows: slots, view, timers, feed, counters. It also notes what is missing.
@@ -202,6 +198,9 @@ func (t *Turn) finishPath(p *pathState) error {
 			return err
 		}
 	}
+	if err := t.dropAbandoned(p); err != nil {
+		return err
+	}
 	if shown != nil && shown.Expires != 0 && int64(shown.Expires) <= t.now && shown.State != view.Stub {
 		if err := t.expire(shown); err != nil {
 			return err
@@ -220,7 +219,8 @@ func (t *Turn) finishPath(p *pathState) error {
 		t.rows.Set(schema.SlotKey(p.key, s.Version), s.Encode())
 		s.Changed = false
 	}
-	t.loop.Wants.Update(p.key, missingSlots(p.result.Wants))
+	t.loop.Wants.Update(p.key, t.missingSlots(p.result.Wants, path))
+	t.noteLost(p)
 	t.loop.noteUnreadable(p.key, shown, t.now)
 	t.schedule(p)
 	if path == "" {

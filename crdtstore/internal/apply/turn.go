@@ -100,7 +100,7 @@ func (t *Turn) hasRoom() bool {
 // block takes a foreign block whose signatures were checked, with the entries that came with it. It returns a
 // *record.MissingError if the block must wait, and an error wrapping record.ErrFormat if it is invalid.
 func (t *Turn) block(b *record.Block, entries map[record.ID]*record.Received) (isNew bool, err error) {
-	if known, err := t.has(b); err != nil || known || t.chains.Marks[chain.Of(b)].Covers(b.Seq) {
+	if known, err := t.has(b); err != nil || known || t.chains.Marks[chain.Of(b)].Covers(b.Seq) && !t.loop.Filling {
 		return false, err
 	}
 	if err := t.checkPrev(b); err != nil {
@@ -169,7 +169,7 @@ func (t *Turn) noteFork(b *record.Block) error {
 	if t.madeByClone(b) {
 		t.loop.Alarm("identity-reused", "another agent writes with this agent's identity.key, since this one was started")
 	}
-	if c, ok := t.chains.Ends[id]; !ok || b.Seq > c.Seq {
+	if c, ok := t.chains.Ends[id]; !ok || b.Seq > c.Seq || t.chains.Marks[id].Covers(b.Seq) {
 		return nil
 	}
 	var other record.Digest
@@ -451,7 +451,7 @@ func (t *Turn) keepEarly(from record.PublicKey, ids []record.ID, r *record.Recei
 // answer takes a peer's answer to a want.
 func (t *Turn) answer(from record.PublicKey, w record.Want, a record.Answer) error {
 	if a.Status != record.Here && a.Status != record.HereStub {
-		t.loop.Wants.Refused(from, w.PathKey, w.Version, t.now)
+		t.loop.Wants.Refused(from, w.PathKey, w.Version, a.Status, t.now)
 		return nil
 	}
 	p, s, err := t.slot(w.PathKey, w.Version)
@@ -463,11 +463,14 @@ func (t *Turn) answer(from record.PublicKey, w record.Want, a record.Answer) err
 		return nil // no longer wanted
 	}
 	if a.Status == record.HereStub && s.EndedTooSoon(t.now) {
-		t.loop.Wants.Refused(from, w.PathKey, w.Version, t.now) // the peer's clock is or was ahead
+		t.loop.Wants.Refused(from, w.PathKey, w.Version, a.Status, t.now) // the peer's clock is or was ahead
 	}
 	if err := t.deliver(p, s, &record.Received{Raw: a.Entry}); err != nil {
-		t.loop.Wants.Refused(from, w.PathKey, w.Version, t.now)
+		t.loop.Wants.Refused(from, w.PathKey, w.Version, a.Status, t.now)
 		return err
+	}
+	if !s.LacksEntry(t.now) {
+		t.loop.Wants.Answered(w.Version, t.now)
 	}
 	return nil
 }

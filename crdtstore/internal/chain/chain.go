@@ -120,7 +120,7 @@ func (s *State) Heads() []record.Digest {
 
 // addHead puts a new block into the list of heads in place of the one before it.
 func (s *State) addHead(b *record.Block) {
-	if s.heads == nil {
+	if s.heads == nil || s.Marks[Of(b)].Covers(b.Seq) {
 		return
 	}
 	if i, found := slices.BinarySearchFunc(s.heads, b.Prev, Compare); found {

@@ -2,13 +2,15 @@
 // not arrived, or a chunk was lost. Writes holds the writes that wait for such a slot.
 //
 // The List is not stored. Each start rebuilds it from the slots, the chunk files and the policy. The store then reports every change
-// to it, and gets from it the requests to send to members.
+// to it, and gets from it the requests to send to members. giveup.go says when a wait ends, and begun.go which version of a large
+// value is fetched.
 //
 // All methods of List are safe for concurrent use. They hold its lock, for which the apply loop waits: so each looks at a
 // bounded number of slots. One goroutine uses Writes.
 package missing
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -23,6 +25,8 @@ type Slot struct {
 	Tags   []record.Tag
 	Author record.PublicKey
 	Chunks []record.ID
+	Path   string // empty if no entry has told it
+	Since  int64  // agent time from which it is missing, Unix milliseconds
 }
 
 const (
@@ -42,11 +46,16 @@ type List struct {
 	mu      sync.Mutex
 	byPath  map[record.Tag][]*want // highest version first
 	count   int
+	lost    int                  // of them, given up
+	backlog int64                // when the last wanted part of an old write came
 	small   queue                // wants for entries
 	large   queue                // wants for chunks
 	coming  map[record.ID]int64  // writes whose entries come unasked, and until when the others are not asked for
 	awaited map[chunks.Ref]int64 // chunks that somebody was asked for, and until when nobody else is. Versions of a path share them
 	added   bool                 // since the last call of AnyNew
+
+	downloads map[record.ID]*download // by write
+	overtaken map[record.Tag]bool     // paths of which a version was abandoned
 
 	has    func(path record.Tag, chunks ...record.ID) bool // all these chunks are here
 	again  []Look                                          // paths to judge again
@@ -61,26 +70,32 @@ type want struct {
 	asked   int64 // before then it is not given out again
 	refused map[record.PublicKey]refusal
 	gone    bool // it is no longer wanted
+	lost    bool // it is given up, until a chunk comes
+
+	download  *download // of its write; nil for an entry
+	abandoned bool      // it was begun, and a newer version is fetched instead
 }
 
 type refusal struct {
 	until int64
 	times int
+	lacks bool // the member does not have it; false: it has it, and its policy forbids sending it
 }
 
 // New returns an empty list. It calls has to learn whether chunks are here, with its lock held.
 func New(has func(path record.Tag, chunks ...record.ID) bool) *List {
 	return &List{
 		byPath: make(map[record.Tag][]*want), coming: make(map[record.ID]int64), awaited: make(map[chunks.Ref]int64),
-		has: has, queued: make(map[Look]bool),
+		downloads: make(map[record.ID]*download), overtaken: make(map[record.Tag]bool), has: has, queued: make(map[Look]bool),
 	}
 }
 
 // queue holds wants in the order in which they came, so that writes become complete one by one.
 type queue struct {
-	all  []*want
-	gone int // of them
-	next int // where the next look at the older ones begins
+	all     []*want
+	gone    int // of them
+	next    int // where the next look at the older ones begins
+	checked int // where GiveUp looked last
 }
 
 func (q *queue) add(o *want) { q.all = append(q.all, o) }
@@ -133,15 +148,17 @@ func (l *List) Update(path record.Tag, slots []Slot) {
 		if now[i] == nil || (now[i].Chunks == nil) != (s.Chunks == nil) { // or the entry has come, and its chunks have not
 			now[i] = l.add(s)
 		}
+		now[i].Path = cmp.Or(now[i].Path, s.Path)
 	}
 	for _, o := range l.byPath[path] {
 		if find(now, o.Version) != o {
-			l.of(o).drop(o)
+			l.drop(o)
 		}
 	}
 	l.count += len(now) - len(l.byPath[path])
 	if len(now) == 0 {
 		delete(l.byPath, path)
+		delete(l.overtaken, path)
 	} else {
 		l.byPath[path] = now
 	}
@@ -153,9 +170,20 @@ func (l *List) Update(path record.Tag, slots []Slot) {
 func (l *List) add(s Slot) *want {
 	o := &want{Slot: s}
 	l.of(o).add(o)
+	if o.Chunks != nil {
+		l.join(o)
+	}
 	l.added = true
 	l.noteComplete(o) // its last chunk may have come since the turn looked
 	return o
+}
+
+func (l *List) drop(o *want) {
+	l.of(o).drop(o)
+	l.setLost(o, false)
+	if o.Chunks != nil {
+		l.leave(o)
+	}
 }
 
 // Load adds what a start found missing, the highest version of a path first.
@@ -163,17 +191,21 @@ func (l *List) Load(slots []Slot) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range slots {
-		l.byPath[s.PathKey] = append(l.byPath[s.PathKey], l.add(s))
+		o := l.add(s)
+		l.byPath[s.PathKey] = append(l.byPath[s.PathKey], o)
+		if len(s.Chunks) > 0 && l.has(s.PathKey, s.Chunks[0]) {
+			l.noteChunk(o, s.Since) // an earlier run began it
+		}
 	}
 	l.count += len(slots)
 	slices.SortFunc(l.small.all, func(a, b *want) int { return a.Version.Compare(b.Version) })
 }
 
-// Len is how many slots lack something.
+// Len is how many slots lack something and are not given up.
 func (l *List) Len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.count
+	return l.count - l.lost
 }
 
 // Has reports whether something of a slot is missing.
@@ -214,11 +246,23 @@ func find(list []*want, v record.Version) *want {
 // follow.
 func (l *List) ask(q *queue, peer record.PublicKey, p *acl.Policy, now int64, limit int, give func(o *want, most int) (given int)) {
 	left := limit
+	chosen := make(map[record.Tag]*want)
+	inTurn := func(o *want) bool {
+		if o.Chunks == nil {
+			return l.first(o)
+		}
+		only, ok := chosen[o.PathKey]
+		if !ok {
+			only = l.choose(o.PathKey, now)
+			chosen[o.PathKey] = only
+		}
+		return only == o || only == nil && l.first(o)
+	}
 	look := func() (last bool) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		q.look(func(o *want) bool {
-			if o.asked > now || o.Chunks == nil && l.coming[o.Version.Write] > now || o.refused[peer].until > now || !l.first(o) || !o.mayHave(peer, p, now) {
+			if o.asked > now || o.Chunks == nil && l.coming[o.Version.Write] > now || o.refused[peer].until > now || !inTurn(o) || !o.mayHave(peer, p, now) {
 				return true
 			}
 			left -= give(o, left)
@@ -298,8 +342,8 @@ func (l *List) Unanswered(cs ...record.ChunkWant) {
 	}
 }
 
-// Refused notes that a peer did not have what it was asked for. Other peers may be asked at once.
-func (l *List) Refused(peer record.PublicKey, path record.Tag, v record.Version, now int64) {
+// Refused notes that a peer did not send what it was asked for, and what it answered instead. Other peers may be asked at once.
+func (l *List) Refused(peer record.PublicKey, path record.Tag, v record.Version, answer record.AnswerStatus, now int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o := l.at(path, v)
@@ -312,16 +356,9 @@ func (l *List) Refused(peer record.PublicKey, path record.Tag, v record.Version,
 	r := o.refused[peer]
 	r.until = now + min(int64(refusedFirst)<<min(r.times, 10), refusedMost)
 	r.times++
+	r.lacks = answer != record.Denied
 	o.refused[peer] = r
 	o.asked = 0
-}
-
-// Hopeless reports whether nobody seems to have what a slot lacks: somebody was asked and had nothing, and no chunk came for a minute.
-func (l *List) Hopeless(path record.Tag, v record.Version, now int64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	o := l.at(path, v)
-	return o != nil && len(o.refused) > 0 && now-o.came > 60_000
 }
 
 // CameUnasked notes an entry of a write that came unasked. The others are probably on their way and would come twice if they
@@ -340,14 +377,19 @@ func (l *List) Ready(write record.ID) {
 }
 
 // ForgetTimes ends all back-offs: their times lie in a future that was taken back.
-func (l *List) ForgetTimes() {
+func (l *List) ForgetTimes(now int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, list := range l.byPath {
 		for _, o := range list {
 			o.since, o.asked, o.refused = 0, 0, nil
+			o.Since, o.came = min(o.Since, now), 0
 		}
 	}
+	for _, d := range l.downloads {
+		d.moved = now
+	}
+	l.backlog = 0
 	clear(l.coming)
 	clear(l.awaited)
 	l.added = true

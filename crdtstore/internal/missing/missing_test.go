@@ -87,10 +87,10 @@ func TestUpdate(t *testing.T) {
 		}
 		l.Update(path, slots)
 		if i == 0 {
-			l.Refused(record.PublicKey{2}, path, version(5), 1)
+			l.Refused(record.PublicKey{2}, path, version(5), record.NotHere, 1)
 		}
 		for v := range 10 {
-			if want := slices.Contains(c.missing, v); l.Has(path, version(v)) != want || l.Hopeless(path, version(v), 1e6) != (want && v == 5) {
+			if want := slices.Contains(c.missing, v); l.Has(path, version(v)) != want || want && (l.at(path, version(v)).refused != nil) != (v == 5) {
 				t.Errorf("after %v: version %d is missing: %v", c.missing, v, l.Has(path, version(v)))
 			}
 		}
@@ -155,7 +155,7 @@ func TestVersionsShareChunks(t *testing.T) {
 	newer := older
 	newer.Version.HLC++
 	l.Update(older.PathKey, []Slot{newer, older})
-	l.Refused(c, newer.PathKey, newer.Version, 1) // from now on the older version may be asked for, too
+	l.Refused(c, newer.PathKey, newer.Version, record.NotHere, 1) // from now on the older version may be asked for, too
 	got := l.Chunks(b, policy, 1, 9)
 	if len(got) != 1 || len(l.Chunks(c, policy, 1, 9)) != 0 {
 		t.Fatalf("b is asked for %v, want one chunk, and c for none", got)

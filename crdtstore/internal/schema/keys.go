@@ -79,6 +79,12 @@ func HiddenKey(path record.Tag, v record.Version) []byte { return v.Append(Key('
 // UnreadyKey names row u: a write of which something is missing, see missing.Write.
 func UnreadyKey(write record.ID) []byte { return Key('u', write[:]) }
 
+// LostPrefix begins the keys of rows g.
+const LostPrefix = 'g'
+
+// LostKey names row g: the highest version of a path that was reported as lost on all hosts.
+func LostKey(path record.Tag) []byte { return Key(LostPrefix, path[:]) }
+
 // SegmentKey names row l, see Segment.
 func SegmentKey(number uint64) []byte { return Key('l', U64(number)) }
 

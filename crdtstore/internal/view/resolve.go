@@ -134,7 +134,7 @@ func (out *Verdict) expires(s *Slot, r *Rules) {
 // An entry whose chunks have not all come is not kept.
 func (out *Verdict) retire(s, above *Slot, r *Rules, authors map[record.PublicKey]bool, older *int) {
 	until := max(above.Version.HLC.Milli(), s.Hidden) + r.History.Milliseconds()
-	last := s.Version.HLC.Milli()/KeepEvery.Milliseconds() != above.Version.HLC.Milli()/KeepEvery.Milliseconds()
+	last := LastOfPeriod(s.Version, above.Version)
 	if until <= r.Now || !r.Holds(s) || !last && *older >= KeepNewest && authors[s.Author] {
 		out.Drops = append(out.Drops, s)
 		return
@@ -144,6 +144,11 @@ func (out *Verdict) retire(s, above *Slot, r *Rules, authors map[record.PublicKe
 	if s.Partial && !s.Over(r.Now) && r.Reads(s) {
 		out.Wants = append(out.Wants, s)
 	}
+}
+
+// LastOfPeriod reports whether a version is the last one of its half minute, given the next one. Hosts keep those for their history.
+func LastOfPeriod(v, next record.Version) bool {
+	return v.HLC.Milli()/KeepEvery.Milliseconds() != next.HLC.Milli()/KeepEvery.Milliseconds()
 }
 
 // Highest returns the highest allowed and due slot, shown or not. A local write must be above it (G3).
