@@ -454,7 +454,7 @@ type Entry struct {
 	Deleted bool `protobuf:"varint,9,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// Absent unless asked for, and for a large value.
 	Value []byte `protobuf:"bytes,10,opt,name=value,proto3,oneof" json:"value,omitempty"`
-	// True only in history: this agent no longer holds the content. Size, mode and expiry are not known.
+	// True only in history: this agent does not hold the content. Size, mode and expiry are not known.
 	Dropped bool `protobuf:"varint,11,opt,name=dropped,proto3" json:"dropped,omitempty"`
 	// The value has more than 256 KiB: Download reads it.
 	Large bool `protobuf:"varint,12,opt,name=large,proto3" json:"large,omitempty"`
@@ -462,7 +462,9 @@ type Entry struct {
 	LargeId []byte `protobuf:"bytes,13,opt,name=large_id,json=largeId,proto3" json:"large_id,omitempty"`
 	// True only for requests with the header Syncagent-Files: the version ended a rollout, and files of hosts that took it have its
 	// value already.
-	Repeats       bool `protobuf:"varint,14,opt,name=repeats,proto3" json:"repeats,omitempty"`
+	Repeats bool `protobuf:"varint,14,opt,name=repeats,proto3" json:"repeats,omitempty"`
+	// True only in history, beside dropped: the content has not arrived at this agent yet, and is being fetched.
+	Awaited       bool `protobuf:"varint,15,opt,name=awaited,proto3" json:"awaited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -591,6 +593,13 @@ func (x *Entry) GetLargeId() []byte {
 func (x *Entry) GetRepeats() bool {
 	if x != nil {
 		return x.Repeats
+	}
+	return false
+}
+
+func (x *Entry) GetAwaited() bool {
+	if x != nil {
+		return x.Awaited
 	}
 	return false
 }
@@ -7404,7 +7413,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"\x06POLICY\x10\x02\x12\v\n" +
 	"\aCONTROL\x10\x03\x12\f\n" +
-	"\bREAD_ALL\x10\x04\"\x85\x03\n" +
+	"\bREAD_ALL\x10\x04\"\x9f\x03\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
@@ -7420,7 +7429,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\adropped\x18\v \x01(\bR\adropped\x12\x14\n" +
 	"\x05large\x18\f \x01(\bR\x05large\x12\x19\n" +
 	"\blarge_id\x18\r \x01(\fR\alargeId\x12\x18\n" +
-	"\arepeats\x18\x0e \x01(\bR\arepeatsB\a\n" +
+	"\arepeats\x18\x0e \x01(\bR\arepeats\x12\x18\n" +
+	"\aawaited\x18\x0f \x01(\bR\aawaitedB\a\n" +
 	"\x05_modeB\b\n" +
 	"\x06_value\"\xd4\x02\n" +
 	"\n" +

@@ -81,7 +81,7 @@ func (l *Labels) hostsOf(ctx context.Context, snap Snapshot, versions []crdtstor
 func (l *Labels) past(i *crdtstore.Item) *apiv1.Entry {
 	e := l.Entry(i)
 	if i.Size < 0 {
-		e.Size, e.Dropped = 0, true
+		e.Size, e.Dropped, e.Awaited = 0, true, i.Awaited
 	}
 	return e
 }

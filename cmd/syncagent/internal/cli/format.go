@@ -30,9 +30,11 @@ func AuthorOf(e *apiv1.Entry) string {
 	return "-"
 }
 
-// ContentOf describes a version in one word: its size, deleted or dropped.
+// ContentOf describes a version in one word: its size, deleted, not-arrived or dropped.
 func ContentOf(e *apiv1.Entry) string {
 	switch {
+	case e.GetAwaited():
+		return "not-arrived"
 	case e.GetDropped():
 		return "dropped"
 	case e.GetDeleted():

@@ -18,6 +18,7 @@ import (
 type versionJSON struct {
 	api.EntryJSON
 	Dropped bool   `json:"dropped,omitempty"`
+	Awaited bool   `json:"awaited,omitempty"`
 	Host    string `json:"host,omitempty"`
 }
 
@@ -41,7 +42,8 @@ For a prefix, list who last wrote or deleted each path below it, and when. If PR
 itself, end it with a slash.
 
 Replaced values are kept for seven days, or longer if store.history says so. Versions whose
-value is gone are marked "dropped". "syncagent restore PATH VERSION" brings an earlier value back.`,
+value is gone are marked "dropped", and those that this host is still fetching "not-arrived".
+"syncagent restore PATH VERSION" brings an earlier value back.`,
 		RunE: cli.RunWith(env, runHistory, &o),
 	}
 	cmd.Flags().IntVarP(&o.limit, "limit", "n", 100, "list at most `N` versions, up to 1000")
@@ -109,7 +111,7 @@ func historyBelow(ctx context.Context, env *cli.Env, prefix string, none error, 
 	latest()
 	bar.End()
 	cli.ShowTable(env, changes, func(e *apiv1.Entry) any {
-		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), ""}
+		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), e.GetAwaited(), ""}
 	}, []string{"WRITTEN", "AUTHOR", "BYTES", "PATH"}, func(e *apiv1.Entry) []string {
 		return []string{cli.TimeOf(e.GetHlc()), cli.AuthorOf(e), cli.ContentOf(e), e.GetPath()}
 	})
@@ -126,7 +128,7 @@ func printHistory(env *cli.Env, r *apiv1.HistoryResponse, long bool) {
 		head = append(head, "HOST")
 	}
 	cli.ShowTable(env, r.GetEntries(), func(e *apiv1.Entry) any {
-		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), r.GetHosts()[e.GetVersion()]}
+		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), e.GetAwaited(), r.GetHosts()[e.GetVersion()]}
 	}, head, func(e *apiv1.Entry) []string {
 		version := e.GetVersion()
 		if !long {
@@ -134,6 +136,9 @@ func printHistory(env *cli.Env, r *apiv1.HistoryResponse, long bool) {
 		}
 		return []string{cli.TimeOf(e.GetHlc()), cli.AuthorOf(e), cli.ContentOf(e), version, r.GetHosts()[e.GetVersion()]}[:len(head)]
 	})
+	if slices.ContainsFunc(r.GetEntries(), (*apiv1.Entry).GetAwaited) {
+		env.Note("a version has not arrived yet: it comes when a host that has it is connected")
+	}
 	if r.GetMore() {
 		env.Note("there are older versions; use --limit to list more")
 	}
