@@ -159,6 +159,16 @@ var guards = []guard{
 	{"a split commit is undone", `if err := db.undoSplit(); err != nil {`, `if err := error(nil); err != nil {`,
 		"TestG5_SplitCommitIsAllOrNothing", "killed at step"},
 
+	// What a mirror does to the files of a host.
+	{"links above a mirror", `if err := safepath.Check(o.Path); err != nil {`, `if err := safepath.Check("/"); err != nil {`,
+		"TestG8_LinkOfAnotherUserAboveTheRootHalts", ""},
+	{"links to the directories of a mirror", `return d.folder(safepath.OpenRoot(path))`, `return d.folder(os.OpenRoot(path))`,
+		"TestG8_StateThatAnotherUserControlsIsRefused", "a link to it"},
+	{"links above a new directory of a mirror", `return safepath.MkdirAll(path, mode)`, `return os.MkdirAll(path, mode)`,
+		"TestG8_StateThatAnotherUserControlsIsRefused", "behind the link"},
+	{"state that others can write", `.Uid != 0 || info.Mode()&0o022 != 0) {`, `.Uid != 0 && false) {`,
+		"TestG8_StateThatAnotherUserControlsIsRefused", "another owner"},
+
 	// Who calls the API.
 	{"values that drip in", `c.left = min(c.left-time.Since(began)+time.Duration(bytes)*time.Second/minRate, c.timeout)`,
 		`c.left = c.timeout + time.Duration(bytes) + time.Since(began)`, "TestUploadThatDrips", ""},

@@ -7,7 +7,8 @@
 // Guarantees:
 //   - A file has the full content of one version, with its mode and owner, from the moment it appears. It is durable
 //     before a trigger is notified.
-//   - Nothing outside the root is touched, and no symbolic link below it is followed.
+//   - Nothing outside the root is touched, and no symbolic link below it is followed. A privileged mirror halts at a link
+//     above it by which another user could lead it elsewhere; see package safepath.
 //   - Only files that the mirror wrote are ever removed; without a journal none are. If the root is gone or is a foreign
 //     directory, the mirror halts, unless it pulls and has nothing to lose there. Too many removals at once are held.
 //   - All files of one write are in place before a trigger runs for them. A trigger runs for every change that lasts,

@@ -121,7 +121,7 @@ func (m *Mirror) findReplaced() {
 func DropReplaced(stateDir string) error { return dropReplaced(fsys.OS{}, stateDir) }
 
 func dropReplaced(d fsys.FS, stateDir string) error {
-	state, err := d.OpenDir(stateDir)
+	state, err := fsys.OpenState(d, stateDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // there never was a mirror
 	}
@@ -169,7 +169,7 @@ func (m *Mirror) stateName(dir string) string {
 
 // besideJournal calls fn with the directory of the journal.
 func (m *Mirror) besideJournal(fn func(fsys.Dir) error) error {
-	state, err := m.disk.OpenDir(filepath.Dir(m.journalPath))
+	state, err := fsys.OpenState(m.disk, filepath.Dir(m.journalPath))
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"syncagent/internal/pause"
+	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/rootdir"
@@ -28,6 +29,9 @@ func (m *Mirror) continuation(j *journal.Journal) continuation {
 	head := j.Summary().Header
 	if head.ID == "" || head.Mount == "" || m.disk.MountPoint(head.Mount) != head.Mount {
 		return halts // if a mount is missing, the file system in which it lay is not mounted at the same place
+	}
+	if safepath.Check(m.o.Dir) != nil {
+		return halts
 	}
 	empty := halts
 	if m.o.Mode == ModePull { // as after a reboot, in memory or in the layer of a container

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -17,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/layout"
 )
 
@@ -24,7 +26,7 @@ import (
 type FS interface {
 	Lstat(path string) (fs.FileInfo, error)
 	MkdirAll(path string, mode fs.FileMode) error
-	OpenDir(path string) (Dir, error) // opens a directory; links in its path are followed
+	OpenDir(path string) (Dir, error) // follows the links in the path that package safepath allows
 	MountPoint(path string) string    // where the file system of the path is mounted; empty: unknown
 }
 
@@ -95,10 +97,10 @@ func (d OS) Lstat(path string) (fs.FileInfo, error) {
 }
 
 // MkdirAll implements FS.
-func (OS) MkdirAll(path string, mode fs.FileMode) error { return os.MkdirAll(path, mode) }
+func (OS) MkdirAll(path string, mode fs.FileMode) error { return safepath.MkdirAll(path, mode) }
 
 // OpenDir implements FS.
-func (d OS) OpenDir(path string) (Dir, error) { return d.folder(os.OpenRoot(path)) }
+func (d OS) OpenDir(path string) (Dir, error) { return d.folder(safepath.OpenRoot(path)) }
 
 func (d OS) folder(r *os.Root, err error) (Dir, error) {
 	if err != nil {
@@ -288,6 +290,23 @@ func SetAttrs(f interface {
 func SameFile(a, b fs.FileInfo) bool {
 	x, y := a.Sys().(*syscall.Stat_t), b.Sys().(*syscall.Stat_t)
 	return x.Dev == y.Dev && x.Ino == y.Ino
+}
+
+// OpenState opens a directory with journals. Root refuses one that another user can write: a forged journal or backup would make the
+// mirror remove or install files of that user's choice. The open directory is checked, so replacing it afterwards gains nothing.
+func OpenState(d FS, path string) (Dir, error) {
+	dir, err := d.OpenDir(path)
+	if err != nil || os.Geteuid() != 0 {
+		return dir, err
+	}
+	info, err := dir.Stat()
+	if err == nil && (info.Sys().(*syscall.Stat_t).Uid != 0 || info.Mode()&0o022 != 0) {
+		err = fmt.Errorf("other users than root can write the state directory %s: give it to root with mode 0700, or choose another one", path)
+	}
+	if err != nil {
+		return nil, errors.Join(err, dir.Close())
+	}
+	return dir, nil
 }
 
 // SyncDir makes changes of a directory's names durable.

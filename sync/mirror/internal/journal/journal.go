@@ -58,7 +58,7 @@ func Open(d fsys.FS, path string, log *slog.Logger) (*Journal, error) {
 	if err := d.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("open journal: %w", err)
 	}
-	dir, err := d.OpenDir(filepath.Dir(path))
+	dir, err := fsys.OpenState(d, filepath.Dir(path))
 	if err != nil {
 		return nil, fmt.Errorf("open journal: %w", err)
 	}
@@ -356,23 +356,31 @@ func (j *Journal) Assume(n Record) error {
 }
 
 // Peek reads a journal without its lock. The result is for reading and Assume only.
-func Peek(path string) (*Journal, error) {
+func Peek(d fsys.FS, path string) (*Journal, error) {
 	j := Empty()
-	f, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return j, nil
-	}
-	if err == nil {
-		defer f.Close() //nolint:errcheck // read only
-		_, err = readLines(f, j.state)
-	}
-	if errors.Is(err, errDamaged) {
-		j.state, err = newState(), nil // it would be set aside
+	err := j.peek(d, path)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamaged) { // Open would set a damaged one aside
+		return Empty(), nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open journal %s: %w", path, err)
 	}
 	return j, nil
+}
+
+func (j *Journal) peek(d fsys.FS, path string) error {
+	dir, err := fsys.OpenState(d, filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	defer dir.Close() //nolint:errcheck // opened for reading
+	f, err := dir.Open(filepath.Base(path), os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close() //nolint:errcheck // read only
+	_, err = readLines(f, j.state)
+	return err
 }
 
 // Progress returns, as of one moment, the version of a path, whether it may be rolled back, and the triggers that have not seen

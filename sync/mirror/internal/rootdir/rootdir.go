@@ -17,6 +17,7 @@ import (
 	"syscall"
 
 	"syncagent/crdtstore/fault"
+	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
@@ -99,6 +100,9 @@ func Open(o Options) (*Root, error) {
 	fresh := o.Header.ID == ""
 	if !fresh && o.Header.Prefix != o.Prefix {
 		return nil, o.halt("it mirrors %s, not %s", o.Header.Prefix, o.Prefix)
+	}
+	if err := safepath.Check(o.Path); err != nil { // FS would refuse it, too, but that is no error that passes by itself
+		return nil, o.halt("%s", err)
 	}
 	if own, _ := o.FS.(fsys.OS); !own.Shared() { // a file may have the name of one above
 		if up := markedAbove(o.FS, o.Path); up != "" {

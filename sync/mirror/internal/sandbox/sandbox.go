@@ -22,6 +22,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/layout"
 )
 
@@ -109,11 +110,11 @@ func readSpec(r io.Reader) (v Spec) {
 
 // mount makes the mounts. All names are those of entries below open directories, so that no link leads out of them.
 func (v *Spec) mount() {
-	dir := mustValue(os.OpenRoot(v.Dir))
+	dir := v.openDir()
 	next := mustValue(dir.OpenRoot(v.Next))
 	if v.renames(dir) {
-		v.overlay(next)
-		dir = mustValue(os.OpenRoot(v.Dir))
+		v.overlay(dir, next)
+		dir = v.openDir()
 	}
 	for _, path := range v.Gone {
 		must(dir.RemoveAll(path))
@@ -129,6 +130,14 @@ func (v *Spec) mount() {
 		must(dir.Symlink(layout.LiveLink+"/"+name, name))
 	}
 	bind(next, ".", dir, v.Live)
+}
+
+// openDir opens the mirror's directory. A process without root is in a user namespace, where every link seems to be a stranger's.
+func (v *Spec) openDir() *os.Root {
+	if os.Geteuid() != 0 {
+		return mustValue(os.OpenRoot(v.Dir))
+	}
+	return mustValue(safepath.OpenRoot(v.Dir))
 }
 
 // renames reports whether the change adds or removes names.
@@ -168,24 +177,26 @@ func showStaged(path string, next, dir *os.Root) {
 
 // overlay mounts an overlay over the mirror's directory, and what was mounted below that over it again. The changed names are
 // kept in a file system in memory, over the staged files, which stay open.
-func (v *Spec) overlay(next *os.Root) {
-	before, info, mounts := mustValue(os.Getwd()), mustValue(os.Stat(v.Dir)), mountsBelow(v.Dir)
-	staged := mustValue(next.Open("."))
-	// The paths in the options are relative, since a comma or colon there would count as the end of one.
-	must(staged.Chdir())
+func (v *Spec) overlay(dir, next *os.Root) {
+	before, mounts := mustValue(os.Getwd()), mountsBelow(v.Dir)
+	// Everything is named by a descriptor: the owner of the directory could redirect a path, and a comma would end an option.
+	lower, staged := mustValue(dir.Open(".")), mustValue(next.Open("."))
 	attach("memory", "tmpfs", fdPath(staged), "tmpfs", 0, "mode=0700")
-	memory := "../" + v.Next
-	must(os.Mkdir(memory+"/upper", 0o700))
-	must(os.Mkdir(memory+"/work", 0o700))
+	memory := mustValue(dir.OpenRoot(v.Next))
+	must(memory.Mkdir("upper", 0o700))
+	must(memory.Mkdir("work", 0o700))
+	upper, work := mustValue(memory.Open("upper")), mustValue(memory.Open("work"))
 	// The directory looks as it did. In a user namespace its owner may be one that we cannot name.
+	info := mustValue(lower.Stat())
 	st := info.Sys().(*syscall.Stat_t)
-	_ = os.Chown(memory+"/upper", int(st.Uid), int(st.Gid))
-	must(os.Chmod(memory+"/upper", info.Mode()))
-	options := "lowerdir=..,upperdir=" + memory + "/upper,workdir=" + memory + "/work"
+	_ = upper.Chown(int(st.Uid), int(st.Gid))
+	must(upper.Chmod(info.Mode()))
+	options := "lowerdir=" + fdPath(lower) + ",upperdir=" + fdPath(upper) + ",workdir=" + fdPath(work)
 	if os.Geteuid() != 0 {
 		options += ",userxattr"
 	}
-	attach("overlay", "overlay", v.Dir, "overlay", 0, options)
+	attach("overlay", "overlay", fdPath(lower), "overlay", 0, options)
+	must(errors.Join(lower.Close(), staged.Close(), upper.Close(), work.Close()))
 	for at, f := range mounts {
 		attach(at, fdPath(f), at, "", unix.MS_BIND|unix.MS_REC, "")
 	}
