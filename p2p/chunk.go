@@ -17,7 +17,7 @@ const chunkPeers = 4 // asked at the same time
 
 // chunkFetches asks one peer for chunks whenever its signal is notified.
 func (n *Node) chunkFetches(ctx context.Context, s *session) {
-	for s.chunkSignal.wait(ctx) {
+	for s.chunkSignal.Wait(ctx) {
 		err := n.chunkPeers.Do(ctx, func() error { return n.fetchChunks(ctx, s) })
 		if err != nil && ctx.Err() == nil {
 			n.log.Debug("chunks not fetched", "peer", s.id, "err", err)
@@ -83,7 +83,7 @@ func (n *Node) takeChunk(ctx context.Context, s *session, want record.ChunkWant,
 	}
 	for _, other := range n.members() { // the replica asks this one again only after a while
 		if other != s {
-			other.chunkSignal.notify()
+			other.chunkSignal.Notify()
 		}
 	}
 	return nil

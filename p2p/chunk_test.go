@@ -48,8 +48,8 @@ func TestFetchOfChunksGoesOn(t *testing.T) {
 // TestChunkThatAPeerLacksIsAskedOfOthers: if the first peer does not have a chunk yet, the others are asked at once, and not
 // only at the next look at all wants.
 func TestChunkThatAPeerLacksIsAskedOfOthers(t *testing.T) {
-	asked, other := &session{id: "asked", role: member, chunkSignal: newSignal()},
-		&session{id: "other", role: member, chunkSignal: newSignal()}
+	asked, other := &session{id: "asked", role: member, chunkSignal: pause.NewSignal()},
+		&session{id: "other", role: member, chunkSignal: pause.NewSignal()}
 	n := &Node{replica: newFake(testKey(t), nil), sessions: map[peer.ID]*session{asked.id: asked, other.id: other}}
 	if err := n.takeChunk(t.Context(), asked, record.ChunkWant{}, record.Answer{Status: record.NotHere}); err != nil {
 		t.Fatal(err)

@@ -324,8 +324,8 @@ func (n *Node) recordsFor(to peer.ID) [][]byte {
 
 // forwardRecord sends an address record that is new to us to the connected members.
 func (n *Node) forwardRecord(signed []byte, from peer.ID) {
-	n.bookSignal.notify()
-	n.dialSignal.notify()
+	n.bookSignal.Notify()
+	n.dialSignal.Notify()
 	for _, s := range n.members() {
 		if s.id != from {
 			s.records.put(signed, len(signed))
@@ -349,8 +349,8 @@ func (n *Node) noteRecords(from peer.ID, payload []byte) error {
 			case isNew && id == from:
 				n.forwardRecord(signed, from)
 			case isNew:
-				n.bookSignal.notify()
-				n.dialSignal.notify()
+				n.bookSignal.Notify()
+				n.dialSignal.Notify()
 			}
 		}
 	}

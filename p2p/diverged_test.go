@@ -65,7 +65,7 @@ func TestDivergenceIsReported(t *testing.T) {
 				s.differsSince = s.differsSince.Add(-viewLasts)
 			}
 			s.mu.Unlock()
-			s.hintSignal.notify()
+			s.hintSignal.Notify()
 		}
 	}
 	both := func(raised bool) func() bool {

@@ -38,21 +38,21 @@ func (n *Node) wantsLoop(ctx context.Context) {
 			}
 		case <-n.wantsSignal:
 			for _, s := range n.publishers() {
-				s.chunkSignal.notify() // chunks never come unasked
+				s.chunkSignal.Notify() // chunks never come unasked
 			}
 			if !pause.For(ctx, gossipGrace) {
 				return
 			}
 			for _, s := range n.publishers() {
-				s.fetchSignal.notify()
+				s.fetchSignal.Notify()
 			}
 			if !pause.For(ctx, originHeadway) {
 				return
 			}
 		}
 		for _, s := range n.members() {
-			s.fetchSignal.notify()
-			s.chunkSignal.notify()
+			s.fetchSignal.Notify()
+			s.chunkSignal.Notify()
 		}
 	}
 }
@@ -68,7 +68,7 @@ func (n *Node) publishers() []*session {
 
 // fetches asks one peer for entries whenever its signal is notified.
 func (n *Node) fetches(ctx context.Context, s *session) {
-	for s.fetchSignal.wait(ctx) {
+	for s.fetchSignal.Wait(ctx) {
 		s.mu.Lock()
 		early := time.Until(s.fetchRetry.after)
 		s.mu.Unlock()

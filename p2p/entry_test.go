@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/pause"
+
 	"syncagent/crdtstore/record"
 )
 
@@ -95,9 +97,9 @@ func (r askedReplica) Wants(peer record.PublicKey, limit int) []record.Want {
 func TestNotificationDuringBackOffIsNotLost(t *testing.T) {
 	r := askedReplica{newFake(testKey(t), nil), make(chan struct{}, 1)}
 	n := &Node{replica: r}
-	s := &session{fetchSignal: newSignal()}
+	s := &session{fetchSignal: pause.NewSignal()}
 	s.fetchRetry.after = time.Now().Add(50 * time.Millisecond)
-	s.fetchSignal.notify()
+	s.fetchSignal.Notify()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	go n.fetches(ctx, s)

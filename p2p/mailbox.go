@@ -1,10 +1,14 @@
 package p2p
 
-import "sync"
+import (
+	"sync"
+
+	"syncagent/internal/pause"
+)
 
 // mailbox is a bounded queue whose reader takes all items at once. A full one refuses items: a sync brings what is lost.
 type mailbox[T any] struct {
-	ready    signal // notified when an item was added
+	ready    pause.Signal // notified when an item was added
 	maxItems int
 	maxBytes int
 
@@ -14,7 +18,7 @@ type mailbox[T any] struct {
 }
 
 func newMailbox[T any](maxItems, maxBytes int) *mailbox[T] {
-	return &mailbox[T]{ready: newSignal(), maxItems: maxItems, maxBytes: maxBytes}
+	return &mailbox[T]{ready: pause.NewSignal(), maxItems: maxItems, maxBytes: maxBytes}
 }
 
 // put adds an item of so many bytes. It returns false if the mailbox is full.
@@ -26,7 +30,7 @@ func (m *mailbox[T]) put(item T, bytes int) bool {
 	}
 	m.items = append(m.items, item)
 	m.bytes += bytes
-	m.ready.notify()
+	m.ready.Notify()
 	return true
 }
 

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"syncagent/internal/pause"
+
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -106,14 +108,14 @@ type Node struct {
 	relayed  *noise.Transport   // secures questions that go over others
 	searches singleflight.Group // for indirect members: one at a time
 
-	dialSignal   signal           // a peer may have to be dialled
-	bookSignal   signal           // an address is new
-	policySignal signal           // roles and policies have to be looked at
+	dialSignal   pause.Signal     // a peer may have to be dialled
+	bookSignal   pause.Signal     // an address is new
+	policySignal pause.Signal     // roles and policies have to be looked at
 	reconciling  sync.Mutex       // held while that is done
 	swapping     limits.Semaphore // held while policies are swapped with a member that has others
-	syncSignal   signal           // a session may need a sync
+	syncSignal   pause.Signal     // a session may need a sync
 	comparing    chan struct{}    // holds a token while one goroutine goes over all entries for a comparison
-	wantsSignal  signal           // the replica wants entries or chunks
+	wantsSignal  pause.Signal     // the replica wants entries or chunks
 	chunkPeers   limits.Semaphore // held for each peer that is asked for chunks
 	received     atomic.Int64     // bytes of frames and messages
 
@@ -173,8 +175,8 @@ func New(o Options) (*Node, error) {
 		o: o, log: o.Log, key: key, self: record.KeyOf(o.Key), lines: newLogLimiter(),
 		outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes), seen: newSeenBlocks(), waiting: newWaitingHosts(),
 		past:       must(lru.New[[32]byte, time.Duration](pastDigests)),
-		dialSignal: newSignal(), bookSignal: newSignal(), policySignal: newSignal(), syncSignal: newSignal(),
-		wantsSignal: newSignal(), swapping: make(limits.Semaphore, 1), comparing: make(chan struct{}, 1), chunkPeers: make(limits.Semaphore, chunkPeers),
+		dialSignal: pause.NewSignal(), bookSignal: pause.NewSignal(), policySignal: pause.NewSignal(), syncSignal: pause.NewSignal(),
+		wantsSignal: pause.NewSignal(), swapping: make(limits.Semaphore, 1), comparing: make(chan struct{}, 1), chunkPeers: make(limits.Semaphore, chunkPeers),
 		sessions: map[peer.ID]*session{}, removing: map[peer.ID]bool{}, needed: map[record.PublicKey]int{}, dialErrors: map[peer.ID]string{},
 	}
 	n.limits = limits.New(o.PeerBytes, func(name string) { n.stats.limited.WithLabelValues(name).Inc() })
@@ -241,8 +243,8 @@ func (n *Node) SetBootstrap(addrs []string) error {
 		return err
 	}
 	n.gate.setBootstrap(targets)
-	n.dialSignal.notify()
-	n.policySignal.notify()
+	n.dialSignal.Notify()
+	n.policySignal.Notify()
 	return nil
 }
 
@@ -418,7 +420,7 @@ func (n *Node) Pause() {
 // Resume ends Pause.
 func (n *Node) Resume() {
 	n.gate.paused.Store(false)
-	n.dialSignal.notify()
+	n.dialSignal.Notify()
 	n.log.Info("peers resumed")
 }
 
@@ -429,8 +431,8 @@ func (n *Node) Paused() bool { return n.gate.paused.Load() }
 // connections of peers that lost their membership, and notifies the others.
 func (n *Node) PolicyChanged() {
 	n.policyChanges.Add(1)
-	n.policySignal.notify()
+	n.policySignal.Notify()
 }
 
 // WantsChanged notifies the node that the replica wants entries or chunks.
-func (n *Node) WantsChanged() { n.wantsSignal.notify() }
+func (n *Node) WantsChanged() { n.wantsSignal.Notify() }

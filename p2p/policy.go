@@ -50,7 +50,7 @@ func (s *session) noteTexts(payload []byte) error {
 	s.mu.Lock()
 	s.texts = [32]byte(payload)
 	s.mu.Unlock()
-	s.policySignal.notify()
+	s.policySignal.Notify()
 	return nil
 }
 
@@ -63,17 +63,17 @@ func (s *session) peerTexts() (texts [32]byte, known bool) {
 
 // policyLoop applies a change of the policy, the bootstrap list or the pause to the connections.
 func (n *Node) policyLoop(ctx context.Context) {
-	for n.policySignal.wait(ctx) {
+	for n.policySignal.Wait(ctx) {
 		n.reconcile(ctx)
 		n.mu.Lock()
 		for _, s := range n.sessions {
 			if _, known := s.peerTexts(); !known {
-				s.policySignal.notify()
+				s.policySignal.Notify()
 			}
-			s.hintSignal.notify() // a hint has the serial of our policy, and the digest of the texts
+			s.hintSignal.Notify() // a hint has the serial of our policy, and the digest of the texts
 		}
 		n.mu.Unlock()
-		n.dialSignal.notify()
+		n.dialSignal.Notify()
 	}
 }
 
@@ -120,7 +120,7 @@ func (n *Node) policySwaps(ctx context.Context, s *session) {
 	var last swap
 	var periodic <-chan time.Time
 	if s.role == member {
-		s.policySignal.waitOr(ctx, time.After(policyTurn)) // most have the same texts, and say so at once
+		s.policySignal.WaitOr(ctx, time.After(policyTurn)) // most have the same texts, and say so at once
 	} else {
 		periodic = time.Tick(policyEvery)
 	}
@@ -130,7 +130,7 @@ func (n *Node) policySwaps(ctx context.Context, s *session) {
 			pause.For(ctx, policyRetry+rand.N(policyRetry))
 			continue
 		}
-		s.policySignal.waitOr(ctx, periodic)
+		s.policySignal.WaitOr(ctx, periodic)
 	}
 }
 

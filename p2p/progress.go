@@ -153,7 +153,7 @@ func (n *Node) need(peer record.PublicKey) (release func()) {
 	n.mu.Lock()
 	n.needed[peer]++
 	n.mu.Unlock()
-	n.dialSignal.notify()
+	n.dialSignal.Notify()
 	return func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()

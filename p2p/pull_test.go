@@ -383,7 +383,7 @@ func TestPutOffBlocksComeLater(t *testing.T) {
 			s.mu.Lock()
 			s.syncRetry.after = time.Time{}
 			s.mu.Unlock()
-			b.node.syncSignal.notify()
+			b.node.syncSignal.Notify()
 		}
 		return equal(a, b)()
 	}, "it comes in the end")

@@ -63,7 +63,7 @@ func (n *Node) join(ctx context.Context) (next time.Time, refusal string) {
 	for _, t := range targets {
 		err := n.handshakeWith(ctx, t.id, t.addr)
 		if n.replica.Rights().Member(n.self) {
-			n.dialSignal.notify()
+			n.dialSignal.Notify()
 			break
 		}
 		n.log.Debug("still no member", "addr", t.text, "err", err)
@@ -117,7 +117,7 @@ func (n *Node) offerLoop(ctx context.Context) {
 			untaken = ""
 			// It may let this host in now, or has done so meanwhile.
 			n.gate.setHangUps(p, func(count int) int { return min(count, hangUpsToLog-1) })
-			n.dialSignal.notify()
+			n.dialSignal.Notify()
 		}
 		slices.Sort(refuse)
 		now := map[string]string{}

@@ -66,10 +66,10 @@ func (n *Node) noteDigest(s *session, payload []byte) (ask bool, err error) {
 	if lacksNothing {
 		n.replica.CaughtUp(n.replica.AgentTime())
 	} else {
-		n.syncSignal.notify()
+		n.syncSignal.Notify()
 	}
 	if d.Serial > serial {
-		s.policySignal.notify()
+		s.policySignal.Notify()
 	}
 	return d.Ask, nil
 }
@@ -90,7 +90,7 @@ func (n *Node) noteGap(s *session, missing []record.Digest) {
 	}
 	s.gaps = append(s.gaps, missing[:min(len(missing), limits.Gaps-min(len(s.gaps), limits.Gaps))]...)
 	s.mu.Unlock()
-	n.syncSignal.notify()
+	n.syncSignal.Notify()
 }
 
 // syncLoop fetches what we lack, from one peer at a time, since most of what several peers have is the same. They take turns,
@@ -99,7 +99,7 @@ func (n *Node) syncLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		s, gaps, next := n.nextSync(time.Now())
 		if s == nil {
-			n.syncSignal.waitOr(ctx, time.After(next))
+			n.syncSignal.WaitOr(ctx, time.After(next))
 			continue
 		}
 		r, err := n.sync(ctx, s, gaps)
@@ -207,8 +207,8 @@ func (n *Node) noteSync(s *session, r synced, err error) {
 	}
 	n.stats.syncs.WithLabelValues("done").Inc()
 	s.syncRetry, s.lastSync = retry{}, now
-	s.fetchSignal.notify()
-	s.chunkSignal.notify()
+	s.fetchSignal.Notify()
+	s.chunkSignal.Notify()
 	if s.sameRounds > 0 && s.sameRounds < sameRounds { // make sure of it
 		s.syncRetry.after = now.Add(roundPause)
 		s.requestSync(false)

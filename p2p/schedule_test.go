@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"syncagent/internal/pause"
+
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
@@ -79,7 +81,7 @@ func TestEqualDigestsAreAllThatIsSaid(t *testing.T) {
 		s.mu.Lock()
 		s.askDigest = true // as every ten seconds
 		s.mu.Unlock()
-		s.hintSignal.notify()
+		s.hintSignal.Notify()
 		eventually(t, told(serial.Load()), "round %d", i)
 	}
 	if due, _, _ := a.node.nextSync(time.Now().Add(time.Hour)); due != nil {
@@ -140,7 +142,7 @@ func TestG11_SlowMemberHoldsUpNobody(t *testing.T) {
 func TestWriteCostsTheSameInALargeNetwork(t *testing.T) {
 	n := &Node{sessions: map[peer.ID]*session{}}
 	for i := range 300 {
-		n.sessions[peer.ID(rune(i))] = &session{role: member, hintSignal: newSignal()}
+		n.sessions[peer.ID(rune(i))] = &session{role: member, hintSignal: pause.NewSignal()}
 	}
 	n.hintSome()
 	notified := 0

@@ -15,7 +15,7 @@ const saveRest = 200 * time.Millisecond // between two times that the address bo
 
 // saveLoop saves the address book when it changed, at once: if all agents are killed now, they still find each other.
 func (n *Node) saveLoop(ctx context.Context) {
-	for n.bookSignal.wait(ctx) {
+	for n.bookSignal.Wait(ctx) {
 		n.saveBook()
 		pause.For(ctx, saveRest)
 	}
@@ -46,7 +46,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 				s.mu.Lock()
 				s.sendView, s.askDigest = true, s.askDigest || i == 0
 				s.mu.Unlock()
-				s.hintSignal.notify()
+				s.hintSignal.Notify()
 			}
 		}
 		if now.After(nextLook) {
@@ -56,7 +56,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 			n.book.forget(func(id peer.ID) bool {
 				return id == n.self.PeerID() || n.gate.role(id) != stranger || n.Paused() || slices.Contains(n.absentPeers(), id)
 			})
-			n.bookSignal.notify()
+			n.bookSignal.Notify()
 		}
 	}
 }
@@ -65,7 +65,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 func (n *Node) hintSome() {
 	all := n.members()
 	for _, s := range all[:min(len(all), hintPeers)] {
-		s.hintSignal.notify()
+		s.hintSignal.Notify()
 	}
 }
 

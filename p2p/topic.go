@@ -229,7 +229,7 @@ func (n *Node) byMembers(g *gossip) bool {
 
 // gossipLoop hands one peer's gossiped blocks to the replica. All that came during a commit are handed over together.
 func (n *Node) gossipLoop(ctx context.Context, s *session) {
-	for s.inbox.ready.wait(ctx) {
+	for s.inbox.ready.Wait(ctx) {
 		ask := s
 		var parcels []record.Parcel
 		relayed := false
