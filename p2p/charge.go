@@ -12,32 +12,31 @@ import (
 	"syncagent/p2p/limits"
 )
 
-// charge counts bytes that a peer has us receive, unpack or serve, and waits while the peer is over its limit. The caller
-// reads on from the peer, or sends on to it, only afterwards; nobody else waits.
-func (n *Node) charge(ctx context.Context, s *session, bytes int) {
+// throttle counts bytes that a peer has us receive, unpack or serve against its rate limit, and sleeps while the limit is exceeded.
+// Only the caller's stream waits.
+func (n *Node) throttle(ctx context.Context, s *session, bytes int) {
 	if delay := n.limits.Of(s.id).ReserveBytes(bytes); delay > 0 {
 		pause.For(ctx, delay)
 	}
 }
 
-// takeFrame returns what is called with each frame that comes from a peer. It charges the peer, which holds up the stream while
-// the peer is over its limit, and unpacks the payload. Some greetings and signs of life always pass: a peer over its limit is slow,
-// not dead.
+// takeFrame returns the hook for each frame from a peer. It throttles the peer and unpacks the payload. Some greetings and signs of
+// life always pass: a peer over its limit is slow, not dead.
 func (n *Node) takeFrame(ctx context.Context, s *session) func(kind byte, payload []byte) ([]byte, error) {
 	return func(kind byte, payload []byte) ([]byte, error) {
 		s.touch()
 		bytes := frameHeader + len(payload)
 		n.received.Add(int64(bytes))
-		if (kind == frameHello || kind >= frameDigest && kind <= frameView) && bytes <= smallPayload && n.limits.Of(s.id).AllowSign() {
+		if (kind == frameHello || kind >= frameDigest && kind <= frameShown) && bytes <= smallPayload && n.limits.Of(s.id).AllowSign() {
 			return payload, nil
 		}
-		n.charge(ctx, s, bytes)
+		n.throttle(ctx, s, bytes)
 		if !slices.Contains(packedFrames, kind) {
 			return payload, nil
 		}
 		raw, err := decompress(payload)
 		if len(raw) > len(payload) {
-			n.charge(ctx, s, len(raw)-len(payload)) // a megabyte of zeros is a few bytes on the wire
+			n.throttle(ctx, s, len(raw)-len(payload)) // a megabyte of zeros is a few bytes on the wire
 		}
 		return raw, err
 	}

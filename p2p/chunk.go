@@ -97,7 +97,7 @@ func (n *Node) serveChunks(ctx context.Context, s *session, f *frames, payload [
 	}
 	for _, w := range wants {
 		a := n.replica.ServeChunk(s.key, w)
-		n.charge(ctx, s, len(a.Entry))
+		n.throttle(ctx, s, len(a.Entry))
 		if err := f.write(frameChunk, []byte{byte(a.Status)}, a.Entry); err != nil {
 			return err
 		}

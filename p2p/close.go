@@ -87,14 +87,14 @@ func (n *Node) removeMember(ctx context.Context, s *session) {
 	n.closePeer(s.id)
 }
 
-// sendReason swaps policies and waits until the peer has read ours: it ends the stream when it has read to the end.
+// sendReason exchanges policies and waits until the peer has read ours: it ends the stream when it has read to the end.
 func (n *Node) sendReason(ctx context.Context, s *session) (err error) {
 	f, done, err := n.openStream(ctx, s, protoPolicy)
 	if err != nil {
 		return err
 	}
 	defer func() { done(err) }()
-	if err := n.swapOn(ctx, s, f); err != nil {
+	if err := n.exchangeOn(ctx, s, f); err != nil {
 		return err
 	}
 	if err := f.write(frameHave, nil); err != nil {

@@ -107,7 +107,7 @@ func TestSilentPeerIsClosed(t *testing.T) {
 func TestMemberRemovedWhileConnected(t *testing.T) {
 	a, b := pair(t, nil)
 	a.setPolicy(&fakePolicy{Number: 2, Keys: []record.PublicKey{a.self, b.self}})
-	eventually(t, func() bool { return b.Rights().Serial() == 2 && !swapping(a) && !swapping(b) }, "policies are swapped")
+	eventually(t, func() bool { return b.Rights().Serial() == 2 && !exchanging(a) && !exchanging(b) }, "policies are exchanged")
 	a.setPolicy(&fakePolicy{Number: 3, Keys: []record.PublicKey{a.self}})
 	a.publish([]byte("v"), "/after")
 	b.publish([]byte("v"), "/bad")
@@ -120,8 +120,8 @@ func TestMemberRemovedWhileConnected(t *testing.T) {
 	}
 }
 
-// swapping reports whether a policy is on its way, or will be soon.
-func swapping(h *agent) bool {
+// exchanging reports whether a policy is on its way, or will be soon.
+func exchanging(h *agent) bool {
 	for _, s := range h.node.members() {
 		if len(s.policySignal) > 0 {
 			return true

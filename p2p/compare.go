@@ -51,7 +51,7 @@ type bucket struct {
 
 // shownBuckets sums up what this agent shows and one reader may read.
 type shownBuckets struct {
-	note     viewNote
+	note     shownNote
 	of       [buckets]bucket
 	withheld int64
 }
@@ -63,7 +63,7 @@ func (n *Node) bucketOf(path string) (i int, k record.Tag) {
 
 // sumUp calls alive after every keepAliveEvery entries, and ends with its error.
 func (n *Node) sumUp(reader record.PublicKey, alive func() error) (b *shownBuckets, err error) {
-	b = &shownBuckets{note: n.viewNote()}
+	b = &shownBuckets{note: n.shownNote()}
 	seen := 0
 	b.withheld, err = n.o.Listing(reader, func(e progress.PathVersion) error {
 		seen++
@@ -101,7 +101,7 @@ func parseBuckets(payload []byte) (*shownBuckets, error) {
 	}
 	split := len(raw) - buckets*bucketSize
 	b := &shownBuckets{}
-	b.note, err = parseViewNote(raw[:split])
+	b.note, err = parseShownNote(raw[:split])
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func (n *Node) serveCompare(ctx context.Context, s *session, f *frames, payload 
 		seen, err = n.answerCompare(s, f, payload)
 		return err
 	})
-	n.charge(ctx, s, seen*comparedBytes) // it has its answer; the next one waits
+	n.throttle(ctx, s, seen*comparedBytes) // it has its answer; the next one waits
 	return err
 }
 
@@ -184,7 +184,7 @@ func parseListed(payload []byte) ([]progress.PathVersion, error) {
 
 // Compare returns the paths at which a peer shows another version than this agent, among those that both may read by
 // the policies of both. What changes meanwhile may count as a difference. It tells read whenever this agent or the peer has read
-// some more entries; the two take turns, twice at most.
+// some more entries; the two alternate, twice at most.
 func (n *Node) Compare(ctx context.Context, peer record.PublicKey, read func(there bool, entries int)) (c Comparison, err error) {
 	s, err := n.reach(ctx, peer)
 	if err != nil {

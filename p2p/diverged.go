@@ -12,39 +12,39 @@ import (
 // things are compared: the blocks of two members when neither lacks one that the other has, and what two members show if they
 // have the same blocks, policy and read rights. Both sides find a difference within 30 seconds.
 const (
-	viewLasts  = 5 * time.Second // a difference that lasts longer, plus twice the difference of the clocks, raises the alarm
-	roundPause = 3 * time.Second // until the heads are compared again
+	divergedAfter = 5 * time.Second // a difference that lasts longer, plus twice the difference of the clocks, raises the alarm
+	roundPause    = 3 * time.Second // until the heads are compared again
 )
 
-// viewNote is a digest of what the sender shows, and of what that depends on.
-type viewNote struct {
-	Settled              bool // nothing is missing or waits to be judged
-	Blocks, Policy, View [32]byte
+// shownNote is a digest of what the sender shows, and of what that depends on.
+type shownNote struct {
+	Settled               bool // nothing is missing or waits to be judged
+	Blocks, Policy, Shown [32]byte
 }
 
-func (v viewNote) encode() []byte {
-	return slices.Concat(appendFlag(nil, v.Settled), v.Blocks[:], v.Policy[:], v.View[:])
+func (v shownNote) encode() []byte {
+	return slices.Concat(appendFlag(nil, v.Settled), v.Blocks[:], v.Policy[:], v.Shown[:])
 }
 
-func parseViewNote(b []byte) (v viewNote, err error) {
+func parseShownNote(b []byte) (v shownNote, err error) {
 	r := newReader(b)
-	v = viewNote{Settled: flagFrom(&r), Blocks: r.Array(), Policy: r.Array(), View: r.Array()}
+	v = shownNote{Settled: flagFrom(&r), Blocks: r.Array(), Policy: r.Array(), Shown: r.Array()}
 	return v, r.End()
 }
 
-func (n *Node) viewNote() viewNote {
-	view, settled := n.replica.View()
-	return viewNote{Settled: settled, Blocks: n.replica.BlockDigest(), Policy: n.replica.Rights().Hash(), View: view}
+func (n *Node) shownNote() shownNote {
+	shown, settled := n.replica.View()
+	return shownNote{Settled: settled, Blocks: n.replica.BlockDigest(), Policy: n.replica.Rights().Hash(), Shown: shown}
 }
 
-// noteView compares what a peer says it shows with what we show. If the two cannot be compared, nothing changes.
-func (n *Node) noteView(s *session, payload []byte) error {
-	theirs, err := parseViewNote(payload)
-	ours, rights := n.viewNote(), n.replica.Rights()
+// compareShown compares a peer's digest of its values with ours. If the two cannot be compared, nothing changes.
+func (n *Node) compareShown(s *session, payload []byte) error {
+	theirs, err := parseShownNote(payload)
+	ours, rights := n.shownNote(), n.replica.Rights()
 	if err != nil || !ours.Settled || !theirs.Settled || ours.Blocks != theirs.Blocks {
 		return err
 	}
-	differs := ours.Policy == theirs.Policy && ours.View != theirs.View && rights.SameReads(n.self, s.key)
+	differs := ours.Policy == theirs.Policy && ours.Shown != theirs.Shown && rights.SameReads(n.self, s.key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -53,7 +53,7 @@ func (n *Node) noteView(s *session, payload []byte) error {
 	case s.differsSince.IsZero():
 		s.differsSince = time.Now()
 	}
-	s.viewDiverged = differs && time.Since(s.differsSince) >= viewLasts+2*n.skew(s).Abs()
+	s.shownDiverged = differs && time.Since(s.differsSince) >= divergedAfter+2*n.skew(s).Abs()
 	return nil
 }
 
@@ -64,12 +64,12 @@ func (n *Node) divergence() string {
 	for _, s := range n.members() {
 		s.mu.Lock()
 		blocks := s.sameRounds >= sameRounds
-		view := s.viewDiverged
+		shown := s.shownDiverged
 		s.mu.Unlock()
 		switch {
 		case blocks:
 			found = append(found, nameOf(rights, s.key)+" has other blocks, although neither side reports a missing one")
-		case view:
+		case shown:
 			found = append(found, nameOf(rights, s.key)+" shows other values, although blocks, policy and rights are the same")
 		}
 	}

@@ -35,7 +35,7 @@ func (l *alarmList) raised() bool {
 	return l.now[AlarmDiverged] != ""
 }
 
-// TestDivergenceIsReported: both sides raise the alarm if blocks or views differ and nothing explains it. It ends when they are
+// TestDivergenceIsReported: both sides raise the alarm if blocks or values differ and nothing explains it. It ends when they are
 // equal again. Normal work raises none.
 func TestDivergenceIsReported(t *testing.T) {
 	ka, kb := testKey(t), testKey(t)
@@ -60,9 +60,9 @@ func TestDivergenceIsReported(t *testing.T) {
 	hurry := func(h, to *agent) { // not to wait for the next round
 		if s := h.node.session(to.self.PeerID()); s != nil {
 			s.mu.Lock()
-			s.sendView, s.syncRetry.after = true, time.Time{}
+			s.sendShown, s.syncRetry.after = true, time.Time{}
 			if !s.differsSince.IsZero() {
-				s.differsSince = s.differsSince.Add(-viewLasts)
+				s.differsSince = s.differsSince.Add(-divergedAfter)
 			}
 			s.mu.Unlock()
 			s.hintSignal.Notify()
@@ -80,32 +80,32 @@ func TestDivergenceIsReported(t *testing.T) {
 	set(func() { rb.rot = 0 })
 	eventually(t, both(false), "the alarm ends")
 	set(func() { rb.shows = 1 })
-	eventually(t, both(true), "another view raises the alarm on both sides")
+	eventually(t, both(true), "other values raise the alarm on both sides")
 	set(func() { rb.shows = 0 })
 	eventually(t, both(false), "the alarm ends")
 }
 
 // TestViewsOfOtherRightsAreNotCompared: a member with other read rights, another policy or other blocks has not diverged.
-func TestViewsOfOtherRightsAreNotCompared(t *testing.T) {
+func TestValuesOfOtherRightsAreNotCompared(t *testing.T) {
 	hs := cluster(t, 2)
 	a, b := hs[0], hs[1]
 	eventually(t, equal(a, b), "equal")
 	s := a.node.session(b.self.PeerID())
-	same := a.node.viewNote()
-	differs := func(change func(*viewNote)) bool {
+	same := a.node.shownNote()
+	differs := func(change func(*shownNote)) bool {
 		v := same
 		change(&v)
-		if err := a.node.noteView(s, v.encode()); err != nil {
+		if err := a.node.compareShown(s, v.encode()); err != nil {
 			t.Fatal(err)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return !s.differsSince.IsZero()
 	}
-	other := func(v *viewNote) { v.View[0]++ }
-	for name, change := range map[string]func(*viewNote){
-		"same": func(*viewNote) {}, "blocks": func(v *viewNote) { other(v); v.Blocks[0]++ },
-		"policy": func(v *viewNote) { other(v); v.Policy[0]++ }, "not settled": func(v *viewNote) { other(v); v.Settled = false },
+	other := func(v *shownNote) { v.Shown[0]++ }
+	for name, change := range map[string]func(*shownNote){
+		"same": func(*shownNote) {}, "blocks": func(v *shownNote) { other(v); v.Blocks[0]++ },
+		"policy": func(v *shownNote) { other(v); v.Policy[0]++ }, "not settled": func(v *shownNote) { other(v); v.Settled = false },
 	} {
 		if differs(change) {
 			t.Errorf("%s: taken for a difference", name)
@@ -115,12 +115,12 @@ func TestViewsOfOtherRightsAreNotCompared(t *testing.T) {
 		t.Error("a difference is not noted")
 	}
 	a.setPolicy(&fakePolicy{Number: 2, Keys: a.policy.Keys, Private: map[string][]record.PublicKey{"/x": {a.self}}})
-	same = a.node.viewNote()
+	same = a.node.shownNote()
 	if differs(other) {
 		t.Error("other rights: taken for a difference")
 	}
 	for _, bad := range [][]byte{nil, {2}, append(same.encode(), 0), append([]byte{9}, same.encode()[1:]...)} {
-		if _, err := parseViewNote(bad); err == nil {
+		if _, err := parseShownNote(bad); err == nil {
 			t.Errorf("%x is read", bad)
 		}
 	}

@@ -7,11 +7,11 @@ import (
 )
 
 // A gossip message whose blocks everybody has is a duplicate. It costs each agent that receives it a hash and a parse, and as
-// much again those that it is relayed to. So it is not relayed, and a peer that is to blame for many is ignored for a moment
+// much again those that it is forwarded to. So it is not forwarded, and a peer that is to blame for many is ignored for a moment
 // (limits.Duplicates).
 //
-// A peer is not to blame for what another one made it relay, or a hostile member could come between two honest ones. A
-// member relays a block once, when the block is new to it; what one member has had for long is new to no other.
+// A peer is not to blame for what another one made it forward, or a hostile member could come between two honest ones. A
+// member forwards a block once, when the block is new to it; what one member has had for long is new to no other.
 
 // spreadFor is how long gossip may still have to bring a block to others after it came here by a push or a sync. After that
 // a sync brings it.

@@ -9,7 +9,7 @@ import (
 	"syncagent/p2p/limits"
 )
 
-// TestRepeatedGossipIsNotListenedTo: duplicates are not relayed, and a peer that sends many is ignored. New blocks that it sends
+// TestRepeatedGossipIsNotListenedTo: duplicates are not forwarded, and a peer that sends many is ignored. New blocks that it sends
 // later are taken.
 func TestRepeatedGossipIsNotListenedTo(t *testing.T) {
 	kx := testKey(t)
@@ -45,7 +45,7 @@ func TestRepeatedGossipIsNotListenedTo(t *testing.T) {
 	eventually(t, func() bool { send(old, fresh); return a.holds("/new") != 0 }, "a takes a new block")
 }
 
-// TestDuplicate: which messages are not relayed, and which of them the sender is to blame for.
+// TestDuplicate: which messages are not forwarded, and which of them the sender is to blame for.
 func TestDuplicate(t *testing.T) {
 	a, _ := pair(t, nil)
 	block := func(raw []byte) *record.Block {
@@ -66,8 +66,8 @@ func TestDuplicate(t *testing.T) {
 	own := a.put([]byte("v"), "/own")
 	a.node.Publish(own)
 	unknown := block(newFake(a.key, &fakePolicy{}).put([]byte("v"), "/unknown").Block)
-	relayed := block(a.put([]byte("v"), "/relayed").Block)
-	seen.add(relayed.Digest, "b")
+	forwarded := block(a.put([]byte("v"), "/forwarded").Block)
+	seen.add(forwarded.Digest, "b")
 	first := block(a.put([]byte("v"), "/first").Block)
 	seen.add(first.Digest, "b")
 	both := block(a.put([]byte("v"), "/both").Block)
@@ -82,13 +82,13 @@ func TestDuplicate(t *testing.T) {
 		{"pushed lately", "b", []*record.Block{block(pushed.Block)}, false, false},
 		{"own", "b", []*record.Block{block(own.Block)}, false, false},
 		{"unknown", "b", []*record.Block{unknown}, false, false},
-		{"gossiped by another", "c", []*record.Block{relayed}, true, false},
+		{"gossiped by another", "c", []*record.Block{forwarded}, true, false},
 		{"of its own, gossiped by another", a.self.PeerID(), []*record.Block{first}, false, false},
-		{"gossiped by itself", "c", []*record.Block{relayed}, true, true},
-		{"gossiped by itself and held for long", "c", []*record.Block{relayed, old}, true, true},
-		{"gossiped by itself and by another", "c", []*record.Block{relayed, both}, true, false},
-		{"one of them unknown", "c", []*record.Block{relayed, old, unknown}, false, false},
-		{"one of them pushed", "c", []*record.Block{relayed, old, block(pushed.Block)}, false, false},
+		{"gossiped by itself", "c", []*record.Block{forwarded}, true, true},
+		{"gossiped by itself and held for long", "c", []*record.Block{forwarded, old}, true, true},
+		{"gossiped by itself and by another", "c", []*record.Block{forwarded, both}, true, false},
+		{"one of them unknown", "c", []*record.Block{forwarded, old, unknown}, false, false},
+		{"one of them pushed", "c", []*record.Block{forwarded, old, block(pushed.Block)}, false, false},
 	} {
 		if duplicate, blame := a.node.duplicate(&gossip{blocks: c.blocks}, c.from); duplicate != c.duplicate || blame && duplicate != c.blame {
 			t.Errorf("%s: duplicate %v, blame %v", c.name, duplicate, blame)
@@ -98,6 +98,6 @@ func TestDuplicate(t *testing.T) {
 		seen.add(record.DigestOf([]byte{byte(i), byte(i >> 8)}), "")
 	}
 	if duplicate, _ := a.node.duplicate(&gossip{blocks: []*record.Block{old}}, "b"); duplicate {
-		t.Error("a block that may have come a moment ago is not relayed")
+		t.Error("a block that may have come a moment ago is not forwarded")
 	}
 }

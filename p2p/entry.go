@@ -185,9 +185,9 @@ func (n *Node) takePush(ctx context.Context, s *session, payload []byte) error {
 }
 
 // ingestFresh hands parcels that came by push or gossip to the replica. Missing blocks that they name are asked of ask, which
-// is likelier to have them than from. A peer that only relayed blocks is not to blame for one that does not follow the one
-// before: messages are relayed before that is checked.
-func (n *Node) ingestFresh(ctx context.Context, from, ask *session, relayed bool, parcels []record.Parcel) error {
+// is likelier to have them than from. A peer that only forwarded blocks is not to blame for one that does not follow the one
+// before: messages are forwarded before that is checked.
+func (n *Node) ingestFresh(ctx context.Context, from, ask *session, forwarded bool, parcels []record.Parcel) error {
 	if err := n.stillMember(from); err != nil {
 		return err
 	}
@@ -198,8 +198,8 @@ func (n *Node) ingestFresh(ctx context.Context, from, ask *session, relayed bool
 	n.noteIngested(from, got, "gossip")
 	if got.Invalid != nil {
 		n.stats.garbage.Inc()
-		n.log.Debug("invalid data from a peer", "peer", from.id, "relayed", relayed, "err", got.Invalid)
-		if !relayed {
+		n.log.Debug("invalid data from a peer", "peer", from.id, "relayed", forwarded, "err", got.Invalid)
+		if !forwarded {
 			n.violation(from.id)
 		}
 	}

@@ -135,8 +135,8 @@ func FuzzCompressed(f *testing.F) {
 	})
 }
 
-func FuzzViewNote(f *testing.F) {
-	fuzzParser(f, parseViewNote, viewNote.encode, viewNote{}, viewNote{Settled: true, Blocks: [32]byte{1}, Policy: [32]byte{2}, View: [32]byte{3}})
+func FuzzShownNote(f *testing.F) {
+	fuzzParser(f, parseShownNote, shownNote.encode, shownNote{}, shownNote{Settled: true, Blocks: [32]byte{1}, Policy: [32]byte{2}, Shown: [32]byte{3}})
 }
 
 // FuzzProgress fuzzes questions how far a write is, and the same bytes as the answer to one about two writes.
@@ -156,7 +156,7 @@ func FuzzProgress(f *testing.F) {
 // FuzzCompare fuzzes what is inside the compression of both steps of a comparison. Empty buckets follow the bytes, as 80 KB
 // of others would slow the fuzzer down.
 func FuzzCompare(f *testing.F) {
-	f.Add(viewNote{Settled: true}.encode())
+	f.Add(shownNote{Settled: true}.encode())
 	f.Add(appendBlob(record.Version{HLC: 1, Index: 2}.Append(nil), []byte("/a")))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		raw := slices.Concat(b, make([]byte, buckets*bucketSize))

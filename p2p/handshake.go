@@ -27,7 +27,7 @@ import (
 // proves that, and the member knows it from then on.
 //
 // A host that was away goes by an old policy. It takes hosts that were admitted since for strangers and hangs up, so the newer
-// policy could never reach it. Therefore both swap the policies in force. An admin's signature proves the text; it does not matter
+// policy could never reach it. Therefore both exchange the policies in force. An admin's signature proves the text; it does not matter
 // who sends it.
 //
 //	stranger  length(u8) name
@@ -46,7 +46,7 @@ const (
 )
 
 // errOlderPeer says that a member has taken the name of this host, and is of a version that takes no more.
-var errOlderPeer = errors.New("its version swaps no policies with strangers")
+var errOlderPeer = errors.New("its version exchanges no policies with strangers")
 
 // notTakenError says why a member does not take the invitation of this host.
 type notTakenError string
@@ -130,7 +130,7 @@ func (n *Node) handshakeAsMember(ctx context.Context, s sec.SecureConn) error {
 	return errors.Join(err, n.writePolicy(s, []byte(refusal)))
 }
 
-// handshakeWith says who this host is to a member that takes it for a stranger, and swaps policies with it. If p is empty, any peer at the
+// handshakeWith says who this host is to a member that takes it for a stranger, and exchanges policies with it. If p is empty, any peer at the
 // address will do.
 func (n *Node) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)

@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/internal/pause"
-
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -27,6 +25,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/p2p/limits"
 )
@@ -112,7 +111,7 @@ type Node struct {
 	bookSignal   pause.Signal     // an address is new
 	policySignal pause.Signal     // roles and policies have to be looked at
 	reconciling  sync.Mutex       // held while that is done
-	swapping     limits.Semaphore // held while policies are swapped with a member that has others
+	exchanging   limits.Semaphore // held while policies are exchanged with a member that has others
 	syncSignal   pause.Signal     // a session may need a sync
 	comparing    chan struct{}    // holds a token while one goroutine goes over all entries for a comparison
 	wantsSignal  pause.Signal     // the replica wants entries or chunks
@@ -176,7 +175,7 @@ func New(o Options) (*Node, error) {
 		outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes), seen: newSeenBlocks(), waiting: newWaitingHosts(),
 		past:       must(lru.New[[32]byte, time.Duration](pastDigests)),
 		dialSignal: pause.NewSignal(), bookSignal: pause.NewSignal(), policySignal: pause.NewSignal(), syncSignal: pause.NewSignal(),
-		wantsSignal: pause.NewSignal(), swapping: make(limits.Semaphore, 1), comparing: make(chan struct{}, 1), chunkPeers: make(limits.Semaphore, chunkPeers),
+		wantsSignal: pause.NewSignal(), exchanging: make(limits.Semaphore, 1), comparing: make(chan struct{}, 1), chunkPeers: make(limits.Semaphore, chunkPeers),
 		sessions: map[peer.ID]*session{}, removing: map[peer.ID]bool{}, needed: map[record.PublicKey]int{}, dialErrors: map[peer.ID]string{},
 	}
 	n.limits = limits.New(o.PeerBytes, func(name string) { n.stats.limited.WithLabelValues(name).Inc() })
@@ -260,7 +259,7 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	n.mu.Unlock()
 
 	n.noteBlocks()
-	n.awaitOriginal(ctx)
+	n.waitWhileCloned(ctx)
 	if _, err := n.refreshAddrs(); err != nil {
 		return errors.Join(err, n.Close())
 	}

@@ -25,8 +25,8 @@ const (
 	originalTries = 3 // at an address that takes connections: a busy original may not answer on the first one
 )
 
-// awaitOriginal returns when no other agent with this identity runs at the last addresses of this one.
-func (n *Node) awaitOriginal(ctx context.Context) {
+// waitWhileCloned blocks while another agent with this identity answers at this host's previous addresses.
+func (n *Node) waitWhileCloned(ctx context.Context) {
 	alarm := ""
 	for ctx.Err() == nil {
 		at := n.originalAt(ctx)

@@ -15,9 +15,9 @@ import (
 // digest which texts they have, and each fetches what it lacks from one neighbour at a time.
 
 const (
-	policyEvery = 30 * time.Second // swaps with a bootstrap peer, which sends no hints, and with a member whose texts stay others
+	policyEvery = 30 * time.Second // exchanges with a bootstrap peer, which sends no hints, and with a member whose texts stay others
 	policyRetry = 500 * time.Millisecond
-	policyTurn  = time.Second // after that, a slow neighbour does not hold up the next one
+	policyWait  = time.Second // after that, a slow neighbour does not hold up the next one
 )
 
 // textsDigest is a digest of the policy texts that the replica has.
@@ -32,7 +32,7 @@ func (n *Node) texts() [32]byte {
 	if known := n.textsNow.Load(); known != nil && known.changes == changes {
 		return known.sum
 	}
-	all := sha256.New() // also of those that a list for a swap has no room for
+	all := sha256.New() // also of those that a list for an exchange has no room for
 	for _, text := range n.replica.Policies() {
 		h := sha256.Sum256(text)
 		all.Write(h[:])
@@ -114,19 +114,19 @@ func (n *Node) reconcile(ctx context.Context) {
 	}
 }
 
-// policySwaps swaps policies with a peer when it connects, and when it has other texts. With a peer that does not say so it swaps
-// them when ours change.
-func (n *Node) policySwaps(ctx context.Context, s *session) {
-	var last swap
+// exchangeLoop exchanges policies with a peer when it connects, and when it has other texts. If the peer sends no digest of its
+// texts, they are exchanged whenever ours change.
+func (n *Node) exchangeLoop(ctx context.Context, s *session) {
+	var last lastExchange
 	var periodic <-chan time.Time
 	if s.role == member {
-		s.policySignal.WaitOr(ctx, time.After(policyTurn)) // most have the same texts, and say so at once
+		s.policySignal.WaitOr(ctx, time.After(policyWait)) // most have the same texts, and say so at once
 	} else {
 		periodic = time.Tick(policyEvery)
 	}
 	for ctx.Err() == nil {
-		if err := n.swapDue(ctx, s, &last); err != nil && ctx.Err() == nil {
-			n.log.Debug("policies not swapped", "peer", s.id, "err", err)
+		if err := n.exchangeIfDue(ctx, s, &last); err != nil && ctx.Err() == nil {
+			n.log.Debug("policies not exchanged", "peer", s.id, "err", err)
 			pause.For(ctx, policyRetry+rand.N(policyRetry))
 			continue
 		}
@@ -134,46 +134,47 @@ func (n *Node) policySwaps(ctx context.Context, s *session) {
 	}
 }
 
-// swap is what both sides had before the last swap. If that did not make them equal, it is tried again only after some time: a side
-// may never take a text of the other one, or could not store it then.
-type swap struct {
+// lastExchange holds both digests from the previous exchange of policies, so that one that changed nothing is not repeated at once.
+// A side may never accept a text from the other, or may have failed to store it.
+type lastExchange struct {
 	ours, theirs [32]byte
 	ended        time.Time
 }
 
-// swapDue swaps policies with a peer unless both have the same. It waits for its turn, as another peer may bring what this one has.
-func (n *Node) swapDue(ctx context.Context, s *session, last *swap) error {
+// exchangeIfDue exchanges policies with a peer unless both have the same. It first waits for an exchange with another peer, which
+// may bring the same texts.
+func (n *Node) exchangeIfDue(ctx context.Context, s *session, last *lastExchange) error {
 	if _, known := s.peerTexts(); !known {
-		return n.swapPolicies(ctx, s)
+		return n.exchange(ctx, s)
 	}
-	turn, cancel := context.WithTimeout(ctx, policyTurn)
+	waiting, cancel := context.WithTimeout(ctx, policyWait)
 	defer cancel()
-	if n.swapping.Enter(turn) == nil {
-		defer n.swapping.Leave()
+	if n.exchanging.Enter(waiting) == nil {
+		defer n.exchanging.Leave()
 	}
 	theirs, _ := s.peerTexts()
 	ours := n.texts()
 	if theirs == ours || last.ours == ours && last.theirs == theirs && time.Since(last.ended) < policyEvery {
 		return nil
 	}
-	err := n.swapPolicies(ctx, s)
+	err := n.exchange(ctx, s)
 	if err == nil {
-		*last = swap{ours, theirs, time.Now()}
+		*last = lastExchange{ours, theirs, time.Now()}
 	}
 	return err
 }
 
-// swapPolicies fetches the texts that we lack and sends those that the peer lacks.
-func (n *Node) swapPolicies(ctx context.Context, s *session) (err error) {
+// exchange fetches the texts that we lack and sends those that the peer lacks.
+func (n *Node) exchange(ctx context.Context, s *session) (err error) {
 	f, done, err := n.openStream(ctx, s, protoPolicy)
 	if err != nil {
 		return err
 	}
 	defer func() { done(err) }()
-	return n.swapOn(ctx, s, f)
+	return n.exchangeOn(ctx, s, f)
 }
 
-func (n *Node) swapOn(ctx context.Context, s *session, f *frames) error {
+func (n *Node) exchangeOn(ctx context.Context, s *session, f *frames) error {
 	if err := f.write(frameHave, encodeHaves(n.replica.Policies())); err != nil {
 		return err
 	}
@@ -184,7 +185,7 @@ func (n *Node) swapOn(ctx context.Context, s *session, f *frames) error {
 	return n.sendPolicies(f, theirs)
 }
 
-// servePolicy is the other side of swapPolicies.
+// servePolicy answers an exchange that the peer began.
 func (n *Node) servePolicy(ctx context.Context, s *session, f *frames) error {
 	theirs, err := n.readPolicies(ctx, s, f)
 	if err != nil {

@@ -170,7 +170,7 @@ func (n *Node) absentPeers() (peers []peer.ID) {
 	return peers
 }
 
-// offerPolicy swaps policies with a peer that refuses this host.
+// offerPolicy exchanges policies with a peer that refuses this host.
 func (n *Node) offerPolicy(ctx context.Context, p peer.ID) error {
 	known, _ := n.book.get(p)
 	addrs := slices.Clip(known.addrs)

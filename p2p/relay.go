@@ -177,7 +177,7 @@ func (n *Node) serveRelay(ctx context.Context, s *session, f *frames, payload []
 		_ = errors.Join(asker.SetDeadline(time.Time{}), asked.SetDeadline(time.Time{})) // ctx ends both
 		ended := make(chan error, 2)
 		join := func(to, from *rawConn) {
-			_, err := io.Copy(to, charged{from, func(bytes int) { n.charge(ctx, s, bytes) }})
+			_, err := io.Copy(to, countingReader{from, func(bytes int) { n.throttle(ctx, s, bytes) }})
 			ended <- err
 		}
 		var both sync.WaitGroup
@@ -190,13 +190,13 @@ func (n *Node) serveRelay(ctx context.Context, s *session, f *frames, payload []
 	})
 }
 
-// charged is a reader that counts what is read.
-type charged struct {
+// countingReader reports the size of each read.
+type countingReader struct {
 	io.Reader
 	count func(bytes int)
 }
 
-func (c charged) Read(b []byte) (int, error) {
+func (c countingReader) Read(b []byte) (int, error) {
 	n, err := c.Reader.Read(b)
 	c.count(n)
 	return n, err

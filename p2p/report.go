@@ -26,6 +26,6 @@ func (n *Node) Report(ctx context.Context, member record.PublicKey) (report []by
 // serveReport answers Report.
 func (n *Node) serveReport(ctx context.Context, s *session, f *frames) error {
 	report := n.o.Report(s.key)
-	n.charge(ctx, s, len(report))
+	n.throttle(ctx, s, len(report))
 	return f.write(frameReport, report)
 }

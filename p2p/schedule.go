@@ -13,7 +13,7 @@ import (
 const (
 	syncEvery     = 10 * time.Second             // all members are sent our digest and what we show, and one is asked for its digest; jittered
 	hintEvery     = time.Second                  // our digest to some peers, if it changed
-	hintPeers     = 4                            // so many: writes must not cost more in a larger network. All get it with the next view
+	hintPeers     = 4                            // so many: writes must not cost more in a larger network. All get it every syncEvery
 	quietEnough   = 250 * time.Millisecond       // without a new block: gossip has settled, and a digest that differs means something
 	maxQuietWait  = 3 * time.Second              // for that
 	pastDigestTTL = maxQuietWait + 2*time.Second // a peer that is behind for longer is synced with
@@ -21,11 +21,11 @@ const (
 	syncRetryMin  = 2 * time.Second
 	syncRetryMax  = 30 * time.Second
 	gapDelay      = 20 * time.Millisecond // missing blocks may be on their way
-	syncTurn      = 2 * time.Second       // a sync that has brought blocks ends after that if other peers wait for theirs
+	syncSlice     = 2 * time.Second       // a sync that has brought blocks ends after that if other peers wait for theirs
 )
 
-// errTurnOver ends a sync in favour of another peer. What came is stored, and the rest comes with the next turn.
-var errTurnOver = errors.New("another peer is next")
+// errSliceOver ends a sync in favour of another peer. The blocks that came are stored, and the next sync brings the rest.
+var errSliceOver = errors.New("another peer is next")
 
 // syncState says which sync with a peer is due. A digest that differs requests a sync, and blocks that name missing ones
 // make a gap. Both wait for syncRetry; a gap then waits for gapDelay, and a sync, unless it is urgent, until no new blocks
@@ -34,7 +34,7 @@ type syncState struct {
 	syncDue    bool // its digest differs from ours
 	urgent     bool // do not wait for quiet
 	dueSince   time.Time
-	lastTurn   time.Time // when the last sync began
+	lastStart  time.Time // when the last sync began
 	gaps       []record.Digest
 	syncRetry  retry
 	sameRounds int // syncs in a row in which neither side lacked anything and yet the digests differed
@@ -93,8 +93,8 @@ func (n *Node) noteGap(s *session, missing []record.Digest) {
 	n.syncSignal.Notify()
 }
 
-// syncLoop fetches what we lack, from one peer at a time, since most of what several peers have is the same. They take turns,
-// so that a slow one does not hold up what the others have.
+// syncLoop fetches what we lack from one peer at a time, because peers mostly have the same blocks. Each gets a slice of time, so
+// that a slow one does not hold up the others.
 func (n *Node) syncLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		s, gaps, next := n.nextSync(time.Now())
@@ -121,12 +121,12 @@ func (n *Node) nextSync(now time.Time) (pick *session, gaps []record.Digest, nex
 	if gaps == nil {
 		pick.syncDue, pick.urgent = false, false
 	}
-	pick.lastTurn = now
+	pick.lastStart = now
 	return pick, gaps, 0
 }
 
-// waitsLongest returns the session, other than one, whose sync is due and whose last turn is the longest ago; if there is none,
-// how long to wait for the first.
+// waitsLongest returns the session, except other, whose sync is due and whose last sync began longest ago. If there is none, it
+// returns how long to wait for the first.
 func (n *Node) waitsLongest(now time.Time, other *session) (pick *session, next time.Duration) {
 	next = time.Minute
 	var since time.Time
@@ -136,7 +136,7 @@ func (n *Node) waitsLongest(now time.Time, other *session) (pick *session, next 
 		}
 		s.mu.Lock()
 		ready, due := s.readyAt(now, n.holdsAllOf, n.quietFor())
-		last := s.lastTurn
+		last := s.lastStart
 		s.mu.Unlock()
 		switch {
 		case !due:
@@ -194,7 +194,7 @@ func (n *Node) noteSync(s *session, r synced, err error) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if errors.Is(err, errTurnOver) {
+	if errors.Is(err, errSliceOver) {
 		s.requestSync(true)
 		return
 	}

@@ -10,11 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/pause"
-
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 )
 
 func TestIdlePairIsCheap(t *testing.T) {
@@ -90,7 +89,7 @@ func TestEqualDigestsAreAllThatIsSaid(t *testing.T) {
 	came, bytes := x.counts()
 	digests := came[frameDigest] // on a slow machine more: a has rounds of its own
 	delete(came, frameDigest)
-	delete(came, frameView)
+	delete(came, frameShown)
 	if len(came) > 0 || digests < rounds || bytes > digests*200 {
 		t.Errorf("%d bytes in %d rounds, other frames %v", bytes, digests, came)
 	}
@@ -106,7 +105,7 @@ func TestG11_SlowMemberHoldsUpNobody(t *testing.T) {
 		policy.Keys = append(policy.Keys, record.KeyOf(k))
 	}
 	slow, fast := newFake(keys[0], policy), newFake(keys[1], policy)
-	slow.line = syncTurn / 5
+	slow.line = syncSlice / 5
 	const blocks = 20
 	value := bytes.Repeat([]byte("v"), 1500)
 	for i := range blocks {

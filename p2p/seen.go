@@ -71,7 +71,7 @@ func (r *seenBlocks) look(blocks []*record.Block, from peer.ID) (s seenBefore) {
 			s.unknown = append(s.unknown, b.Digest)
 		case by == from:
 			s.repeated++
-		case by == "" || b.Origin.PeerID() == from: // a peer that relayed it before its origin may have left entries out
+		case by == "" || b.Origin.PeerID() == from: // a peer that forwarded it before its origin may have left entries out
 			s.spread++
 		default:
 			r.by[b.Digest] = from

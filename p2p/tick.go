@@ -25,7 +25,7 @@ func (n *Node) saveLoop(ctx context.Context) {
 // and listens on addresses that came up.
 func (n *Node) tickLoop(ctx context.Context) {
 	sent := n.replica.BlockDigest()
-	nextView := time.Now().Add(jittered(syncEvery))
+	nextShown := time.Now().Add(jittered(syncEvery))
 	nextLook := time.Now()
 	diverged := "" // the message of the alarm
 	for pause.For(ctx, hintEvery) {
@@ -40,11 +40,11 @@ func (n *Node) tickLoop(ctx context.Context) {
 			sent = d
 			n.hintSome()
 		}
-		if now.After(nextView) {
-			nextView = now.Add(jittered(syncEvery))
+		if now.After(nextShown) {
+			nextShown = now.Add(jittered(syncEvery))
 			for i, s := range n.members() { // in random order
 				s.mu.Lock()
-				s.sendView, s.askDigest = true, s.askDigest || i == 0
+				s.sendShown, s.askDigest = true, s.askDigest || i == 0
 				s.mu.Unlock()
 				s.hintSignal.Notify()
 			}

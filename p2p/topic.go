@@ -25,7 +25,7 @@ const (
 	seenFor        = 30 * time.Second
 )
 
-// sentToAll begins the nonce of a message that its origin has sent to every member itself. Such a message is not relayed. Older agents
+// sentToAll begins the nonce of a message that its origin has sent to every member itself. Such a message is not forwarded. Older agents
 // see a nonce like any other.
 const sentToAll = "SAD1"
 
@@ -96,8 +96,8 @@ type gossip struct {
 	blocks  []*record.Block
 }
 
-// relayedBy reports whether a message has blocks of others than the peer that sent it.
-func (g *gossip) relayedBy(from peer.ID) bool {
+// forwardedBy reports whether a message has blocks of others than the peer that sent it.
+func (g *gossip) forwardedBy(from peer.ID) bool {
 	return slices.ContainsFunc(g.blocks, func(b *record.Block) bool { return b.Origin.PeerID() != from })
 }
 
@@ -135,7 +135,7 @@ func parseGossip(b []byte) (*gossip, error) {
 	return g, nil
 }
 
-// matchEntries refuses stubs, and entries that the block does not name: agents relay only what somebody signed.
+// matchEntries refuses stubs, and entries that the block does not name: agents forward only what somebody signed.
 func matchEntries(block *record.Block, entries []*record.Received) error {
 	if len(entries) == 0 {
 		return nil
@@ -154,7 +154,7 @@ func matchEntries(block *record.Block, entries []*record.Received) error {
 	return nil
 }
 
-// validate is the topic validator. It puts a valid message into the inbox of the peer that sent it, and decides whether it is relayed.
+// validate is the topic validator. It puts a valid message into the inbox of the peer that sent it, and decides whether it is forwarded.
 func (n *Node) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
 	if from == n.host.ID() {
 		return pubsub.ValidationAccept
@@ -171,7 +171,7 @@ func (n *Node) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubs
 		}
 	}
 	g, err := parseGossip(m.Data)
-	if err != nil { // no honest agent relays this, so the sender is to blame
+	if err != nil { // no honest agent forwards this, so the sender is to blame
 		n.stats.garbage.Inc()
 		n.violation(from)
 		return pubsub.ValidationReject
@@ -187,7 +187,7 @@ func (n *Node) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubs
 	}
 	if !n.signed(g, from) {
 		n.stats.garbage.Inc()
-		n.limits.Of(from).CountDuplicate() // no violation, as it may have relayed what its origin sent
+		n.limits.Of(from).CountDuplicate() // no violation, as it may have forwarded what its origin sent
 		return pubsub.ValidationReject
 	}
 	if s != nil && s.inbox.put(g, len(m.Data)) {
@@ -198,13 +198,13 @@ func (n *Node) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubs
 		n.stats.dropped.Inc()
 	}
 	// Only an origin may say so: otherwise a hostile member could stop the blocks of others by being first with them.
-	if bytes.HasPrefix(m.Data, []byte(sentToAll)) && !g.relayedBy(from) {
+	if bytes.HasPrefix(m.Data, []byte(sentToAll)) && !g.forwardedBy(from) {
 		return pubsub.ValidationIgnore
 	}
 	return pubsub.ValidationAccept
 }
 
-// signed checks the signatures of blocks that a peer relays, so that what it forges in the name of others goes no further. Its
+// signed checks the signatures of blocks that a peer forwards, so that what it forges in the name of others goes no further. Its
 // own blocks are checked when they are stored, many together, which takes a third of the time.
 func (n *Node) signed(g *gossip, from peer.ID) bool {
 	for i, b := range g.blocks {
@@ -216,7 +216,7 @@ func (n *Node) signed(g *gossip, from peer.ID) bool {
 }
 
 // byMembers reports whether all blocks of a message are of members. Others come by sync, from members that hold them: an
-// agent that relayed what a hostile member publishes by invented keys would be charged for opening so many chains.
+// agent that forwarded what a hostile member publishes by invented keys would be charged for opening so many chains.
 func (n *Node) byMembers(g *gossip) bool {
 	rights := n.replica.Rights()
 	for _, b := range g.blocks {
@@ -232,23 +232,23 @@ func (n *Node) gossipLoop(ctx context.Context, s *session) {
 	for s.inbox.ready.Wait(ctx) {
 		ask := s
 		var parcels []record.Parcel
-		relayed := false
+		forwarded := false
 		for _, g := range s.inbox.take() {
 			ask = n.origin(s, g)
-			relayed = relayed || g.relayedBy(s.id)
+			forwarded = forwarded || g.forwardedBy(s.id)
 			parcels = append(parcels, g.parcels...)
 		}
 		if len(parcels) == 0 {
 			continue
 		}
-		if err := n.ingestFresh(ctx, s, ask, relayed, parcels); err != nil && ctx.Err() == nil {
+		if err := n.ingestFresh(ctx, s, ask, forwarded, parcels); err != nil && ctx.Err() == nil {
 			n.log.Debug("gossiped blocks not taken", "peer", s.id, "err", err)
 		}
 	}
 }
 
 // origin returns the session to ask for missing blocks that a message names. It is the origin's if that is connected,
-// because a peer that relays a message may not hold the block itself yet.
+// because a peer that forwards a message may not hold the block itself yet.
 func (n *Node) origin(from *session, g *gossip) *session {
 	origin := n.memberSession(g.blocks[0].Origin)
 	if origin == nil {

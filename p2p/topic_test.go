@@ -82,7 +82,7 @@ func TestG10_GarbageOnTheTopicAndTheSenderIsShutOut(t *testing.T) {
 	}
 }
 
-// TestTopicCarriesBlocksOfMembersOnly: an agent that relayed what a hostile member publishes by invented keys would be charged for
+// TestTopicCarriesBlocksOfMembersOnly: an agent that forwarded what a hostile member publishes by invented keys would be charged for
 // it.
 func TestTopicCarriesBlocksOfMembersOnly(t *testing.T) {
 	ka, kx, stranger := testKey(t), testKey(t), testKey(t)
@@ -100,9 +100,9 @@ func TestTopicCarriesBlocksOfMembersOnly(t *testing.T) {
 	}
 }
 
-// TestForgedBlocksAreNotRelayed: what a member publishes in the name of another goes no further. An agent relays what an origin
+// TestForgedBlocksAreNotRelayed: what a member publishes in the name of another goes no further. An agent forwards what an origin
 // publishes itself before it has checked it, so it is not cut off for that.
-func TestForgedBlocksAreNotRelayed(t *testing.T) {
+func TestForgedBlocksAreNotForwarded(t *testing.T) {
 	ka, kx, kv := testKey(t), testKey(t), testKey(t)
 	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kx), record.KeyOf(kv)}}
 	a, victim := start(t, "a", newFake(ka, policy), Options{}), newFake(kv, policy)
@@ -125,7 +125,7 @@ func TestForgedBlocksAreNotRelayed(t *testing.T) {
 		}{
 			{"forged", x, forged, pubsub.ValidationReject},
 			{"forged, from its origin", origin, forged, pubsub.ValidationAccept},
-			{"relayed", x, good, pubsub.ValidationAccept},
+			{"forwarded", x, good, pubsub.ValidationAccept},
 		} {
 			m := &pubsub.Message{Message: &pb.Message{Data: pack([]record.Outgoing{tc.o}, policy)[0]}}
 			if got := a.node.validate(t.Context(), tc.from, m); got != tc.want {
@@ -134,7 +134,7 @@ func TestForgedBlocksAreNotRelayed(t *testing.T) {
 		}
 	}
 	if a.node.limits.Of(x).Banned() {
-		t.Error("who relays is banned for what its origin may have sent")
+		t.Error("who forwards is banned for what its origin may have sent")
 	}
 }
 
@@ -176,8 +176,8 @@ func TestRemovedMemberHearsNoGossip(t *testing.T) {
 	}
 }
 
-// TestMessageSentToAllIsNotRelayed: only its origin may say that a message needs no relay.
-func TestMessageSentToAllIsNotRelayed(t *testing.T) {
+// TestMessageSentToAllIsNotRelayed: only its origin may say that a message needs no forwarding.
+func TestMessageSentToAllIsNotForwarded(t *testing.T) {
 	keys, policy := testMembers(t, 3)
 	a, origin := start(t, "a", newFake(keys[0], policy), Options{}), newFake(keys[1], policy)
 	other := record.KeyOf(keys[2]).PeerID()
@@ -212,17 +212,17 @@ func TestMessageSentToAllIsTaken(t *testing.T) {
 }
 
 // TestBusyAgentAsksForRelaysWhileAMemberIsNotConnected: that member may be reached through the others.
-func TestBusyAgentAsksForRelaysWhileAMemberIsNotConnected(t *testing.T) {
+func TestBusyAgentAsksForForwardingWhileAMemberIsNotConnected(t *testing.T) {
 	n := &Node{sessions: map[peer.ID]*session{"b": {role: member}, "pinned": {role: bootstrap}}}
 	three := &fakePolicy{Keys: make([]record.PublicKey, 3)}
-	if !n.needsRelays(three, 0) {
-		t.Error("no relays although a member is not connected")
+	if !n.needsForwarding(three, 0) {
+		t.Error("no forwarding although a member is not connected")
 	}
 	n.sessions["c"] = &session{role: member}
-	if n.needsRelays(three, 0) {
-		t.Error("a busy agent that is connected to all asks for relays")
+	if n.needsForwarding(three, 0) {
+		t.Error("a busy agent that is connected to all asks for forwarding")
 	}
-	if !n.needsRelays(three, busyWithin) {
-		t.Error("no relays for an agent that is not busy")
+	if !n.needsForwarding(three, busyWithin) {
+		t.Error("no forwarding for an agent that is not busy")
 	}
 }
