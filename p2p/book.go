@@ -16,11 +16,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	envelope "github.com/libp2p/go-libp2p/core/record"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"syncagent/internal/peeraddr"
 )
 
 const (
 	maxBook       = 2048 // peers
-	maxAddrs      = 16   // addresses of one peer
 	maxBookOnDisk = maxBook * maxAddrRecord * 2
 )
 
@@ -85,8 +86,8 @@ func openRecord(signed []byte) (peer.ID, addrRecord, error) {
 	if !r.PeerID.MatchesPublicKey(env.PublicKey) {
 		return "", addrRecord{}, frameError("address record is signed by another key")
 	}
-	if len(r.Addrs) > maxAddrs {
-		r.Addrs = r.Addrs[:maxAddrs]
+	if len(r.Addrs) > peeraddr.MaxPerPeer {
+		r.Addrs = r.Addrs[:peeraddr.MaxPerPeer]
 	}
 	return r.PeerID, addrRecord{signed: bytes.Clone(signed), seq: r.Seq, addrs: r.Addrs}, nil
 }
@@ -154,7 +155,7 @@ func (b *book) signOwn(key crypto.PrivKey, self peer.ID, addrs []ma.Multiaddr, i
 // mostUseful returns at most maxAddrs of the addresses. A host with many container networks has more, and which of them others
 // can reach is known from those that did.
 func mostUseful(addrs, last []ma.Multiaddr, inUse func(ma.Multiaddr) bool) []ma.Multiaddr {
-	if len(addrs) <= maxAddrs {
+	if len(addrs) <= peeraddr.MaxPerPeer {
 		return addrs
 	}
 	rank := func(a ma.Multiaddr) int {
@@ -169,7 +170,7 @@ func mostUseful(addrs, last []ma.Multiaddr, inUse func(ma.Multiaddr) bool) []ma.
 	}
 	addrs = slices.Clone(addrs)
 	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return rank(a) - rank(b) })
-	return addrs[:maxAddrs]
+	return addrs[:peeraddr.MaxPerPeer]
 }
 
 // sameAddrs reports whether both have the same addresses, in any order.

@@ -3,6 +3,7 @@ package p2p
 import (
 	"time"
 
+	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
 )
 
@@ -30,3 +31,19 @@ type Progress = progress.Progress
 
 // NextLook returns how long to pause before the progress of some paths is read again.
 func NextLook(passed time.Duration, paths int) time.Duration { return progress.NextLook(passed, paths) }
+
+// CheckAddr returns an error unless s can be a bootstrap address: a multiaddr of TCP, with or without /p2p/ID, or of QUIC with
+// /p2p/ID, or host:port, which means TCP.
+func CheckAddr(s string) error { return peeraddr.CheckBootstrap(s) }
+
+// CheckAnnounce returns an error unless s can be an announce address: any bootstrap address, or QUIC without /p2p/ID.
+func CheckAnnounce(s string) error { return peeraddr.CheckAnnounce(s) }
+
+// CheckHost returns an error if a host:port has a host that no name server can know.
+func CheckHost(s string) error { return peeraddr.CheckHost(s) }
+
+// CheckListen returns an error unless s can be listened on.
+func CheckListen(s string) error { return peeraddr.CheckListen(s) }
+
+// Reachable returns the addresses at which others reach an agent of this host that listens on these.
+func Reachable(listen []string) []string { return peeraddr.Reachable(listen) }

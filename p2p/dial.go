@@ -20,6 +20,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/peeraddr"
 )
 
 const (
@@ -96,7 +97,7 @@ func (n *Node) dialLoop(ctx context.Context) {
 		}
 		next = dialLookEach
 		for _, c := range n.wanted(d) {
-			wait := time.Until(c.due(n.gate.refusals(c.peer()).refusing))
+			wait := time.Until(c.due(n.gate.refusals(c.Peer()).refusing))
 			switch {
 			case c.busy:
 			case wait > 0:
@@ -112,7 +113,7 @@ func (n *Node) dialLoop(ctx context.Context) {
 
 // candidate is a peer to dial now if its back-off is over.
 type candidate struct {
-	target
+	peeraddr.Target
 	addrs []ma.Multiaddr
 	*dialState
 }
@@ -139,14 +140,14 @@ func (n *Node) wanted(d *dialer) []candidate {
 	maps.DeleteFunc(d.states, func(_ string, st *dialState) bool { return !st.busy && time.Since(st.last) > dialForget })
 	var out []candidate
 	for _, t := range n.gate.bootstrap() {
-		if !n.isConnected(t.peer()) {
-			out = append(out, candidate{t, []ma.Multiaddr{t.addr}, d.state(t.text)})
+		if !n.isConnected(t.Peer()) {
+			out = append(out, candidate{t, []ma.Multiaddr{t.Addr}, d.state(t.Text)})
 		}
 	}
 	for _, k := range members {
 		id := k.PeerID()
 		if r, _ := n.book.get(id); len(r.addrs) > 0 && !n.isConnected(id) {
-			out = append(out, candidate{target{text: id.String(), id: id}, r.addrs, d.state(id.String())})
+			out = append(out, candidate{peeraddr.Target{Text: id.String(), ID: id}, r.addrs, d.state(id.String())})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b candidate) int { return a.last.Compare(b.last) })
@@ -176,22 +177,22 @@ func (d *dialer) state(key string) *dialState {
 // dial makes one attempt. The peer ID behind an address that names none is looked up each time: addresses move.
 // Most attempts at a host that seems to be off leave out QUIC, which sends a hundred times as many bytes there as TCP.
 func (n *Node) dial(ctx context.Context, c candidate) dialResult {
-	r, addrs := dialResult{of: c, id: c.id}, c.addrs
-	if c.id == "" {
-		id, at, err := n.findPeer(ctx, c.addr)
+	r, addrs := dialResult{of: c, id: c.ID}, c.addrs
+	if c.ID == "" {
+		id, at, err := n.findPeer(ctx, c.Addr)
 		r.self = id == n.self.PeerID()
 		if r.self || err != nil {
 			r.err = err
 			return r
 		}
-		n.gate.pin(c.text, id)
+		n.gate.pin(c.Text, id)
 		r.id, addrs = id, []ma.Multiaddr{at}
 	}
 	if s, ok := n.host.Network().(*swarm.Swarm); ok {
 		s.Backoff().Clear(r.id) // the library's own back-off grows to minutes
 	}
 	seemsOff := c.fails >= deadAfter && c.fails%deadAnyway != 0
-	if byTCP, _ := byTransport(addrs); seemsOff && len(byTCP) > 0 {
+	if byTCP, _ := peeraddr.ByTransport(addrs); seemsOff && len(byTCP) > 0 {
 		n.host.Peerstore().ClearAddrs(r.id) // or those that it still knows would be dialled, too
 		addrs = byTCP
 	}
@@ -236,7 +237,7 @@ func (n *Node) noteDial(d *dialer, r dialResult) {
 	if now.Sub(st.last) > redialReset {
 		st.backoff = redialMin
 	}
-	n.noteDialError(cmp.Or(r.id, r.of.found), r.err)
+	n.noteDialError(cmp.Or(r.id, r.of.Found), r.err)
 	var delay time.Duration
 	delay, st.backoff = redialAfter(st.backoff)
 	st.fails++
@@ -250,14 +251,14 @@ func (n *Node) noteDial(d *dialer, r dialResult) {
 		if r.err != nil {
 			st.next = now.Add(othersRetry)
 		}
-		n.log.Debug("bootstrap address is our own", "addr", r.of.text)
+		n.log.Debug("bootstrap address is our own", "addr", r.of.Text)
 	case r.err == nil:
 		st.warned = false
 	case !st.warned:
 		st.warned = true
-		n.log.Warn("peer not reachable, trying on", "addr", r.of.text, "err", r.err)
+		n.log.Warn("peer not reachable, trying on", "addr", r.of.Text, "err", r.err)
 	default:
-		n.log.Debug("peer not reachable", "addr", r.of.text, "err", r.err)
+		n.log.Debug("peer not reachable", "addr", r.of.Text, "err", r.err)
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
 )
 
@@ -135,7 +136,7 @@ func TestSilentTCPAddressesLeaveRoomForQUIC(t *testing.T) {
 	a := start(t, "a", newFake(ka, policy), Options{Listen: []string{"/ip4/127.0.0.1/udp/0/quic-v1"}})
 	b := start(t, "b", newFake(kb, policy), Options{})
 	addrs := a.node.ownAddrs()
-	for range maxAddrs / 2 {
+	for range peeraddr.MaxPerPeer / 2 {
 		l, err := net.Listen("tcp", "127.0.0.1:0") // it takes connections and says nothing
 		if err != nil {
 			t.Fatal(err)
@@ -150,7 +151,7 @@ func TestSilentTCPAddressesLeaveRoomForQUIC(t *testing.T) {
 	eventually(t, func() bool {
 		return b.node.gate.role(a.self.PeerID()) == member && a.node.gate.role(b.self.PeerID()) == member
 	}, "both run")
-	if r := b.node.dial(t.Context(), candidate{target{id: a.self.PeerID()}, addrs, new(dialState)}); r.err != nil {
+	if r := b.node.dial(t.Context(), candidate{peeraddr.Target{ID: a.self.PeerID()}, addrs, new(dialState)}); r.err != nil {
 		t.Error(r.err)
 	}
 }
@@ -252,7 +253,7 @@ func TestFollowDials(t *testing.T) {
 	eventually(t, func() bool { return connectedPeers(hs[0]) == 0 }, "they part")
 	d := &dialer{states: map[string]*dialState{}}
 	wanted := func() bool {
-		return slices.ContainsFunc(hs[0].node.wanted(d), func(c candidate) bool { return c.id == hs[1].self.PeerID() })
+		return slices.ContainsFunc(hs[0].node.wanted(d), func(c candidate) bool { return c.ID == hs[1].self.PeerID() })
 	}
 	for d.seed = maphash.MakeSeed(); wanted(); d.seed, d.picked = maphash.MakeSeed(), nil {
 	}

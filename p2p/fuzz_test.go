@@ -244,16 +244,3 @@ func FuzzGossip(f *testing.F) {
 		}
 	})
 }
-
-func FuzzTarget(f *testing.F) {
-	for _, s := range []string{"host:1", "/ip4/1.2.3.4/tcp/1", "/dns4/x/udp/1/quic-v1"} {
-		f.Add(s)
-	}
-	f.Fuzz(func(t *testing.T, s string) {
-		if x, err := parseTarget(s); err == nil && x.id == "" {
-			if _, err := hostPort(x.addr); err != nil {
-				t.Fatalf("%q can be a target but not dialled: %v", s, err)
-			}
-		}
-	})
-}

@@ -14,6 +14,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/peeraddr"
 )
 
 const (
@@ -38,7 +39,7 @@ type gater struct {
 	paused atomic.Bool
 
 	mu      sync.Mutex
-	targets []target // the bootstrap addresses, whose peers are pinned
+	targets []peeraddr.Target // the bootstrap addresses, whose peers are pinned
 	hangUps map[peer.ID]hangUps
 }
 
@@ -62,7 +63,7 @@ func (g *gater) role(p peer.ID) role {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if slices.ContainsFunc(g.targets, func(t target) bool { return t.peer() == p }) {
+	if slices.ContainsFunc(g.targets, func(t peeraddr.Target) bool { return t.Peer() == p }) {
 		return bootstrap
 	}
 	return stranger
@@ -149,19 +150,19 @@ func (g *gater) logOtherNetwork(p peer.ID, network record.NetworkID) {
 }
 
 // setBootstrap replaces the bootstrap addresses. At those that stay, the peers that were found stay pinned.
-func (g *gater) setBootstrap(targets []target) {
+func (g *gater) setBootstrap(targets []peeraddr.Target) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for i, t := range targets {
-		if j := slices.IndexFunc(g.targets, func(old target) bool { return old.text == t.text }); j >= 0 {
-			targets[i].found = g.targets[j].found
+		if j := slices.IndexFunc(g.targets, func(old peeraddr.Target) bool { return old.Text == t.Text }); j >= 0 {
+			targets[i].Found = g.targets[j].Found
 		}
 	}
 	g.targets = targets
 }
 
 // bootstrap returns a copy of the bootstrap addresses.
-func (g *gater) bootstrap() []target {
+func (g *gater) bootstrap() []peeraddr.Target {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Clone(g.targets)
@@ -172,8 +173,8 @@ func (g *gater) pin(addr string, id peer.ID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for i, t := range g.targets {
-		if t.text == addr {
-			g.targets[i].found = id
+		if t.Text == addr {
+			g.targets[i].Found = id
 		}
 	}
 }

@@ -27,6 +27,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/peeraddr"
 )
 
 // TestMain lets all parallel tests run at a time, however few cores there are: they are those that wait for timeouts.
@@ -258,7 +259,7 @@ func hostPortOf(t *testing.T, h *agent) string {
 	t.Helper()
 	for _, s := range h.node.Addrs() {
 		a := ma.StringCast(s)
-		if transportOf(a) == "tcp" {
+		if peeraddr.Transport(a) == "tcp" {
 			hp, err := hostPort(a)
 			if err != nil {
 				t.Fatal(err)

@@ -39,6 +39,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/quic-go/quic-go"
 
+	"syncagent/internal/peeraddr"
 	"syncagent/p2p/limits"
 )
 
@@ -91,7 +92,7 @@ func newHost(key crypto.PrivKey, gate connmgr.ConnectionGater, version string, m
 
 // dialAll lets all addresses of a peer be dialled at the same time. The library dials 8: where a firewall drops TCP without a word, a host
 // with as many IP addresses would be tried by QUIC only when they have timed out.
-var dialAll = sync.OnceFunc(func() { swarm.DefaultPerPeerRateLimit = maxAddrs })
+var dialAll = sync.OnceFunc(func() { swarm.DefaultPerPeerRateLimit = peeraddr.MaxPerPeer })
 
 func newSwarm(key crypto.PrivKey, gate connmgr.ConnectionGater, resources network.ResourceManager, bus event.Bus, metrics prometheus.Registerer) (*swarm.Swarm, error) {
 	id, err := peer.IDFromPrivateKey(key)
@@ -126,7 +127,7 @@ func newSwarm(key crypto.PrivKey, gate connmgr.ConnectionGater, resources networ
 // time again on both sides, as each packet passes through the program. QUIC connects hosts where only UDP passes, and two that can
 // dial but not be dialled.
 func tcpFirst(addrs []ma.Multiaddr) []network.AddrDelay {
-	byTCP, byQUIC := byTransport(addrs)
+	byTCP, byQUIC := peeraddr.ByTransport(addrs)
 	ranked := swarm.DefaultDialRanker(byTCP)
 	later := time.Duration(0)
 	for _, a := range ranked {
@@ -136,17 +137,6 @@ func tcpFirst(addrs []ma.Multiaddr) []network.AddrDelay {
 		ranked = append(ranked, network.AddrDelay{Addr: a.Addr, Delay: later + a.Delay})
 	}
 	return ranked
-}
-
-func byTransport(addrs []ma.Multiaddr) (byTCP, byQUIC []ma.Multiaddr) {
-	for _, a := range addrs {
-		if transportOf(a) == "tcp" {
-			byTCP = append(byTCP, a)
-		} else {
-			byQUIC = append(byQUIC, a)
-		}
-	}
-	return byTCP, byQUIC
 }
 
 // muxers carry the streams of a connection by TCP.
@@ -250,7 +240,7 @@ func newResources() (network.ResourceManager, error) {
 			Streams: 512, StreamsInbound: 256, StreamsOutbound: 256, Memory: 64 << 20,
 		},
 		PeerDefault: rcmgr.ResourceLimits{ // attempts of ours count, too
-			Conns: limits.Connections + maxAddrs, ConnsInbound: limits.Connections, ConnsOutbound: maxAddrs, FD: limits.Connections + maxAddrs,
+			Conns: limits.Connections + peeraddr.MaxPerPeer, ConnsInbound: limits.Connections, ConnsOutbound: peeraddr.MaxPerPeer, FD: limits.Connections + peeraddr.MaxPerPeer,
 			Streams: 2 * limits.LibraryStreams, StreamsInbound: limits.LibraryStreams, StreamsOutbound: limits.LibraryStreams,
 			Memory: limits.LibraryMemory,
 		},

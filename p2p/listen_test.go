@@ -3,6 +3,8 @@ package p2p
 import (
 	"strings"
 	"testing"
+
+	"syncagent/internal/peeraddr"
 )
 
 // absentAddr is an address that no host has: it is for documentation (RFC 5737). Nothing is sent to it.
@@ -26,7 +28,7 @@ func TestListensOnWhatTheHostHas(t *testing.T) {
 	if !strings.Contains(alarm, absentAddr) {
 		t.Errorf("the address is still missing, alarm %q", alarm)
 	}
-	n.absent[0] = must(parseListen("/ip4/127.0.0.2/tcp/0")) // as if the host had got it
+	n.absent[0] = must(peeraddr.ParseListen("/ip4/127.0.0.2/tcp/0")) // as if the host had got it
 	n.listenAgain()
 	if len(n.host.Network().ListenAddresses()) != 2 || alarm != "" {
 		t.Errorf("listens on %q, alarm %q", n.host.Network().ListenAddresses(), alarm)

@@ -26,6 +26,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
 	"syncagent/p2p/limits"
 )
@@ -182,18 +183,18 @@ func New(o Options) (*Node, error) {
 	n.gate = &gater{n: n, hangUps: map[peer.ID]hangUps{}}
 	var listenOn []ma.Multiaddr
 	for _, s := range o.Listen {
-		a, err := parseListen(s)
+		a, err := peeraddr.ParseListen(s)
 		if err != nil {
 			return nil, err
 		}
 		listenOn = append(listenOn, a)
 	}
 	for _, s := range o.Announce {
-		t, err := parseAddress(s)
+		t, err := peeraddr.ParseAnnounce(s)
 		if err != nil {
 			return nil, fmt.Errorf("announce %w", err)
 		}
-		n.announce = append(n.announce, t.addr)
+		n.announce = append(n.announce, t.Addr)
 	}
 	if err := n.SetBootstrap(o.Bootstrap); err != nil {
 		return nil, err
@@ -226,15 +227,15 @@ func New(o Options) (*Node, error) {
 // SetBootstrap replaces the addresses that are dialled whatever the policy says: multiaddrs of TCP or QUIC with or without
 // /p2p/ID, or host:port. Peers there that are no members get hello and policies and nothing else.
 func (n *Node) SetBootstrap(addrs []string) error {
-	var targets []target
+	var targets []peeraddr.Target
 	var errs []error
 	for _, s := range addrs {
-		t, err := parseTarget(s)
+		t, err := peeraddr.ParseBootstrap(s)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("bootstrap %w", err))
 			continue
 		}
-		if t.id != n.self.PeerID() { // one list for all hosts names this one too
+		if t.ID != n.self.PeerID() { // one list for all hosts names this one too
 			targets = append(targets, t)
 		}
 	}
@@ -357,7 +358,7 @@ func (n *Node) ownAddrs() []ma.Multiaddr {
 }
 
 func (n *Node) detectedAddrs() []ma.Multiaddr {
-	return reachable(n.host.Network().ListenAddresses()) // what the library resolved itself is up to a minute old
+	return peeraddr.Expand(n.host.Network().ListenAddresses()) // what the library resolved itself is up to a minute old
 }
 
 // refreshAddrs signs our addresses anew if they changed, and reports whether they did.

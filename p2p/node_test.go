@@ -98,3 +98,12 @@ func TestCleanStop(t *testing.T) {
 		return !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("p2p.(*Node)."))
 	}, "no goroutine is left")
 }
+
+func TestRefusedOptions(t *testing.T) {
+	if _, err := New(Options{Key: testKey(t), Bootstrap: []string{"nonsense"}}); err == nil {
+		t.Error("bad bootstrap address is accepted")
+	}
+	if _, err := New(Options{}); err == nil || errors.Is(err, ErrPortInUse) {
+		t.Errorf("no key: %v", err)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"syncagent/internal/pause"
+	"syncagent/internal/peeraddr"
 )
 
 // A copied host has the identity, the data and the known addresses of its original. Together with the original it would write into
@@ -51,7 +52,7 @@ func (n *Node) originalAt(ctx context.Context) string {
 	found := make([]bool, len(last.addrs))
 	var all sync.WaitGroup
 	for i, a := range last.addrs {
-		if transportOf(a) == "tcp" && !slices.ContainsFunc(here, a.Equal) {
+		if peeraddr.Transport(a) == "tcp" && !slices.ContainsFunc(here, a.Equal) {
 			all.Go(func() { found[i] = n.runsAt(ctx, a) })
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/peeraddr"
 )
 
 // A host makes the handshake of strangers (handshake.go) with members in three cases: while it is no member itself, when members keep
@@ -61,14 +62,14 @@ func (n *Node) join(ctx context.Context) (next time.Time, refusal string) {
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
 	met := 0
 	for _, t := range targets {
-		err := n.handshakeWith(ctx, t.id, t.addr)
+		err := n.handshakeWith(ctx, t.ID, t.Addr)
 		if n.replica.Rights().Member(n.self) {
 			n.dialSignal.Notify()
 			break
 		}
-		n.log.Debug("still no member", "addr", t.text, "err", err)
+		n.log.Debug("still no member", "addr", t.Text, "err", err)
 		if why, ok := errors.AsType[notTakenError](err); ok {
-			refusal = t.text + ": " + why.Error()
+			refusal = t.Text + ": " + why.Error()
 		}
 		if err == nil || errors.Is(err, errOlderPeer) || refusal != "" {
 			next = time.Now().Add(joinAgain)
@@ -175,13 +176,13 @@ func (n *Node) offerPolicy(ctx context.Context, p peer.ID) error {
 	known, _ := n.book.get(p)
 	addrs := slices.Clip(known.addrs)
 	for _, t := range n.gate.bootstrap() {
-		if t.id == p || t.id == "" {
-			addrs = append(addrs, t.addr)
+		if t.ID == p || t.ID == "" {
+			addrs = append(addrs, t.Addr)
 		}
 	}
 	err := fmt.Errorf("%s has no address for TCP", p)
 	for _, a := range addrs {
-		if transportOf(a) != "tcp" {
+		if peeraddr.Transport(a) != "tcp" {
 			continue
 		}
 		err = n.handshakeWith(ctx, p, a)

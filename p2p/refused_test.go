@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/peeraddr"
 )
 
 // TestG11_HostThatWasAwayTakesTheNewPolicy: all hosts that an old one knows were replaced while it was away. It takes the new
@@ -44,14 +45,14 @@ func TestG10_PoliciesOfStrangers(t *testing.T) {
 	t.Parallel()
 	ka := testKey(t)
 	a := start(t, "a", newFake(ka, &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka)}}), Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
-	to, err := parseTarget(a.node.Addrs()[0])
+	to, err := peeraddr.ParseBootstrap(a.node.Addrs()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, func() bool { return a.node.gate.InterceptAccept(nil) }, "a takes connections")
 	const none = "\x00\x00\x00\x00"
 	for _, said := range []string{"", "\x00", "\x00\x00\x00\x05wrong" + none, "\xff\xff\xff\xff" + strings.Repeat("x", 5000), none + "\xff\xff\xff\xff" + strings.Repeat("x", 5000), none + none} {
-		s := secureConn(t, testKey(t), to.addr)
+		s := secureConn(t, testKey(t), to.Addr)
 		if _, err := io.WriteString(s, "\x04web2"+said); err != nil {
 			t.Fatal(err)
 		}

@@ -20,6 +20,7 @@ import (
 	mss "github.com/multiformats/go-multistream"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/peeraddr"
 )
 
 // TestWaiting: a host that is no member is known to a member by name, key and address, until it is admitted.
@@ -43,11 +44,11 @@ func TestG10_NamesOfStrangers(t *testing.T) {
 	t.Parallel()
 	ka := testKey(t)
 	a := start(t, "a", newFake(ka, &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka)}}), Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
-	to, err := parseTarget(a.node.Addrs()[0])
+	to, err := peeraddr.ParseBootstrap(a.node.Addrs()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, place, err := manet.DialArgs(to.addr)
+	_, place, err := manet.DialArgs(to.Addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +63,7 @@ func TestG10_NamesOfStrangers(t *testing.T) {
 	}, "a takes connections")
 	say := func(key ed25519.PrivateKey, text string) (answer int) {
 		t.Helper()
-		s := secureConn(t, key, to.addr)
+		s := secureConn(t, key, to.Addr)
 		if _, err := io.WriteString(s, text); err != nil {
 			return 0
 		}

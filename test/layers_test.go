@@ -37,7 +37,7 @@ var below = map[string][]string{
 	"agent/backup":         {"agent/api", "agent/config", "agent/keys", "agent/internal/kv", "acl", "crdtstore", "crdtstore/record"},
 	"agent/certs":          {"agent/api", "agent/keys", "acl", "crdtstore", "crdtstore/record"},
 	"agent/alarm":          {"agent/api", "agent/certs", "agent/server/listen", "p2p"},
-	"agent/config":         {"acl", "agent/api", "agent/keys", "agent/server/access", "agent/server/listen", "p2p", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave", "configs", "configs/usertext"},
+	"agent/config":         {"acl", "agent/api", "agent/keys", "agent/server/access", "agent/server/listen", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave", "configs", "configs/usertext"},
 	"agent/client":         {"agent/client", "agent/agenttest", "agent/api", "agent/keys", "crdtstore/record", "configs/usertext"},
 	"agent/doctor":         {"agent/alarm", "agent/api", "agent/certs", "agent/client", "agent/config", "agent/keys", "agent/internal/fleet", "agent/internal/kv", "agent/server/listen", "p2p", "acl", "crdtstore/record"},
 	"agent/internal/host":  {"agent/config"},
@@ -84,6 +84,9 @@ var below = map[string][]string{
 	"sync/mirror/internal/rootdir":  {"sync/mirror/internal/layout", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "crdtstore/fault"},
 	"sync/mirror/internal/dirwatch": {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "crdtstore/record"},
 	"sync/mirror/internal/sandbox":  {"sync/mirror/internal/layout"},
+
+	// The parts of the network.
+	"internal/peeraddr": {},
 }
 
 // owners names the one folder that may import a family of libraries. Tests of whole agents may use the network's: they

@@ -17,7 +17,7 @@ import (
 	"syncagent/agent/server/listen"
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
-	"syncagent/p2p"
+	"syncagent/internal/peeraddr"
 	"syncagent/sync/trigger"
 )
 
@@ -177,20 +177,20 @@ func (c *Config) checkAddresses(k *check) {
 		k.add("listen", "missing: other agents could not reach this one")
 	}
 	for i, a := range c.Listen {
-		if err := p2p.CheckListen(a); err != nil {
+		if err := peeraddr.CheckListen(a); err != nil {
 			k.add(fmt.Sprintf("listen[%d]", i), "want /ip4/ADDRESS/tcp/PORT or /ip4/ADDRESS/udp/PORT/quic-v1 (or ip6), not %q", a)
 		}
 	}
 	for i, a := range c.Announce {
-		if err := p2p.CheckAnnounce(a); err != nil {
+		if err := peeraddr.CheckAnnounce(a); err != nil {
 			k.add(fmt.Sprintf("announce[%d]", i), "want HOST:PORT or a multiaddress such as /dns4/db1/tcp/7424 or /dns4/db1/udp/7424/quic-v1, not %q", a)
 		}
 	}
 	for i, a := range c.Bootstrap {
-		if err := p2p.CheckAddr(a); err != nil {
+		if err := peeraddr.CheckBootstrap(a); err != nil {
 			k.add(fmt.Sprintf("bootstrap[%d]", i), wantAddress, a)
 		} else {
-			k.missing(fmt.Sprintf("bootstrap[%d]", i), p2p.CheckHost(a))
+			k.missing(fmt.Sprintf("bootstrap[%d]", i), peeraddr.CheckHost(a))
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
-	"syncagent/p2p"
+	"syncagent/internal/peeraddr"
 )
 
 // Config holds the settings of an agent. The zero value is invalid: start from Default.
@@ -227,7 +227,7 @@ func (c *Config) Addresses() []string {
 	if len(c.Announce) > 0 {
 		return c.Announce
 	}
-	return p2p.Reachable(c.Listen)
+	return peeraddr.Reachable(c.Listen)
 }
 
 func (c *Config) beside(name string) string { return filepath.Join(filepath.Dir(c.File), name) }
