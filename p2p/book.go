@@ -18,11 +18,12 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/codec"
 )
 
 const (
 	maxBook       = 2048 // peers
-	maxBookOnDisk = maxBook * maxAddrRecord * 2
+	maxBookOnDisk = maxBook * codec.MaxAddrRecord * 2
 )
 
 // book holds the newest signed address record of each known peer, and ours. It is kept in a file.
@@ -75,16 +76,16 @@ func openBook(file string) (*book, error) {
 
 // openRecord verifies a signed address record.
 func openRecord(signed []byte) (peer.ID, addrRecord, error) {
-	if len(signed) > maxAddrRecord {
-		return "", addrRecord{}, frameError("address record of %d bytes", len(signed))
+	if len(signed) > codec.MaxAddrRecord {
+		return "", addrRecord{}, codec.Invalidf("address record of %d bytes", len(signed))
 	}
 	var r peer.PeerRecord
 	env, err := envelope.ConsumeTypedEnvelope(signed, &r)
 	if err != nil {
-		return "", addrRecord{}, frameError("address record: %v", err)
+		return "", addrRecord{}, codec.Invalidf("address record: %v", err)
 	}
 	if !r.PeerID.MatchesPublicKey(env.PublicKey) {
-		return "", addrRecord{}, frameError("address record is signed by another key")
+		return "", addrRecord{}, codec.Invalidf("address record is signed by another key")
 	}
 	if len(r.Addrs) > peeraddr.MaxPerPeer {
 		r.Addrs = r.Addrs[:peeraddr.MaxPerPeer]

@@ -9,6 +9,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -25,16 +26,16 @@ func (n *Node) throttle(ctx context.Context, s *session, bytes int) {
 func (n *Node) takeFrame(ctx context.Context, s *session) func(kind byte, payload []byte) ([]byte, error) {
 	return func(kind byte, payload []byte) ([]byte, error) {
 		s.touch()
-		bytes := frameHeader + len(payload)
+		bytes := codec.HeaderSize + len(payload)
 		n.received.Add(int64(bytes))
-		if (kind == frameHello || kind >= frameDigest && kind <= frameShown) && bytes <= smallPayload && n.limits.Of(s.id).AllowSign() {
+		if (kind == codec.FrameHello || kind >= codec.FrameDigest && kind <= codec.FrameShown) && bytes <= codec.SmallPayload && n.limits.Of(s.id).AllowSign() {
 			return payload, nil
 		}
 		n.throttle(ctx, s, bytes)
-		if !slices.Contains(packedFrames, kind) {
+		if !slices.Contains(codec.Packed, kind) {
 			return payload, nil
 		}
-		raw, err := decompress(payload)
+		raw, err := codec.Decompress(payload)
 		if len(raw) > len(payload) {
 			n.throttle(ctx, s, len(raw)-len(payload)) // a megabyte of zeros is a few bytes on the wire
 		}
@@ -44,7 +45,7 @@ func (n *Node) takeFrame(ctx context.Context, s *session) func(kind byte, payloa
 
 // penalize counts a violation by the peer if err says that it sent something invalid.
 func (n *Node) penalize(s *session, err error) {
-	if errors.Is(err, errFrame) {
+	if errors.Is(err, codec.ErrInvalid) {
 		n.stats.garbage.Inc()
 		n.violation(s.id)
 	}

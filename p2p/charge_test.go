@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -27,7 +28,7 @@ func TestGreedyPeerIsHeldUpAlone(t *testing.T) {
 	f := sneak(t, x, a, protoSync)
 	const asked = 1200
 	for range asked {
-		if err := f.write(framePing, make([]byte, 8)); err != nil {
+		if err := f.Write(codec.FramePing, make([]byte, 8)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -39,12 +40,12 @@ func TestGreedyPeerIsHeldUpAlone(t *testing.T) {
 	a.node.SetPeerBytes(0)
 	f = sneak(t, x, a, protoSync)
 	for range asked {
-		if err := f.write(framePing, make([]byte, 8)); err != nil {
+		if err := f.Write(codec.FramePing, make([]byte, 8)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for range asked {
-		if kind, _, err := f.read(time.Minute); err != nil || kind != framePong {
+		if kind, _, err := f.Read(time.Minute); err != nil || kind != codec.FramePong {
 			t.Fatalf("frame %d, %v", kind, err)
 		}
 	}
@@ -85,15 +86,15 @@ func TestPeerOverItsLimitIsNotDead(t *testing.T) {
 		a.node.limits.Of(x.self.PeerID()).ReserveBytes(limits.Bytes * perSecond)
 	}
 	f := sneak(t, x, a, protoSync)
-	for _, kind := range []byte{framePing, frameDigest} {
+	for _, kind := range []byte{codec.FramePing, codec.FrameDigest} {
 		payload := make([]byte, 8)
-		if kind == frameDigest {
-			payload = digestNote{Ask: true}.encode()
+		if kind == codec.FrameDigest {
+			payload = codec.DigestNote{Ask: true}.Encode()
 		}
-		if err := f.write(kind, payload); err != nil {
+		if err := f.Write(kind, payload); err != nil {
 			t.Fatal(err)
 		}
-		if got, _, err := f.read(time.Minute); err != nil || got != framePong && got != frameDigest {
+		if got, _, err := f.Read(time.Minute); err != nil || got != codec.FramePong && got != codec.FrameDigest {
 			t.Fatalf("frame %d, %v", got, err)
 		}
 	}
@@ -102,15 +103,15 @@ func TestPeerOverItsLimitIsNotDead(t *testing.T) {
 // TestWorkIsChargedThatFewBytesCause: a small frame that decompresses to a large one, or makes us go over the whole store, is
 // charged for what it costs.
 func TestWorkIsChargedThatFewBytesCause(t *testing.T) {
-	work := map[string]func(f *frames) error{
-		"vectors": func(f *frames) error {
-			return f.write(frameVector, compress(make([]byte, vectorFrame*positionSize)))
+	work := map[string]func(f *codec.Conn) error{
+		"vectors": func(f *codec.Conn) error {
+			return f.Write(codec.FrameVector, codec.Compress(make([]byte, codec.PositionsPerFrame*codec.PositionSize)))
 		},
-		"comparisons": func(f *frames) error {
-			if err := f.write(frameCompare, nil); err != nil {
+		"comparisons": func(f *codec.Conn) error {
+			if err := f.Write(codec.FrameCompare, nil); err != nil {
 				return err
 			}
-			_, err := f.await(frameCompare, limits.Compare)
+			_, err := await(f, codec.FrameCompare, limits.Compare)
 			return err
 		},
 	}
@@ -146,23 +147,23 @@ func TestG10_VectorsThatNoPullUses(t *testing.T) {
 	a := start(t, "a", newFake(ka, policy), Options{})
 	x := start(t, "x", newFake(kx, policy), Options{Bootstrap: a.node.Addrs()})
 	eventually(t, func() bool { return connectedPeers(a) == 1 }, "connected")
-	part := encodeVector(make([]record.Position, vectorFrame))[0]
+	part := codec.EncodeVector(make([]record.Position, codec.PositionsPerFrame))[0]
 	refused := 0
 	for range 3 {
 		f := sneak(t, x, a, protoSync)
 		var err error
-		for range maxVector - 1 {
-			err = errors.Join(err, f.write(frameVector, part))
+		for range codec.MaxVectorFrames - 1 {
+			err = errors.Join(err, f.Write(codec.FrameVector, part))
 		}
-		err = errors.Join(err, f.write(framePing, make([]byte, 8)))
-		if _, _, answered := f.read(time.Minute); err != nil || answered != nil {
+		err = errors.Join(err, f.Write(codec.FramePing, make([]byte, 8)))
+		if _, _, answered := f.Read(time.Minute); err != nil || answered != nil {
 			refused++
 		}
 	}
 	if refused != 2 {
 		t.Errorf("%d of 3 streams are refused, want all but the first", refused)
 	}
-	if held := a.node.session(x.self.PeerID()).remembered.Load(); held > maxVector*vectorFrame {
+	if held := a.node.session(x.self.PeerID()).remembered.Load(); held > codec.MaxVectorFrames*codec.PositionsPerFrame {
 		t.Errorf("%d positions are remembered", held)
 	}
 }
@@ -177,9 +178,9 @@ func TestUnpackedBytesAreCharged(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // so that the test does not wait for the limit
 	zeros := make([]byte, 1<<20)
-	for i, kind := range []byte{frameVector, frameParcels, frameAnswers, framePush, framePolicy} {
+	for i, kind := range []byte{codec.FrameVector, codec.FrameParcels, codec.FrameAnswers, codec.FramePush, codec.FramePolicy} {
 		take := n.takeFrame(ctx, newSession(record.KeyOf(testKey(t)), member))
-		if raw, err := take(kind, compress(zeros)); err != nil || len(raw) != len(zeros) || limited(t, n, "bytes") != i+1 {
+		if raw, err := take(kind, codec.Compress(zeros)); err != nil || len(raw) != len(zeros) || limited(t, n, "bytes") != i+1 {
 			t.Errorf("frame %d: %d bytes, %v, limited %d times", kind, len(raw), err, limited(t, n, "bytes"))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -44,16 +45,16 @@ func (n *Node) fetchChunks(ctx context.Context, s *session) (err error) {
 	}()
 	for unsent := asked; len(asked) > 0 && ctx.Err() == nil; {
 		if len(unsent) > 0 {
-			if err := f.write(frameChunkWants, encodeChunkWants(unsent)); err != nil {
+			if err := f.Write(codec.FrameChunkWants, codec.EncodeChunkWants(unsent)); err != nil {
 				return err
 			}
 			unsent = nil
 		}
-		_, payload, err := f.next(limits.Stall, frameChunk)
+		_, payload, err := f.Next(limits.Stall, codec.FrameChunk)
 		if err != nil {
 			return err
 		}
-		a, err := parseChunk(payload)
+		a, err := codec.ParseChunk(payload)
 		if err != nil {
 			return err
 		}
@@ -72,7 +73,7 @@ func (n *Node) fetchChunks(ctx context.Context, s *session) (err error) {
 func (n *Node) takeChunk(ctx context.Context, s *session, want record.ChunkWant, a record.Answer) error {
 	err := n.replica.TakeChunk(ctx, s.key, want, a)
 	if errors.Is(err, record.ErrFormat) {
-		return frameError("chunk: %v", err)
+		return codec.Invalidf("chunk: %v", err)
 	}
 	if err != nil {
 		return err
@@ -90,53 +91,17 @@ func (n *Node) takeChunk(ctx context.Context, s *session, want record.ChunkWant,
 }
 
 // serveChunks answers wants one by one, so that only one chunk at a time is in memory.
-func (n *Node) serveChunks(ctx context.Context, s *session, f *frames, payload []byte) error {
-	wants, err := parseChunkWants(payload)
+func (n *Node) serveChunks(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
+	wants, err := codec.ParseChunkWants(payload)
 	if err != nil {
 		return err
 	}
 	for _, w := range wants {
 		a := n.replica.ServeChunk(s.key, w)
 		n.throttle(ctx, s, len(a.Entry))
-		if err := f.write(frameChunk, []byte{byte(a.Status)}, a.Entry); err != nil {
+		if err := f.Write(codec.FrameChunk, []byte{byte(a.Status)}, a.Entry); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// encodeChunkWants encodes them as wants, with the chunk in place of the entry.
-func encodeChunkWants(ws []record.ChunkWant) []byte {
-	wants := make([]record.Want, len(ws))
-	for i, w := range ws {
-		wants[i] = record.Want{PathKey: w.PathKey, Version: w.Version, Entry: w.Chunk}
-	}
-	return encodeWants(wants)
-}
-
-func parseChunkWants(b []byte) ([]record.ChunkWant, error) {
-	wants, err := parseWants(b)
-	ws := make([]record.ChunkWant, len(wants))
-	for i, w := range wants {
-		ws[i] = record.ChunkWant{PathKey: w.PathKey, Version: w.Version, Chunk: w.Entry}
-	}
-	return ws, err
-}
-
-// parseChunk reads an answer to a chunk want: its status and, if the chunk is here, its bytes.
-func parseChunk(b []byte) (a record.Answer, err error) {
-	if len(b) == 0 || len(b) > 1+record.ChunkSize {
-		return a, frameError("chunk of %d bytes", len(b))
-	}
-	a.Status, a.Entry = record.AnswerStatus(b[0]), b[1:]
-	switch a.Status {
-	case record.Here:
-	case record.NotHere, record.Denied:
-		if len(a.Entry) > 0 {
-			return a, frameError("a chunk that is not here has %d bytes", len(a.Entry))
-		}
-	default:
-		return a, frameError("chunk with status %d", a.Status)
-	}
-	return a, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -69,25 +70,12 @@ func TestG10_WrongChunkIsRefused(t *testing.T) {
 		t.Error("b took a chunk that is not what it asked for")
 	}
 	f := sneak(t, b, a, protoEntry)
-	if err := f.write(frameChunkWants, []byte("nonsense")); err != nil {
+	if err := f.Write(codec.FrameChunkWants, []byte("nonsense")); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := f.read(time.Minute); err == nil {
+	if _, _, err := f.Read(time.Minute); err == nil {
 		t.Error("nonsense is answered")
 	}
-}
-
-func FuzzChunkWants(f *testing.F) {
-	fuzzParser(f, parseChunkWants, encodeChunkWants, []record.ChunkWant{{PathKey: record.Tag{1}, Chunk: record.ID{2}}})
-}
-
-func FuzzChunk(f *testing.F) {
-	f.Add([]byte{1, 2, 3})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if a, err := parseChunk(b); err == nil && len(a.Entry) > record.ChunkSize {
-			t.Fatal("too large")
-		}
-	})
 }
 
 // TestG10_UnknownFramesAreNoAnswer: a member that answers wants with frames of unknown type is given up like a silent one. Otherwise
@@ -99,15 +87,15 @@ func TestG10_UnknownFramesAreNoAnswer(t *testing.T) {
 	}
 	keys, policy := testMembers(t, 2)
 	a := start(t, "a", newFake(keys[0], policy), Options{})
-	x := &scripted{host: rawPeer(t, keys[1]), answer: func(*frames, byte) error { return nil }}
+	x := &scripted{host: rawPeer(t, keys[1]), answer: func(*codec.Conn, byte) error { return nil }}
 	startScripted(t, a, x)
 	givenUp := make(chan struct{}, 1)
 	x.host.SetStreamHandler(protoEntry, func(s network.Stream) {
-		f := newFrames(s, nil)
-		err := f.write(frameHello, (&hello{Network: testNetwork}).encode())
+		f := codec.NewConn(s, nil)
+		err := f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork}).Encode())
 		for err == nil {
 			time.Sleep(limits.Stall / 10)
-			err = f.write(99)
+			err = f.Write(99)
 		}
 		pause.Wake(givenUp)
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/internal/pause"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -97,11 +98,11 @@ func (n *Node) sendReason(ctx context.Context, s *session) (err error) {
 	if err := n.exchangeOn(ctx, s, f); err != nil {
 		return err
 	}
-	if err := f.write(frameHave, nil); err != nil {
+	if err := f.Write(codec.FrameHave, nil); err != nil {
 		return err
 	}
 	for {
-		if _, _, err := f.read(reasonTimeout); err != nil {
+		if _, _, err := f.Read(reasonTimeout); err != nil {
 			return nil // the end, as it should be
 		}
 	}

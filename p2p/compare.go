@@ -9,6 +9,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -16,8 +17,6 @@ import (
 // number of entries in every bucket and a sum over their versions, and then the paths and versions of the buckets that differ.
 // So a comparison costs two round trips and a look at every entry, whatever differs.
 const (
-	buckets       = 4096
-	bucketSize    = 4 + 16
 	maxListed     = 200_000   // entries of buckets that differ, about; buckets beyond it are not listed
 	listedTarget  = 256 << 10 // bytes in a frame, before compression
 	comparedBytes = 64        // that a peer is charged for each entry
@@ -43,29 +42,16 @@ type Comparison struct {
 	More                   bool         // there are more
 }
 
-// bucket is the number of some entries and a sum over their versions.
-type bucket struct {
-	count uint32
-	sum   [16]byte
-}
-
-// shownBuckets sums up what this agent shows and one reader may read.
-type shownBuckets struct {
-	note     shownNote
-	of       [buckets]bucket
-	withheld int64
-}
-
 func (n *Node) bucketOf(path string) (i int, k record.Tag) {
 	k = n.o.Network.PathKey(path)
 	return int(binary.BigEndian.Uint16(k[:]) >> 4), k
 }
 
 // sumUp calls alive after every keepAliveEvery entries, and ends with its error.
-func (n *Node) sumUp(reader record.PublicKey, alive func() error) (b *shownBuckets, err error) {
-	b = &shownBuckets{note: n.shownNote()}
+func (n *Node) sumUp(reader record.PublicKey, alive func() error) (b *codec.Summary, withheld int64, err error) {
+	b = &codec.Summary{Note: n.shownNote()}
 	seen := 0
-	b.withheld, err = n.o.Listing(reader, func(e progress.PathVersion) error {
+	withheld, err = n.o.Listing(reader, func(e progress.PathVersion) error {
 		seen++
 		if seen%keepAliveEvery == 0 {
 			if err := alive(); err != nil {
@@ -74,47 +60,17 @@ func (n *Node) sumUp(reader record.PublicKey, alive func() error) (b *shownBucke
 		}
 		i, k := n.bucketOf(e.Path)
 		h := sha256.Sum256(e.Version.Append(k[:]))
-		b.of[i].count++
-		for j := range b.of[i].sum {
-			b.of[i].sum[j] ^= h[j]
+		b.Of[i].Count++
+		for j := range b.Of[i].Sum {
+			b.Of[i].Sum[j] ^= h[j]
 		}
 		return nil
 	})
-	return b, err
-}
-
-func (b *shownBuckets) encode() []byte {
-	out := b.note.encode()
-	for i := range b.of {
-		out = append(be.AppendUint32(out, b.of[i].count), b.of[i].sum[:]...)
-	}
-	return compress(out)
-}
-
-func parseBuckets(payload []byte) (*shownBuckets, error) {
-	raw, err := decompress(payload)
-	if err != nil {
-		return nil, err
-	}
-	if len(raw) < buckets*bucketSize {
-		return nil, frameError("buckets of %d bytes", len(raw))
-	}
-	split := len(raw) - buckets*bucketSize
-	b := &shownBuckets{}
-	b.note, err = parseShownNote(raw[:split])
-	if err != nil {
-		return nil, err
-	}
-	r := newReader(raw[split:])
-	for i := range b.of {
-		b.of[i].count = r.U32()
-		copy(b.of[i].sum[:], r.Bytes(16))
-	}
-	return b, r.End()
+	return b, withheld, err
 }
 
 // serveCompare answers one step of a comparison: the buckets, or what some of them hold.
-func (n *Node) serveCompare(ctx context.Context, s *session, f *frames, payload []byte) error {
+func (n *Node) serveCompare(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
 	seen := 0
 	err := n.limits.Of(s.id).Comparisons.Do(ctx, func() (err error) {
 		seen, err = n.answerCompare(s, f, payload)
@@ -126,38 +82,38 @@ func (n *Node) serveCompare(ctx context.Context, s *session, f *frames, payload 
 
 // answerCompare returns how many entries it went over. One comparison at a time does so; another one may while this one waits
 // for its reader.
-func (n *Node) answerCompare(s *session, f *frames, payload []byte) (seen int, err error) {
+func (n *Node) answerCompare(s *session, f *codec.Conn, payload []byte) (seen int, err error) {
 	n.comparing <- struct{}{}
 	defer func() { <-n.comparing }()
 	write := func(kind byte, payload []byte) error {
 		<-n.comparing
 		defer func() { n.comparing <- struct{}{} }()
-		return f.write(kind, payload)
+		return f.Write(kind, payload)
 	}
 	if len(payload) == 0 {
-		b, err := n.sumUp(s.key, func() error { return write(frameListed, compress(nil)) })
+		b, withheld, err := n.sumUp(s.key, func() error { return write(codec.FrameListed, codec.Compress(nil)) })
 		if err != nil {
 			return 0, err
 		}
-		seen = int(b.withheld)
-		for i := range b.of {
-			seen += int(b.of[i].count)
+		seen = int(withheld)
+		for i := range b.Of {
+			seen += int(b.Of[i].Count)
 		}
-		return seen, write(frameCompare, b.encode())
+		return seen, write(codec.FrameCompare, b.Encode())
 	}
-	if len(payload) != buckets/8 {
-		return 0, frameError("choice of buckets of %d bytes", len(payload))
+	if len(payload) != codec.Buckets/8 {
+		return 0, codec.Invalidf("choice of buckets of %d bytes", len(payload))
 	}
 	var part []byte
 	flush := func() error {
-		err := write(frameListed, compress(part))
+		err := write(codec.FrameListed, codec.Compress(part))
 		part = part[:0]
 		return err
 	}
 	withheld, err := n.o.Listing(s.key, func(e progress.PathVersion) error {
 		seen++
 		if i, _ := n.bucketOf(e.Path); payload[i/8]&(1<<(i%8)) != 0 {
-			part = appendPlaced(part, e)
+			part = codec.AppendPathVersion(part, e)
 		}
 		if len(part) < listedTarget && seen%keepAliveEvery != 0 {
 			return nil
@@ -171,15 +127,7 @@ func (n *Node) answerCompare(s *session, f *frames, payload []byte) (seen int, e
 	if err != nil {
 		return seen, err
 	}
-	return seen, write(frameDone, nil)
-}
-
-func parseListed(payload []byte) ([]progress.PathVersion, error) {
-	raw, err := decompress(payload)
-	if err != nil {
-		return nil, err
-	}
-	return readAll(newReader(raw), len(raw), placedFrom)
+	return seen, write(codec.FrameDone, nil)
 }
 
 // Compare returns the paths at which a peer shows another version than this agent, among those that both may read by
@@ -190,7 +138,7 @@ func (n *Node) Compare(ctx context.Context, peer record.PublicKey, read func(the
 	if err != nil {
 		return c, err
 	}
-	ours, err := n.sumUp(peer, func() error {
+	ours, withheld, err := n.sumUp(peer, func() error {
 		read(false, keepAliveEvery)
 		return ctx.Err()
 	})
@@ -202,38 +150,38 @@ func (n *Node) Compare(ctx context.Context, peer record.PublicKey, read func(the
 		return c, err
 	}
 	defer func() { done(err) }()
-	if err := f.write(frameCompare, nil); err != nil {
+	if err := f.Write(codec.FrameCompare, nil); err != nil {
 		return c, err
 	}
-	onRead := f.onRead
-	f.onRead = func(kind byte, payload []byte) ([]byte, error) {
-		if kind == frameListed { // before the buckets, it is a keep-alive
+	onRead := f.OnRead
+	f.OnRead = func(kind byte, payload []byte) ([]byte, error) {
+		if kind == codec.FrameListed { // before the buckets, it is a keep-alive
 			read(true, keepAliveEvery)
 		}
 		return onRead(kind, payload)
 	}
-	payload, err := f.await(frameCompare, limits.Compare)
-	f.onRead = onRead
+	payload, err := await(f, codec.FrameCompare, limits.Compare)
+	f.OnRead = onRead
 	if err != nil {
 		return c, err
 	}
-	theirs, err := parseBuckets(payload)
+	theirs, err := codec.ParseSummary(payload)
 	if err != nil {
 		return c, err
 	}
-	c = Comparison{SameBlocks: n.sameBlocks(s, ours.note.Blocks, theirs.note.Blocks), SamePolicy: ours.note.Policy == theirs.note.Policy,
-		Settled: ours.note.Settled && theirs.note.Settled, Withheld: ours.withheld}
-	choice := make([]byte, buckets/8)
+	c = Comparison{SameBlocks: n.sameBlocks(s, ours.Note.Blocks, theirs.Note.Blocks), SamePolicy: ours.Note.Policy == theirs.Note.Policy,
+		Settled: ours.Note.Settled && theirs.Note.Settled, Withheld: withheld}
+	choice := make([]byte, codec.Buckets/8)
 	listed := 0
-	for i := range ours.of {
-		c.Here, c.There = c.Here+int64(ours.of[i].count), c.There+int64(theirs.of[i].count)
+	for i := range ours.Of {
+		c.Here, c.There = c.Here+int64(ours.Of[i].Count), c.There+int64(theirs.Of[i].Count)
 		switch {
-		case ours.of[i] == theirs.of[i]:
+		case ours.Of[i] == theirs.Of[i]:
 		case listed > maxListed:
 			c.More = true
 		default:
 			choice[i/8] |= 1 << (i % 8)
-			listed += int(max(ours.of[i].count, theirs.of[i].count))
+			listed += int(max(ours.Of[i].Count, theirs.Of[i].Count))
 		}
 	}
 	if listed > 0 {
@@ -243,9 +191,9 @@ func (n *Node) Compare(ctx context.Context, peer record.PublicKey, read func(the
 }
 
 // listDifferences compares the chosen buckets path by path.
-func (n *Node) listDifferences(f *frames, peer record.PublicKey, choice []byte, read func(there bool, entries int)) (found []Difference, err error) {
+func (n *Node) listDifferences(f *codec.Conn, peer record.PublicKey, choice []byte, read func(there bool, entries int)) (found []Difference, err error) {
 	chosen := func(path string) bool { i, _ := n.bucketOf(path); return choice[i/8]&(1<<(i%8)) != 0 }
-	if err := f.write(frameCompare, choice); err != nil {
+	if err := f.Write(codec.FrameCompare, choice); err != nil {
 		return nil, err
 	}
 	here := map[string]record.Version{}
@@ -259,21 +207,21 @@ func (n *Node) listDifferences(f *frames, peer record.PublicKey, choice []byte, 
 		return nil, err
 	}
 	for total := 0; ; {
-		payload, err := f.await(frameListed, limits.Compare)
+		payload, err := await(f, codec.FrameListed, limits.Compare)
 		if err != nil {
 			return nil, err
 		}
 		if payload == nil {
 			break
 		}
-		list, err := parseListed(payload)
+		list, err := codec.ParseListed(payload)
 		if err != nil {
 			return nil, err
 		}
 		read(true, len(list))
 		total += len(list)
 		if total > 4*maxListed {
-			return nil, frameError("more entries than were asked for")
+			return nil, codec.Invalidf("more entries than were asked for")
 		}
 		for _, e := range list {
 			if v, ok := here[e.Path]; !ok || v != e.Version {

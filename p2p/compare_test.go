@@ -15,6 +15,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/p2p/internal/codec"
 )
 
 // shelf lists entries. Others may not read those below /private.
@@ -114,17 +115,17 @@ func TestComparisonSpeaksWhileItLooks(t *testing.T) {
 	x := start(t, "x", newFake(kx, policy), Options{Bootstrap: a.node.Addrs()})
 	eventually(t, func() bool { return connectedPeers(a) == 1 }, "they connect")
 	f := sneak(t, x, a, protoSync)
-	for _, step := range [][]byte{nil, make([]byte, buckets/8)} {
-		if err := f.write(frameCompare, step); err != nil {
+	for _, step := range [][]byte{nil, make([]byte, codec.Buckets/8)} {
+		if err := f.Write(codec.FrameCompare, step); err != nil {
 			t.Fatal(err)
 		}
-		kind, _, err := f.read(time.Minute)
+		kind, _, err := f.Read(time.Minute)
 		received <- struct{}{}
-		if err != nil || kind != frameListed {
+		if err != nil || kind != codec.FrameListed {
 			t.Fatalf("in a step of %d bytes: frame %d, %v", len(step), kind, err)
 		}
-		for kind == frameListed {
-			kind, _, err = f.read(time.Minute)
+		for kind == codec.FrameListed {
+			kind, _, err = f.Read(time.Minute)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -159,7 +160,7 @@ func TestG10_ComparisonThatIsNotRead(t *testing.T) {
 	x := start(t, "x", newFake(kx, policy), Options{Bootstrap: a.node.Addrs()})
 	eventually(t, func() bool { return connectedPeers(a) == 2 && connectedPeers(b) > 0 }, "all connect")
 	f := sneak(t, x, a, protoSync)
-	if err := f.write(frameCompare, bytes.Repeat([]byte{0xff}, buckets/8)); err != nil {
+	if err := f.Write(codec.FrameCompare, bytes.Repeat([]byte{0xff}, codec.Buckets/8)); err != nil {
 		t.Fatal(err)
 	}
 	<-begun
@@ -171,7 +172,7 @@ func TestG10_ComparisonThatIsNotRead(t *testing.T) {
 		t.Error("x's answer had an end")
 	default:
 	}
-	_ = f.s.(interface{ Reset() error }).Reset()
+	_ = f.Raw().(interface{ Reset() error }).Reset()
 	<-ended
 }
 
@@ -179,20 +180,20 @@ func TestG10_ComparisonThatIsNotRead(t *testing.T) {
 func TestG10_CompareGarbage(t *testing.T) {
 	hs := cluster(t, 2)
 	f := sneak(t, hs[1], hs[0], protoSync)
-	if err := f.write(frameCompare, make([]byte, 7)); err != nil {
+	if err := f.Write(codec.FrameCompare, make([]byte, 7)); err != nil {
 		t.Fatal(err)
 	}
-	if kind, _, err := f.read(time.Minute); err == nil || err == io.EOF {
+	if kind, _, err := f.Read(time.Minute); err == nil || err == io.EOF {
 		t.Errorf("answered by frame %d, %v", kind, err)
 	}
-	good := (&shownBuckets{}).encode()
-	for _, bad := range [][]byte{nil, good[:len(good)-3], compress(nil), compress(make([]byte, buckets*bucketSize)), compress(make([]byte, buckets*bucketSize+98))} {
-		if _, err := parseBuckets(bad); err == nil {
+	good := (&codec.Summary{}).Encode()
+	for _, bad := range [][]byte{nil, good[:len(good)-3], codec.Compress(nil), codec.Compress(make([]byte, codec.Buckets*codec.BucketSize)), codec.Compress(make([]byte, codec.Buckets*codec.BucketSize+98))} {
+		if _, err := codec.ParseSummary(bad); err == nil {
 			t.Errorf("%.20x is read", bad)
 		}
 	}
-	for _, bad := range [][]byte{nil, compress([]byte{1}), compress(append(make([]byte, 42), 3, 'x', '/', '/'))} {
-		if list, err := parseListed(bad); err == nil && len(list) > 0 {
+	for _, bad := range [][]byte{nil, codec.Compress([]byte{1}), codec.Compress(append(make([]byte, 42), 3, 'x', '/', '/'))} {
+		if list, err := codec.ParseListed(bad); err == nil && len(list) > 0 {
 			t.Errorf("%.20x is read", bad)
 		}
 	}

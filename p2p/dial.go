@@ -21,6 +21,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/codec"
 )
 
 const (
@@ -320,7 +321,7 @@ func (n *Node) recordsFor(to peer.ID) [][]byte {
 		}
 	}
 	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
-	return out[:min(len(out), maxPeerRecords)]
+	return out[:min(len(out), codec.MaxRecords)]
 }
 
 // forwardRecord sends an address record that is new to us to the connected members.
@@ -336,7 +337,7 @@ func (n *Node) forwardRecord(signed []byte, from peer.ID) {
 
 // noteRecords takes address records that a member sent, and sends on a new one of its own.
 func (n *Node) noteRecords(from peer.ID, payload []byte) error {
-	records, err := parseRecords(payload)
+	records, err := codec.ParseRecords(payload)
 	if err != nil {
 		return err
 	}

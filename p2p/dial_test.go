@@ -25,6 +25,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
+	"syncagent/p2p/internal/codec"
 )
 
 func TestRedialAfterRestart(t *testing.T) {
@@ -106,7 +107,7 @@ func TestNewAddressesAreTold(t *testing.T) {
 	}
 	hs[1].node.forwardRecord(sign(hs[1]), hs[1].self.PeerID())
 	eventually(t, func() bool { return known(hs[0], hs[1]) && known(hs[2], hs[1]) }, "the owner tells all")
-	if err := hs[0].node.noteRecords(hs[2].self.PeerID(), encodeRecords([][]byte{sign(hs[2])})); err != nil {
+	if err := hs[0].node.noteRecords(hs[2].self.PeerID(), codec.EncodeRecords([][]byte{sign(hs[2])})); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, func() bool { return known(hs[1], hs[2]) }, "a member sends on what the owner told")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 )
 
 // Two members have diverged if they differ though nothing explains it: a store is damaged, or the program has a bug. Two
@@ -16,30 +17,14 @@ const (
 	roundPause    = 3 * time.Second // until the heads are compared again
 )
 
-// shownNote is a digest of what the sender shows, and of what that depends on.
-type shownNote struct {
-	Settled               bool // nothing is missing or waits to be judged
-	Blocks, Policy, Shown [32]byte
-}
-
-func (v shownNote) encode() []byte {
-	return slices.Concat(appendFlag(nil, v.Settled), v.Blocks[:], v.Policy[:], v.Shown[:])
-}
-
-func parseShownNote(b []byte) (v shownNote, err error) {
-	r := newReader(b)
-	v = shownNote{Settled: flagFrom(&r), Blocks: r.Array(), Policy: r.Array(), Shown: r.Array()}
-	return v, r.End()
-}
-
-func (n *Node) shownNote() shownNote {
+func (n *Node) shownNote() codec.ShownNote {
 	shown, settled := n.replica.View()
-	return shownNote{Settled: settled, Blocks: n.replica.BlockDigest(), Policy: n.replica.Rights().Hash(), Shown: shown}
+	return codec.ShownNote{Settled: settled, Blocks: n.replica.BlockDigest(), Policy: n.replica.Rights().Hash(), Shown: shown}
 }
 
 // compareShown compares a peer's digest of its values with ours. If the two cannot be compared, nothing changes.
 func (n *Node) compareShown(s *session, payload []byte) error {
-	theirs, err := parseShownNote(payload)
+	theirs, err := codec.ParseShownNote(payload)
 	ours, rights := n.shownNote(), n.replica.Rights()
 	if err != nil || !ours.Settled || !theirs.Settled || ours.Blocks != theirs.Blocks {
 		return err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 )
 
 // alarmList keeps the message of each alarm that is raised.
@@ -92,20 +93,20 @@ func TestValuesOfOtherRightsAreNotCompared(t *testing.T) {
 	eventually(t, equal(a, b), "equal")
 	s := a.node.session(b.self.PeerID())
 	same := a.node.shownNote()
-	differs := func(change func(*shownNote)) bool {
+	differs := func(change func(*codec.ShownNote)) bool {
 		v := same
 		change(&v)
-		if err := a.node.compareShown(s, v.encode()); err != nil {
+		if err := a.node.compareShown(s, v.Encode()); err != nil {
 			t.Fatal(err)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return !s.differsSince.IsZero()
 	}
-	other := func(v *shownNote) { v.Shown[0]++ }
-	for name, change := range map[string]func(*shownNote){
-		"same": func(*shownNote) {}, "blocks": func(v *shownNote) { other(v); v.Blocks[0]++ },
-		"policy": func(v *shownNote) { other(v); v.Policy[0]++ }, "not settled": func(v *shownNote) { other(v); v.Settled = false },
+	other := func(v *codec.ShownNote) { v.Shown[0]++ }
+	for name, change := range map[string]func(*codec.ShownNote){
+		"same": func(*codec.ShownNote) {}, "blocks": func(v *codec.ShownNote) { other(v); v.Blocks[0]++ },
+		"policy": func(v *codec.ShownNote) { other(v); v.Policy[0]++ }, "not settled": func(v *codec.ShownNote) { other(v); v.Settled = false },
 	} {
 		if differs(change) {
 			t.Errorf("%s: taken for a difference", name)
@@ -119,8 +120,8 @@ func TestValuesOfOtherRightsAreNotCompared(t *testing.T) {
 	if differs(other) {
 		t.Error("other rights: taken for a difference")
 	}
-	for _, bad := range [][]byte{nil, {2}, append(same.encode(), 0), append([]byte{9}, same.encode()[1:]...)} {
-		if _, err := parseShownNote(bad); err == nil {
+	for _, bad := range [][]byte{nil, {2}, append(same.Encode(), 0), append([]byte{9}, same.Encode()[1:]...)} {
+		if _, err := codec.ParseShownNote(bad); err == nil {
 			t.Errorf("%x is read", bad)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -59,7 +60,7 @@ func TestDuplicate(t *testing.T) {
 	seen := a.node.seen
 	old := block(a.put([]byte("v"), "/old").Block)
 	pushed := a.put([]byte("v"), "/pushed")
-	push := appendParcel(nil, record.Parcel{Block: pushed.Block})
+	push := codec.AppendParcel(nil, record.Parcel{Block: pushed.Block})
 	if _, err := a.node.readParcels(push); err != nil {
 		t.Fatal(err)
 	}

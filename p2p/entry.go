@@ -9,6 +9,7 @@ import (
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -104,7 +105,7 @@ func (n *Node) fetch(ctx context.Context, s *session, wants []record.Want) (foun
 	}
 	defer func() { done(err) }()
 	for round := 0; round < fetchRounds && len(wants) > 0; round++ {
-		if err := f.write(frameWants, encodeWants(wants)); err != nil {
+		if err := f.Write(codec.FrameWants, codec.EncodeWants(wants)); err != nil {
 			return found, err
 		}
 		here, err := n.readAnswers(ctx, s, f, wants)
@@ -118,18 +119,18 @@ func (n *Node) fetch(ctx context.Context, s *session, wants []record.Want) (foun
 }
 
 // readAnswers reads the answers to wants and hands those of each frame to the replica.
-func (n *Node) readAnswers(ctx context.Context, s *session, f *frames, wants []record.Want) (here int, err error) {
+func (n *Node) readAnswers(ctx context.Context, s *session, f *codec.Conn, wants []record.Want) (here int, err error) {
 	for len(wants) > 0 {
-		_, payload, err := f.next(limits.Stall, frameAnswers)
+		_, payload, err := f.Next(limits.Stall, codec.FrameAnswers)
 		if err != nil {
 			return here, err
 		}
-		answers, err := parseAnswers(payload)
+		answers, err := codec.ParseAnswers(payload)
 		if err != nil {
 			return here, err
 		}
 		if len(answers) == 0 || len(answers) > len(wants) {
-			return here, frameError("%d answers to %d wants", len(answers), len(wants))
+			return here, codec.Invalidf("%d answers to %d wants", len(answers), len(wants))
 		}
 		for _, a := range answers {
 			if a.Status == record.Here || a.Status == record.HereStub {
@@ -139,7 +140,7 @@ func (n *Node) readAnswers(ctx context.Context, s *session, f *frames, wants []r
 		fault.Point("fetch.answered")
 		err = n.replica.Answered(ctx, s.key, wants[:len(answers)], answers)
 		if errors.Is(err, record.ErrFormat) {
-			return here, frameError("answers: %v", err)
+			return here, codec.Invalidf("answers: %v", err)
 		}
 		if err != nil {
 			return here, err
@@ -151,22 +152,22 @@ func (n *Node) readAnswers(ctx context.Context, s *session, f *frames, wants []r
 }
 
 // serveWants answers wants in order. The replica checks the rights.
-func (n *Node) serveWants(ctx context.Context, s *session, f *frames, payload []byte) error {
-	wants, err := parseWants(payload)
+func (n *Node) serveWants(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
+	wants, err := codec.ParseWants(payload)
 	if err != nil {
 		return err
 	}
-	send := n.packedSender(ctx, s, f, frameAnswers)
+	send := n.packedSender(ctx, s, f, codec.FrameAnswers)
 	var buf []byte
 	for part := range slices.Chunk(wants, serveAtOnce) {
 		for _, a := range n.replica.Serve(s.key, part) {
-			if len(buf) > 0 && len(buf)+len(a.Entry)+16 > parcelsTarget {
+			if len(buf) > 0 && len(buf)+len(a.Entry)+16 > codec.TargetSize {
 				if err := send(buf); err != nil {
 					return err
 				}
 				buf = buf[:0]
 			}
-			buf = appendAnswer(buf, a)
+			buf = codec.AppendAnswer(buf, a)
 		}
 	}
 	return send(buf) // each want has an answer, and there is at least one

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/pause"
-
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+	"syncagent/p2p/internal/codec"
 )
 
 func TestG7_EntryGoesOnlyToWhoMayRead(t *testing.T) {
@@ -40,20 +40,20 @@ func TestG7_EntryGoesOnlyToWhoMayRead(t *testing.T) {
 		wants = append(wants, w)
 	}
 	a.mu.Unlock()
-	if err := f.write(frameWants, encodeWants(wants)); err != nil {
+	if err := f.Write(codec.FrameWants, codec.EncodeWants(wants)); err != nil {
 		t.Fatal(err)
 	}
 	denied, here := 0, 0
 	for denied+here < len(wants) {
-		_, payload, err := f.read(time.Minute)
+		_, payload, err := f.Read(time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}
-		raw, err := decompress(payload)
+		raw, err := codec.Decompress(payload)
 		if err != nil {
 			t.Fatal(err)
 		}
-		answers, err := parseAnswers(raw)
+		answers, err := codec.ParseAnswers(raw)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 )
 
 func TestStrangerIsRefused(t *testing.T) {
@@ -30,7 +31,7 @@ func TestStrangerIsRefused(t *testing.T) {
 				continue
 			}
 			_ = s.SetDeadline(time.Now().Add(time.Second))
-			_, _ = s.Write([]byte{frameHello, 0, 0, 0, 0})
+			_, _ = s.Write([]byte{codec.FrameHello, 0, 0, 0, 0})
 			var b [1]byte
 			if _, err := s.Read(b[:]); err == nil {
 				t.Errorf("%s over %s: a stranger is answered", proto, addr)
@@ -75,8 +76,8 @@ func TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = s.SetDeadline(time.Now().Add(time.Minute))
-		kind, payload, err := newFrames(s, nil).read(0)
-		if err != nil || kind != frameRefuse || string(payload) != "not a member" {
+		kind, payload, err := codec.NewConn(s, nil).Read(0)
+		if err != nil || kind != codec.FrameRefuse || string(payload) != "not a member" {
 			t.Errorf("%s: frame %d %q, error %v", proto, kind, payload, err)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 )
 
 // A stranger never gets a connection on which there are streams. What it may say, it says in a handshake: over TCP both prove their
@@ -177,7 +178,7 @@ func (n *Node) handshakeAsStranger(ctx context.Context, s sec.SecureConn) error 
 	}
 	refusal, err := n.readPolicy(ctx, s)
 	if len(refusal) > 0 {
-		return notTakenError(visible(refusal))
+		return notTakenError(codec.Visible(refusal))
 	}
 	return err
 }
@@ -188,15 +189,15 @@ func readName(r io.Reader) (string, error) {
 	if _, err := io.ReadFull(r, size); err != nil {
 		return "", err
 	}
-	if size[0] > maxNameLen {
-		return "", frameError("name of %d bytes", size[0])
+	if size[0] > codec.MaxNameLen {
+		return "", codec.Invalidf("name of %d bytes", size[0])
 	}
 	name := make([]byte, size[0])
 	if _, err := io.ReadFull(r, name); err != nil {
 		return "", err
 	}
-	if !printable(string(name)) {
-		return "", frameError("name with other characters than visible ASCII")
+	if !codec.Printable(string(name)) {
+		return "", codec.Invalidf("name with other characters than visible ASCII")
 	}
 	return string(name), nil
 }
@@ -206,7 +207,7 @@ func readName(r io.Reader) (string, error) {
 func (n *Node) writePolicy(s sec.SecureConn, more []byte) error {
 	var text []byte
 	to := s.RemotePeer()
-	if all := n.replica.Policies(); len(all) > 0 && len(all[0]) <= maxPolicyText && (n.gate.role(to) == member || bytes.Contains(all[0], []byte(to.String()))) {
+	if all := n.replica.Policies(); len(all) > 0 && len(all[0]) <= codec.MaxPolicyText && (n.gate.role(to) == member || bytes.Contains(all[0], []byte(to.String()))) {
 		text = all[0]
 	}
 	said := append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...)
@@ -217,9 +218,9 @@ func (n *Node) writePolicy(s sec.SecureConn, more []byte) error {
 
 // readPolicy takes the peer's policy and returns what else it says.
 func (n *Node) readPolicy(ctx context.Context, s sec.SecureConn) (more []byte, err error) {
-	text, err := readPayload(s, maxPolicyText)
+	text, err := codec.ReadPayload(s, codec.MaxPolicyText)
 	if err == nil {
-		more, err = readPayload(s, maxMore)
+		more, err = codec.ReadPayload(s, maxMore)
 	}
 	if err != nil || len(text) == 0 {
 		return more, err

@@ -28,6 +28,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/codec"
 )
 
 // TestMain lets all parallel tests run at a time, however few cores there are: they are those that wait for timeouts.
@@ -272,12 +273,12 @@ func hostPortOf(t *testing.T, h *agent) string {
 }
 
 // sendTo returns what sends the frames of a parcelWriter.
-func sendTo(f *frames) func(raw []byte) error {
-	return func(raw []byte) error { return f.write(frameParcels, compress(raw)) }
+func sendTo(f *codec.Conn) func(raw []byte) error {
+	return func(raw []byte) error { return f.Write(codec.FrameParcels, codec.Compress(raw)) }
 }
 
 // sneak opens a stream from one agent to another beside the sender's own streams. Both have said hello.
-func sneak(t *testing.T, from, to *agent, proto protocol.ID) *frames {
+func sneak(t *testing.T, from, to *agent, proto protocol.ID) *codec.Conn {
 	t.Helper()
 	eventually(t, func() bool { return from.node.session(to.self.PeerID()) != nil }, "%s knows that it is connected", from.name)
 	s, err := from.node.host.NewStream(network.WithNoDial(t.Context(), "test"), to.self.PeerID(), proto)
@@ -285,11 +286,11 @@ func sneak(t *testing.T, from, to *agent, proto protocol.ID) *frames {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Reset() })
-	f := newFrames(s, nil)
-	if err := f.write(frameHello, from.node.hello(false).encode()); err != nil {
+	f := codec.NewConn(s, nil)
+	if err := f.Write(codec.FrameHello, from.node.hello(false).Encode()); err != nil {
 		t.Fatal(err)
 	}
-	if kind, _, err := f.read(time.Minute); err != nil || kind != frameHello {
+	if kind, _, err := f.Read(time.Minute); err != nil || kind != codec.FrameHello {
 		t.Fatalf("hello: frame %d, %v", kind, err)
 	}
 	return f
@@ -354,4 +355,20 @@ func count(t *testing.T, c prometheus.Counter) int {
 func limited(t *testing.T, n *Node, name string) int {
 	t.Helper()
 	return count(t, n.stats.limited.WithLabelValues(name))
+}
+
+// pipe is a stream without deadlines.
+type pipe struct {
+	io.Reader
+	io.Writer
+}
+
+func (pipe) SetReadDeadline(time.Time) error  { return nil }
+func (pipe) SetWriteDeadline(time.Time) error { return nil }
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
 }

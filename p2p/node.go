@@ -28,6 +28,7 @@ import (
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -163,18 +164,21 @@ func New(o Options) (*Node, error) {
 	if err != nil || len(o.Key) != ed25519.PrivateKeySize { // libp2p also takes a longer form
 		return nil, errors.New("identity key is missing")
 	}
-	if len(o.Name) > maxNameLen || !printable(o.Name) {
+	if len(o.Name) > codec.MaxNameLen || !codec.Printable(o.Name) {
 		o.Name = ""
 	}
-	if len(o.Version) > maxVersionLen || !printable(o.Version) {
+	if len(o.Version) > codec.MaxVersionLen || !codec.Printable(o.Version) {
 		o.Version = ""
 	}
-	zEncoder()
-	zDecoder()
+	codec.Prepare()
+	past, err := lru.New[[32]byte, time.Duration](pastDigests)
+	if err != nil {
+		return nil, err
+	}
 	n := &Node{
 		o: o, log: o.Log, key: key, self: record.KeyOf(o.Key), lines: newLogLimiter(),
 		outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes), seen: newSeenBlocks(), waiting: newWaitingHosts(),
-		past:       must(lru.New[[32]byte, time.Duration](pastDigests)),
+		past:       past,
 		dialSignal: pause.NewSignal(), bookSignal: pause.NewSignal(), policySignal: pause.NewSignal(), syncSignal: pause.NewSignal(),
 		wantsSignal: pause.NewSignal(), exchanging: make(limits.Semaphore, 1), comparing: make(chan struct{}, 1), chunkPeers: make(limits.Semaphore, chunkPeers),
 		sessions: map[peer.ID]*session{}, removing: map[peer.ID]bool{}, needed: map[record.PublicKey]int{}, dialErrors: map[peer.ID]string{},

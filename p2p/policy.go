@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"syncagent/internal/pause"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -45,7 +46,7 @@ func (n *Node) texts() [32]byte {
 // noteTexts takes the digest of a peer's policy texts.
 func (s *session) noteTexts(payload []byte) error {
 	if len(payload) != 32 {
-		return frameError("digest of policies of %d bytes", len(payload))
+		return codec.Invalidf("digest of policies of %d bytes", len(payload))
 	}
 	s.mu.Lock()
 	s.texts = [32]byte(payload)
@@ -174,8 +175,8 @@ func (n *Node) exchange(ctx context.Context, s *session) (err error) {
 	return n.exchangeOn(ctx, s, f)
 }
 
-func (n *Node) exchangeOn(ctx context.Context, s *session, f *frames) error {
-	if err := f.write(frameHave, encodeHaves(n.replica.Policies())); err != nil {
+func (n *Node) exchangeOn(ctx context.Context, s *session, f *codec.Conn) error {
+	if err := f.Write(codec.FrameHave, codec.EncodeHaves(n.replica.Policies())); err != nil {
 		return err
 	}
 	theirs, err := n.readPolicies(ctx, s, f)
@@ -186,7 +187,7 @@ func (n *Node) exchangeOn(ctx context.Context, s *session, f *frames) error {
 }
 
 // servePolicy answers an exchange that the peer began.
-func (n *Node) servePolicy(ctx context.Context, s *session, f *frames) error {
+func (n *Node) servePolicy(ctx context.Context, s *session, f *codec.Conn) error {
 	theirs, err := n.readPolicies(ctx, s, f)
 	if err != nil {
 		return err
@@ -195,7 +196,7 @@ func (n *Node) servePolicy(ctx context.Context, s *session, f *frames) error {
 	if err := n.sendPolicies(f, theirs); err != nil {
 		return err
 	}
-	if err := f.write(frameHave, encodeHaves(ours)); err != nil {
+	if err := f.Write(codec.FrameHave, codec.EncodeHaves(ours)); err != nil {
 		return err
 	}
 	_, err = n.readPolicies(ctx, s, f)
@@ -203,16 +204,16 @@ func (n *Node) servePolicy(ctx context.Context, s *session, f *frames) error {
 }
 
 // readPolicies offers the peer's texts to the replica, until the peer lists what it has or ends the stream.
-func (n *Node) readPolicies(ctx context.Context, s *session, f *frames) ([][32]byte, error) {
-	for range maxHaves {
-		kind, payload, err := f.read(limits.Frame)
+func (n *Node) readPolicies(ctx context.Context, s *session, f *codec.Conn) ([][32]byte, error) {
+	for range codec.MaxHaves {
+		kind, payload, err := f.Read(limits.Frame)
 		if err != nil {
 			return nil, err
 		}
 		switch kind {
-		case frameHave:
-			return parseHaves(payload)
-		case framePolicy:
+		case codec.FrameHave:
+			return codec.ParseHaves(payload)
+		case codec.FramePolicy:
 			if delay := n.limits.Of(s.id).ReservePolicy(); delay > 0 {
 				pause.For(ctx, delay)
 			}
@@ -221,32 +222,22 @@ func (n *Node) readPolicies(ctx context.Context, s *session, f *frames) ([][32]b
 			}
 		}
 	}
-	return nil, frameError("too many policies")
+	return nil, codec.Invalidf("too many policies")
 }
 
-func (n *Node) sendPolicies(f *frames, theirs [][32]byte) error {
+func (n *Node) sendPolicies(f *codec.Conn, theirs [][32]byte) error {
 	for _, text := range n.replica.Policies() {
 		if slices.Contains(theirs, sha256.Sum256(text)) {
 			continue
 		}
-		payload := compress(text)
-		if len(text) > maxPolicyText || len(payload) > maxFrame {
+		payload := codec.Compress(text)
+		if len(text) > codec.MaxPolicyText || len(payload) > codec.MaxFrame {
 			n.log.Warn("policy is too large to be sent", "bytes", len(text))
 			continue
 		}
-		if err := f.write(framePolicy, payload); err != nil {
+		if err := f.Write(codec.FramePolicy, payload); err != nil {
 			return err
 		}
 	}
 	return nil
 }
-
-func encodeHaves(texts [][]byte) []byte {
-	hashes := make([][32]byte, len(texts))
-	for i, t := range texts {
-		hashes[i] = sha256.Sum256(t)
-	}
-	return encodeList(hashes, maxHaves)
-}
-
-func parseHaves(b []byte) ([][32]byte, error) { return parseList[[32]byte](b, maxHaves) }

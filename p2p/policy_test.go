@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 )
 
 func TestPolicyReachesWhoHasNone(t *testing.T) {
@@ -43,11 +44,11 @@ func TestRoleIsReconciled(t *testing.T) {
 // TestOldestTextCounts: any text may be the only one that revokes a key, however many there are.
 func TestOldestTextCounts(t *testing.T) {
 	r := newFake(testKey(t), nil)
-	for i := range maxHaves + 1 {
+	for i := range codec.MaxHaves + 1 {
 		r.texts = append(r.texts, fmt.Append(nil, i))
 	}
 	all := (&Node{replica: r}).texts()
-	r.texts = r.texts[:maxHaves]
+	r.texts = r.texts[:codec.MaxHaves]
 	if (&Node{replica: r}).texts() == all {
 		t.Error("a member without the oldest text has the same digest")
 	}

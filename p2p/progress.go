@@ -11,15 +11,13 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
 const (
-	maxPlaced    = 256
-	maxFault     = 300
 	progressHold = 500 * time.Millisecond // a question is held open, then it is asked again: other questions may wait
 
-	flagUnmirrored = 0x10
 )
 
 var (
@@ -34,7 +32,7 @@ var (
 // ends. It returns the last answer, or an error if there was none. A peer that cannot be reached is dialled. With StageNone the
 // first answer is enough.
 func (n *Node) Follow(ctx context.Context, peer record.PublicKey, of []progress.PathVersion, want progress.Stage) (last progress.Progress, err error) {
-	question := encodeQuestion(want, of)
+	question := codec.EncodeQuestion(want, of)
 	needed := false
 	err = errNoAnswer
 	for delay := progress.MinPause; ; delay = min(2*delay, progress.MaxPause) {
@@ -75,11 +73,11 @@ func (n *Node) unreachableError(peer record.PublicKey) error {
 
 // askProgress asks one question about count versions.
 func (n *Node) askProgress(ctx context.Context, s *session, question []byte, count int) (p progress.Progress, err error) {
-	answer, err := n.ask(ctx, s, protoSync, frameProgress, question)
+	answer, err := n.ask(ctx, s, protoSync, codec.FrameProgress, question)
 	if err != nil {
 		return progress.Progress{}, err
 	}
-	p, err = parseAnswer(answer, count)
+	p, err = codec.ParseProgress(answer, count)
 	n.penalize(s, err)
 	return p, err
 }
@@ -100,31 +98,31 @@ func (n *Node) ask(ctx context.Context, s *session, proto protocol.ID, question 
 		return nil, err
 	}
 	defer func() { done(err) }()
-	if err := f.write(question, payload); err != nil {
+	if err := f.Write(question, payload); err != nil {
 		return nil, err
 	}
 	// An older agent that does not know the question skips it and answers this at once.
-	if err := f.write(framePing, make([]byte, 8)); err != nil {
+	if err := f.Write(codec.FramePing, codec.EncodePing(0)); err != nil {
 		return nil, err
 	}
-	return f.await(question, limits.Hello)
+	return await(f, question, limits.Hello)
 }
 
 // await waits for a frame of the answer to a question, and up to idle for each frame before it. It returns nil at the end of an
 // answer of several frames.
-func (f *frames) await(want byte, idle time.Duration) ([]byte, error) {
+func await(f *codec.Conn, want byte, idle time.Duration) ([]byte, error) {
 	for {
-		kind, payload, err := f.read(idle)
+		kind, payload, err := f.Read(idle)
 		switch {
-		case errors.Is(err, errFrame):
+		case errors.Is(err, codec.ErrInvalid):
 			return nil, err
 		case err != nil:
 			return nil, errNoAnswer
-		case kind == frameRefuse:
-			return nil, refusal(payload)
-		case kind == framePong:
+		case kind == codec.FrameRefuse:
+			return nil, codec.Refusal(payload)
+		case kind == codec.FramePong:
 			return nil, errUnknown
-		case kind == frameDone:
+		case kind == codec.FrameDone:
 			return nil, nil
 		case kind == want:
 			return payload, nil
@@ -133,8 +131,8 @@ func (f *frames) await(want byte, idle time.Duration) ([]byte, error) {
 }
 
 // serveProgress answers a question once the answer is decided, or after progressHold.
-func (n *Node) serveProgress(ctx context.Context, s *session, f *frames, payload []byte) error {
-	want, of, err := parseQuestion(payload)
+func (n *Node) serveProgress(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
+	want, of, err := codec.ParseQuestion(payload)
 	if err != nil {
 		return err
 	}
@@ -143,7 +141,7 @@ func (n *Node) serveProgress(ctx context.Context, s *session, f *frames, payload
 		p := n.o.Progress(s.key, of, want)
 		passed := time.Since(began)
 		if p.Decided(want) || passed >= progressHold || !pause.For(ctx, progress.NextLook(passed, len(of))) {
-			return f.write(frameProgress, encodeAnswer(p))
+			return f.Write(codec.FrameProgress, codec.EncodeProgress(p))
 		}
 	}
 }
@@ -162,48 +160,4 @@ func (n *Node) need(peer record.PublicKey) (release func()) {
 			delete(n.needed, peer)
 		}
 	}
-}
-
-func encodeQuestion(want progress.Stage, of []progress.PathVersion) []byte {
-	b := []byte{byte(want)}
-	for _, p := range of {
-		b = appendPlaced(b, p)
-	}
-	return b
-}
-
-func parseQuestion(b []byte) (want progress.Stage, of []progress.PathVersion, err error) {
-	r := newReader(b)
-	want = progress.Stage(r.U8())
-	if want > progress.StageTriggered {
-		r.Fail("unknown stage %d", want)
-	}
-	of, err = readAll(r, maxPlaced, placedFrom)
-	return want, of, err
-}
-
-func encodeAnswer(p progress.Progress) []byte {
-	b := appendBlob(nil, []byte(p.Fault[:min(len(p.Fault), maxFault)]))
-	for _, r := range p.Of {
-		flags := byte(r.Stage)
-		if r.Unmirrored {
-			flags |= flagUnmirrored
-		}
-		b = r.Shown.Append(append(b, flags))
-	}
-	return b
-}
-
-// parseAnswer reads the answer to a question about count versions.
-func parseAnswer(b []byte, count int) (p progress.Progress, err error) {
-	r := newReader(b)
-	p.Fault = visible(r.Blob(maxFault))
-	for range count {
-		flags := r.U8()
-		if flags&^flagUnmirrored > byte(progress.StageTriggered) {
-			r.Fail("unknown flags %#x", flags)
-		}
-		p.Of = append(p.Of, progress.Reached{Stage: progress.Stage(flags &^ flagUnmirrored), Unmirrored: flags&flagUnmirrored != 0, Shown: versionFrom(&r)})
-	}
-	return p, r.End()
 }

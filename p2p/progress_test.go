@@ -10,6 +10,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -60,33 +61,17 @@ func TestFollow(t *testing.T) {
 // TestG10_ProgressGarbage: a malformed question ends the stream.
 func TestG10_ProgressGarbage(t *testing.T) {
 	hs := cluster(t, 2)
-	good := encodeQuestion(progress.StageStored, []progress.PathVersion{{Path: "/x", Version: record.Version{}}})
+	good := codec.EncodeQuestion(progress.StageStored, []progress.PathVersion{{Path: "/x", Version: record.Version{}}})
 	for _, payload := range [][]byte{
-		nil, {9}, good[:len(good)-1], append(bytes.Clone(good), 0), encodeQuestion(progress.StageStored, []progress.PathVersion{{Path: "x//y", Version: record.Version{}}}),
-		encodeQuestion(progress.StageStored, make([]progress.PathVersion, maxPlaced+1)),
+		nil, {9}, good[:len(good)-1], append(bytes.Clone(good), 0), codec.EncodeQuestion(progress.StageStored, []progress.PathVersion{{Path: "x//y", Version: record.Version{}}}),
+		codec.EncodeQuestion(progress.StageStored, make([]progress.PathVersion, codec.MaxPathVersions+1)),
 	} {
 		f := sneak(t, hs[1], hs[0], protoSync)
-		if err := f.write(frameProgress, payload); err != nil {
+		if err := f.Write(codec.FrameProgress, payload); err != nil {
 			t.Fatal(err)
 		}
-		if kind, _, err := f.read(time.Minute); err == nil || err == io.EOF {
+		if kind, _, err := f.Read(time.Minute); err == nil || err == io.EOF {
 			t.Errorf("%d bytes: answered by frame %d, %v", len(payload), kind, err)
-		}
-	}
-}
-
-// TestProgressAnswer: answers are read as they were written, and text of a peer cannot control a terminal.
-func TestProgressAnswer(t *testing.T) {
-	p := progress.Progress{Fault: "a\x1b[2Jb\xff", Of: []progress.Reached{
-		{Stage: progress.StageMirrored, Shown: record.Version{HLC: 7, Index: 3}}, {Stage: progress.StageStored, Unmirrored: true},
-	}}
-	got, err := parseAnswer(encodeAnswer(p), 2)
-	if err != nil || got.Fault != "a?[2Jb?" || got.Of[0] != p.Of[0] || got.Of[1] != p.Of[1] {
-		t.Errorf("%+v, %v", got, err)
-	}
-	for _, b := range [][]byte{nil, encodeAnswer(p)[:20], append(encodeAnswer(p), 0), append([]byte{0, 4}, make([]byte, 2*42+1)...)} {
-		if _, err := parseAnswer(b, 2); err == nil {
-			t.Errorf("%x is read", b)
 		}
 	}
 }
@@ -99,8 +84,8 @@ func TestQuestionOfManyPathsTakesFewLooks(t *testing.T) {
 		}
 		return n
 	}
-	if n := looks(maxPlaced); n > 10 {
-		t.Errorf("%d looks at %d paths", n, maxPlaced)
+	if n := looks(codec.MaxPathVersions); n > 10 {
+		t.Errorf("%d looks at %d paths", n, codec.MaxPathVersions)
 	}
 	if first := progress.NextLook(0, 1); first != progress.MinPause {
 		t.Errorf("a single path waits for %s", first)

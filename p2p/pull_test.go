@@ -18,6 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -128,12 +129,12 @@ func TestStalledPeerIsPassedBy(t *testing.T) {
 	c := rawPeer(t, kc)
 	pulled := make(chan struct{}, 16)
 	c.SetStreamHandler(protoSync, func(s network.Stream) {
-		f := newFrames(s, nil)
-		err := errors.Join(f.write(frameHello, (&hello{Network: testNetwork}).encode()), f.write(frameDigest, digestNote{Digest: [32]byte{1}}.encode()))
+		f := codec.NewConn(s, nil)
+		err := errors.Join(f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork}).Encode()), f.Write(codec.FrameDigest, codec.DigestNote{Digest: [32]byte{1}}.Encode()))
 		for err == nil {
 			var kind byte
-			kind, _, err = f.read(time.Minute)
-			if kind == framePull {
+			kind, _, err = f.Read(time.Minute)
+			if kind == codec.FramePull {
 				pulled <- struct{}{}
 			}
 		}
@@ -174,13 +175,13 @@ func TestRefusedAnswerEnds(t *testing.T) {
 	b := start(t, "b", rb, Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}}) // QUIC tells the sender when a reader is gone
 	x := &scripted{host: rawPeer(t, kx)}
 	ended := make(chan error, 1)
-	x.answer = func(f *frames, kind byte) (err error) {
+	x.answer = func(f *codec.Conn, kind byte) (err error) {
 		switch kind {
-		case frameDigest:
-			return x.say(f, frameDigest, digestNote{Digest: [32]byte{1}}.encode())
-		case framePull:
+		case codec.FrameDigest:
+			return x.say(f, codec.FrameDigest, codec.DigestNote{Digest: [32]byte{1}}.Encode())
+		case codec.FramePull:
 			for err == nil {
-				err = f.write(frameParcels, compress(appendParcel(nil, parcel)))
+				err = f.Write(codec.FrameParcels, codec.Compress(codec.AppendParcel(nil, parcel)))
 			}
 			select {
 			case ended <- err:
@@ -209,18 +210,18 @@ func TestInterruptedSyncGoesOnWhereItWas(t *testing.T) {
 	}
 	b := start(t, "b", newFake(kb, policy), Options{})
 	x := &scripted{host: rawPeer(t, kx)}
-	x.answer = func(f *frames, kind byte) error {
+	x.answer = func(f *codec.Conn, kind byte) error {
 		switch kind {
-		case frameDigest:
-			return x.say(f, frameDigest, digestNote{Digest: [32]byte{1}}.encode())
-		case framePull: // and no end of it
-			w := parcelWriter{send: sendTo(f)}
+		case codec.FrameDigest:
+			return x.say(f, codec.FrameDigest, codec.DigestNote{Digest: [32]byte{1}}.Encode())
+		case codec.FramePull: // and no end of it
+			w := codec.ParcelWriter{Send: sendTo(f)}
 			for _, p := range blocks[:half] {
-				if err := w.add(p); err != nil {
+				if err := w.Add(p); err != nil {
 					return err
 				}
 			}
-			return w.flush()
+			return w.Flush()
 		}
 		return nil
 	}
@@ -258,35 +259,35 @@ func TestG10_BogusHeads(t *testing.T) {
 	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb), record.KeyOf(kx)}}
 	b := start(t, "b", newFake(kb, policy), Options{})
 	x := &scripted{host: rawPeer(t, kx)}
-	bogus := make([]record.Digest, maxDigests)
+	bogus := make([]record.Digest, codec.MaxDigests)
 	for i := range bogus {
 		bogus[i] = record.Digest{1, byte(i), byte(i >> 8)}
 	}
-	note := digestNote{Digest: [32]byte{1}}.encode()
-	x.answer = func(f *frames, kind byte) (err error) {
+	note := codec.DigestNote{Digest: [32]byte{1}}.Encode()
+	x.answer = func(f *codec.Conn, kind byte) (err error) {
 		switch kind {
-		case frameDigest:
-			return x.say(f, frameDigest, note)
-		case frameHeads:
-			err = x.say(f, frameHeads, encodeDigests(bogus))
+		case codec.FrameDigest:
+			return x.say(f, codec.FrameDigest, note)
+		case codec.FrameHeads:
+			err = x.say(f, codec.FrameHeads, codec.EncodeDigests(bogus))
 			if err == nil {
-				err = x.say(f, frameDone, append(slices.Clone(note), 0, 0, 0, 0))
+				err = x.say(f, codec.FrameDone, append(slices.Clone(note), 0, 0, 0, 0))
 			}
-		case framePull, frameAsk:
-			err = x.say(f, frameDone, note)
+		case codec.FramePull, codec.FrameAsk:
+			err = x.say(f, codec.FrameDone, note)
 		}
 		return err
 	}
 	startScripted(t, b, x)
-	eventually(t, func() bool { came, _ := x.counts(); return came[frameAsk] > 0 }, "b asks for them")
+	eventually(t, func() bool { came, _ := x.counts(); return came[codec.FrameAsk] > 0 }, "b asks for them")
 	ra := newFake(ka, policy)
 	for i := range 100 {
 		ra.put([]byte("v"), fmt.Sprintf("/x/%d", i))
 	}
 	a := start(t, "a", ra, Options{Bootstrap: b.node.Addrs()})
 	eventually(t, equal(a, b), "b syncs with a")
-	if came, _ := x.counts(); came[frameAsk] > came[frameHeads] {
-		t.Errorf("x was asked %d times for what it named %d times", came[frameAsk], came[frameHeads])
+	if came, _ := x.counts(); came[codec.FrameAsk] > came[codec.FrameHeads] {
+		t.Errorf("x was asked %d times for what it named %d times", came[codec.FrameAsk], came[codec.FrameHeads])
 	}
 }
 
@@ -303,13 +304,13 @@ func TestSyncBeginsWithTheConnection(t *testing.T) {
 	})
 	for _, proto := range []protocol.ID{protoSync, protoEntry, protoPolicy} {
 		x.SetStreamHandler(proto, func(s network.Stream) {
-			f := newFrames(s, nil)
+			f := codec.NewConn(s, nil)
 			for {
-				kind, _, err := f.read(time.Minute)
+				kind, _, err := f.Read(time.Minute)
 				if err != nil {
 					return
 				}
-				if kind == framePull {
+				if kind == codec.FramePull {
 					asked.Store(true)
 				}
 			}
@@ -355,15 +356,15 @@ func TestBlocksAreCheckedWhileOthersAreTaken(t *testing.T) {
 func TestMissingBlocksOfASyncAreBounded(t *testing.T) {
 	n, r := &Node{}, synced{lastNew: uptime()}
 	endless := func(context.Context) (record.Ingested, error) { // blocks that name ever others
-		return record.Ingested{Missing: make([]record.Digest, maxDigests-1)}, nil
+		return record.Ingested{Missing: make([]record.Digest, codec.MaxDigests-1)}, nil
 	}
 	for range 10 {
 		if err := n.noteStored(t.Context(), &session{}, endless, &r); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if len(r.missing) > maxDigests {
-		t.Errorf("%d digests are kept, %d are asked for", len(r.missing), maxDigests)
+	if len(r.missing) > codec.MaxDigests {
+		t.Errorf("%d digests are kept, %d are asked for", len(r.missing), codec.MaxDigests)
 	}
 }
 
@@ -399,12 +400,12 @@ func TestPutOffBlocksComeLater(t *testing.T) {
 func TestHeadsComeOnce(t *testing.T) {
 	for _, heads := range [][]byte{nil, make([]byte, 32)} {
 		var b bytes.Buffer
-		f := newFrames(pipe{&b, &b}, nil)
-		err := errors.Join(f.write(frameHeads, heads), f.write(frameHeads, heads), f.write(frameDone, digestNote{}.encode()))
+		f := codec.NewConn(pipe{&b, &b}, nil)
+		err := errors.Join(f.Write(codec.FrameHeads, heads), f.Write(codec.FrameHeads, heads), f.Write(codec.FrameDone, codec.DigestNote{}.Encode()))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := new(Node).readAnswer(t.Context(), &session{}, f, &synced{}, nil); !errors.Is(err, errFrame) {
+		if err := new(Node).readAnswer(t.Context(), &session{}, f, &synced{}, nil); !errors.Is(err, codec.ErrInvalid) {
 			t.Errorf("after heads of %d bytes twice: %v", len(heads), err)
 		}
 	}

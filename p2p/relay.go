@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -35,7 +36,7 @@ const (
 )
 
 // forRelayed are the frames that a member may send through a relay.
-var forRelayed = []byte{framePing, frameProgress, frameReport, frameCompare, frameNear, frameRelay}
+var forRelayed = []byte{codec.FramePing, codec.FrameProgress, codec.FrameReport, codec.FrameCompare, codec.FrameNear, codec.FrameRelay}
 
 // reach returns the session of a member. If this agent is not connected to it, that is one for questions only.
 func (n *Node) reach(ctx context.Context, member record.PublicKey) (*session, error) {
@@ -124,38 +125,32 @@ func (n *Node) forgetRoute(s *session) {
 func (n *Node) askNear(s *session, of []record.PublicKey) ([]record.PublicKey, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), searchWait)
 	defer cancel()
-	answer, err := n.ask(ctx, s, protoRelay, frameNear, encodeKeys(of))
+	answer, err := n.ask(ctx, s, protoRelay, codec.FrameNear, codec.EncodeKeys(of))
 	if err != nil {
 		return nil, err
 	}
-	near, err := parseKeys(answer)
+	near, err := codec.ParseKeys(answer)
 	n.penalize(s, err)
 	return near, err
 }
 
-func (n *Node) serveNear(f *frames, payload []byte) error {
-	of, err := parseKeys(payload)
+func (n *Node) serveNear(f *codec.Conn, payload []byte) error {
+	of, err := codec.ParseKeys(payload)
 	if err != nil {
 		return err
 	}
-	return f.write(frameNear, encodeKeys(slices.DeleteFunc(of, func(k record.PublicKey) bool { return n.memberSession(k) == nil })))
-}
-
-func encodeKeys(keys []record.PublicKey) []byte { return encodeList(keys, maxFrame/32) }
-
-func parseKeys(b []byte) ([]record.PublicKey, error) {
-	return parseList[record.PublicKey](b, maxFrame/32)
+	return f.Write(codec.FrameNear, codec.EncodeKeys(slices.DeleteFunc(of, func(k record.PublicKey) bool { return n.memberSession(k) == nil })))
 }
 
 // serveRelay joins the rest of an asker's stream with one to the member that it names, until one of them ends.
-func (n *Node) serveRelay(ctx context.Context, s *session, f *frames, payload []byte) error {
-	keys, err := parseKeys(payload)
+func (n *Node) serveRelay(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
+	keys, err := codec.ParseKeys(payload)
 	if err != nil || len(keys) != 1 {
-		return frameError("want one member to reach, got %d bytes", len(payload))
+		return codec.Invalidf("want one member to reach, got %d bytes", len(payload))
 	}
 	to := n.memberSession(keys[0])
 	if to == nil {
-		return f.write(frameRefuse, []byte("not connected"))
+		return f.Write(codec.FrameRefuse, []byte("not connected"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, limits.Idle)
 	defer cancel()
@@ -165,18 +160,18 @@ func (n *Node) serveRelay(ctx context.Context, s *session, f *frames, payload []
 			return err
 		}
 		defer func() { done(err) }()
-		err = out.write(frameRelayed)
+		err = out.Write(codec.FrameRelayed)
 		if err != nil {
 			return err
 		}
-		err = out.awaitHello()
+		err = out.AwaitHello()
 		if err != nil {
 			return ofAnotherPeer(err)
 		}
-		asker, asked := &rawConn{f}, &rawConn{out}
+		asker, asked := f.Raw(), out.Raw()
 		_ = errors.Join(asker.SetDeadline(time.Time{}), asked.SetDeadline(time.Time{})) // ctx ends both
 		ended := make(chan error, 2)
-		join := func(to, from *rawConn) {
+		join := func(to, from net.Conn) {
 			_, err := io.Copy(to, countingReader{from, func(bytes int) { n.throttle(ctx, s, bytes) }})
 			ended <- err
 		}
@@ -203,10 +198,10 @@ func (c countingReader) Read(b []byte) (int, error) {
 }
 
 // serveRelayed answers the questions of a member that come over another one.
-func (n *Node) serveRelayed(ctx context.Context, f *frames) error {
+func (n *Node) serveRelayed(ctx context.Context, f *codec.Conn) error {
 	secured, cancel := context.WithTimeout(ctx, limits.Hello)
 	defer cancel()
-	c, err := n.relayed.SecureInbound(secured, &rawConn{f}, "")
+	c, err := n.relayed.SecureInbound(secured, f.Raw(), "")
 	if err != nil {
 		return err
 	}
@@ -221,7 +216,7 @@ func (n *Node) serveRelayed(ctx context.Context, f *frames) error {
 
 // ofAnotherPeer returns err so that it does not count as a violation by the peer whose stream it ends.
 func ofAnotherPeer(err error) error {
-	if errors.Is(err, errFrame) {
+	if errors.Is(err, codec.ErrInvalid) {
 		return errors.New(err.Error())
 	}
 	return err
@@ -242,10 +237,10 @@ func (n *Node) openRelayed(ctx, opening context.Context, s *session) (stream, er
 	}
 	once := sync.OnceFunc(over.Leave)
 	end := func(err error) { done(err); once() }
-	err = f.write(frameRelay, s.key[:])
+	err = f.Write(codec.FrameRelay, s.key[:])
 	if err == nil {
 		var c sec.SecureConn
-		c, err = n.relayed.SecureOutbound(opening, &rawConn{f}, s.id)
+		c, err = n.relayed.SecureOutbound(opening, f.Raw(), s.id)
 		if err == nil {
 			return &relayedStream{c, end}, nil
 		}
@@ -263,23 +258,3 @@ type relayedStream struct {
 
 func (s *relayedStream) Reset() error { s.end(io.ErrClosedPipe); return nil }
 func (s *relayedStream) Close() error { s.end(nil); return nil }
-
-// rawConn is what follows the frames of a stream, as a connection. The owner of the frames ends the stream.
-type rawConn struct{ *frames }
-
-func (p *rawConn) Read(b []byte) (int, error) {
-	if err := p.awaitHello(); err != nil {
-		return 0, err
-	}
-	return p.r.Read(b)
-}
-
-func (p *rawConn) Write(b []byte) (int, error)        { return p.s.Write(b) }
-func (p *rawConn) SetReadDeadline(t time.Time) error  { return p.s.SetReadDeadline(t) }
-func (p *rawConn) SetWriteDeadline(t time.Time) error { return p.s.SetWriteDeadline(t) }
-func (p *rawConn) SetDeadline(t time.Time) error {
-	return errors.Join(p.s.SetReadDeadline(t), p.s.SetWriteDeadline(t))
-}
-func (p *rawConn) Close() error         { return p.SetDeadline(time.Now()) }
-func (p *rawConn) LocalAddr() net.Addr  { return nil }
-func (p *rawConn) RemoteAddr() net.Addr { return nil }

@@ -13,6 +13,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -87,8 +88,8 @@ func TestRelayedMembersOnlyAsk(t *testing.T) {
 	a, c := hs[0], hs[2]
 	var s *session
 	eventually(t, func() (found bool) { s, _ = a.node.reach(t.Context(), c.self); return s != nil }, "it is found")
-	for _, kind := range []byte{framePull, frameAsk, frameHeads, framePeers, frameDigest, frameRelayed} {
-		if _, err := a.node.ask(t.Context(), s, protoSync, kind, nil); !errors.Is(err, errRefused) {
+	for _, kind := range []byte{codec.FramePull, codec.FrameAsk, codec.FrameHeads, codec.FramePeers, codec.FrameDigest, codec.FrameRelayed} {
+		if _, err := a.node.ask(t.Context(), s, protoSync, kind, nil); !errors.Is(err, codec.ErrRefused) {
 			t.Errorf("frame %d: %v", kind, err)
 		}
 	}
@@ -109,7 +110,7 @@ func TestAskerIsNotBannedForTheMemberThatItAsks(t *testing.T) {
 	relay, asker := pair(t, func(p *fakePolicy, _, _ record.PublicKey) { p.Keys = append(p.Keys, record.KeyOf(kx)) })
 	x, broken := rawPeer(t, kx), record.KeyOf(kx)
 	x.SetStreamHandler(protoRelay, func(s network.Stream) {
-		_ = newFrames(s, nil).write(frameHello, []byte("garbage"))
+		_ = codec.NewConn(s, nil).Write(codec.FrameHello, []byte("garbage"))
 		_, _ = io.Copy(io.Discard, s)
 	})
 	joinRaw(t, relay, x)
@@ -117,8 +118,8 @@ func TestAskerIsNotBannedForTheMemberThatItAsks(t *testing.T) {
 	banned := func(p peer.ID) bool { return relay.node.limits.Of(p).Banned() }
 	eventually(t, func() bool {
 		if f, done, err := asker.node.openStream(t.Context(), s, protoRelay); err == nil {
-			_ = f.write(frameRelay, broken[:])
-			_, _, err = f.read(time.Minute) // until the relay gives up
+			_ = f.Write(codec.FrameRelay, broken[:])
+			_, _, err = f.Read(time.Minute) // until the relay gives up
 			done(err)
 		}
 		return banned(x.ID()) || banned(asker.self.PeerID())

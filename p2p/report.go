@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 )
 
 // ErrNoReport is returned by Report if the peer is of a version that does not report.
@@ -16,7 +17,7 @@ func (n *Node) Report(ctx context.Context, member record.PublicKey) (report []by
 	if err != nil {
 		return nil, err
 	}
-	report, err = n.ask(ctx, s, protoSync, frameReport, nil)
+	report, err = n.ask(ctx, s, protoSync, codec.FrameReport, nil)
 	if errors.Is(err, errUnknown) {
 		return nil, ErrNoReport
 	}
@@ -24,8 +25,8 @@ func (n *Node) Report(ctx context.Context, member record.PublicKey) (report []by
 }
 
 // serveReport answers Report.
-func (n *Node) serveReport(ctx context.Context, s *session, f *frames) error {
+func (n *Node) serveReport(ctx context.Context, s *session, f *codec.Conn) error {
 	report := n.o.Report(s.key)
 	n.throttle(ctx, s, len(report))
-	return f.write(frameReport, report)
+	return f.Write(codec.FrameReport, report)
 }

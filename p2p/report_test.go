@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 )
 
 // TestReport: a member answers with what the asker may know, an older one is known as such at once, and nobody else answers.
@@ -18,7 +19,7 @@ func TestReport(t *testing.T) {
 	if got, err := a.node.Report(t.Context(), b.self); err != nil || string(got) != "for "+a.self.String() {
 		t.Errorf("%q, %v", got, err)
 	}
-	older := &scripted{host: rawPeer(t, kx), answer: func(*frames, byte) error { return nil }}
+	older := &scripted{host: rawPeer(t, kx), answer: func(*codec.Conn, byte) error { return nil }}
 	startScripted(t, a, older)
 	eventually(t, func() bool { return connectedPeers(a) == 2 }, "x connects")
 	if got, err := a.node.Report(t.Context(), record.KeyOf(kx)); !errors.Is(err, ErrNoReport) {

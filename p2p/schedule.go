@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -41,14 +42,14 @@ type syncState struct {
 }
 
 // digestNote returns what we hold.
-func (n *Node) digestNote(ask bool) digestNote {
-	return digestNote{Ask: ask, Serial: n.replica.Rights().Serial(), Digest: n.replica.BlockDigest()}
+func (n *Node) digestNote(ask bool) codec.DigestNote {
+	return codec.DigestNote{Ask: ask, Serial: n.replica.Rights().Serial(), Digest: n.replica.BlockDigest()}
 }
 
 // noteDigest takes what a peer says it holds, and requests a sync if that differs from ours. Ask reports that the peer wants to know
 // what we hold.
 func (n *Node) noteDigest(s *session, payload []byte) (ask bool, err error) {
-	d, err := parseDigestNote(payload)
+	d, err := codec.ParseDigestNote(payload)
 	if err != nil {
 		return false, err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/p2p/internal/codec"
 )
 
 func TestIdlePairIsCheap(t *testing.T) {
@@ -44,15 +45,15 @@ func TestEqualDigestsAreAllThatIsSaid(t *testing.T) {
 	var serial atomic.Uint64 // below a's, so that nobody asks for a policy; the next answer has another one
 	pulled := make(chan struct{})
 	pull := sync.OnceFunc(func() { close(pulled) })
-	x.answer = func(f *frames, kind byte) error {
-		note := digestNote{Serial: serial.Load(), Digest: a.BlockDigest()}
+	x.answer = func(f *codec.Conn, kind byte) error {
+		note := codec.DigestNote{Serial: serial.Load(), Digest: a.BlockDigest()}
 		switch kind {
-		case frameDigest:
+		case codec.FrameDigest:
 			<-pulled // a would not ask for blocks any more
-			return x.say(f, frameDigest, note.encode())
-		case framePull: // an agent that connects asks at once
+			return x.say(f, codec.FrameDigest, note.Encode())
+		case codec.FramePull: // an agent that connects asks at once
 			pull()
-			return x.say(f, frameDone, note.encode())
+			return x.say(f, codec.FrameDone, note.Encode())
 		}
 		return nil
 	}
@@ -71,7 +72,7 @@ func TestEqualDigestsAreAllThatIsSaid(t *testing.T) {
 	}
 	eventually(t, func() bool {
 		came, _ := x.counts()
-		return told(0)() && came[framePull] > 0 && came[frameDigest] > 0
+		return told(0)() && came[codec.FramePull] > 0 && came[codec.FrameDigest] > 0
 	}, "they have met")
 	const rounds = 10
 	x.clear()
@@ -87,9 +88,9 @@ func TestEqualDigestsAreAllThatIsSaid(t *testing.T) {
 		t.Error("a sync is due")
 	}
 	came, bytes := x.counts()
-	digests := came[frameDigest] // on a slow machine more: a has rounds of its own
-	delete(came, frameDigest)
-	delete(came, frameShown)
+	digests := came[codec.FrameDigest] // on a slow machine more: a has rounds of its own
+	delete(came, codec.FrameDigest)
+	delete(came, codec.FrameShown)
 	if len(came) > 0 || digests < rounds || bytes > digests*200 {
 		t.Errorf("%d bytes in %d rounds, other frames %v", bytes, digests, came)
 	}

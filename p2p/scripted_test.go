@@ -12,12 +12,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 )
 
 // scripted is a member that is no agent. It answers frames on its sync streams as a test says, and counts them.
 type scripted struct {
 	host   host.Host
-	answer func(f *frames, kind byte) error
+	answer func(f *codec.Conn, kind byte) error
 
 	mu    sync.Mutex
 	came  map[byte]int // frames by kind, greetings left out
@@ -32,15 +33,15 @@ func startScripted(t *testing.T, to *agent, x *scripted) {
 		x.host.SetStreamHandler(proto, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
 	}
 	x.host.SetStreamHandler(protoSync, func(s network.Stream) {
-		f := newFrames(s, nil)
+		f := codec.NewConn(s, nil)
 		for {
-			kind, payload, err := f.read(time.Minute)
+			kind, payload, err := f.Read(time.Minute)
 			switch {
 			case err != nil:
-			case kind == frameHello:
-				err = f.write(frameHello, (&hello{Network: testNetwork, Format: record.LastFormat}).encode())
-			case kind == framePing:
-				err = f.write(framePong, append(payload, make([]byte, 8)...))
+			case kind == codec.FrameHello:
+				err = f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork, Format: record.LastFormat}).Encode())
+			case kind == codec.FramePing:
+				err = f.Write(codec.FramePong, append(payload, make([]byte, 8)...))
 			default:
 				x.note(kind, len(payload))
 				err = x.answer(f, kind)
@@ -60,13 +61,13 @@ func (x *scripted) note(kind byte, payload int) {
 	if kind > 0 {
 		x.came[kind]++
 	}
-	x.bytes += frameHeader + payload
+	x.bytes += codec.HeaderSize + payload
 }
 
 // say writes a frame and counts its bytes.
-func (x *scripted) say(f *frames, kind byte, payload []byte) error {
+func (x *scripted) say(f *codec.Conn, kind byte, payload []byte) error {
 	x.note(0, len(payload))
-	return f.write(kind, payload)
+	return f.Write(kind, payload)
 }
 
 func (x *scripted) clear() {

@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 )
 
 // TestPeerIsServedOneAtATime: a peer that asks for blocks on several streams is answered on one after the other. Other peers are
@@ -42,10 +43,10 @@ func TestPeerIsServedOneAtATime(t *testing.T) {
 	x := start(t, "x", newFake(kx, policy), Options{Bootstrap: a.node.Addrs()})
 	eventually(t, func() bool { return connectedPeers(a) == 2 }, "all connect")
 	const streams = 4
-	var pulls []*frames
+	var pulls []*codec.Conn
 	for range streams {
 		f := sneak(t, x, a, protoSync)
-		if err := f.write(framePull, nil); err != nil {
+		if err := f.Write(codec.FramePull, nil); err != nil {
 			t.Fatal(err)
 		}
 		pulls = append(pulls, f)
@@ -59,11 +60,11 @@ func TestPeerIsServedOneAtATime(t *testing.T) {
 	let()
 	for _, f := range pulls {
 		for {
-			kind, _, err := f.read(time.Minute)
+			kind, _, err := f.Read(time.Minute)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if kind == frameDone {
+			if kind == codec.FrameDone {
 				break
 			}
 		}
@@ -76,26 +77,26 @@ func TestPeerIsServedOneAtATime(t *testing.T) {
 // TestFirstFramesOfAnAnswerAreSmall: so the receiver can begin while the rest is still read.
 func TestFirstFramesOfAnAnswerAreSmall(t *testing.T) {
 	var b bytes.Buffer
-	f := newFrames(pipe{&b, &b}, nil)
-	w := parcelWriter{send: sendTo(f)}
+	f := codec.NewConn(pipe{&b, &b}, nil)
+	w := codec.ParcelWriter{Send: sendTo(f)}
 	for range 2000 {
-		if err := w.add(record.Parcel{Block: make([]byte, 1000)}); err != nil {
+		if err := w.Add(record.Parcel{Block: make([]byte, 1000)}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var sizes []int
 	for {
-		_, payload, err := f.read(time.Second)
+		_, payload, err := f.Read(time.Second)
 		if err != nil {
 			break
 		}
-		raw, err := decompress(payload)
+		raw, err := codec.Decompress(payload)
 		if err != nil {
 			t.Fatal(err)
 		}
 		sizes = append(sizes, len(raw))
 	}
-	if len(sizes) < 8 || sizes[0] > parcelsFirst || sizes[1] > 2*parcelsFirst || sizes[7] < parcelsTarget-2000 || sizes[7] > parcelsTarget {
+	if len(sizes) < 8 || sizes[0] > codec.FirstTargetSize || sizes[1] > 2*codec.FirstTargetSize || sizes[7] < codec.TargetSize-2000 || sizes[7] > codec.TargetSize {
 		t.Errorf("frames of %d bytes", sizes)
 	}
 }
@@ -109,7 +110,7 @@ func TestNoBlocksForWhoIsNoMemberAnyMore(t *testing.T) {
 	eventually(t, func() bool { return a.node.stillMember(s) == nil }, "x is a member")
 	var b bytes.Buffer
 	sends := func() error {
-		return a.node.sendParcels(t.Context(), s, newFrames(pipe{&b, &b}, nil), func(send func(record.Parcel) error) error {
+		return a.node.sendParcels(t.Context(), s, codec.NewConn(pipe{&b, &b}, nil), func(send func(record.Parcel) error) error {
 			return send(record.Parcel{Block: []byte{1}})
 		})
 	}
@@ -153,7 +154,7 @@ func TestSlowReaderCostsLittleAndDelaysNobody(t *testing.T) {
 	pushed := make(chan struct{}, 64)
 	for _, proto := range []protocol.ID{protoSync, protoEntry, protoPolicy} {
 		x.SetStreamHandler(proto, func(st network.Stream) {
-			if newFrames(st, nil).write(frameHello, (&hello{Network: testNetwork}).encode()) == nil {
+			if codec.NewConn(st, nil).Write(codec.FrameHello, (&codec.Hello{Network: testNetwork}).Encode()) == nil {
 				if proto == protoEntry {
 					pushed <- struct{}{}
 				}
@@ -162,29 +163,29 @@ func TestSlowReaderCostsLittleAndDelaysNobody(t *testing.T) {
 		})
 	}
 	meet(t, x, a)
-	ask := func(kind byte, payload []byte) *frames {
+	ask := func(kind byte, payload []byte) *codec.Conn {
 		st, err := x.NewStream(t.Context(), a.self.PeerID(), protoSync)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = st.Reset() })
 		go trickle(st)
-		f := newFrames(st, nil)
-		if err := f.write(frameHello, (&hello{Network: testNetwork}).encode()); err != nil {
+		f := codec.NewConn(st, nil)
+		if err := f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork}).Encode()); err != nil {
 			t.Fatal(err)
 		}
-		if err := f.write(kind, payload); err != nil {
+		if err := f.Write(kind, payload); err != nil {
 			t.Fatal(err)
 		}
 		return f
 	}
-	alive := ask(framePing, make([]byte, 8))
+	alive := ask(codec.FramePing, make([]byte, 8))
 	go func() {
-		for alive.write(framePing, make([]byte, 8)) == nil { // or it would be closed for silence
+		for alive.Write(codec.FramePing, make([]byte, 8)) == nil { // or it would be closed for silence
 			time.Sleep(time.Second)
 		}
 	}()
-	ask(framePull, nil)
+	ask(codec.FramePull, nil)
 	sent := func() int {
 		a.mu.Lock()
 		defer a.mu.Unlock()

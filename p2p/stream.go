@@ -13,13 +13,14 @@ import (
 	"github.com/multiformats/go-multistream"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
 var errNoMember = errors.New("the peer is no member any more")
 
 // handle serves a protocol to peers of at least this role: hello first, then serve.
-func (n *Node) handle(ctx context.Context, proto protocol.ID, least role, serve func(context.Context, *session, *frames) error) {
+func (n *Node) handle(ctx context.Context, proto protocol.ID, least role, serve func(context.Context, *session, *codec.Conn) error) {
 	n.host.SetStreamHandler(proto, func(st network.Stream) {
 		p := st.Conn().RemotePeer()
 		n.connected(ctx, p) // the notification may come later
@@ -42,21 +43,21 @@ func (n *Node) handle(ctx context.Context, proto protocol.ID, least role, serve 
 }
 
 // accept serves a stream that the peer opened, directly or over others. If the error is the peer's fault, it counts a violation.
-func (n *Node) accept(ctx context.Context, s *session, st rawStream, proto protocol.ID, least role, serve func(context.Context, *session, *frames) error) (err error) {
+func (n *Node) accept(ctx context.Context, s *session, st codec.Stream, proto protocol.ID, least role, serve func(context.Context, *session, *codec.Conn) error) (err error) {
 	used := n.limits.Of(s.id)
 	if !used.OpenStream() {
 		return errors.New("the peer has too many streams")
 	}
 	defer used.CloseStream()
 	defer func() { n.penalize(s, err) }()
-	f := newFrames(st, n.takeFrame(ctx, s))
+	f := codec.NewConn(st, n.takeFrame(ctx, s))
 	if n.gate.role(s.id) < least {
-		return f.write(frameRefuse, []byte("not a member"))
+		return f.Write(codec.FrameRefuse, []byte("not a member"))
 	}
 	if err := n.readHello(s, f); err != nil {
 		return err
 	}
-	if err := f.write(frameHello, n.hello(proto != protoEntry).encode()); err != nil {
+	if err := f.Write(codec.FrameHello, n.hello(proto != protoEntry).Encode()); err != nil {
 		return err
 	}
 	return serve(ctx, s, f)
@@ -64,7 +65,7 @@ func (n *Node) accept(ctx context.Context, s *session, st rawStream, proto proto
 
 // stream is the part of a libp2p stream that is needed once it has a protocol.
 type stream interface {
-	rawStream
+	codec.Stream
 	Close() error
 	Reset() error
 }
@@ -73,7 +74,7 @@ type stream interface {
 // frame that is read: a request does not wait for it, which saves a round trip. Call done when the stream is no longer
 // needed, with the error if the peer's answer was not read to its end: the peer is then told to stop, as otherwise it waits
 // until it may send on, and has no time for the next request. If the error is the peer's fault, done counts a violation.
-func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f *frames, done func(error), err error) {
+func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f *codec.Conn, done func(error), err error) {
 	openCtx, cancel := context.WithTimeout(ctx, limits.Hello)
 	defer cancel()
 	var st stream
@@ -94,13 +95,13 @@ func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f
 		}
 		_ = st.Close() // what was written is still sent
 	}
-	f = newFrames(st, n.takeFrame(ctx, s))
-	err = f.write(frameHello, n.hello(proto != protoEntry).encode())
+	f = codec.NewConn(st, n.takeFrame(ctx, s))
+	err = f.Write(codec.FrameHello, n.hello(proto != protoEntry).Encode())
 	if err != nil {
 		done(err)
 		return nil, nil, fmt.Errorf("say hello on %s: %w", proto, err)
 	}
-	f.pendingHello = func() error {
+	f.PendingHello = func() error {
 		if err := n.readHello(s, f); err != nil {
 			return fmt.Errorf("wait for hello on %s: %w", proto, err)
 		}
@@ -139,8 +140,8 @@ func (s *lazyStream) Close() error {
 	return s.named.Close()
 }
 
-func (n *Node) hello(withRecord bool) *hello {
-	h := &hello{Network: n.o.Network, Format: record.LastFormat, Milli: n.agentMilli(),
+func (n *Node) hello(withRecord bool) *codec.Hello {
+	h := &codec.Hello{Network: n.o.Network, Format: record.LastFormat, Milli: n.agentMilli(),
 		Incarnation: n.replica.Incarnation(), Version: n.o.Version, Name: n.o.Name}
 	if withRecord {
 		r, _ := n.book.get(n.self.PeerID())
@@ -150,33 +151,33 @@ func (n *Node) hello(withRecord bool) *hello {
 }
 
 // readHello waits for the peer's hello and notes what it says.
-func (n *Node) readHello(s *session, f *frames) error {
+func (n *Node) readHello(s *session, f *codec.Conn) error {
 	for range 8 { // unknown frames may come before it, but not without end
-		kind, payload, err := f.read(limits.Hello)
+		kind, payload, err := f.Read(limits.Hello)
 		switch {
 		case err != nil:
 			return err
-		case kind == frameRefuse:
-			return refusal(payload)
-		case kind != frameHello:
+		case kind == codec.FrameRefuse:
+			return codec.Refusal(payload)
+		case kind != codec.FrameHello:
 			continue
 		}
-		h, err := parseHello(payload)
+		h, err := codec.ParseHello(payload)
 		if err != nil {
 			return err
 		}
 		if h.Network != n.o.Network {
-			_ = f.write(frameRefuse, []byte("another network"))
+			_ = f.Write(codec.FrameRefuse, []byte("another network"))
 			n.gate.logOtherNetwork(s.id, h.Network)
 			return fmt.Errorf("peer belongs to network %s", h.Network)
 		}
 		n.noteHello(s, h)
 		return nil
 	}
-	return frameError("no hello")
+	return codec.Invalidf("no hello")
 }
 
-func (n *Node) noteHello(s *session, h *hello) {
+func (n *Node) noteHello(s *session, h *codec.Hello) {
 	n.noteTime(s, h.Milli)
 	if s.role == member && n.gate.refusals(s.id).count > 0 { // the log did not say so when it connected
 		n.log.Info("peer connected", "peer", s.id, "member", true)
@@ -192,6 +193,6 @@ func (n *Node) noteHello(s *session, h *hello) {
 	}
 	n.replica.Met(s.key, h.Format)
 	if len(signed) > 0 {
-		_ = n.noteRecords(s.id, appendBlob(nil, signed)) // without a valid one, it is reached as it was
+		_ = n.noteRecords(s.id, codec.EncodeRecords([][]byte{signed})) // without a valid one, it is reached as it was
 	}
 }

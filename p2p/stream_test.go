@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -42,7 +43,7 @@ func TestOtherNetworkIsRefused(t *testing.T) {
 }
 
 func TestG10_GarbageOnEveryStream(t *testing.T) {
-	good := (&hello{Network: testNetwork}).encode()
+	good := (&codec.Hello{Network: testNetwork}).Encode()
 	frame := func(kind byte, payload []byte) []byte {
 		return append(binary.BigEndian.AppendUint32([]byte{kind}, uint32(len(payload))), payload...)
 	}
@@ -50,24 +51,24 @@ func TestG10_GarbageOnEveryStream(t *testing.T) {
 	if _, err := rand.Read(random); err != nil {
 		t.Fatal(err)
 	}
-	bomb := compress(make([]byte, 64<<20))
+	bomb := codec.Compress(make([]byte, 64<<20))
 	garbage := [][]byte{
-		{},                             // nothing
-		random,                         //
-		{frameHello, 0},                // half a header
-		{frameHello, 255, 255, 255, 1}, // a giant length
-		{frameHello, 0, 0, 1, 0, 7},    // half a frame
-		frame(frameHello, nil),
-		frame(frameHello, make([]byte, 100)),
+		{},                                   // nothing
+		random,                               //
+		{codec.FrameHello, 0},                // half a header
+		{codec.FrameHello, 255, 255, 255, 1}, // a giant length
+		{codec.FrameHello, 0, 0, 1, 0, 7},    // half a frame
+		frame(codec.FrameHello, nil),
+		frame(codec.FrameHello, make([]byte, 100)),
 		bytes.Repeat(frame(99, random[:10]), 100), // only unknown frames
-		append(frame(frameHello, good), random...),
-		frame(frameHello, good), // and then silence
-		append(frame(frameHello, good), frame(frameHello, good)...),
-		frame(frameHello, (&hello{Network: testNetwork, Record: random}).encode()),
+		append(frame(codec.FrameHello, good), random...),
+		frame(codec.FrameHello, good), // and then silence
+		append(frame(codec.FrameHello, good), frame(codec.FrameHello, good)...),
+		frame(codec.FrameHello, (&codec.Hello{Network: testNetwork, Record: random}).Encode()),
 	}
 	for kind := range byte(64) {
-		for _, payload := range [][]byte{random, nil, bomb, compress(random)} {
-			garbage = append(garbage, append(frame(frameHello, good), frame(kind, payload)...))
+		for _, payload := range [][]byte{random, nil, bomb, codec.Compress(random)} {
+			garbage = append(garbage, append(frame(codec.FrameHello, good), frame(kind, payload)...))
 		}
 	}
 	// Each sender stops just before it would be banned.

@@ -13,12 +13,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
 const (
 	maxMessage     = record.MaxBlock + 64<<10 // bytes of a gossip message
-	nonceSize      = 8
 	maxGossipEntry = 64 << 10
 	gossipQueue    = 512      // messages from all peers, in each queue of pubsub
 	smallMessage   = 16 << 10 // bytes: announcing that one has it costs as much as receiving it twice
@@ -83,7 +83,7 @@ func (n *Node) memberOnly(p peer.ID) error {
 // messageID returns a hash of a message and its nonce. Without the nonce pubsub would drop a block that is published again;
 // by the nonce alone a member could have another's message dropped.
 func messageID(m *pb.Message) string {
-	if len(m.Data) <= nonceSize {
+	if len(m.Data) <= codec.NonceSize {
 		return string(m.Data)
 	}
 	d := record.DigestOf(m.Data)
@@ -104,12 +104,12 @@ func (g *gossip) forwardedBy(from peer.ID) bool {
 // parseGossip reads a message and makes the cheap checks: all but signatures and the block before.
 func parseGossip(b []byte) (*gossip, error) {
 	if len(b) > maxMessage {
-		return nil, frameError("message of %d bytes", len(b))
+		return nil, codec.Invalidf("message of %d bytes", len(b))
 	}
-	if len(b) <= nonceSize {
-		return nil, frameError("message without parcels")
+	if len(b) <= codec.NonceSize {
+		return nil, codec.Invalidf("message without parcels")
 	}
-	parcels, err := parseParcels(b[nonceSize:])
+	parcels, err := codec.ParseParcels(b[codec.NonceSize:])
 	if err != nil {
 		return nil, err
 	}
@@ -117,15 +117,15 @@ func parseGossip(b []byte) (*gossip, error) {
 	for i := range parcels {
 		for _, e := range parcels[i].Entries {
 			if len(e) > maxGossipEntry {
-				return nil, frameError("entry of %d bytes", len(e))
+				return nil, codec.Invalidf("entry of %d bytes", len(e))
 			}
 		}
 		block, entries, err := parcels[i].Parse()
 		if err != nil {
-			return nil, frameError("parcel: %v", err)
+			return nil, codec.Invalidf("parcel: %v", err)
 		}
 		if block == nil {
-			return nil, frameError("parcel without a block")
+			return nil, codec.Invalidf("parcel without a block")
 		}
 		if err := matchEntries(block, entries); err != nil {
 			return nil, err
@@ -148,7 +148,7 @@ func matchEntries(block *record.Block, entries []*record.Received) error {
 	}
 	for _, e := range entries {
 		if id, isEntry := e.EntryID(); !isEntry || !named[id] {
-			return frameError("entry that the block does not name")
+			return codec.Invalidf("entry that the block does not name")
 		}
 	}
 	return nil

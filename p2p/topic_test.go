@@ -12,6 +12,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
 
@@ -70,7 +71,7 @@ func TestG10_GarbageOnTheTopicAndTheSenderIsShutOut(t *testing.T) {
 		case 2:
 			b = b[:8]
 		case 3:
-			b = appendParcel(b[:8:8], record.Parcel{Block: r.put([]byte("v"), "/y").Block, Entries: [][]byte{e.Encode()}})
+			b = codec.AppendParcel(b[:8:8], record.Parcel{Block: r.put([]byte("v"), "/y").Block, Entries: [][]byte{e.Encode()}})
 		}
 		if err := topic.Publish(t.Context(), b); err != nil {
 			t.Fatal(err)

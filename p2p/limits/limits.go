@@ -16,7 +16,7 @@
 //	sharing     its blocks in one commit: few while this host writes
 //	            | the others wait for the next commit
 //
-// What one frame, block or entry may hold is part of the protocol and the same for all: see p2p/wire.go and
+// What one frame, block or entry may hold is part of the protocol and the same for all: see p2p/internal/codec and
 // crdtstore/record.
 package limits
 

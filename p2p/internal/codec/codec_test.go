@@ -1,4 +1,4 @@
-package p2p
+package codec
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 )
 
 // pipe is a stream without deadlines.
@@ -24,23 +25,23 @@ func (pipe) SetWriteDeadline(time.Time) error { return nil }
 
 func TestFramesRoundTrip(t *testing.T) {
 	var b bytes.Buffer
-	f := newFrames(pipe{&b, &b}, nil)
-	payloads := [][]byte{{}, {1}, make([]byte, 64<<10), make([]byte, 64<<10+1), make([]byte, maxFrame)}
+	f := NewConn(pipe{&b, &b}, nil)
+	payloads := [][]byte{{}, {1}, make([]byte, 64<<10), make([]byte, 64<<10+1), make([]byte, MaxFrame)}
 	for i, p := range payloads {
-		if err := f.write(byte(i), p); err != nil {
+		if err := f.Write(byte(i), p); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := f.write(0, make([]byte, maxFrame+1)); err == nil {
+	if err := f.Write(0, make([]byte, MaxFrame+1)); err == nil {
 		t.Error("a frame over the limit is written")
 	}
 	for i, p := range payloads {
-		kind, got, err := f.read(time.Second)
+		kind, got, err := f.Read(time.Second)
 		if err != nil || kind != byte(i) || len(got) != len(p) {
 			t.Errorf("frame %d: kind %d, %d bytes, %v; want %d bytes", i, kind, len(got), err, len(p))
 		}
 	}
-	if _, _, err := f.read(time.Second); err != io.EOF {
+	if _, _, err := f.Read(time.Second); err != io.EOF {
 		t.Errorf("at the end: %v, want EOF", err)
 	}
 }
@@ -53,10 +54,10 @@ func TestBrokenFrames(t *testing.T) {
 		"half header":  {[]byte{1, 0, 0}, io.ErrUnexpectedEOF},
 		"half payload": {[]byte{1, 0, 0, 0, 2, 9}, io.ErrUnexpectedEOF},
 		"half of much": {append([]byte{1, 0, 0x0f, 0, 0}, make([]byte, 100)...), io.ErrUnexpectedEOF},
-		"too long":     {[]byte{1, 0, 0x10, 0, 1}, errFrame},
-		"giant":        {[]byte{1, 0xff, 0xff, 0xff, 0xff}, errFrame},
+		"too long":     {[]byte{1, 0, 0x10, 0, 1}, ErrInvalid},
+		"giant":        {[]byte{1, 0xff, 0xff, 0xff, 0xff}, ErrInvalid},
 	} {
-		if _, _, err := newFrames(pipe{bytes.NewReader(c.b), nil}, nil).read(time.Second); !errors.Is(err, c.want) {
+		if _, _, err := NewConn(pipe{bytes.NewReader(c.b), nil}, nil).Read(time.Second); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
@@ -75,36 +76,36 @@ func TestCompressStoresWhatDoesNotShrink(t *testing.T) {
 		"text":                       {text, false},
 		"text behind hashes":         {slices.Concat(random[:90<<10], text[:270<<10]), false},
 		"too few to look at a part":  {random[:1000], false},
-		"the least of which it does": {random[:smallPayload], true},
+		"the least of which it does": {random[:SmallPayload], true},
 	} {
-		packed := compress(c.plain)
+		packed := Compress(c.plain)
 		if got := bytes.Equal(packed, appendStored(nil, c.plain)); got != c.stored {
 			t.Errorf("%s: stored %t", name, got)
 		}
-		if raw, err := decompress(packed); err != nil || !bytes.Equal(raw, c.plain) {
+		if raw, err := Decompress(packed); err != nil || !bytes.Equal(raw, c.plain) {
 			t.Errorf("%s: %d bytes came back as %d, %v", name, len(c.plain), len(raw), err)
 		}
 	}
 }
 
 func TestWireLimits(t *testing.T) {
-	long := make([]record.Digest, maxDigests+1)
-	if got, err := parseDigests(encodeDigests(long)); err != nil || len(got) != maxDigests {
+	long := make([]record.Digest, MaxDigests+1)
+	if got, err := ParseDigests(EncodeDigests(long)); err != nil || len(got) != MaxDigests {
 		t.Errorf("a long list is cut to %d, %v", len(got), err)
 	}
-	vector := make([]record.Position, 3*vectorFrame+1)
+	vector := make([]record.Position, 3*PositionsPerFrame+1)
 	for i := range vector {
 		vector[i] = record.Position{Incarnation: uint64(i), Seq: 1, Mark: [8]byte{byte(i)}}
 	}
 	var back []record.Position
-	parts := encodeVector(vector)
+	parts := EncodeVector(vector)
 	for _, p := range parts {
-		raw, err := decompress(p)
+		raw, err := Decompress(p)
 		if err != nil {
 			t.Fatal(err)
 		}
-		v, err := parseVector(raw)
-		if err != nil || len(p) > maxFrame {
+		v, err := ParseVector(raw)
+		if err != nil || len(p) > MaxFrame {
 			t.Fatalf("%d bytes, %v", len(p), err)
 		}
 		back = append(back, v...)
@@ -112,16 +113,16 @@ func TestWireLimits(t *testing.T) {
 	if !reflect.DeepEqual(vector, back) || len(parts) != 4 {
 		t.Errorf("vector of %d positions came back as %d in %d frames", len(vector), len(back), len(parts))
 	}
-	if _, err := decompress(compress(make([]byte, maxPolicyText+1))); err == nil {
+	if _, err := Decompress(Compress(make([]byte, MaxPolicyText+1))); err == nil {
 		t.Error("a payload that grows over the limit is taken")
 	}
-	if _, err := parseWants(make([]byte, (maxWants+1)*(16+record.VersionSize+32))); err == nil {
+	if _, err := ParseWants(make([]byte, (maxWants+1)*(16+record.VersionSize+32))); err == nil {
 		t.Error("too many wants are taken")
 	}
-	if _, err := parseAnswers([]byte{byte(record.Here), 0}); err == nil {
+	if _, err := ParseAnswers([]byte{byte(record.Here), 0}); err == nil {
 		t.Error("an answer without its entry is taken")
 	}
-	if _, err := parseHello((&hello{Name: "a b"}).encode()); err == nil {
+	if _, err := ParseHello((&Hello{Name: "a b"}).Encode()); err == nil {
 		t.Error("a name with a blank is taken")
 	}
 }
@@ -138,14 +139,14 @@ func TestParcelWriterSplits(t *testing.T) {
 	sent := []record.Parcel{small, {Entries: entries[:20], More: true}, {Block: block, Entries: entries[20:30], More: true}, {Entries: entries[30:]}, small}
 	for _, early := range []bool{true, false} {
 		var b bytes.Buffer
-		f := newFrames(pipe{&b, &b}, nil)
-		w := parcelWriter{send: sendTo(f), early: early}
+		f := NewConn(pipe{&b, &b}, nil)
+		w := ParcelWriter{Send: func(raw []byte) error { return f.Write(FrameParcels, Compress(raw)) }, Early: early}
 		for _, p := range sent {
-			if err := w.add(p); err != nil {
+			if err := w.Add(p); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := w.flush(); err != nil {
+		if err := w.Flush(); err != nil {
 			t.Fatal(err)
 		}
 		var blocks, order []byte // first bytes
@@ -176,24 +177,40 @@ func TestParcelWriterSplits(t *testing.T) {
 }
 
 // parcelsOf reads all frames that were written.
-func parcelsOf(t *testing.T, f *frames) (all []record.Parcel) {
+func parcelsOf(t *testing.T, f *Conn) (all []record.Parcel) {
 	t.Helper()
 	for {
-		_, payload, err := f.read(time.Second)
+		_, payload, err := f.Read(time.Second)
 		if err == io.EOF {
 			return all
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		raw, err := decompress(payload)
+		raw, err := Decompress(payload)
 		if err != nil {
 			t.Fatal(err)
 		}
-		parcels, err := parseParcels(raw)
+		parcels, err := ParseParcels(raw)
 		if err != nil {
 			t.Fatal(err)
 		}
 		all = append(all, parcels...)
+	}
+}
+
+// TestProgressAnswer: answers are read as they were written, and text of a peer cannot control a terminal.
+func TestProgressAnswer(t *testing.T) {
+	p := progress.Progress{Fault: "a\x1b[2Jb\xff", Of: []progress.Reached{
+		{Stage: progress.StageMirrored, Shown: record.Version{HLC: 7, Index: 3}}, {Stage: progress.StageStored, Unmirrored: true},
+	}}
+	got, err := ParseProgress(EncodeProgress(p), 2)
+	if err != nil || got.Fault != "a?[2Jb?" || got.Of[0] != p.Of[0] || got.Of[1] != p.Of[1] {
+		t.Errorf("%+v, %v", got, err)
+	}
+	for _, b := range [][]byte{nil, EncodeProgress(p)[:20], append(EncodeProgress(p), 0), append([]byte{0, 4}, make([]byte, 2*42+1)...)} {
+		if _, err := ParseProgress(b, 2); err == nil {
+			t.Errorf("%x is read", b)
+		}
 	}
 }

@@ -1,0 +1,23 @@
+package codec
+
+import (
+	"crypto/sha256"
+)
+
+// The limits of an exchange of policies.
+const (
+	MaxHaves      = 1024           // hashes in a list
+	MaxPolicyText = 1<<20 + 64<<10 // bytes of a text and its signature lines
+)
+
+// EncodeHaves returns the hashes of the first MaxHaves policy texts.
+func EncodeHaves(texts [][]byte) []byte {
+	hashes := make([][32]byte, len(texts))
+	for i, t := range texts {
+		hashes[i] = sha256.Sum256(t)
+	}
+	return encodeList(hashes, MaxHaves)
+}
+
+// ParseHaves parses what EncodeHaves returns.
+func ParseHaves(b []byte) ([][32]byte, error) { return parseList[[32]byte](b, MaxHaves) }
