@@ -12,6 +12,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/addrbook"
 )
 
 // busyFor is longer than an absent host is waited for.
@@ -80,14 +81,14 @@ func TestCopyFindsABusyOriginal(t *testing.T) {
 	key := testKey(t)
 	original := start(t, "original", newFake(key, &fakePolicy{Number: 1}), Options{})
 	file := filepath.Join(t.TempDir(), "peers")
-	known, err := openBook(file)
+	known, err := addrbook.Open(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := known.signOwn(libraryKey(key), original.self.PeerID(), []ma.Multiaddr{busy(t, original)}, nil); err != nil {
+	if _, err := known.SignOwn(libraryKey(key), original.self.PeerID(), []ma.Multiaddr{busy(t, original)}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := known.save(); err != nil {
+	if err := known.Save(); err != nil {
 		t.Fatal(err)
 	}
 	var copied atomic.Bool

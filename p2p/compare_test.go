@@ -159,7 +159,7 @@ func TestG10_ComparisonThatIsNotRead(t *testing.T) {
 	b := start(t, "b", newFake(kb, policy), Options{Listing: listing, Bootstrap: a.node.Addrs()})
 	x := start(t, "x", newFake(kx, policy), Options{Bootstrap: a.node.Addrs()})
 	eventually(t, func() bool { return connectedPeers(a) == 2 && connectedPeers(b) > 0 }, "all connect")
-	f := sneak(t, x, a, protoSync)
+	f, stream := sneakStream(t, x, a, protoSync)
 	if err := f.Write(codec.FrameCompare, bytes.Repeat([]byte{0xff}, codec.Buckets/8)); err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +172,7 @@ func TestG10_ComparisonThatIsNotRead(t *testing.T) {
 		t.Error("x's answer had an end")
 	default:
 	}
-	_ = f.Raw().(interface{ Reset() error }).Reset()
+	_ = stream.Reset()
 	<-ended
 }
 

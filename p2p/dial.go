@@ -147,8 +147,8 @@ func (n *Node) wanted(d *dialer) []candidate {
 	}
 	for _, k := range members {
 		id := k.PeerID()
-		if r, _ := n.book.get(id); len(r.addrs) > 0 && !n.isConnected(id) {
-			out = append(out, candidate{peeraddr.Target{Text: id.String(), ID: id}, r.addrs, d.state(id.String())})
+		if r, _ := n.book.Get(id); len(r.Addrs) > 0 && !n.isConnected(id) {
+			out = append(out, candidate{peeraddr.Target{Text: id.String(), ID: id}, r.Addrs, d.state(id.String())})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b candidate) int { return a.last.Compare(b.last) })
@@ -316,8 +316,8 @@ func (n *Node) recordsFor(to peer.ID) [][]byte {
 	var out [][]byte
 	for _, k := range n.replica.Rights().Members() {
 		id := k.PeerID()
-		if r, ok := n.book.get(id); ok && id != to && id != n.self.PeerID() {
-			out = append(out, r.signed)
+		if r, ok := n.book.Get(id); ok && id != to && id != n.self.PeerID() {
+			out = append(out, r.Signed)
 		}
 	}
 	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
@@ -342,12 +342,12 @@ func (n *Node) noteRecords(from peer.ID, payload []byte) error {
 		return err
 	}
 	for _, signed := range records {
-		id, r, err := n.book.open(signed)
+		id, r, err := n.book.Verify(signed)
 		if err != nil {
 			return err
 		}
 		if k, err := record.PublicKeyOf(id); err == nil && k != n.self && n.replica.Rights().Member(k) {
-			switch isNew := n.book.keep(id, r); {
+			switch isNew := n.book.Keep(id, r); {
 			case isNew && id == from:
 				n.forwardRecord(signed, from)
 			case isNew:

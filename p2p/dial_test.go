@@ -25,6 +25,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
+	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
 )
 
@@ -52,7 +53,7 @@ func TestKnownPeersAreRemembered(t *testing.T) {
 	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}
 	a := start(t, "a", newFake(ka, policy), Options{})
 	b := start(t, "b", newFake(kb, policy), Options{Bootstrap: a.node.Addrs(), PeersFile: file})
-	eventually(t, func() bool { _, ok := b.node.book.get(a.self.PeerID()); return ok }, "b learns a's address")
+	eventually(t, func() bool { _, ok := b.node.book.Get(a.self.PeerID()); return ok }, "b learns a's address")
 	b.stop()
 	b = start(t, "b", newFake(kb, policy), Options{PeersFile: file})
 	eventually(t, func() bool { return connectedPeers(b) == 1 }, "b dials a from memory")
@@ -62,11 +63,11 @@ func TestKnownPeersAreRemembered(t *testing.T) {
 func TestKnownPeersAreSavedAtOnce(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "peers.json")
 	saved := func(id peer.ID) bool {
-		book, err := openBook(file)
+		book, err := addrbook.Open(file)
 		if err != nil {
 			return false
 		}
-		_, ok := book.get(id)
+		_, ok := book.Get(id)
 		return ok
 	}
 	ka, kb := testKey(t), testKey(t)
@@ -74,7 +75,7 @@ func TestKnownPeersAreSavedAtOnce(t *testing.T) {
 	a := start(t, "a", newFake(ka, policy), Options{PeersFile: file})
 	eventually(t, func() bool { return saved(a.self.PeerID()) }, "a saves what it knows, and would again after ten seconds")
 	b := start(t, "b", newFake(kb, policy), Options{Bootstrap: a.node.Addrs()})
-	eventually(t, func() bool { _, ok := a.node.book.get(b.self.PeerID()); return ok }, "a learns b's address")
+	eventually(t, func() bool { _, ok := a.node.book.Get(b.self.PeerID()); return ok }, "a learns b's address")
 	eventuallyIn(t, 5*time.Second, func() bool { return saved(b.self.PeerID()) }, "a saves it")
 }
 
@@ -91,19 +92,19 @@ func TestNewAddressesAreTold(t *testing.T) {
 	hs := cluster(t, 3)
 	moved := ma.StringCast("/ip4/192.0.2.7/tcp/7424")
 	known := func(by, of *agent) bool {
-		r, _ := by.node.book.get(of.self.PeerID())
-		return slices.ContainsFunc(r.addrs, moved.Equal)
+		r, _ := by.node.book.Get(of.self.PeerID())
+		return slices.ContainsFunc(r.Addrs, moved.Equal)
 	}
 	sign := func(of *agent) []byte {
-		b, err := openBook("")
+		b, err := addrbook.Open("")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := b.signOwn(libraryKey(of.key), of.self.PeerID(), []ma.Multiaddr{moved}, nil); err != nil {
+		if _, err := b.SignOwn(libraryKey(of.key), of.self.PeerID(), []ma.Multiaddr{moved}, nil); err != nil {
 			t.Fatal(err)
 		}
-		r, _ := b.get(of.self.PeerID())
-		return r.signed
+		r, _ := b.Get(of.self.PeerID())
+		return r.Signed
 	}
 	hs[1].node.forwardRecord(sign(hs[1]), hs[1].self.PeerID())
 	eventually(t, func() bool { return known(hs[0], hs[1]) && known(hs[2], hs[1]) }, "the owner tells all")
@@ -248,7 +249,7 @@ func TestFollowDials(t *testing.T) {
 	for range 3 * maxPeers {
 		many.Keys = append(many.Keys, record.KeyOf(testKey(t)))
 	}
-	eventually(t, func() bool { _, ok := hs[0].node.book.get(hs[1].self.PeerID()); return ok }, "its address is known")
+	eventually(t, func() bool { _, ok := hs[0].node.book.Get(hs[1].self.PeerID()); return ok }, "its address is known")
 	hs[0].setPolicy(many)
 	hs[1].stop()
 	eventually(t, func() bool { return connectedPeers(hs[0]) == 0 }, "they part")
@@ -357,22 +358,13 @@ func TestDeadMembersHoldUpNoLiveOne(t *testing.T) {
 	policy.Keys = append(policy.Keys, record.KeyOf(ka), record.KeyOf(kb)) // after the dead ones
 	b := start(t, "b", newFake(kb, policy), Options{})
 	file := filepath.Join(t.TempDir(), "peers.json")
-	book, err := openBook(file)
+	book, err := addrbook.Open(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	know := func(key ed25519.PrivateKey, addrs []ma.Multiaddr) {
 		t.Helper()
-		own, err := openBook("")
-		if err != nil {
-			t.Fatal(err)
-		}
-		id := record.KeyOf(key).PeerID()
-		if _, err := own.signOwn(libraryKey(key), id, addrs, nil); err != nil {
-			t.Fatal(err)
-		}
-		r, _ := own.get(id)
-		if _, _, err := book.add(r.signed); err != nil {
+		if _, err := book.SignOwn(libraryKey(key), record.KeyOf(key).PeerID(), addrs, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -380,7 +372,7 @@ func TestDeadMembersHoldUpNoLiveOne(t *testing.T) {
 	for _, key := range keys {
 		know(key, []ma.Multiaddr{dead})
 	}
-	if err := book.save(); err != nil {
+	if err := book.Save(); err != nil {
 		t.Fatal(err)
 	}
 	a := start(t, "a", newFake(ka, policy), Options{PeersFile: file})

@@ -47,11 +47,6 @@ func TestEveryParserIsFuzzed(t *testing.T) {
 	}
 }
 
-func FuzzAddressRecord(f *testing.F) {
-	f.Add([]byte("x"))
-	f.Fuzz(func(t *testing.T, b []byte) { _, _, _ = openRecord(b) })
-}
-
 func FuzzGossip(f *testing.F) {
 	// Seeds are the same in every process of the fuzzer.
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))

@@ -280,6 +280,13 @@ func sendTo(f *codec.Conn) func(raw []byte) error {
 // sneak opens a stream from one agent to another beside the sender's own streams. Both have said hello.
 func sneak(t *testing.T, from, to *agent, proto protocol.ID) *codec.Conn {
 	t.Helper()
+	f, _ := sneakStream(t, from, to, proto)
+	return f
+}
+
+// sneakStream is sneak for tests that end the stream themselves.
+func sneakStream(t *testing.T, from, to *agent, proto protocol.ID) (*codec.Conn, network.Stream) {
+	t.Helper()
 	eventually(t, func() bool { return from.node.session(to.self.PeerID()) != nil }, "%s knows that it is connected", from.name)
 	s, err := from.node.host.NewStream(network.WithNoDial(t.Context(), "test"), to.self.PeerID(), proto)
 	if err != nil {
@@ -293,7 +300,7 @@ func sneak(t *testing.T, from, to *agent, proto protocol.ID) *codec.Conn {
 	if kind, _, err := f.Read(time.Minute); err != nil || kind != codec.FrameHello {
 		t.Fatalf("hello: frame %d, %v", kind, err)
 	}
-	return f
+	return f, s
 }
 
 // meet connects a raw peer to an agent. One that has just begun to run may still refuse it, which the peer learns later.

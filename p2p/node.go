@@ -28,6 +28,7 @@ import (
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
+	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
@@ -94,7 +95,7 @@ type Node struct {
 	self     record.PublicKey
 	host     host.Host
 	gate     *gater
-	book     *book
+	book     *addrbook.Book
 	lookup   func(ctx context.Context, network, host string) ([]net.IP, error) // of the system; tests have their own names
 	announce []ma.Multiaddr
 	replica  Replica // set by Run before anything else runs
@@ -204,7 +205,7 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	n.lookup = net.DefaultResolver.LookupIP
-	n.book, err = openBook(o.PeersFile)
+	n.book, err = addrbook.Open(o.PeersFile)
 	if err != nil {
 		n.log.Warn("known peers not read, they will be learned again", "err", err)
 	}
@@ -374,15 +375,15 @@ func (n *Node) refreshAddrs() (changed bool, err error) {
 	}
 	addrs := n.ownAddrs()
 	if len(n.announce) > 0 { // neighbours must find each other while the way outside is down
-		last, _ := n.book.get(n.self.PeerID())
+		last, _ := n.book.Get(n.self.PeerID())
 		for _, a := range n.detectedAddrs() {
-			known := slices.ContainsFunc(last.addrs, a.Equal)
+			known := slices.ContainsFunc(last.Addrs, a.Equal)
 			if !manet.IsIPLoopback(a) && !slices.ContainsFunc(addrs, a.Equal) && (known || used(a)) {
 				addrs = append(slices.Clip(addrs), a)
 			}
 		}
 	}
-	return n.book.signOwn(n.key, n.self.PeerID(), addrs, used)
+	return n.book.SignOwn(n.key, n.self.PeerID(), addrs, used)
 }
 
 // usedIPs returns the addresses of this host from which its packets reach the connected peers. Connections by QUIC do not know
@@ -407,8 +408,8 @@ func (n *Node) announceAddrs() {
 	if err != nil {
 		n.log.Warn("own addresses not signed", "err", err)
 	}
-	if r, ok := n.book.get(n.self.PeerID()); changed && ok {
-		n.forwardRecord(r.signed, n.self.PeerID())
+	if r, ok := n.book.Get(n.self.PeerID()); changed && ok {
+		n.forwardRecord(r.Signed, n.self.PeerID())
 	}
 }
 

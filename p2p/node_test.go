@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -105,5 +107,24 @@ func TestRefusedOptions(t *testing.T) {
 	}
 	if _, err := New(Options{}); err == nil || errors.Is(err, ErrPortInUse) {
 		t.Errorf("no key: %v", err)
+	}
+}
+
+// TestStopWithoutRoomForKnownPeers: what the file would hold can be learned again, so its loss is no failed stop.
+func TestStopWithoutRoomForKnownPeers(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	key := testKey(t)
+	var log lines
+	a := start(t, "a", newFake(key, &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(key)}}),
+		Options{PeersFile: filepath.Join(dir, "peers"), Log: log.logger()})
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	a.stop() // reports what Run returns
+	if !log.has("known peers not saved") {
+		t.Error("nothing was to be saved")
 	}
 }

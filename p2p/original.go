@@ -47,18 +47,18 @@ func (n *Node) waitWhileCloned(ctx context.Context) {
 // originalAt returns an address of another agent with this identity. An address that leads back here does not answer: this agent
 // accepts nothing yet.
 func (n *Node) originalAt(ctx context.Context) string {
-	last, _ := n.book.get(n.self.PeerID())
+	last, _ := n.book.Get(n.self.PeerID())
 	here := n.detectedAddrs()
-	found := make([]bool, len(last.addrs))
+	found := make([]bool, len(last.Addrs))
 	var all sync.WaitGroup
-	for i, a := range last.addrs {
+	for i, a := range last.Addrs {
 		if peeraddr.Transport(a) == "tcp" && !slices.ContainsFunc(here, a.Equal) {
 			all.Go(func() { found[i] = n.runsAt(ctx, a) })
 		}
 	}
 	all.Wait()
 	if i := slices.Index(found, true); i >= 0 {
-		return last.addrs[i].String()
+		return last.Addrs[i].String()
 	}
 	return ""
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"syncagent/p2p/internal/addrbook"
 )
 
 // TestCopiedHostStaysAlone: a copy of a host that runs connects to nobody and says why, until the original is gone.
@@ -24,8 +26,10 @@ func TestCopiedHostStaysAlone(t *testing.T) {
 	var known []byte
 	eventually(t, func() bool {
 		known, _ = os.ReadFile(file)
-		book, err := openBook(file)
-		return err == nil && book.peers[b.self.PeerID()].signed != nil && book.peers[a.self.PeerID()].signed != nil
+		book, err := addrbook.Open(file)
+		_, hasA := book.Get(a.self.PeerID())
+		_, hasB := book.Get(b.self.PeerID())
+		return err == nil && hasA && hasB
 	}, "it has saved the addresses")
 	o.PeersFile = file + ".copy"
 	if err := os.WriteFile(o.PeersFile, known, 0o600); err != nil {

@@ -143,8 +143,8 @@ func (n *Node) offerLoop(ctx context.Context) {
 func (n *Node) absentLoop(ctx context.Context) {
 	for pause.For(ctx, jittered(absentEvery)) {
 		absent := slices.DeleteFunc(n.absentPeers(), func(p peer.ID) bool {
-			r, known := n.book.get(p)
-			return !known || len(r.addrs) == 0
+			r, known := n.book.Get(p)
+			return !known || len(r.Addrs) == 0
 		})
 		if len(absent) == 0 || !n.replica.Rights().Member(n.self) {
 			continue
@@ -173,8 +173,8 @@ func (n *Node) absentPeers() (peers []peer.ID) {
 
 // offerPolicy exchanges policies with a peer that refuses this host.
 func (n *Node) offerPolicy(ctx context.Context, p peer.ID) error {
-	known, _ := n.book.get(p)
-	addrs := slices.Clip(known.addrs)
+	known, _ := n.book.Get(p)
+	addrs := slices.Clip(known.Addrs)
 	for _, t := range n.gate.bootstrap() {
 		if t.ID == p || t.ID == "" {
 			addrs = append(addrs, t.Addr)

@@ -104,8 +104,8 @@ func TestHostsThatTakeEachOtherForGoneMeet(t *testing.T) {
 	x := start(t, "a", ra, Options{})
 	y := start(t, "b", rb, Options{Bootstrap: x.node.Addrs()})
 	eventually(t, func() bool {
-		_, known := x.node.book.get(b.PeerID())
-		_, knows := y.node.book.get(a.PeerID())
+		_, known := x.node.book.Get(b.PeerID())
+		_, knows := y.node.book.Get(a.PeerID())
 		return known && knows
 	}, "they know each other")
 	if err := y.node.SetBootstrap(nil); err != nil {

@@ -48,8 +48,8 @@ func (n *Node) Peers() []PeerStatus {
 			continue
 		}
 		p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: dialErrors[k.PeerID()]}
-		if r, ok := n.book.get(k.PeerID()); ok && len(r.addrs) > 0 {
-			p.Addr = r.addrs[0].String()
+		if r, ok := n.book.Get(k.PeerID()); ok && len(r.Addrs) > 0 {
+			p.Addr = r.Addrs[0].String()
 		}
 		if s := indirect[k]; s != nil { // it was asked something over others
 			s.mu.Lock()

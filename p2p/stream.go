@@ -144,8 +144,8 @@ func (n *Node) hello(withRecord bool) *codec.Hello {
 	h := &codec.Hello{Network: n.o.Network, Format: record.LastFormat, Milli: n.agentMilli(),
 		Incarnation: n.replica.Incarnation(), Version: n.o.Version, Name: n.o.Name}
 	if withRecord {
-		r, _ := n.book.get(n.self.PeerID())
-		h.Record = r.signed
+		r, _ := n.book.Get(n.self.PeerID())
+		h.Record = r.Signed
 	}
 	return h
 }

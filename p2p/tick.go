@@ -53,7 +53,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 			nextLook = now.Add(syncEvery)
 			n.listenAgain()
 			n.announceAddrs()
-			n.book.forget(func(id peer.ID) bool {
+			n.book.Forget(func(id peer.ID) bool {
 				return id == n.self.PeerID() || n.gate.role(id) != stranger || n.Paused() || slices.Contains(n.absentPeers(), id)
 			})
 			n.bookSignal.Notify()
@@ -70,7 +70,7 @@ func (n *Node) hintSome() {
 }
 
 func (n *Node) saveBook() {
-	if err := n.book.save(); err != nil {
+	if err := n.book.Save(); err != nil {
 		n.log.Warn("known peers not saved", "err", err)
 	}
 }

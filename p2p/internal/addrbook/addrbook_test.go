@@ -1,4 +1,4 @@
-package p2p
+package addrbook
 
 import (
 	"fmt"
@@ -11,21 +11,31 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	envelope "github.com/libp2p/go-libp2p/core/record"
 	ma "github.com/multiformats/go-multiaddr"
-
-	"syncagent/crdtstore/record"
 )
 
-func TestBook(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "peers.json")
-	b, err := openBook(file)
+func newIdentity(t *testing.T) (crypto.PrivKey, peer.ID) {
+	t.Helper()
+	key, _, err := crypto.GenerateEd25519Key(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := testKey(t)
-	id := record.KeyOf(key).PeerID()
+	id, err := peer.IDFromPrivateKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key, id
+}
+
+func TestBook(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "peers.json")
+	b, err := Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, id := newIdentity(t)
 	one, two := []ma.Multiaddr{ma.StringCast("/ip4/10.0.0.1/tcp/1")}, []ma.Multiaddr{ma.StringCast("/ip4/10.0.0.2/tcp/2")}
 	sign := func(addrs []ma.Multiaddr) (changed bool) {
-		changed, err := b.signOwn(libraryKey(key), id, addrs, func(ma.Multiaddr) bool { return false })
+		changed, err := b.SignOwn(key, id, addrs, func(ma.Multiaddr) bool { return false })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -34,35 +44,31 @@ func TestBook(t *testing.T) {
 	if !sign(one) || sign(one) {
 		t.Error("no address is signed, or the same are signed anew")
 	}
-	first, _ := b.get(id)
+	first, _ := b.Get(id)
 	if !sign(two) {
 		t.Error("another address is not signed")
 	}
-	if _, isNew, err := b.add(first.signed); isNew || err != nil {
+	if _, isNew, err := b.add(first.Signed); isNew || err != nil {
 		t.Errorf("an older record replaces a newer one (%v)", err)
 	}
-	held, _ := b.get(id)
-	if n := testing.AllocsPerRun(10, func() { _, _, _ = b.add(held.signed) }); n > 0 {
+	held, _ := b.Get(id)
+	if n := testing.AllocsPerRun(10, func() { _, _, _ = b.add(held.Signed) }); n > 0 {
 		t.Errorf("a record that is held is verified again: %v allocations", n)
 	}
-	if err := b.save(); err != nil {
+	if err := b.Save(); err != nil {
 		t.Fatal(err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("file mode: %v, %v", info, err)
 	}
-	back, err := openBook(file)
-	if r, ok := back.get(id); err != nil || !ok || !sameAddrs(r.addrs, two) {
+	back, err := Open(file)
+	if r, ok := back.Get(id); err != nil || !ok || !sameAddrs(r.Addrs, two) {
 		t.Errorf("read back: %v, %v", r, err)
 	}
 
 	// A record about somebody else, signed by us.
-	priv, err := crypto.UnmarshalEd25519PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	other := record.KeyOf(testKey(t)).PeerID()
-	env, err := envelope.Seal(&peer.PeerRecord{PeerID: other, Addrs: one, Seq: 9}, priv)
+	_, other := newIdentity(t)
+	env, err := envelope.Seal(&peer.PeerRecord{PeerID: other, Addrs: one, Seq: 9}, key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,30 +79,28 @@ func TestBook(t *testing.T) {
 	if _, _, err := b.add(forged); err == nil {
 		t.Error("a record signed by another key is taken")
 	}
-	if _, ok := b.get(other); ok {
+	if _, ok := b.Get(other); ok {
 		t.Error("a forged record is kept")
 	}
 	if err := os.WriteFile(file, []byte("{damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if b, err := openBook(file); err == nil || b == nil {
+	if b, err := Open(file); err == nil || b == nil {
 		t.Errorf("damaged file: book %v, error %v; want an empty book and an error", b, err)
 	}
-	b.forget(func(peer.ID) bool { return false })
-	if _, ok := b.get(id); ok {
+	b.Forget(func(peer.ID) bool { return false })
+	if _, ok := b.Get(id); ok {
 		t.Error("a forgotten peer is still known")
 	}
 }
 
-// TestStopWithoutRoomForKnownPeers: what the file would hold can be learned again, so its loss is no failed stop.
 // TestAddressesThatWorkAreKept holds that a host with many container networks tells others where they reached it.
 func TestAddressesThatWorkAreKept(t *testing.T) {
-	b, err := openBook("")
+	b, err := Open("")
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := testKey(t)
-	id := record.KeyOf(key).PeerID()
+	key, id := newIdentity(t)
 	var addrs []ma.Multiaddr
 	for i := range 20 {
 		addrs = append(addrs, ma.StringCast(fmt.Sprintf("/ip4/172.%d.0.1/tcp/1", 18+i)))
@@ -104,12 +108,12 @@ func TestAddressesThatWorkAreKept(t *testing.T) {
 	lan := ma.StringCast("/ip4/192.168.9.3/tcp/1")
 	addrs = append(addrs, lan)
 	told := func(inUse ma.Multiaddr) (changed, hasLAN bool) {
-		changed, err := b.signOwn(libraryKey(key), id, addrs, inUse.Equal)
+		changed, err := b.SignOwn(key, id, addrs, inUse.Equal)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, _ := b.get(id)
-		return changed, slices.ContainsFunc(r.addrs, lan.Equal)
+		r, _ := b.Get(id)
+		return changed, slices.ContainsFunc(r.Addrs, lan.Equal)
 	}
 	loopback := ma.StringCast("/ip4/127.0.0.1/tcp/1")
 	if _, has := told(loopback); has {
@@ -123,20 +127,7 @@ func TestAddressesThatWorkAreKept(t *testing.T) {
 	}
 }
 
-func TestStopWithoutRoomForKnownPeers(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "data")
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	key := testKey(t)
-	var log lines
-	a := start(t, "a", newFake(key, &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(key)}}),
-		Options{PeersFile: filepath.Join(dir, "peers"), Log: log.logger()})
-	if err := os.RemoveAll(dir); err != nil {
-		t.Fatal(err)
-	}
-	a.stop() // reports what Run returns
-	if !log.has("known peers not saved") {
-		t.Error("nothing was to be saved")
-	}
+func FuzzAddressRecord(f *testing.F) {
+	f.Add([]byte("x"))
+	f.Fuzz(func(t *testing.T, b []byte) { _, _, _ = verify(b) })
 }

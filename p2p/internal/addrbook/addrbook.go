@@ -1,4 +1,9 @@
-package p2p
+// Package addrbook remembers where peers can be reached. Each host signs a record of its own addresses, so members can pass records
+// on without being trusted, and the file needs no protection.
+//
+// The book only holds records whose signature was verified, and never replaces one by an older one. Open and Save block on the
+// disk; nothing else blocks.
+package addrbook
 
 import (
 	"bytes"
@@ -7,7 +12,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -17,29 +21,32 @@ import (
 	envelope "github.com/libp2p/go-libp2p/core/record"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"syncagent/internal/atomicfile"
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/codec"
 )
 
 const (
-	maxBook       = 2048 // peers
-	maxBookOnDisk = maxBook * codec.MaxAddrRecord * 2
+	maxPeers    = 2048 // peers
+	maxFileSize = maxPeers * codec.MaxAddrRecord * 2
 )
 
-// book holds the newest signed address record of each known peer, and ours. It is kept in a file.
-type book struct {
+// Book holds the newest signed address record of each known peer, including this host. It is safe for concurrent use.
+type Book struct {
+	file   string     // empty: memory only
+	saving sync.Mutex // held during Save, and taken before mu
+
 	mu    sync.Mutex
-	peers map[peer.ID]addrRecord
+	peers map[peer.ID]Record
 	held  map[string]peer.ID // whose record these bytes are: all neighbours send the same ones, and to verify them takes long
 	dirty bool
-	file  string // empty: memory only
 }
 
-// addrRecord is a verified address record.
-type addrRecord struct {
-	signed []byte
+// Record is a verified address record.
+type Record struct {
+	Signed []byte // as it is sent to others
+	Addrs  []ma.Multiaddr
 	seq    uint64
-	addrs  []ma.Multiaddr
 }
 
 // bookFile is the layout of the file. The records prove themselves.
@@ -47,9 +54,10 @@ type bookFile struct {
 	Records [][]byte `json:"records"`
 }
 
-// openBook reads the file. If it is missing or damaged the book is empty: addresses can be learned again.
-func openBook(file string) (*book, error) {
-	b := &book{peers: map[peer.ID]addrRecord{}, held: map[string]peer.ID{}, file: file}
+// Open reads the file, or keeps the book in memory if the name is empty. It always returns a usable Book: if the file is missing or
+// damaged the book is empty, because addresses can be learned again.
+func Open(file string) (*Book, error) {
+	b := &Book{peers: map[peer.ID]Record{}, held: map[string]peer.ID{}, file: file}
 	if file == "" {
 		return b, nil
 	}
@@ -61,7 +69,7 @@ func openBook(file string) (*book, error) {
 		return b, fmt.Errorf("read known peers: %w", err)
 	}
 	var f bookFile
-	if len(raw) > maxBookOnDisk {
+	if len(raw) > maxFileSize {
 		return b, fmt.Errorf("read known peers: %s is too large", file)
 	}
 	if err := json.Unmarshal(raw, &f); err != nil {
@@ -74,27 +82,27 @@ func openBook(file string) (*book, error) {
 	return b, nil
 }
 
-// openRecord verifies a signed address record.
-func openRecord(signed []byte) (peer.ID, addrRecord, error) {
+// verify verifies a signed address record.
+func verify(signed []byte) (peer.ID, Record, error) {
 	if len(signed) > codec.MaxAddrRecord {
-		return "", addrRecord{}, codec.Invalidf("address record of %d bytes", len(signed))
+		return "", Record{}, codec.Invalidf("address record of %d bytes", len(signed))
 	}
 	var r peer.PeerRecord
 	env, err := envelope.ConsumeTypedEnvelope(signed, &r)
 	if err != nil {
-		return "", addrRecord{}, codec.Invalidf("address record: %v", err)
+		return "", Record{}, codec.Invalidf("address record: %v", err)
 	}
 	if !r.PeerID.MatchesPublicKey(env.PublicKey) {
-		return "", addrRecord{}, codec.Invalidf("address record is signed by another key")
+		return "", Record{}, codec.Invalidf("address record is signed by another key")
 	}
 	if len(r.Addrs) > peeraddr.MaxPerPeer {
 		r.Addrs = r.Addrs[:peeraddr.MaxPerPeer]
 	}
-	return r.PeerID, addrRecord{signed: bytes.Clone(signed), seq: r.Seq, addrs: r.Addrs}, nil
+	return r.PeerID, Record{Signed: bytes.Clone(signed), seq: r.Seq, Addrs: r.Addrs}, nil
 }
 
-// open verifies a record, unless it is held.
-func (b *book) open(signed []byte) (peer.ID, addrRecord, error) {
+// Verify checks the signature of a record and returns whose it is. It skips the check for a record that the book holds.
+func (b *Book) Verify(signed []byte) (peer.ID, Record, error) {
 	b.mu.Lock()
 	id, held := b.held[string(signed)]
 	r := b.peers[id]
@@ -102,42 +110,43 @@ func (b *book) open(signed []byte) (peer.ID, addrRecord, error) {
 	if held {
 		return id, r, nil
 	}
-	return openRecord(signed)
+	return verify(signed)
 }
 
-// add keeps a record if it is newer than the one held. IsNew reports whether it was.
-func (b *book) add(signed []byte) (id peer.ID, isNew bool, err error) {
-	id, r, err := b.open(signed)
-	return id, err == nil && b.keep(id, r), err
+// add verifies a record and keeps it.
+func (b *Book) add(signed []byte) (id peer.ID, isNew bool, err error) {
+	id, r, err := b.Verify(signed)
+	return id, err == nil && b.Keep(id, r), err
 }
 
-// keep is add for a record that was verified.
-func (b *book) keep(id peer.ID, r addrRecord) (isNew bool) {
+// Keep stores a verified record if it is newer than the one held and the book has room. It reports whether it did.
+func (b *Book) Keep(id peer.ID, r Record) (isNew bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	old, known := b.peers[id]
-	if known && old.seq >= r.seq || !known && len(b.peers) >= maxBook {
+	if known && old.seq >= r.seq || !known && len(b.peers) >= maxPeers {
 		return false
 	}
-	delete(b.held, string(old.signed))
-	b.peers[id], b.held[string(r.signed)] = r, id
+	delete(b.held, string(old.Signed))
+	b.peers[id], b.held[string(r.Signed)] = r, id
 	b.dirty = true
 	return true
 }
 
-func (b *book) get(id peer.ID) (addrRecord, bool) {
+// Get returns the newest record of a peer.
+func (b *Book) Get(id peer.ID) (Record, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r, ok := b.peers[id]
 	return r, ok
 }
 
-// signOwn keeps a new record of our own addresses if they changed, and reports whether they did. It is newer than the last one
-// even if the clock was set back. If there are more than fit, those that connections use come first, then those of the last record.
-func (b *book) signOwn(key crypto.PrivKey, self peer.ID, addrs []ma.Multiaddr, inUse func(ma.Multiaddr) bool) (changed bool, err error) {
-	old, known := b.get(self)
-	addrs = mostUseful(addrs, old.addrs, inUse)
-	if known && sameAddrs(old.addrs, addrs) {
+// SignOwn keeps a new record of this host's addresses if they changed, and reports whether they did. The record is newer than the
+// last one even if the clock was set back. If not all addresses fit, those in use come first, then those in the last record.
+func (b *Book) SignOwn(key crypto.PrivKey, self peer.ID, addrs []ma.Multiaddr, inUse func(ma.Multiaddr) bool) (changed bool, err error) {
+	old, known := b.Get(self)
+	addrs = mostUseful(addrs, old.Addrs, inUse)
+	if known && sameAddrs(old.Addrs, addrs) {
 		return false, nil
 	}
 	r := &peer.PeerRecord{PeerID: self, Addrs: addrs, Seq: max(uint64(time.Now().UnixNano()), old.seq+1)}
@@ -179,22 +188,23 @@ func sameAddrs(a, b []ma.Multiaddr) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(x ma.Multiaddr) bool { return !slices.ContainsFunc(b, x.Equal) })
 }
 
-// forget removes all peers but those to keep.
-func (b *book) forget(keep func(peer.ID) bool) {
+// Forget removes the peers for which keep returns false. It calls keep with the book locked.
+func (b *Book) Forget(keep func(peer.ID) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for id, r := range b.peers {
 		if !keep(id) {
 			delete(b.peers, id)
-			delete(b.held, string(r.signed))
+			delete(b.held, string(r.Signed))
 			b.dirty = true
 		}
 	}
 }
 
-// save writes the file if anything changed. It renames a temporary file, so that a crash leaves the old one, and does not
-// sync it: what is lost can be learned again.
-func (b *book) save() error {
+// Save writes the file if anything changed. After an error the next call tries again.
+func (b *Book) Save() error {
+	b.saving.Lock()
+	defer b.saving.Unlock()
 	b.mu.Lock()
 	if !b.dirty || b.file == "" {
 		b.mu.Unlock()
@@ -203,7 +213,7 @@ func (b *book) save() error {
 	b.dirty = false
 	f := bookFile{Records: make([][]byte, 0, len(b.peers))}
 	for _, r := range b.peers {
-		f.Records = append(f.Records, r.signed)
+		f.Records = append(f.Records, r.Signed)
 	}
 	b.mu.Unlock()
 
@@ -222,17 +232,5 @@ func writeFile(name string, f bookFile) error {
 	if err != nil {
 		return err
 	}
-	tmp, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*") // mode 0600
-	if err != nil {
-		return err
-	}
-	_, err = tmp.Write(raw)
-	err = errors.Join(err, tmp.Close())
-	if err == nil {
-		err = os.Rename(tmp.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(tmp.Name()))
-	}
-	return nil
+	return atomicfile.Write(name, raw, 0o600)
 }
