@@ -9,6 +9,7 @@ import (
 
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/nethost"
 	"syncagent/p2p/limits"
 )
 
@@ -57,7 +58,7 @@ func (s *session) answersWithin() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.rtt == 0 { // it has not answered any, and a host that starts may have much to do
-		return dialTimeout
+		return nethost.DialTimeout
 	}
 	return limits.Dead + 4*s.rtt
 }

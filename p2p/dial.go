@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"hash/maphash"
 	"maps"
 	"math/rand/v2"
@@ -22,6 +23,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/nethost"
 )
 
 const (
@@ -30,6 +32,7 @@ const (
 	redialReset  = 15 * time.Second // without an attempt, then the back-off starts anew
 	selfRetry    = time.Minute      // an address that turned out to be our own only
 	othersRetry  = 5 * time.Second  // one that leads to others, too, which did not answer
+	maxPlaces    = 8                // IP addresses of a name that one attempt asks
 	maxDialing   = 16
 	refusedMin   = time.Second // between attempts at a peer that keeps hanging up
 	refusedMax   = time.Minute
@@ -197,7 +200,7 @@ func (n *Node) dial(ctx context.Context, c candidate) dialResult {
 		n.host.Peerstore().ClearAddrs(r.id) // or those that it still knows would be dialled, too
 		addrs = byTCP
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, nethost.DialTimeout)
 	defer cancel()
 	r.err = n.host.Connect(ctx, peer.AddrInfo{ID: r.id, Addrs: addrs})
 	if n.isConnected(r.id) {
@@ -216,7 +219,7 @@ func (n *Node) findPeer(ctx context.Context, a ma.Multiaddr) (id peer.ID, at ma.
 	var self peer.ID
 	var errs []error
 	for _, place := range places {
-		id, at, err := probe(ctx, n.key, place)
+		id, at, err := nethost.Probe(ctx, n.key, place)
 		switch {
 		case err != nil:
 			errs = append(errs, err)
@@ -357,4 +360,22 @@ func (n *Node) noteRecords(from peer.ID, payload []byte) error {
 		}
 	}
 	return nil
+}
+
+// resolve returns host:port for IP addresses of a TCP address, which may have a host name. Their order is random, so that a later
+// attempt asks others.
+func (n *Node) resolve(ctx context.Context, a ma.Multiaddr) ([]string, error) {
+	if len(a) < 2 {
+		return nil, fmt.Errorf("address %s: no host and port", a)
+	}
+	ctx, cancel := context.WithTimeout(ctx, nethost.ConnectTimeout)
+	defer cancel()
+	network := map[string]string{"dns4": "ip4", "dns6": "ip6"}[a[0].Protocol().Name]
+	ips, err := n.lookup(ctx, cmp.Or(network, "ip"), a[0].Value())
+	rand.Shuffle(len(ips), func(i, j int) { ips[i], ips[j] = ips[j], ips[i] })
+	var places []string
+	for _, ip := range ips[:min(len(ips), maxPlaces)] {
+		places = append(places, net.JoinHostPort(ip.String(), a[1].Value()))
+	}
+	return places, err
 }

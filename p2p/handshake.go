@@ -8,17 +8,14 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"time"
 
-	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/sec"
-	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	ma "github.com/multiformats/go-multiaddr"
-	"golang.org/x/time/rate"
 
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/nethost"
 )
 
 // A stranger never gets a connection on which there are streams. What it may say, it says in a handshake: over TCP both prove their
@@ -35,15 +32,9 @@ import (
 //	member    1: it takes no more than the name, as agents of December 2026; 2: it also wants what follows
 //	both      size(u32) policy size(u32) more         more: the block; in the answer, why the block was not taken
 const (
-	protoHandshake = "/syncagent/waits/1"
-
 	onlyName, nameAndPolicy = 1, 2
 
-	handshakeTimeout  = 10 * time.Second // for all of it
-	strangersInFlight = 4
-	strangersAtOnce   = 20
-	strangersEvery    = 200 * time.Millisecond // after that
-	maxMore           = 2 << 10
+	maxMore = 2 << 10
 )
 
 // errOlderPeer says that a member has taken the name of this host, and is of a version that takes no more.
@@ -53,52 +44,6 @@ var errOlderPeer = errors.New("its version exchanges no policies with strangers"
 type notTakenError string
 
 func (e notTakenError) Error() string { return string(e) }
-
-// meetStranger runs the exchange with a stranger that has proved its key.
-type meetStranger func(context.Context, sec.SecureConn) error
-
-// handshake is the side of the member, which is dialled.
-type handshake struct {
-	*noise.Transport
-	rate     *rate.Limiter
-	work     chan struct{}
-	exchange meetStranger
-}
-
-func newHandshake(key crypto.PrivKey, exchange meetStranger) (*handshake, error) {
-	t, err := noise.New(protoHandshake, key, nil)
-	return &handshake{t, rate.NewLimiter(rate.Every(strangersEvery), strangersAtOnce), make(chan struct{}, strangersInFlight), exchange}, err
-}
-
-var errHandshakeDone = errors.New("all was said, which ends the connection")
-
-// SecureInbound always returns an error.
-func (h *handshake) SecureInbound(ctx context.Context, c net.Conn, _ peer.ID) (sec.SecureConn, error) {
-	if !h.rate.Allow() {
-		return nil, errors.New("too many strangers")
-	}
-	select {
-	case h.work <- struct{}{}:
-		defer func() { <-h.work }()
-	default:
-		return nil, errors.New("too many strangers at once")
-	}
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	s, err := h.Transport.SecureInbound(ctx, c, "")
-	if err == nil {
-		err = endWith(ctx, c)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return nil, errors.Join(errHandshakeDone, h.exchange(ctx, s))
-}
-
-// SecureOutbound returns an error: members are not dialled by this protocol.
-func (h *handshake) SecureOutbound(context.Context, net.Conn, peer.ID) (sec.SecureConn, error) {
-	return nil, errors.New("the peer secures no connections")
-}
 
 // handshakeAsMember is what the member says and takes.
 func (n *Node) handshakeAsMember(ctx context.Context, s sec.SecureConn) error {
@@ -134,7 +79,7 @@ func (n *Node) handshakeAsMember(ctx context.Context, s sec.SecureConn) error {
 // handshakeWith says who this host is to a member that takes it for a stranger, and exchanges policies with it. If p is empty, any peer at the
 // address will do.
 func (n *Node) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
 	defer cancel()
 	places, err := n.resolve(ctx, a)
 	if err != nil {
@@ -142,7 +87,7 @@ func (n *Node) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiaddr) err
 	}
 	err = fmt.Errorf("%s has no address", a)
 	for _, place := range places {
-		s, dialErr := secured(ctx, n.key, place, protoHandshake)
+		s, dialErr := nethost.Secured(ctx, n.key, place, nethost.ProtoStranger)
 		if dialErr != nil {
 			err = dialErr
 			continue

@@ -29,6 +29,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/nethost"
 )
 
 // TestMain lets all parallel tests run at a time, however few cores there are: they are those that wait for timeouts.
@@ -216,7 +217,7 @@ func (l *lines) logger() *slog.Logger {
 // rawPeer returns a libp2p host that is no agent and keeps none of our rules.
 func rawPeer(t *testing.T, key ed25519.PrivateKey) host.Host {
 	t.Helper()
-	h, err := newHost(libraryKey(key), nil, "raw", nil, nil, func(context.Context, sec.SecureConn) error { return nil })
+	h, err := nethost.New(libraryKey(key), nil, "raw", nil, nil, func(context.Context, sec.SecureConn) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -78,3 +78,6 @@ func (n *Node) open(a ma.Multiaddr) error {
 	}
 	return fmt.Errorf("listen on %s: %w", a, err)
 }
+
+// ErrPortInUse is wrapped by the error of New if another process listens on one of the addresses.
+var ErrPortInUse = errors.New("port is in use by another process")

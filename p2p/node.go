@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/gologshim"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
 	ma "github.com/multiformats/go-multiaddr"
@@ -30,12 +31,12 @@ import (
 	"syncagent/internal/progress"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/nethost"
 	"syncagent/p2p/limits"
 )
 
 const (
-	maxPeers    = 64               // members that we dial; more may dial us
-	dialTimeout = 15 * time.Second // for a host that answers: the transports give up one that says nothing after 5 s
+	maxPeers    = 64 // members that we dial; more may dial us
 	stopTimeout = 1500 * time.Millisecond
 )
 
@@ -217,7 +218,7 @@ func New(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.host, err = newHost(key, n.gate, o.Version, libp2pMetrics, o.QUIC, n.handshakeAsMember)
+	n.host, err = nethost.New(key, n.gate, o.Version, libp2pMetrics, o.QUIC, n.handshakeAsMember)
 	if err != nil {
 		return nil, err
 	}
@@ -441,3 +442,7 @@ func (n *Node) PolicyChanged() {
 
 // WantsChanged notifies the node that the replica wants entries or chunks.
 func (n *Node) WantsChanged() { n.wantsSignal.Notify() }
+
+// SetLibraryLog sends the log lines of libp2p and pubsub to h. It has to be called before the first Node is made: the
+// libraries keep the first handler that they see.
+func SetLibraryLog(h slog.Handler) { gologshim.SetDefaultHandler(h) }

@@ -9,6 +9,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/nethost"
 )
 
 // TestG11_HostThatWasAwayTakesTheNewPolicy: all hosts that an old one knows were replaced while it was away. It takes the new
@@ -56,7 +57,7 @@ func TestG10_PoliciesOfStrangers(t *testing.T) {
 		if _, err := io.WriteString(s, "\x04web2"+said); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.SetReadDeadline(time.Now().Add(2 * handshakeTimeout)); err != nil {
+		if err := s.SetReadDeadline(time.Now().Add(2 * nethost.StrangerTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		if len(said) < 4 {

@@ -21,6 +21,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/nethost"
 )
 
 // TestWaiting: a host that is no member is known to a member by name, key and address, until it is admitted.
@@ -53,9 +54,9 @@ func TestG10_NamesOfStrangers(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), handshakeTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), nethost.StrangerTimeout)
 		defer cancel()
-		s, err := secured(ctx, libraryKey(testKey(t)), place, protoHandshake)
+		s, err := nethost.Secured(ctx, libraryKey(testKey(t)), place, nethost.ProtoStranger)
 		if err == nil {
 			_ = s.Close()
 		}
@@ -145,7 +146,7 @@ func memberThatAnswers(t *testing.T, answer string) (at ma.Multiaddr, said <-cha
 	if err != nil {
 		t.Fatal(err)
 	}
-	secure, err := noise.New(protoHandshake, key, nil)
+	secure, err := noise.New(nethost.ProtoStranger, key, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +164,7 @@ func memberThatAnswers(t *testing.T, answer string) (at ma.Multiaddr, said <-cha
 		}
 		defer c.Close() //nolint:errcheck // all was said
 		muxer := mss.NewMultistreamMuxer[protocol.ID]()
-		muxer.AddHandler(protoHandshake, nil)
+		muxer.AddHandler(nethost.ProtoStranger, nil)
 		if _, _, err := muxer.Negotiate(c); err != nil {
 			return
 		}
@@ -190,7 +191,7 @@ func secureConn(t *testing.T, key ed25519.PrivateKey, to ma.Multiaddr) net.Conn 
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := secured(ctx, libraryKey(key), place, protoHandshake)
+	s, err := nethost.Secured(ctx, libraryKey(key), place, nethost.ProtoStranger)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -58,7 +58,7 @@ var below = map[string][]string{
 	"crdtstore/chunks":     {"crdtstore/disk", "crdtstore/record"},
 	"crdtstore/record":     {"crdtstore/record"},
 	"crdtstore/fault":      {},
-	"p2p":                  {"p2p", "p2p/limits", "crdtstore/record", "crdtstore/fault", "p2p/internal/codec", "p2p/internal/addrbook"},
+	"p2p":                  {"p2p", "p2p/limits", "crdtstore/record", "crdtstore/fault", "p2p/internal/codec", "p2p/internal/addrbook", "p2p/internal/nethost"},
 	"p2p/limits":           {},
 	"sync/mirror":          {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault", "sync/mirror/internal/layout", "sync/mirror/internal/filter", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "sync/mirror/internal/rootdir", "sync/mirror/internal/dirwatch", "sync/mirror/internal/sandbox"},
 	"sync/pause":           {},
@@ -89,6 +89,7 @@ var below = map[string][]string{
 	"internal/peeraddr":     {},
 	"p2p/internal/codec":    {"p2p/limits", "crdtstore/record"},
 	"p2p/internal/addrbook": {"p2p/internal/codec"},
+	"p2p/internal/nethost":  {"p2p/limits"},
 }
 
 // owners names the one folder that may import a family of libraries. Tests of whole agents may use the network's: they
@@ -200,7 +201,7 @@ func checkImport(dir string, imp *ast.ImportSpec) string {
 		return fmt.Sprintf("%s does no I/O, and may not import %s", dir, name)
 	}
 	for _, o := range owners {
-		if within(name, o.path) && layerOf(dir) != o.owner && !slices.Contains(o.tests, dir) && !slices.Contains(o.except, name) {
+		if within(name, o.path) && !within(dir, o.owner) && !slices.Contains(o.tests, dir) && !slices.Contains(o.except, name) {
 			return fmt.Sprintf("only %s may import %s", o.owner, name)
 		}
 	}

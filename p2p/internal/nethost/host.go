@@ -1,4 +1,9 @@
-package p2p
+// Package nethost puts the libp2p host together: transports, security and resource limits. It also makes the short connections
+// that go past the host: probes for who answers at an address, and the handshake of hosts that are no members.
+//
+// It knows neither members nor messages: the caller's gater decides who may connect. Probe, ProbeQUIC and Secured block on the
+// network until their context ends.
+package nethost
 
 import (
 	"context"
@@ -7,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"sync"
 	"time"
@@ -20,7 +24,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/core/transport"
-	"github.com/libp2p/go-libp2p/gologshim"
 	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	"github.com/libp2p/go-libp2p/p2p/host/peerstore/pstoremem"
@@ -43,19 +46,12 @@ import (
 	"syncagent/p2p/limits"
 )
 
-// ErrPortInUse is wrapped by the error of New if another process listens on one of the addresses.
-var ErrPortInUse = errors.New("port is in use by another process")
-
-// SetLibraryLog sends the log lines of libp2p and pubsub to h. It has to be called before the first Node is made: the
-// libraries keep the first handler that they see.
-func SetLibraryLog(h slog.Handler) { gologshim.SetDefaultHandler(h) }
-
-// newHost returns the libp2p host, which does not listen yet. It uses TCP and QUIC, no relay and no discovery: addresses come
-// from the configuration and from members.
+// New returns a libp2p host that does not listen yet. Its Network is a *swarm.Swarm. It uses TCP and QUIC, without circuit relays
+// or discovery: addresses come from the configuration and from members.
 //
-// The parts are put together here and not by the root package of libp2p. That would link all its transports and their tables,
-// which each call of the command line would pay for.
-func newHost(key crypto.PrivKey, gate connmgr.ConnectionGater, version string, metrics prometheus.Registerer, quicOptions []quicreuse.Option, meet meetStranger) (host.Host, error) {
+// The parts are put together here, not by the root package of libp2p. That would link all its transports and their tables, which
+// would slow down every start of the command line.
+func New(key crypto.PrivKey, gate connmgr.ConnectionGater, version string, metrics prometheus.Registerer, quicOptions []quicreuse.Option, meet MeetStranger) (host.Host, error) {
 	resources, err := newResources()
 	if err != nil {
 		return nil, fmt.Errorf("set resource limits: %w", err)
@@ -109,8 +105,8 @@ func newSwarm(key crypto.PrivKey, gate connmgr.ConnectionGater, resources networ
 	options := []swarm.Option{
 		swarm.WithConnectionGater(gate),
 		swarm.WithResourceManager(resources),
-		swarm.WithDialTimeout(dialTimeout),
-		swarm.WithDialTimeoutLocal(dialTimeout),
+		swarm.WithDialTimeout(DialTimeout),
+		swarm.WithDialTimeoutLocal(DialTimeout),
 		swarm.WithDialRanker(tcpFirst),
 		// Some hosts are always down. That says nothing about whether others can be reached.
 		swarm.WithUDPBlackHoleSuccessCounter(nil),
@@ -143,7 +139,7 @@ func tcpFirst(addrs []ma.Multiaddr) []network.AddrDelay {
 var muxers = []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
 
 // addTransports adds TCP, with TLS or Noise and yamux, and QUIC.
-func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionGater, resources network.ResourceManager, metrics prometheus.Registerer, more []quicreuse.Option, meet meetStranger) error {
+func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionGater, resources network.ResourceManager, metrics prometheus.Registerer, more []quicreuse.Option, meet MeetStranger) error {
 	overTLS, err := libp2ptls.New(libp2ptls.ID, key, muxers)
 	if err != nil {
 		return err
