@@ -18,9 +18,6 @@ import (
 	"syncagent/internal/peeraddr"
 )
 
-// A host makes the handshake of strangers (handshake.go) with members in three cases: while it is no member itself, when members keep
-// refusing it, and when it may have been away for too long.
-
 const (
 	joinRetry      = 3 * time.Second  // how often a host that is no member looks for members, until one has its name
 	joinAgain      = time.Minute      // and then
@@ -38,36 +35,48 @@ const (
 	AlarmInvitation = "invitation"
 )
 
+// admission handles hosts that are no members, or that others take for none: this host as well as its peers. It starts the handshake
+// of strangers (admit_handshake.go) in three cases: while this host is no member, when members keep refusing it, and when another
+// host may have been away for too long.
+//
+// Its goroutines are joinLoop, offerLoop and absentLoop, one for each case; libp2p calls handshakeAsMember. Only pending has a lock.
+type admission struct {
+	n       *Node
+	pending *waitingHosts
+}
+
+func newAdmission(n *Node) *admission { return &admission{n: n, pending: newWaitingHosts()} }
+
 // joinLoop makes handshakes with members for as long as this host is none. They learn its name, and take its invitation if it has one.
-func (n *Node) joinLoop(ctx context.Context) {
+func (ad *admission) joinLoop(ctx context.Context) {
 	var next time.Time
 	var refusal string // the message of the alarm
 	for delay := joinRetry / 3; pause.For(ctx, delay); delay = joinRetry {
 		raised := refusal != ""
-		if !n.replica.Rights().Member(n.self) && !n.Paused() && !time.Now().Before(next) {
-			next, refusal = n.join(ctx)
+		if !ad.n.replica.Rights().Member(ad.n.self) && !ad.n.Paused() && !time.Now().Before(next) {
+			next, refusal = ad.join(ctx)
 		}
-		if n.replica.Rights().Member(n.self) { // by a handshake, or an admin has admitted it
+		if ad.n.replica.Rights().Member(ad.n.self) { // by a handshake, or an admin has admitted it
 			next, refusal = time.Time{}, ""
 		}
 		if raised || refusal != "" {
-			n.o.Alarm(AlarmInvitation, refusal)
+			ad.n.o.Alarm(AlarmInvitation, refusal)
 		}
 	}
 }
 
 // join makes handshakes at the bootstrap addresses. It returns when to do so again, and why the invitation was not taken.
-func (n *Node) join(ctx context.Context) (next time.Time, refusal string) {
-	targets := n.gate.bootstrap()
+func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) {
+	targets := ad.n.gate.bootstrap()
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
 	met := 0
 	for _, t := range targets {
-		err := n.handshakeWith(ctx, t.ID, t.Addr)
-		if n.replica.Rights().Member(n.self) {
-			n.dialSignal.Notify()
+		err := ad.handshakeWith(ctx, t.ID, t.Addr)
+		if ad.n.replica.Rights().Member(ad.n.self) {
+			ad.n.dialer.wake.Notify()
 			break
 		}
-		n.log.Debug("still no member", "addr", t.Text, "err", err)
+		ad.n.log.Debug("still no member", "addr", t.Text, "err", err)
 		if why, ok := errors.AsType[notTakenError](err); ok {
 			refusal = t.Text + ": " + why.Error()
 		}
@@ -85,16 +94,16 @@ func (n *Node) join(ctx context.Context) (next time.Time, refusal string) {
 }
 
 // offerLoop shows the policy in force to members that keep refusing this host, and raises an alarm about those that still do.
-func (n *Node) offerLoop(ctx context.Context) {
+func (ad *admission) offerLoop(ctx context.Context) {
 	shown := map[peer.ID]time.Time{}
 	closed := map[peer.ID]bool{}  // peers that talk to nobody now: they are paused, or stop
 	alarms := map[string]string{} // by code
 	var untaken notTakenError     // why they do not take the invitation of this host, which takes itself for a member
 	for pause.For(ctx, offerEvery) {
 		var refuse []string
-		for _, p := range n.gate.refusing() {
-			isGone := n.gate.role(p) != member && slices.Contains(n.absentPeers(), p)
-			if n.gate.role(p) != member && !isGone || n.session(p) != nil {
+		for _, p := range ad.n.gate.refusing() {
+			isGone := ad.n.gate.role(p) != member && slices.Contains(ad.absentPeers(), p)
+			if ad.n.gate.role(p) != member && !isGone || ad.n.session(p) != nil {
 				continue
 			}
 			if last, before := shown[p]; before {
@@ -106,19 +115,19 @@ func (n *Node) offerLoop(ctx context.Context) {
 				}
 			}
 			shown[p] = time.Now()
-			err := n.offerPolicy(ctx, p)
+			err := ad.offerPolicy(ctx, p)
 			closed[p] = errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 			if err != nil {
-				n.log.Debug("policy not shown", "peer", p, "err", err)
+				ad.n.log.Debug("policy not shown", "peer", p, "err", err)
 				if !errors.As(err, &untaken) && isGone {
-					n.gate.resetHangUps(p) // it is off
+					ad.n.gate.resetHangUps(p) // it is off
 				}
 				continue
 			}
 			untaken = ""
 			// It may let this host in now, or has done so meanwhile.
-			n.gate.setHangUps(p, func(count int) int { return min(count, hangUpsToLog-1) })
-			n.dialSignal.Notify()
+			ad.n.gate.setHangUps(p, func(count int) int { return min(count, hangUpsToLog-1) })
+			ad.n.dialer.wake.Notify()
 		}
 		slices.Sort(refuse)
 		now := map[string]string{}
@@ -126,12 +135,12 @@ func (n *Node) offerLoop(ctx context.Context) {
 		case len(refuse) == 0:
 		case untaken != "":
 			now[AlarmInvitation] = "members refuse this host: " + untaken.Error()
-		case n.replica.Rights().Member(n.self): // a host that knows it was retired has another alarm
+		case ad.n.replica.Rights().Member(ad.n.self): // a host that knows it was retired has another alarm
 			now[AlarmRefused] = "these members refuse this host, although its policy names them: " + strings.Join(refuse, ", ")
 		}
 		for _, code := range []string{AlarmRefused, AlarmInvitation} {
 			if now[code] != alarms[code] {
-				n.o.Alarm(code, now[code])
+				ad.n.o.Alarm(code, now[code])
 			}
 		}
 		alarms = now
@@ -140,27 +149,27 @@ func (n *Node) offerLoop(ctx context.Context) {
 
 // absentLoop shows this host to those that were away for too long. After a long cut each side takes the hosts of the other one for gone,
 // and dials none of them.
-func (n *Node) absentLoop(ctx context.Context) {
+func (ad *admission) absentLoop(ctx context.Context) {
 	for pause.For(ctx, jittered(absentEvery)) {
-		absent := slices.DeleteFunc(n.absentPeers(), func(p peer.ID) bool {
-			r, known := n.book.Get(p)
+		absent := slices.DeleteFunc(ad.absentPeers(), func(p peer.ID) bool {
+			r, known := ad.n.book.Get(p)
 			return !known || len(r.Addrs) == 0
 		})
-		if len(absent) == 0 || !n.replica.Rights().Member(n.self) {
+		if len(absent) == 0 || !ad.n.replica.Rights().Member(ad.n.self) {
 			continue
 		}
 		p := absent[rand.IntN(len(absent))]
-		err := n.offerPolicy(ctx, p)
+		err := ad.offerPolicy(ctx, p)
 		if errors.As(err, new(notTakenError)) {
-			n.gate.setHangUps(p, func(count int) int { return max(count, hangUpsToLog) })
+			ad.n.gate.setHangUps(p, func(count int) int { return max(count, hangUpsToLog) })
 		}
-		n.log.Debug("looked for a host that was away for long", "peer", p, "err", err)
+		ad.n.log.Debug("looked for a host that was away for long", "peer", p, "err", err)
 	}
 }
 
 // absentPeers returns the hosts that may come back after they were away for too long.
-func (n *Node) absentPeers() (peers []peer.ID) {
-	rights, ok := n.replica.Rights().(interface{ Absent() []record.PublicKey }) // no part of record.Rights, which others implement, too
+func (ad *admission) absentPeers() (peers []peer.ID) {
+	rights, ok := ad.n.replica.Rights().(interface{ Absent() []record.PublicKey }) // no part of record.Rights, which others implement, too
 	if !ok {
 		return nil
 	}
@@ -172,10 +181,10 @@ func (n *Node) absentPeers() (peers []peer.ID) {
 }
 
 // offerPolicy exchanges policies with a peer that refuses this host.
-func (n *Node) offerPolicy(ctx context.Context, p peer.ID) error {
-	known, _ := n.book.Get(p)
+func (ad *admission) offerPolicy(ctx context.Context, p peer.ID) error {
+	known, _ := ad.n.book.Get(p)
 	addrs := slices.Clip(known.Addrs)
-	for _, t := range n.gate.bootstrap() {
+	for _, t := range ad.n.gate.bootstrap() {
 		if t.ID == p || t.ID == "" {
 			addrs = append(addrs, t.Addr)
 		}
@@ -185,7 +194,7 @@ func (n *Node) offerPolicy(ctx context.Context, p peer.ID) error {
 		if peeraddr.Transport(a) != "tcp" {
 			continue
 		}
-		err = n.handshakeWith(ctx, p, a)
+		err = ad.handshakeWith(ctx, p, a)
 		if err == nil {
 			return nil
 		}

@@ -27,16 +27,16 @@ const (
 )
 
 // waitWhileCloned blocks while another agent with this identity answers at this host's previous addresses.
-func (n *Node) waitWhileCloned(ctx context.Context) {
+func (ad *admission) waitWhileCloned(ctx context.Context) {
 	alarm := ""
 	for ctx.Err() == nil {
-		at := n.originalAt(ctx)
+		at := ad.originalAt(ctx)
 		if at != alarm {
 			alarm = at
 			if at != "" {
 				at = "an agent with the same identity runs at " + at + ": this host is a copy, and stays disconnected"
 			}
-			n.o.Alarm(AlarmCopied, at)
+			ad.n.o.Alarm(AlarmCopied, at)
 		}
 		if alarm == "" || !pause.For(ctx, originalEvery) {
 			return
@@ -46,14 +46,14 @@ func (n *Node) waitWhileCloned(ctx context.Context) {
 
 // originalAt returns an address of another agent with this identity. An address that leads back here does not answer: this agent
 // accepts nothing yet.
-func (n *Node) originalAt(ctx context.Context) string {
-	last, _ := n.book.Get(n.self.PeerID())
-	here := n.detectedAddrs()
+func (ad *admission) originalAt(ctx context.Context) string {
+	last, _ := ad.n.book.Get(ad.n.self.PeerID())
+	here := ad.n.addrs.detected()
 	found := make([]bool, len(last.Addrs))
 	var all sync.WaitGroup
 	for i, a := range last.Addrs {
 		if peeraddr.Transport(a) == "tcp" && !slices.ContainsFunc(here, a.Equal) {
-			all.Go(func() { found[i] = n.runsAt(ctx, a) })
+			all.Go(func() { found[i] = ad.runsAt(ctx, a) })
 		}
 	}
 	all.Wait()
@@ -64,12 +64,12 @@ func (n *Node) originalAt(ctx context.Context) string {
 }
 
 // runsAt reports whether an agent with this identity answers at an address.
-func (n *Node) runsAt(ctx context.Context, a ma.Multiaddr) bool {
+func (ad *admission) runsAt(ctx context.Context, a ma.Multiaddr) bool {
 	for range originalTries {
-		id, _, err := n.findPeer(ctx, a)
+		id, _, err := ad.n.dialer.findPeer(ctx, a)
 		dial, ok := errors.AsType[*net.OpError](err)
 		if id != "" || err == nil || ok && dial.Op == "dial" { // in the last case nobody takes connections there
-			return id == n.self.PeerID()
+			return id == ad.n.self.PeerID()
 		}
 		if !pause.For(ctx, time.Second) {
 			break

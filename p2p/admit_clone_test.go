@@ -83,7 +83,7 @@ func TestBusyOriginalIsAskedAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !a.node.runsAt(t.Context(), at) {
+	if !a.node.admission.runsAt(t.Context(), at) {
 		t.Error("the agent behind the address was not found")
 	}
 }

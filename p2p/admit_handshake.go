@@ -18,8 +18,8 @@ import (
 	"syncagent/p2p/internal/nethost"
 )
 
-// A stranger never gets a connection on which there are streams. What it may say, it says in a handshake: over TCP both prove their
-// keys and say something, and the connection ends. To libp2p that is a security protocol that always fails.
+// A stranger never gets a connection with streams. It only gets a handshake (nethost.ProtoStranger): over TCP both sides prove their
+// keys and send one message, and the connection ends.
 //
 // A host that is no member says its name, so that an admin can admit it. If it came by an invitation, it also shows the block that
 // proves that, and the member knows it from then on.
@@ -31,6 +31,7 @@ import (
 //	stranger  length(u8) name
 //	member    1: it takes no more than the name, as agents of December 2026; 2: it also wants what follows
 //	both      size(u32) policy size(u32) more         more: the block; in the answer, why the block was not taken
+
 const (
 	onlyName, nameAndPolicy = 1, 2
 
@@ -46,8 +47,8 @@ type notTakenError string
 func (e notTakenError) Error() string { return string(e) }
 
 // handshakeAsMember is what the member says and takes.
-func (n *Node) handshakeAsMember(ctx context.Context, s sec.SecureConn) error {
-	if !n.isRunning() || n.Paused() {
+func (ad *admission) handshakeAsMember(ctx context.Context, s sec.SecureConn) error {
+	if !ad.n.isRunning() || ad.n.Paused() {
 		return errors.New("no strangers are met now")
 	}
 	key, err := record.PublicKeyOf(s.RemotePeer())
@@ -62,53 +63,53 @@ func (n *Node) handshakeAsMember(ctx context.Context, s sec.SecureConn) error {
 	if err != nil {
 		return err
 	}
-	n.waiting.add(key, name, host)
+	ad.pending.add(key, name, host)
 	if _, err := s.Write([]byte{nameAndPolicy}); err != nil {
 		return err
 	}
-	block, err := n.readPolicy(ctx, s)
+	block, err := ad.readPolicy(ctx, s)
 	refusal := ""
 	if len(block) > 0 {
-		if err := n.replica.Admit(ctx, key, block); err != nil {
+		if err := ad.n.replica.Admit(ctx, key, block); err != nil {
 			refusal = err.Error()
 		}
 	}
-	return errors.Join(err, n.writePolicy(s, []byte(refusal)))
+	return errors.Join(err, ad.writePolicy(s, []byte(refusal)))
 }
 
 // handshakeWith says who this host is to a member that takes it for a stranger, and exchanges policies with it. If p is empty, any peer at the
 // address will do.
-func (n *Node) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
+func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
 	ctx, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
 	defer cancel()
-	places, err := n.resolve(ctx, a)
+	places, err := ad.n.dialer.resolve(ctx, a)
 	if err != nil {
 		return err
 	}
 	err = fmt.Errorf("%s has no address", a)
 	for _, place := range places {
-		s, dialErr := nethost.Secured(ctx, n.key, place, nethost.ProtoStranger)
+		s, dialErr := nethost.Secured(ctx, ad.n.key, place, nethost.ProtoStranger)
 		if dialErr != nil {
 			err = dialErr
 			continue
 		}
 		defer s.Close() //nolint:errcheck // all was said
-		if p != "" && s.RemotePeer() != p || s.RemotePeer() == n.self.PeerID() {
+		if p != "" && s.RemotePeer() != p || s.RemotePeer() == ad.n.self.PeerID() {
 			err = fmt.Errorf("%s answers there", s.RemotePeer())
 			continue
 		}
-		return n.handshakeAsStranger(ctx, s)
+		return ad.handshakeAsStranger(ctx, s)
 	}
 	return err
 }
 
 // handshakeAsStranger is what the stranger says and takes.
-func (n *Node) handshakeAsStranger(ctx context.Context, s sec.SecureConn) error {
-	block, err := n.replica.FirstBlock(ctx)
+func (ad *admission) handshakeAsStranger(ctx context.Context, s sec.SecureConn) error {
+	block, err := ad.n.replica.FirstBlock(ctx)
 	if err != nil {
 		return err
 	}
-	if _, err := s.Write(append([]byte{byte(len(n.o.Name))}, n.o.Name...)); err != nil {
+	if _, err := s.Write(append([]byte{byte(len(ad.n.o.Name))}, ad.n.o.Name...)); err != nil {
 		return err
 	}
 	answer := make([]byte, 1)
@@ -118,10 +119,10 @@ func (n *Node) handshakeAsStranger(ctx context.Context, s sec.SecureConn) error 
 	if answer[0] == onlyName {
 		return errOlderPeer
 	}
-	if err := n.writePolicy(s, block); err != nil {
+	if err := ad.writePolicy(s, block); err != nil {
 		return err
 	}
-	refusal, err := n.readPolicy(ctx, s)
+	refusal, err := ad.readPolicy(ctx, s)
 	if len(refusal) > 0 {
 		return notTakenError(codec.Visible(refusal))
 	}
@@ -149,10 +150,10 @@ func readName(r io.Reader) (string, error) {
 
 // writePolicy sends the policy in force and something more. The policy is left out if it does not name the peer: then the peer may
 // not know what is in it. The text names a host also after it was retired or revoked.
-func (n *Node) writePolicy(s sec.SecureConn, more []byte) error {
+func (ad *admission) writePolicy(s sec.SecureConn, more []byte) error {
 	var text []byte
 	to := s.RemotePeer()
-	if all := n.replica.Policies(); len(all) > 0 && len(all[0]) <= codec.MaxPolicyText && (n.gate.role(to) == member || bytes.Contains(all[0], []byte(to.String()))) {
+	if all := ad.n.replica.Policies(); len(all) > 0 && len(all[0]) <= codec.MaxPolicyText && (ad.n.gate.role(to) == member || bytes.Contains(all[0], []byte(to.String()))) {
 		text = all[0]
 	}
 	said := append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...)
@@ -162,7 +163,7 @@ func (n *Node) writePolicy(s sec.SecureConn, more []byte) error {
 }
 
 // readPolicy takes the peer's policy and returns what else it says.
-func (n *Node) readPolicy(ctx context.Context, s sec.SecureConn) (more []byte, err error) {
+func (ad *admission) readPolicy(ctx context.Context, s sec.SecureConn) (more []byte, err error) {
 	text, err := codec.ReadPayload(s, codec.MaxPolicyText)
 	if err == nil {
 		more, err = codec.ReadPayload(s, maxMore)
@@ -174,5 +175,5 @@ func (n *Node) readPolicy(ctx context.Context, s sec.SecureConn) (more []byte, e
 	if err != nil {
 		return nil, err
 	}
-	return more, n.replica.OfferPolicy(ctx, from, text)
+	return more, ad.n.replica.OfferPolicy(ctx, from, text)
 }

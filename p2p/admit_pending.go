@@ -80,7 +80,7 @@ func (n *Node) Waiting() (hosts []Waiting) {
 	if !n.isRunning() {
 		return nil
 	}
-	rights, w := n.replica.Rights(), n.waiting
+	rights, w := n.replica.Rights(), n.admission.pending
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.expire(time.Now())

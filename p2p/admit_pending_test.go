@@ -96,7 +96,7 @@ func TestMemberThatSaysLittleToStrangers(t *testing.T) {
 	b := start(t, "web2", newFake(testKey(t), &fakePolicy{}), Options{})
 	eventually(t, b.node.isRunning, "it runs")
 	at, said := memberThatAnswers(t, "\x01")
-	if err := b.node.handshakeWith(t.Context(), "", at); !errors.Is(err, errOlderPeer) {
+	if err := b.node.admission.handshakeWith(t.Context(), "", at); !errors.Is(err, errOlderPeer) {
 		t.Errorf("after the name: %v", err)
 	}
 	if got := <-said; got != "\x04web2" {
@@ -105,7 +105,7 @@ func TestMemberThatSaysLittleToStrangers(t *testing.T) {
 	at, _ = memberThatAnswers(t, "")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if err := b.node.handshakeWith(ctx, "", at); !timedOut(err) {
+	if err := b.node.admission.handshakeWith(ctx, "", at); !timedOut(err) {
 		t.Errorf("without an answer: %v", err)
 	}
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
-	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/nethost"
 )
 
@@ -42,8 +42,28 @@ const (
 	dialForget   = 10 * time.Minute // without an attempt, then a peer is forgotten: it is connected, or a former member
 )
 
-// dialer remembers the attempts. One goroutine owns it; the attempts run in goroutines of their own and report to it.
+// dialer keeps this host connected: it dials the bootstrap addresses and the members that are not connected, forever.
+//
+// Its goroutines are run, and one for each attempt. It takes no other lock while it holds mu.
 type dialer struct {
+	n      *Node
+	wake   pause.Signal                                                      // a peer may have to be dialled
+	lookup func(ctx context.Context, network, host string) ([]net.IP, error) // the system's resolver, except in tests
+
+	mu       sync.Mutex
+	needed   map[record.PublicKey]int // peers that callers wait for, and how many do
+	failures map[peer.ID]string       // why peers could not be reached
+}
+
+func newDialer(n *Node) *dialer {
+	return &dialer{
+		n: n, wake: pause.NewSignal(), lookup: net.DefaultResolver.LookupIP,
+		needed: map[record.PublicKey]int{}, failures: map[peer.ID]string{},
+	}
+}
+
+// attempts is the state of all back-offs. dialer.run owns it; each attempt reports its outcome there.
+type attempts struct {
 	states map[string]*dialState // by bootstrap text or peer ID
 	seed   maphash.Seed          // decides which members are dialled in a large network
 	picked []record.PublicKey    // these, until the policy changes
@@ -83,9 +103,9 @@ func redialAfter(bound time.Duration) (delay, next time.Duration) {
 	return rand.N(bound) + time.Millisecond, min(bound*2, redialMax)
 }
 
-// dialLoop dials all peers that should be connected and are not.
-func (n *Node) dialLoop(ctx context.Context) {
-	d := &dialer{states: map[string]*dialState{}, seed: maphash.MakeSeed()}
+// run dials all peers that should be connected and are not.
+func (d *dialer) run(ctx context.Context) {
+	tried := &attempts{states: map[string]*dialState{}, seed: maphash.MakeSeed()}
 	results := make(chan dialResult, maxDialing) // with room for all attempts, so that none waits
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -95,21 +115,21 @@ func (n *Node) dialLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case r := <-results:
-			n.noteDial(d, r)
-		case <-n.dialSignal:
+			d.noteDial(tried, r)
+		case <-d.wake:
 		case <-time.After(next):
 		}
 		next = dialLookEach
-		for _, c := range n.wanted(d) {
-			wait := time.Until(c.due(n.gate.refusals(c.Peer()).refusing))
+		for _, c := range d.wanted(tried) {
+			wait := time.Until(c.due(d.n.gate.refusals(c.Peer()).refusing))
 			switch {
 			case c.busy:
 			case wait > 0:
 				next = min(next, wait)
-			case d.active < maxDialing:
+			case tried.active < maxDialing:
 				c.busy = true
-				d.active++
-				running.Go(func() { results <- n.dial(ctx, c) })
+				tried.active++
+				running.Go(func() { results <- d.dial(ctx, c) })
 			}
 		}
 	}
@@ -123,35 +143,35 @@ type candidate struct {
 }
 
 // wanted returns the peers that should be connected and are not, first the one whose last attempt is the longest ago.
-func (n *Node) wanted(d *dialer) []candidate {
-	if n.Paused() {
+func (d *dialer) wanted(tried *attempts) []candidate {
+	if d.n.Paused() {
 		return nil
 	}
-	n.mu.Lock()
-	needed := slices.Collect(maps.Keys(n.needed))
-	n.mu.Unlock()
-	by := n.policyChanges.Load() // the hash of the policy would not do: an older text may revoke a member
-	rights := n.replica.Rights()
-	if d.picked == nil || by != d.by {
-		d.picked, d.by = d.pick(rights.Members(), n.self), by
+	d.mu.Lock()
+	needed := slices.Collect(maps.Keys(d.needed))
+	d.mu.Unlock()
+	by := d.n.policies.changes.Load() // the hash of the policy would not do: an older text may revoke a member
+	rights := d.n.replica.Rights()
+	if tried.picked == nil || by != tried.by {
+		tried.picked, tried.by = tried.pick(rights.Members(), d.n.self), by
 	}
-	members := slices.Clip(d.picked)
+	members := slices.Clip(tried.picked)
 	for _, k := range needed {
 		if rights.Member(k) && !slices.Contains(members, k) {
 			members = append(members, k)
 		}
 	}
-	maps.DeleteFunc(d.states, func(_ string, st *dialState) bool { return !st.busy && time.Since(st.last) > dialForget })
+	maps.DeleteFunc(tried.states, func(_ string, st *dialState) bool { return !st.busy && time.Since(st.last) > dialForget })
 	var out []candidate
-	for _, t := range n.gate.bootstrap() {
-		if !n.isConnected(t.Peer()) {
-			out = append(out, candidate{t, []ma.Multiaddr{t.Addr}, d.state(t.Text)})
+	for _, t := range d.n.gate.bootstrap() {
+		if !d.n.isConnected(t.Peer()) {
+			out = append(out, candidate{t, []ma.Multiaddr{t.Addr}, tried.state(t.Text)})
 		}
 	}
 	for _, k := range members {
 		id := k.PeerID()
-		if r, _ := n.book.Get(id); len(r.Addrs) > 0 && !n.isConnected(id) {
-			out = append(out, candidate{peeraddr.Target{Text: id.String(), ID: id}, r.Addrs, d.state(id.String())})
+		if r, _ := d.n.book.Get(id); len(r.Addrs) > 0 && !d.n.isConnected(id) {
+			out = append(out, candidate{peeraddr.Target{Text: id.String(), ID: id}, r.Addrs, tried.state(id.String())})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b candidate) int { return a.last.Compare(b.last) })
@@ -159,51 +179,51 @@ func (n *Node) wanted(d *dialer) []candidate {
 }
 
 // pick returns all members of a small network, and always the same random part of a large one.
-func (d *dialer) pick(members []record.PublicKey, self record.PublicKey) []record.PublicKey {
+func (tried *attempts) pick(members []record.PublicKey, self record.PublicKey) []record.PublicKey {
 	members = slices.DeleteFunc(slices.Clone(members), func(k record.PublicKey) bool { return k == self })
 	if len(members) <= maxPeers {
 		return members
 	}
-	rank := func(k record.PublicKey) uint64 { return maphash.Bytes(d.seed, k[:]) }
+	rank := func(k record.PublicKey) uint64 { return maphash.Bytes(tried.seed, k[:]) }
 	slices.SortFunc(members, func(a, b record.PublicKey) int { return cmp.Compare(rank(a), rank(b)) })
 	return members[:maxPeers]
 }
 
-func (d *dialer) state(key string) *dialState {
-	st := d.states[key]
+func (tried *attempts) state(key string) *dialState {
+	st := tried.states[key]
 	if st == nil {
 		st = &dialState{backoff: redialMin}
-		d.states[key] = st
+		tried.states[key] = st
 	}
 	return st
 }
 
 // dial makes one attempt. The peer ID behind an address that names none is looked up each time: addresses move.
 // Most attempts at a host that seems to be off leave out QUIC, which sends a hundred times as many bytes there as TCP.
-func (n *Node) dial(ctx context.Context, c candidate) dialResult {
+func (d *dialer) dial(ctx context.Context, c candidate) dialResult {
 	r, addrs := dialResult{of: c, id: c.ID}, c.addrs
 	if c.ID == "" {
-		id, at, err := n.findPeer(ctx, c.Addr)
-		r.self = id == n.self.PeerID()
+		id, at, err := d.findPeer(ctx, c.Addr)
+		r.self = id == d.n.self.PeerID()
 		if r.self || err != nil {
 			r.err = err
 			return r
 		}
-		n.gate.pin(c.Text, id)
+		d.n.gate.pin(c.Text, id)
 		r.id, addrs = id, []ma.Multiaddr{at}
 	}
-	if s, ok := n.host.Network().(*swarm.Swarm); ok {
+	if s, ok := d.n.host.Network().(*swarm.Swarm); ok {
 		s.Backoff().Clear(r.id) // the library's own back-off grows to minutes
 	}
 	seemsOff := c.fails >= deadAfter && c.fails%deadAnyway != 0
 	if byTCP, _ := peeraddr.ByTransport(addrs); seemsOff && len(byTCP) > 0 {
-		n.host.Peerstore().ClearAddrs(r.id) // or those that it still knows would be dialled, too
+		d.n.host.Peerstore().ClearAddrs(r.id) // or those that it still knows would be dialled, too
 		addrs = byTCP
 	}
 	ctx, cancel := context.WithTimeout(ctx, nethost.DialTimeout)
 	defer cancel()
-	r.err = n.host.Connect(ctx, peer.AddrInfo{ID: r.id, Addrs: addrs})
-	if n.isConnected(r.id) {
+	r.err = d.n.host.Connect(ctx, peer.AddrInfo{ID: r.id, Addrs: addrs})
+	if d.n.isConnected(r.id) {
 		r.err = nil // the peer dialled us meanwhile, or is too busy to say which protocols it has
 	}
 	return r
@@ -211,19 +231,19 @@ func (n *Node) dial(ctx context.Context, c candidate) dialResult {
 
 // findPeer returns the first peer that answers at an address without peer ID, and where. It is this agent only if no other one
 // answers, with the errors of the others: one name may lead to all hosts.
-func (n *Node) findPeer(ctx context.Context, a ma.Multiaddr) (id peer.ID, at ma.Multiaddr, err error) {
-	places, err := n.resolve(ctx, a)
+func (d *dialer) findPeer(ctx context.Context, a ma.Multiaddr) (id peer.ID, at ma.Multiaddr, err error) {
+	places, err := d.resolve(ctx, a)
 	if err != nil {
 		return "", nil, err
 	}
 	var self peer.ID
 	var errs []error
 	for _, place := range places {
-		id, at, err := nethost.Probe(ctx, n.key, place)
+		id, at, err := nethost.Probe(ctx, d.n.key, place)
 		switch {
 		case err != nil:
 			errs = append(errs, err)
-		case id == n.self.PeerID():
+		case id == d.n.self.PeerID():
 			self = id
 		default:
 			return id, at, nil
@@ -233,15 +253,15 @@ func (n *Node) findPeer(ctx context.Context, a ma.Multiaddr) (id peer.ID, at ma.
 }
 
 // noteDial takes the outcome of an attempt.
-func (n *Node) noteDial(d *dialer, r dialResult) {
+func (d *dialer) noteDial(tried *attempts, r dialResult) {
 	now := time.Now()
 	st := r.of.dialState
-	d.active--
+	tried.active--
 	st.busy = false
 	if now.Sub(st.last) > redialReset {
 		st.backoff = redialMin
 	}
-	n.noteDialError(cmp.Or(r.id, r.of.Found), r.err)
+	d.noteDialError(cmp.Or(r.id, r.of.Found), r.err)
 	var delay time.Duration
 	delay, st.backoff = redialAfter(st.backoff)
 	st.fails++
@@ -255,26 +275,27 @@ func (n *Node) noteDial(d *dialer, r dialResult) {
 		if r.err != nil {
 			st.next = now.Add(othersRetry)
 		}
-		n.log.Debug("bootstrap address is our own", "addr", r.of.Text)
+		d.n.log.Debug("bootstrap address is our own", "addr", r.of.Text)
 	case r.err == nil:
 		st.warned = false
 	case !st.warned:
 		st.warned = true
-		n.log.Warn("peer not reachable, trying on", "addr", r.of.Text, "err", r.err)
+		d.n.log.Warn("peer not reachable, trying on", "addr", r.of.Text, "err", r.err)
 	default:
-		n.log.Debug("peer not reachable", "addr", r.of.Text, "err", r.err)
+		d.n.log.Debug("peer not reachable", "addr", r.of.Text, "err", r.err)
 	}
 }
 
 // noteDialError remembers why a peer could not be reached, until it can.
-func (n *Node) noteDialError(id peer.ID, err error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if id == "" || err == nil || n.sessions[id] != nil || len(n.dialErrors) > 16*maxPeers && n.dialErrors[id] == "" {
-		delete(n.dialErrors, id)
+func (d *dialer) noteDialError(id peer.ID, err error) {
+	connected := d.n.session(id) != nil
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if id == "" || err == nil || connected || len(d.failures) > 16*maxPeers && d.failures[id] == "" {
+		delete(d.failures, id)
 		return
 	}
-	n.dialErrors[id] = dialCause(err)
+	d.failures[id] = dialCause(err)
 }
 
 // dialCause returns the causes of a failed attempt in one line: the library's text has a line for each address.
@@ -314,68 +335,52 @@ func timedOut(err error) bool {
 	return ok && e.Timeout()
 }
 
-// recordsFor picks address records of members to send to a peer. Ours goes with hello.
-func (n *Node) recordsFor(to peer.ID) [][]byte {
-	var out [][]byte
-	for _, k := range n.replica.Rights().Members() {
-		id := k.PeerID()
-		if r, ok := n.book.Get(id); ok && id != to && id != n.self.PeerID() {
-			out = append(out, r.Signed)
-		}
-	}
-	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
-	return out[:min(len(out), codec.MaxRecords)]
-}
-
-// forwardRecord sends an address record that is new to us to the connected members.
-func (n *Node) forwardRecord(signed []byte, from peer.ID) {
-	n.bookSignal.Notify()
-	n.dialSignal.Notify()
-	for _, s := range n.members() {
-		if s.id != from {
-			s.records.put(signed, len(signed))
-		}
-	}
-}
-
-// noteRecords takes address records that a member sent, and sends on a new one of its own.
-func (n *Node) noteRecords(from peer.ID, payload []byte) error {
-	records, err := codec.ParseRecords(payload)
-	if err != nil {
-		return err
-	}
-	for _, signed := range records {
-		id, r, err := n.book.Verify(signed)
-		if err != nil {
-			return err
-		}
-		if k, err := record.PublicKeyOf(id); err == nil && k != n.self && n.replica.Rights().Member(k) {
-			switch isNew := n.book.Keep(id, r); {
-			case isNew && id == from:
-				n.forwardRecord(signed, from)
-			case isNew:
-				n.bookSignal.Notify()
-				n.dialSignal.Notify()
-			}
-		}
-	}
-	return nil
-}
-
 // resolve returns host:port for IP addresses of a TCP address, which may have a host name. Their order is random, so that a later
 // attempt asks others.
-func (n *Node) resolve(ctx context.Context, a ma.Multiaddr) ([]string, error) {
+func (d *dialer) resolve(ctx context.Context, a ma.Multiaddr) ([]string, error) {
 	if len(a) < 2 {
 		return nil, fmt.Errorf("address %s: no host and port", a)
 	}
 	ctx, cancel := context.WithTimeout(ctx, nethost.ConnectTimeout)
 	defer cancel()
 	network := map[string]string{"dns4": "ip4", "dns6": "ip6"}[a[0].Protocol().Name]
-	ips, err := n.lookup(ctx, cmp.Or(network, "ip"), a[0].Value())
+	ips, err := d.lookup(ctx, cmp.Or(network, "ip"), a[0].Value())
 	rand.Shuffle(len(ips), func(i, j int) { ips[i], ips[j] = ips[j], ips[i] })
 	var places []string
 	for _, ip := range ips[:min(len(ips), maxPlaces)] {
 		places = append(places, net.JoinHostPort(ip.String(), a[1].Value()))
 	}
 	return places, err
+}
+
+// need has a peer dialled until release is called, even if there are too many members to dial them all.
+func (d *dialer) need(peer record.PublicKey) (release func()) {
+	d.mu.Lock()
+	d.needed[peer]++
+	d.mu.Unlock()
+	d.wake.Notify()
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.needed[peer]--
+		if d.needed[peer] == 0 {
+			delete(d.needed, peer)
+		}
+	}
+}
+
+// unreachableError returns the error of a peer that cannot be reached, with that of the last attempt to dial it.
+func (d *dialer) unreachableError(peer record.PublicKey) error {
+	cause := d.failure(peer)
+	if cause == "" {
+		return errNotConnected
+	}
+	return fmt.Errorf("%w: %s", errNotConnected, cause)
+}
+
+// failure returns why the last attempt to dial a peer failed, or "" if it did not.
+func (d *dialer) failure(peer record.PublicKey) string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.failures[peer.PeerID()]
 }

@@ -106,9 +106,9 @@ func TestNewAddressesAreTold(t *testing.T) {
 		r, _ := b.Get(of.self.PeerID())
 		return r.Signed
 	}
-	hs[1].node.forwardRecord(sign(hs[1]), hs[1].self.PeerID())
+	hs[1].node.addrs.forwardRecord(sign(hs[1]), hs[1].self.PeerID())
 	eventually(t, func() bool { return known(hs[0], hs[1]) && known(hs[2], hs[1]) }, "the owner tells all")
-	if err := hs[0].node.noteRecords(hs[2].self.PeerID(), codec.EncodeRecords([][]byte{sign(hs[2])})); err != nil {
+	if err := hs[0].node.addrs.noteRecords(hs[2].self.PeerID(), codec.EncodeRecords([][]byte{sign(hs[2])})); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, func() bool { return known(hs[1], hs[2]) }, "a member sends on what the owner told")
@@ -120,7 +120,7 @@ func TestSilentTCPAddressesLeaveRoomForQUIC(t *testing.T) {
 	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}
 	a := start(t, "a", newFake(ka, policy), Options{Listen: []string{"/ip4/127.0.0.1/udp/0/quic-v1"}})
 	b := start(t, "b", newFake(kb, policy), Options{})
-	addrs := a.node.ownAddrs()
+	addrs := a.node.addrs.own()
 	for range peeraddr.MaxPerPeer / 2 {
 		l, err := net.Listen("tcp", "127.0.0.1:0") // it takes connections and says nothing
 		if err != nil {
@@ -136,7 +136,7 @@ func TestSilentTCPAddressesLeaveRoomForQUIC(t *testing.T) {
 	eventually(t, func() bool {
 		return b.node.gate.role(a.self.PeerID()) == member && a.node.gate.role(b.self.PeerID()) == member
 	}, "both run")
-	if r := b.node.dial(t.Context(), candidate{peeraddr.Target{ID: a.self.PeerID()}, addrs, new(dialState)}); r.err != nil {
+	if r := b.node.dialer.dial(t.Context(), candidate{peeraddr.Target{ID: a.self.PeerID()}, addrs, new(dialState)}); r.err != nil {
 		t.Error(r.err)
 	}
 }
@@ -151,12 +151,12 @@ func TestNameOfAllHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := start(t, "b", newFake(kb, policy), Options{Listen: []string{"/ip4/127.0.0.3/tcp/" + port}})
-	b.node.lookup = func(context.Context, string, string) ([]net.IP, error) {
+	b.node.dialer.lookup = func(context.Context, string, string) ([]net.IP, error) {
 		return []net.IP{net.IPv4(127, 0, 0, 3), net.IPv4(127, 0, 0, 4), net.IPv4(127, 0, 0, 2)}, nil
 	}
 	for range 8 { // the order is random
 		eventually(t, func() bool { // a refuses a connection while it has not yet closed the last eight
-			id, _, err := b.node.findPeer(t.Context(), ma.StringCast("/dns/all.test/tcp/"+port))
+			id, _, err := b.node.dialer.findPeer(t.Context(), ma.StringCast("/dns/all.test/tcp/"+port))
 			if err == nil && id != a.self.PeerID() {
 				t.Fatalf("found %v", id)
 			}
@@ -164,7 +164,7 @@ func TestNameOfAllHosts(t *testing.T) {
 		}, "a is found")
 	}
 	a.stop()
-	if id, _, err := b.node.findPeer(t.Context(), ma.StringCast("/dns/all.test/tcp/"+port)); id != b.self.PeerID() || err == nil {
+	if id, _, err := b.node.dialer.findPeer(t.Context(), ma.StringCast("/dns/all.test/tcp/"+port)); id != b.self.PeerID() || err == nil {
 		t.Errorf("alone it found %v, %v", id, err)
 	}
 }
@@ -202,9 +202,9 @@ func TestLargeNetworkIsDialledInPart(t *testing.T) {
 	for i := range 300 {
 		members = append(members, record.PublicKey{byte(i), byte(i >> 8), 1})
 	}
-	d := &dialer{seed: maphash.MakeSeed()}
+	d := &attempts{seed: maphash.MakeSeed()}
 	one, again := d.pick(members, members[0]), d.pick(members, members[0])
-	other := (&dialer{seed: maphash.MakeSeed()}).pick(members, members[0])
+	other := (&attempts{seed: maphash.MakeSeed()}).pick(members, members[0])
 	same := 0
 	for i := range one {
 		if one[i] != again[i] {
@@ -236,13 +236,13 @@ func TestFollowDials(t *testing.T) {
 	hs[0].setPolicy(many)
 	hs[1].stop()
 	eventually(t, func() bool { return connectedPeers(hs[0]) == 0 }, "they part")
-	d := &dialer{states: map[string]*dialState{}}
+	d := &attempts{states: map[string]*dialState{}}
 	wanted := func() bool {
-		return slices.ContainsFunc(hs[0].node.wanted(d), func(c candidate) bool { return c.ID == hs[1].self.PeerID() })
+		return slices.ContainsFunc(hs[0].node.dialer.wanted(d), func(c candidate) bool { return c.ID == hs[1].self.PeerID() })
 	}
 	for d.seed = maphash.MakeSeed(); wanted(); d.seed, d.picked = maphash.MakeSeed(), nil {
 	}
-	release := hs[0].node.need(hs[1].self)
+	release := hs[0].node.dialer.need(hs[1].self)
 	if !wanted() {
 		t.Error("who is needed is not dialled")
 	}
@@ -351,7 +351,7 @@ func TestDeadMembersHoldUpNoLiveOne(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	know(kb, b.node.ownAddrs())
+	know(kb, b.node.addrs.own())
 	for _, key := range keys {
 		know(key, []ma.Multiaddr{dead})
 	}

@@ -96,7 +96,7 @@ func (n *Node) sendReason(ctx context.Context, s *session) (err error) {
 		return err
 	}
 	defer func() { done(err) }()
-	if err := n.exchangeOn(ctx, s, f); err != nil {
+	if err := n.policies.exchangeOn(ctx, s, f); err != nil {
 		return err
 	}
 	if err := f.Write(codec.FrameHave, nil); err != nil {
@@ -115,5 +115,42 @@ func (n *Node) resetStreams(p peer.ID) {
 		for _, st := range c.GetStreams() {
 			_ = st.Reset()
 		}
+	}
+}
+
+// reconcile closes the connections of peers whose role changed, and makes missing sessions. A peer that became a member has
+// to connect anew, too: gossipsub asks only once whether it may trust a peer.
+func (n *Node) reconcile(ctx context.Context) {
+	n.reconciling.Lock()
+	defer n.reconciling.Unlock()
+	var changed, removed []*session
+	n.mu.Lock()
+	for id, s := range n.sessions {
+		if n.gate.role(id) != s.role {
+			delete(n.sessions, id) // a second connection may come up while we close the first
+			if n.beginRemoval(s) {
+				removed = append(removed, s)
+			} else {
+				changed = append(changed, s)
+			}
+		}
+	}
+	n.mu.Unlock()
+	for _, s := range changed {
+		s.cancel()
+		n.log.Info("role of a peer changed, connection closed", "peer", s.id, "member", n.gate.role(s.id) == member)
+		n.closePeer(s.id)
+	}
+	for _, s := range removed {
+		s.cancel()
+		n.log.Info("peer is no member any more, connection is closed", "peer", s.id)
+		n.resetStreams(s.id)
+		go func() {
+			defer n.handlers.Done()
+			n.removeMember(ctx, s)
+		}()
+	}
+	for _, id := range n.host.Network().Peers() {
+		n.connected(ctx, id)
 	}
 }

@@ -16,24 +16,24 @@ import (
 
 const chunkPeers = 4 // asked at the same time
 
-// chunkFetches asks one peer for chunks whenever its signal is notified.
-func (n *Node) chunkFetches(ctx context.Context, s *session) {
+// chunkLoop asks one peer for chunks whenever its signal is notified.
+func (fe *fetcher) chunkLoop(ctx context.Context, s *session) {
 	for s.chunkSignal.Wait(ctx) {
-		err := n.chunkPeers.Do(ctx, func() error { return n.fetchChunks(ctx, s) })
+		err := fe.chunkPeers.Do(ctx, func() error { return fe.fetchChunks(ctx, s) })
 		if err != nil && ctx.Err() == nil {
-			n.log.Debug("chunks not fetched", "peer", s.id, "err", err)
+			fe.n.log.Debug("chunks not fetched", "peer", s.id, "err", err)
 		}
 	}
 }
 
 // fetchChunks asks one peer for chunks as long as it may have some that are wanted.
-func (n *Node) fetchChunks(ctx context.Context, s *session) (err error) {
-	asked := n.replica.ChunkWants(s.key, limits.Chunks) // and not yet answered, in order
+func (fe *fetcher) fetchChunks(ctx context.Context, s *session) (err error) {
+	asked := fe.n.replica.ChunkWants(s.key, limits.Chunks) // and not yet answered, in order
 	if len(asked) == 0 {
 		return nil
 	}
-	defer func() { n.replica.GiveBack(asked) }()
-	f, done, err := n.openStream(ctx, s, protoEntry)
+	defer func() { fe.n.replica.GiveBack(asked) }()
+	f, done, err := fe.n.openStream(ctx, s, protoEntry)
 	if err != nil {
 		return err
 	}
@@ -60,9 +60,9 @@ func (n *Node) fetchChunks(ctx context.Context, s *session) (err error) {
 		}
 		want := asked[0]
 		asked = asked[1:]
-		writers.Go(func() error { return n.takeChunk(ctx, s, want, a) })
+		writers.Go(func() error { return fe.takeChunk(ctx, s, want, a) })
 		if len(asked) <= limits.Chunks/2 {
-			unsent = n.replica.ChunkWants(s.key, limits.Chunks-len(asked))
+			unsent = fe.n.replica.ChunkWants(s.key, limits.Chunks-len(asked))
 			asked = append(asked, unsent...)
 		}
 	}
@@ -70,8 +70,8 @@ func (n *Node) fetchChunks(ctx context.Context, s *session) (err error) {
 }
 
 // takeChunk hands an answer to the replica. If the peer does not have the chunk, the others are asked at once.
-func (n *Node) takeChunk(ctx context.Context, s *session, want record.ChunkWant, a record.Answer) error {
-	err := n.replica.TakeChunk(ctx, s.key, want, a)
+func (fe *fetcher) takeChunk(ctx context.Context, s *session, want record.ChunkWant, a record.Answer) error {
+	err := fe.n.replica.TakeChunk(ctx, s.key, want, a)
 	if errors.Is(err, record.ErrFormat) {
 		return codec.Invalidf("chunk: %v", err)
 	}
@@ -79,10 +79,10 @@ func (n *Node) takeChunk(ctx context.Context, s *session, want record.ChunkWant,
 		return err
 	}
 	if a.Status == record.Here {
-		n.stats.chunks.Inc()
+		fe.n.stats.chunks.Inc()
 		return nil
 	}
-	for _, other := range n.members() { // the replica asks this one again only after a while
+	for _, other := range fe.n.members() { // the replica asks this one again only after a while
 		if other != s {
 			other.chunkSignal.Notify()
 		}
@@ -91,14 +91,14 @@ func (n *Node) takeChunk(ctx context.Context, s *session, want record.ChunkWant,
 }
 
 // serveChunks answers wants one by one, so that only one chunk at a time is in memory.
-func (n *Node) serveChunks(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
+func (fe *fetcher) serveChunks(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
 	wants, err := codec.ParseChunkWants(payload)
 	if err != nil {
 		return err
 	}
 	for _, w := range wants {
-		a := n.replica.ServeChunk(s.key, w)
-		n.throttle(ctx, s, len(a.Entry))
+		a := fe.n.replica.ServeChunk(s.key, w)
+		fe.n.throttle(ctx, s, len(a.Entry))
 		if err := f.Write(codec.FrameChunk, []byte{byte(a.Status)}, a.Entry); err != nil {
 			return err
 		}

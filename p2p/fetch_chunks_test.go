@@ -52,7 +52,7 @@ func TestChunkThatAPeerLacksIsAskedOfOthers(t *testing.T) {
 	asked, other := &session{id: "asked", role: member, chunkSignal: pause.NewSignal()},
 		&session{id: "other", role: member, chunkSignal: pause.NewSignal()}
 	n := &Node{replica: newFake(testKey(t), nil), sessions: map[peer.ID]*session{asked.id: asked, other.id: other}}
-	if err := n.takeChunk(t.Context(), asked, record.ChunkWant{}, record.Answer{Status: record.NotHere}); err != nil {
+	if err := newFetcher(n).takeChunk(t.Context(), asked, record.ChunkWant{}, record.Answer{Status: record.NotHere}); err != nil {
 		t.Fatal(err)
 	}
 	if len(other.chunkSignal) != 1 || len(asked.chunkSignal) != 0 {

@@ -102,7 +102,7 @@ func TestNotificationDuringBackOffIsNotLost(t *testing.T) {
 	s.fetchSignal.Notify()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	go n.fetches(ctx, s)
+	go newFetcher(n).entryLoop(ctx, s)
 	select {
 	case <-r.asked:
 	case <-time.After(time.Minute):

@@ -57,11 +57,11 @@ func TestDuplicate(t *testing.T) {
 		}
 		return b
 	}
-	seen := a.node.seen
+	seen := a.node.broadcaster.seen
 	old := block(a.put([]byte("v"), "/old").Block)
 	pushed := a.put([]byte("v"), "/pushed")
 	push := codec.AppendParcel(nil, record.Parcel{Block: pushed.Block})
-	if _, err := a.node.readParcels(push); err != nil {
+	if _, err := a.node.broadcaster.readParcels(push); err != nil {
 		t.Fatal(err)
 	}
 	own := a.put([]byte("v"), "/own")
@@ -91,14 +91,14 @@ func TestDuplicate(t *testing.T) {
 		{"one of them unknown", "c", []*record.Block{forwarded, old, unknown}, false, false},
 		{"one of them pushed", "c", []*record.Block{forwarded, old, block(pushed.Block)}, false, false},
 	} {
-		if duplicate, blame := a.node.duplicate(&gossip{blocks: c.blocks}, c.from); duplicate != c.duplicate || blame && duplicate != c.blame {
+		if duplicate, blame := a.node.broadcaster.duplicate(&gossip{blocks: c.blocks}, c.from); duplicate != c.duplicate || blame && duplicate != c.blame {
 			t.Errorf("%s: duplicate %v, blame %v", c.name, duplicate, blame)
 		}
 	}
 	for i := range maxSeen { // so many that those of the last seconds are not all remembered
 		seen.add(record.DigestOf([]byte{byte(i), byte(i >> 8)}), "")
 	}
-	if duplicate, _ := a.node.duplicate(&gossip{blocks: []*record.Block{old}}, "b"); duplicate {
+	if duplicate, _ := a.node.broadcaster.duplicate(&gossip{blocks: []*record.Block{old}}, "b"); duplicate {
 		t.Error("a block that may have come a moment ago is not forwarded")
 	}
 }

@@ -29,10 +29,10 @@ const (
 // see a nonce like any other.
 const sentToAll = "SAD1"
 
-func (n *Node) topicName() string { return "/syncagent/1/" + n.o.Network.String() }
+func (br *broadcaster) topicName() string { return "/syncagent/1/" + br.n.o.Network.String() }
 
 // joinTopic starts gossipsub, until ctx ends. Messages are not signed: blocks are, by their origin.
-func (n *Node) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
+func (br *broadcaster) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
 	params := pubsub.DefaultGossipSubParams()
 	// Own messages go to all peers; the mesh is for those that are not connected to the origin. Each link of it costs a copy of
 	// each message. With less than two links per agent the mesh may fall apart.
@@ -41,17 +41,17 @@ func (n *Node) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
 	params.IDontWantMessageThreshold = smallMessage
 	// Messages are held for so many seconds for peers that missed them, up to 20 MB a second. Later a sync brings them.
 	params.HistoryLength, params.HistoryGossip = 3, 2
-	ps, err := pubsub.NewGossipSub(ctx, n.host,
+	ps, err := pubsub.NewGossipSub(ctx, br.n.host,
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign),
 		pubsub.WithMessageIdFn(messageID),
 		pubsub.WithGossipSubParams(params),
 		pubsub.WithFloodPublish(true),
 		// The peer filter alone is not enough: flood publishing and floodsub peers bypass it. Nothing is sent to a peer whose
 		// subscription was never read.
-		pubsub.WithAppSpecificRpcInspector(func(p peer.ID, _ *pubsub.RPC) error { return n.memberOnly(p) }),
-		pubsub.WithPeerFilter(func(p peer.ID, _ string) bool { return n.memberOnly(p) == nil }),
+		pubsub.WithAppSpecificRpcInspector(func(p peer.ID, _ *pubsub.RPC) error { return br.memberOnly(p) }),
+		pubsub.WithPeerFilter(func(p peer.ID, _ string) bool { return br.memberOnly(p) == nil }),
 		pubsub.WithSubscriptionFilter(pubsub.WrapLimitSubscriptionFilter(
-			pubsub.NewAllowlistSubscriptionFilter(n.topicName()), 4)),
+			pubsub.NewAllowlistSubscriptionFilter(br.topicName()), 4)),
 		pubsub.WithValidateQueueSize(gossipQueue),
 		pubsub.WithPeerOutboundQueueSize(limits.GossipOut),
 		pubsub.WithSeenMessagesTTL(seenFor),
@@ -60,10 +60,10 @@ func (n *Node) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start gossip: %w", err)
 	}
-	if err := ps.RegisterTopicValidator(n.topicName(), n.validate, pubsub.WithValidatorInline(true)); err != nil {
+	if err := ps.RegisterTopicValidator(br.topicName(), br.validate, pubsub.WithValidatorInline(true)); err != nil {
 		return nil, fmt.Errorf("start gossip: %w", err)
 	}
-	t, err := ps.Join(n.topicName())
+	t, err := ps.Join(br.topicName())
 	if err != nil {
 		return nil, fmt.Errorf("join topic: %w", err)
 	}
@@ -73,8 +73,8 @@ func (n *Node) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
 	return t, nil
 }
 
-func (n *Node) memberOnly(p peer.ID) error {
-	if n.gate.role(p) != member {
+func (br *broadcaster) memberOnly(p peer.ID) error {
+	if br.n.gate.role(p) != member {
 		return errors.New("not a member")
 	}
 	return nil
@@ -155,47 +155,47 @@ func matchEntries(block *record.Block, entries []*record.Received) error {
 }
 
 // validate is the topic validator. It puts a valid message into the inbox of the peer that sent it, and decides whether it is forwarded.
-func (n *Node) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
-	if from == n.host.ID() {
+func (br *broadcaster) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
+	if from == br.n.host.ID() {
 		return pubsub.ValidationAccept
 	}
-	if n.gate.role(from) != member {
+	if br.n.gate.role(from) != member {
 		return pubsub.ValidationIgnore
 	}
-	n.received.Add(int64(len(m.Data)))
-	s := n.session(from)
+	br.n.received.Add(int64(len(m.Data)))
+	s := br.n.session(from)
 	if s != nil {
 		s.touch()
-		if !n.limits.Of(from).AllowGossip(len(m.Data)) {
+		if !br.n.limits.Of(from).AllowGossip(len(m.Data)) {
 			return pubsub.ValidationIgnore // a sync brings what it held
 		}
 	}
 	g, err := parseGossip(m.Data)
 	if err != nil { // no honest agent forwards this, so the sender is to blame
-		n.stats.garbage.Inc()
-		n.violation(from)
+		br.n.stats.garbage.Inc()
+		br.n.violation(from)
 		return pubsub.ValidationReject
 	}
-	if !n.byMembers(g) {
+	if !br.byMembers(g) {
 		return pubsub.ValidationIgnore
 	}
-	if duplicate, blame := n.duplicate(g, from); duplicate {
+	if duplicate, blame := br.duplicate(g, from); duplicate {
 		if blame {
-			n.limits.Of(from).CountDuplicate()
+			br.n.limits.Of(from).CountDuplicate()
 		}
 		return pubsub.ValidationIgnore
 	}
-	if !n.signed(g, from) {
-		n.stats.garbage.Inc()
-		n.limits.Of(from).CountDuplicate() // no violation, as it may have forwarded what its origin sent
+	if !br.signed(g, from) {
+		br.n.stats.garbage.Inc()
+		br.n.limits.Of(from).CountDuplicate() // no violation, as it may have forwarded what its origin sent
 		return pubsub.ValidationReject
 	}
 	if s != nil && s.inbox.put(g, len(m.Data)) {
 		for _, b := range g.blocks {
-			n.seen.add(b.Digest, from)
+			br.seen.add(b.Digest, from)
 		}
 	} else {
-		n.stats.dropped.Inc()
+		br.n.stats.dropped.Inc()
 	}
 	// Only an origin may say so: otherwise a hostile member could stop the blocks of others by being first with them.
 	if bytes.HasPrefix(m.Data, []byte(sentToAll)) && !g.forwardedBy(from) {
@@ -206,9 +206,9 @@ func (n *Node) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubs
 
 // signed checks the signatures of blocks that a peer forwards, so that what it forges in the name of others goes no further. Its
 // own blocks are checked when they are stored, many together, which takes a third of the time.
-func (n *Node) signed(g *gossip, from peer.ID) bool {
+func (br *broadcaster) signed(g *gossip, from peer.ID) bool {
 	for i, b := range g.blocks {
-		if b.Origin.PeerID() != from && g.parcels[i].Verify(n.o.Network) != nil {
+		if b.Origin.PeerID() != from && g.parcels[i].Verify(br.n.o.Network) != nil {
 			return false
 		}
 	}
@@ -217,8 +217,8 @@ func (n *Node) signed(g *gossip, from peer.ID) bool {
 
 // byMembers reports whether all blocks of a message are of members. Others come by sync, from members that hold them: an
 // agent that forwarded what a hostile member publishes by invented keys would be charged for opening so many chains.
-func (n *Node) byMembers(g *gossip) bool {
-	rights := n.replica.Rights()
+func (br *broadcaster) byMembers(g *gossip) bool {
+	rights := br.n.replica.Rights()
 	for _, b := range g.blocks {
 		if !rights.Member(b.Origin) {
 			return false
@@ -228,29 +228,29 @@ func (n *Node) byMembers(g *gossip) bool {
 }
 
 // gossipLoop hands one peer's gossiped blocks to the replica. All that came during a commit are handed over together.
-func (n *Node) gossipLoop(ctx context.Context, s *session) {
+func (br *broadcaster) gossipLoop(ctx context.Context, s *session) {
 	for s.inbox.ready.Wait(ctx) {
 		ask := s
 		var parcels []record.Parcel
 		forwarded := false
 		for _, g := range s.inbox.take() {
-			ask = n.origin(s, g)
+			ask = br.origin(s, g)
 			forwarded = forwarded || g.forwardedBy(s.id)
 			parcels = append(parcels, g.parcels...)
 		}
 		if len(parcels) == 0 {
 			continue
 		}
-		if err := n.ingestFresh(ctx, s, ask, forwarded, parcels); err != nil && ctx.Err() == nil {
-			n.log.Debug("gossiped blocks not taken", "peer", s.id, "err", err)
+		if err := br.ingestFresh(ctx, s, ask, forwarded, parcels); err != nil && ctx.Err() == nil {
+			br.n.log.Debug("gossiped blocks not taken", "peer", s.id, "err", err)
 		}
 	}
 }
 
 // origin returns the session to ask for missing blocks that a message names. It is the origin's if that is connected,
 // because a peer that forwards a message may not hold the block itself yet.
-func (n *Node) origin(from *session, g *gossip) *session {
-	origin := n.memberSession(g.blocks[0].Origin)
+func (br *broadcaster) origin(from *session, g *gossip) *session {
+	origin := br.n.memberSession(g.blocks[0].Origin)
 	if origin == nil {
 		return from
 	}
@@ -258,4 +258,61 @@ func (n *Node) origin(from *session, g *gossip) *session {
 	origin.lastFresh = time.Now()
 	origin.mu.Unlock()
 	return origin
+}
+
+// takePush hands a fresh block and its entries, or entries alone, to the replica.
+func (br *broadcaster) takePush(ctx context.Context, s *session, payload []byte) error {
+	parcels, err := br.readParcels(payload)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.lastFresh = time.Now()
+	s.mu.Unlock()
+	return br.ingestFresh(ctx, s, s, false, parcels)
+}
+
+// readParcels reads one frame of a sync or a push, and notes that its blocks have come.
+func (br *broadcaster) readParcels(payload []byte) ([]record.Parcel, error) {
+	parcels, err := codec.ParseParcels(payload)
+	for _, p := range parcels {
+		if p.Block != nil {
+			br.seen.add(record.DigestOf(p.Block), "")
+		}
+	}
+	return parcels, err
+}
+
+// ingestFresh hands parcels that came by push or gossip to the replica. Missing blocks that they name are asked of ask, which
+// is likelier to have them than from. A peer that only forwarded blocks is not to blame for one that does not follow the one
+// before: messages are forwarded before that is checked.
+func (br *broadcaster) ingestFresh(ctx context.Context, from, ask *session, forwarded bool, parcels []record.Parcel) error {
+	if err := br.n.stillMember(from); err != nil {
+		return err
+	}
+	got, err := br.n.replica.Ingest(ctx, from.key, parcels)
+	if err != nil {
+		return err
+	}
+	br.n.noteIngested(from, got, "gossip")
+	if got.Invalid != nil {
+		br.n.stats.garbage.Inc()
+		br.n.log.Debug("invalid data from a peer", "peer", from.id, "relayed", forwarded, "err", got.Invalid)
+		if !forwarded {
+			br.n.violation(from.id)
+		}
+	}
+	if len(got.Missing) > 0 {
+		br.n.syncer.noteGap(ask, got.Missing)
+	}
+	return nil
+}
+
+// publishers returns the connected members whose own blocks came just now.
+func (br *broadcaster) publishers() []*session {
+	return slices.DeleteFunc(br.n.members(), func(s *session) bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return time.Since(s.lastFresh) >= recentGossip
+	})
 }

@@ -129,7 +129,7 @@ func TestForgedBlocksAreNotForwarded(t *testing.T) {
 			{"forwarded", x, good, pubsub.ValidationAccept},
 		} {
 			m := &pubsub.Message{Message: &pb.Message{Data: pack([]record.Outgoing{tc.o}, policy)[0]}}
-			if got := a.node.validate(t.Context(), tc.from, m); got != tc.want {
+			if got := a.node.broadcaster.validate(t.Context(), tc.from, m); got != tc.want {
 				t.Fatalf("%s: %v, want %v", tc.name, got, tc.want)
 			}
 		}
@@ -194,7 +194,7 @@ func TestMessageSentToAllIsNotForwarded(t *testing.T) {
 	} {
 		m := &pubsub.Message{Message: &pb.Message{Data: pack([]record.Outgoing{origin.put([]byte("v"), "/p")}, policy)[0]}}
 		copy(m.Data, tc.nonce)
-		if got := a.node.validate(t.Context(), tc.from, m); got != tc.want {
+		if got := a.node.broadcaster.validate(t.Context(), tc.from, m); got != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
 		}
 	}
@@ -216,14 +216,14 @@ func TestMessageSentToAllIsTaken(t *testing.T) {
 func TestBusyAgentAsksForForwardingWhileAMemberIsNotConnected(t *testing.T) {
 	n := &Node{sessions: map[peer.ID]*session{"b": {role: member}, "pinned": {role: bootstrap}}}
 	three := &fakePolicy{Keys: make([]record.PublicKey, 3)}
-	if !n.needsForwarding(three, 0) {
+	if !newBroadcaster(n).needsForwarding(three, 0) {
 		t.Error("no forwarding although a member is not connected")
 	}
 	n.sessions["c"] = &session{role: member}
-	if n.needsForwarding(three, 0) {
+	if newBroadcaster(n).needsForwarding(three, 0) {
 		t.Error("a busy agent that is connected to all asks for forwarding")
 	}
-	if !n.needsForwarding(three, busyWithin) {
+	if !newBroadcaster(n).needsForwarding(three, busyWithin) {
 		t.Error("no forwarding for an agent that is not busy")
 	}
 }

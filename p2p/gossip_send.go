@@ -33,18 +33,33 @@ const (
 // busyWithin is the time between two own messages below which an agent counts as busy.
 const busyWithin = 20 * time.Millisecond
 
+// broadcaster spreads fresh blocks without being asked: by gossip with the entries that every member may read, and by pushes of the
+// other entries. It also receives both.
+//
+// Its goroutines are run, and one pushLoop and one gossipLoop for each member; pubsub calls validate. Outbox and seen each have a
+// lock of their own, under which no other is taken.
+type broadcaster struct {
+	n      *Node
+	outbox *mailbox[record.Outgoing] // own blocks that wait to be sent
+	seen   *seenBlocks
+}
+
+func newBroadcaster(n *Node) *broadcaster {
+	return &broadcaster{n: n, outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes), seen: newSeenBlocks()}
+}
+
 // needsForwarding reports whether members should forward an own message that follows the last one after so long. A busy agent that
 // is connected to all members does without: the copies would at least double the work of gossip. For a quiet agent they cost
 // little, and bridge a connection that has just died.
-func (n *Node) needsForwarding(rights record.Rights, sinceLast time.Duration) bool {
-	return sinceLast >= busyWithin || len(n.members()) < len(rights.Members())-1
+func (br *broadcaster) needsForwarding(rights record.Rights, sinceLast time.Duration) bool {
+	return sinceLast >= busyWithin || len(br.n.members()) < len(rights.Members())-1
 }
 
 // pace returns how many own messages a second are sent under load. In a large network only some members are connected: as many
 // of the others are taken to publish.
-func (n *Node) pace(rights record.Rights) rate.Limit {
-	others := len(n.publishers())
-	if connected := len(n.members()); connected >= maxPeers {
+func (br *broadcaster) pace(rights record.Rights) rate.Limit {
+	others := len(br.publishers())
+	if connected := len(br.n.members()); connected >= maxPeers {
 		others = others * max(len(rights.Members()), connected) / connected
 	}
 	return rate.Limit(min(max(paceTotal/(1+others), paceLeast), paceMost))
@@ -57,40 +72,40 @@ func (n *Node) Publish(o record.Outgoing) {
 	for _, e := range o.Entries {
 		size += len(e.Bytes)
 	}
-	n.seen.add(record.DigestOf(o.Block), "")
-	if !n.outbox.put(o, size) {
+	n.broadcaster.seen.add(record.DigestOf(o.Block), "")
+	if !n.broadcaster.outbox.put(o, size) {
 		n.stats.dropped.Inc()
 	}
 }
 
-// publishLoop sends what Publish queued: at once under light load, joined and paced under heavy load.
-func (n *Node) publishLoop(ctx context.Context, topic *pubsub.Topic) {
+// run sends what Publish queued: at once under light load, joined and paced under heavy load.
+func (br *broadcaster) run(ctx context.Context, topic *pubsub.Topic) {
 	sent := rate.NewLimiter(paceMost, paceBurst)
 	var serial uint64
 	var last time.Time // of the message before
-	for n.outbox.ready.Wait(ctx) {
-		n.noteBlocks()
-		queue := n.outbox.take()
-		rights := n.replica.Rights()
+	for br.outbox.ready.Wait(ctx) {
+		br.n.syncer.noteBlocks()
+		queue := br.outbox.take()
+		rights := br.n.replica.Rights()
 		if rights.Serial() != serial { // gossip goes to all connected peers: those that lost their membership must go first
 			serial = rights.Serial()
-			n.reconcile(ctx)
+			br.n.reconcile(ctx)
 		}
-		n.push(queue, rights)
-		if len(n.members()) == 0 {
+		br.push(queue, rights)
+		if len(br.n.members()) == 0 {
 			continue // gossip would hold for seconds what nobody receives
 		}
-		sent.SetLimit(n.pace(rights))
+		sent.SetLimit(br.pace(rights))
 		for _, message := range pack(queue, rights) {
 			if sent.Wait(ctx) != nil {
 				return
 			}
-			if !n.needsForwarding(rights, time.Since(last)) {
+			if !br.needsForwarding(rights, time.Since(last)) {
 				copy(message, sentToAll)
 			}
 			last = time.Now()
 			if err := topic.Publish(ctx, message); err != nil && !errors.Is(err, ctx.Err()) {
-				n.log.Debug("blocks not published", "err", err)
+				br.n.log.Debug("blocks not published", "err", err)
 			}
 		}
 	}
@@ -139,7 +154,7 @@ func pack(queue []record.Outgoing, rights record.Rights) [][]byte {
 
 // push sends the other entries directly to the connected members that may read them. Their block goes along, so that neither
 // has to wait for the other.
-func (n *Node) push(queue []record.Outgoing, rights record.Rights) {
+func (br *broadcaster) push(queue []record.Outgoing, rights record.Rights) {
 	var sessions []*session
 	for _, o := range queue {
 		_, private := split(o, rights)
@@ -147,7 +162,7 @@ func (n *Node) push(queue []record.Outgoing, rights record.Rights) {
 			continue
 		}
 		if sessions == nil {
-			sessions = n.members()
+			sessions = br.n.members()
 		}
 		frames := map[string][][]byte{} // by the entries that they hold: most members may read the same
 		for _, s := range sessions {
@@ -166,7 +181,7 @@ func (n *Node) push(queue []record.Outgoing, rights record.Rights) {
 			}
 			for _, payload := range frames[string(key)] {
 				if !s.pushes.put(payload, len(payload)) {
-					n.stats.dropped.Inc() // the peer will ask for them
+					br.n.stats.dropped.Inc() // the peer will ask for them
 				}
 			}
 		}
@@ -184,7 +199,7 @@ func pushFrames(p record.Parcel, early bool) (out [][]byte) {
 }
 
 // pushLoop sends queued pushes to a peer. It keeps one stream open for them.
-func (n *Node) pushLoop(ctx context.Context, s *session) {
+func (br *broadcaster) pushLoop(ctx context.Context, s *session) {
 	var f *codec.Conn
 	done := func(error) {}
 	defer func() { done(nil) }()
@@ -195,7 +210,7 @@ func (n *Node) pushLoop(ctx context.Context, s *session) {
 			}
 			done(nil) // there was no stream, or the peer closed it because it was idle
 			var err error
-			f, done, err = n.openStream(ctx, s, protoEntry)
+			f, done, err = br.n.openStream(ctx, s, protoEntry)
 			if err == nil {
 				err = f.AwaitHello() // nothing else is read on this stream
 			} else {
@@ -207,7 +222,7 @@ func (n *Node) pushLoop(ctx context.Context, s *session) {
 			if err != nil {
 				done(err)
 				f, done = nil, func(error) {}
-				n.log.Debug("entries not pushed", "peer", s.id, "err", err)
+				br.n.log.Debug("entries not pushed", "peer", s.id, "err", err)
 				break // the peer will ask for the rest
 			}
 		}

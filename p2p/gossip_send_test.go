@@ -20,7 +20,7 @@ func TestPublishNeverBlocks(t *testing.T) {
 	for range 2 * maxOutbox { // nobody takes them: Run is not called
 		n.Publish(o)
 	}
-	if queue := n.outbox.take(); len(queue) == 0 || len(queue)*len(o.Entries[0].Bytes) > maxOutboxBytes || len(queue) > maxOutbox {
+	if queue := n.broadcaster.outbox.take(); len(queue) == 0 || len(queue)*len(o.Entries[0].Bytes) > maxOutboxBytes || len(queue) > maxOutbox {
 		t.Errorf("%d blocks wait", len(queue))
 	}
 }
@@ -39,20 +39,20 @@ func TestPaceWidensWithPublishers(t *testing.T) {
 	}
 	all := &fakePolicy{Keys: make([]record.PublicKey, 2*maxPeers)}
 	connect(30)
-	if got := n.pace(all); got != paceMost {
+	if got := newBroadcaster(n).pace(all); got != paceMost {
 		t.Errorf("alone: %v", got)
 	}
 	publish(time.Now().Add(time.Hour))
-	if got := n.pace(all); got != paceTotal/20 {
+	if got := newBroadcaster(n).pace(all); got != paceTotal/20 {
 		t.Errorf("one of 20: %v", got)
 	}
 	publish(time.Now().Add(-time.Hour))
-	if got := n.pace(all); got != paceMost {
+	if got := newBroadcaster(n).pace(all); got != paceMost {
 		t.Errorf("alone again: %v", got)
 	}
 	connect(maxPeers)
 	publish(time.Now().Add(time.Hour))
-	if got := n.pace(all); got != paceTotal/39 {
+	if got := newBroadcaster(n).pace(all); got != paceTotal/39 {
 		t.Errorf("one of 20 in the connected half of a network: %v", got)
 	}
 }
@@ -113,7 +113,7 @@ func TestNothingIsPublishedToNobody(t *testing.T) {
 	}
 	defer n.Close()
 	n.replica = r
-	topic, err := n.joinTopic(t.Context())
+	topic, err := n.broadcaster.joinTopic(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,13 +121,13 @@ func TestNothingIsPublishedToNobody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go n.publishLoop(t.Context(), topic)
+	go n.broadcaster.run(t.Context(), topic)
 	for range 2 { // when the second was taken the first is done with
 		n.Publish(r.put([]byte("v"), "/alone"))
 		eventually(t, func() bool {
-			n.outbox.mu.Lock()
-			defer n.outbox.mu.Unlock()
-			return len(n.outbox.items) == 0
+			n.broadcaster.outbox.mu.Lock()
+			defer n.broadcaster.outbox.mu.Unlock()
+			return len(n.broadcaster.outbox.items) == 0
 		}, "the publisher takes it")
 	}
 	if err := topic.Publish(t.Context(), []byte("by the test itself")); err != nil {

@@ -323,7 +323,7 @@ func joinRaw(t *testing.T, a *agent, x host.Host) *pubsub.Topic {
 	if err != nil {
 		t.Fatal(err)
 	}
-	topic, err := ps.Join(a.node.topicName())
+	topic, err := ps.Join(a.node.broadcaster.topicName())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -338,7 +338,7 @@ func subscribe(t *testing.T, x host.Host, a *agent) (*pubsub.Topic, *pubsub.Subs
 	if err != nil {
 		t.Fatal(err)
 	}
-	topic, err := ps.Join(a.node.topicName())
+	topic, err := ps.Join(a.node.broadcaster.topicName())
 	if err != nil {
 		t.Fatal(err)
 	}

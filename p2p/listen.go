@@ -11,6 +11,9 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
+// ErrPortInUse is wrapped by the error of New if another process listens on one of the addresses.
+var ErrPortInUse = errors.New("port is in use by another process")
+
 var (
 	errNoFamily  = errors.New("the kernel of this host lacks their address family")
 	errNoAddress = errors.New("this host does not have the address")
@@ -64,7 +67,7 @@ func (n *Node) listenAgain() {
 // open listens on one address.
 func (n *Node) open(a ma.Multiaddr) error {
 	// Its Listen hides the errors, and logs each attempt.
-	err := n.host.Network().(*swarm.Swarm).AddListenAddr(a) //nolint:forcetypeassert // newHost made it
+	err := n.host.Network().(*swarm.Swarm).AddListenAddr(a) //nolint:forcetypeassert // nethost.New made it
 	if err == nil {
 		return nil
 	}
@@ -78,6 +81,3 @@ func (n *Node) open(a ma.Multiaddr) error {
 	}
 	return fmt.Errorf("listen on %s: %w", a, err)
 }
-
-// ErrPortInUse is wrapped by the error of New if another process listens on one of the addresses.
-var ErrPortInUse = errors.New("port is in use by another process")

@@ -6,27 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/gologshim"
-	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
 	ma "github.com/multiformats/go-multiaddr"
-	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/singleflight"
 
 	"syncagent/crdtstore/record"
-	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
 	"syncagent/p2p/internal/addrbook"
@@ -89,58 +82,46 @@ const (
 )
 
 // Node is the network side of an agent. Its methods are safe for concurrent use.
+//
+// The Node itself keeps the connections: who may connect, the session of each peer, and its streams. Its parts do the work on them.
 type Node struct {
-	o        Options
-	log      *slog.Logger
-	key      crypto.PrivKey // Options.Key, as libp2p takes it
-	self     record.PublicKey
-	host     host.Host
-	gate     *gater
-	book     *addrbook.Book
-	lookup   func(ctx context.Context, network, host string) ([]net.IP, error) // of the system; tests have their own names
-	announce []ma.Multiaddr
-	replica  Replica // set by Run before anything else runs
-	stats    counters
-	absent   []ma.Multiaddr // addresses of Listen that the host lacks; owned by New, then by tickLoop
-	outbox   *mailbox[record.Outgoing]
-	limits   *limits.Members
-	lines    *logLimiter
-	seen     *seenBlocks
+	// Set by New.
+	o      Options
+	log    *slog.Logger
+	key    crypto.PrivKey // Options.Key, as libp2p takes it
+	self   record.PublicKey
+	host   host.Host
+	gate   *gater
+	book   *addrbook.Book
+	limits *limits.Members
+	lines  *logLimiter
+	stats  counters
 
-	waiting  *waitingHosts
-	relayed  *noise.Transport   // secures questions that go over others
-	searches singleflight.Group // for indirect members: one at a time
+	dialer      *dialer
+	addrs       *addrExchange
+	admission   *admission
+	policies    *policyExchange
+	syncer      *syncer
+	broadcaster *broadcaster
+	fetcher     *fetcher
+	querier     *querier
 
-	dialSignal   pause.Signal     // a peer may have to be dialled
-	bookSignal   pause.Signal     // an address is new
-	policySignal pause.Signal     // roles and policies have to be looked at
-	reconciling  sync.Mutex       // held while that is done
-	exchanging   limits.Semaphore // held while policies are exchanged with a member that has others
-	syncSignal   pause.Signal     // a session may need a sync
-	comparing    chan struct{}    // holds a token while one goroutine goes over all entries for a comparison
-	wantsSignal  pause.Signal     // the replica wants entries or chunks
-	chunkPeers   limits.Semaphore // held for each peer that is asked for chunks
-	received     atomic.Int64     // bytes of frames and messages
+	replica     Replica        // set by Run before anything else runs
+	absent      []ma.Multiaddr // addresses of Listen that the host lacks; owned by New, then by tickLoop
+	received    atomic.Int64   // bytes of frames and messages
+	reconciling sync.Mutex     // held during reconcile, and taken before mu
 
-	changed atomic.Int64                        // uptime when the replica got its last block
-	latest  atomic.Pointer[[32]byte]            // its digest then
-	past    *lru.Cache[[32]byte, time.Duration] // the digests before, each with the uptime until which it was ours
-
-	policyChanges atomic.Int64
-	textsNow      atomic.Pointer[textsDigest]
-
-	mu       sync.Mutex
+	mu       sync.Mutex // taken before the lock of a session or of the gater
 	sessions map[peer.ID]*session
-	indirect map[record.PublicKey]*session // members that are reached over others, each with a session for questions
-	searched time.Time                     // when they were looked for
-	removing map[peer.ID]bool              // they are being sent why they are no members any more
-	needed   map[record.PublicKey]int      // peers that callers wait for, and how many do
+	removing map[peer.ID]bool // former members that are being sent the reason
 	running  bool
 	closed   bool
 	handlers sync.WaitGroup // streams and sessions
-
-	dialErrors map[peer.ID]string // why peers could not be reached
 }
+
+// SetLibraryLog sends the log lines of libp2p and pubsub to h. It has to be called before the first Node is made: the
+// libraries keep the first handler that they see.
+func SetLibraryLog(h slog.Handler) { gologshim.SetDefaultHandler(h) }
 
 // New makes the node and listens on the addresses of the options. An address that another process listens on is an error, see
 // ErrPortInUse, and so is a host that has none of them. Nobody is admitted before Run.
@@ -173,18 +154,12 @@ func New(o Options) (*Node, error) {
 		o.Version = ""
 	}
 	codec.Prepare()
-	past, err := lru.New[[32]byte, time.Duration](pastDigests)
-	if err != nil {
-		return nil, err
-	}
 	n := &Node{
 		o: o, log: o.Log, key: key, self: record.KeyOf(o.Key), lines: newLogLimiter(),
-		outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes), seen: newSeenBlocks(), waiting: newWaitingHosts(),
-		past:       past,
-		dialSignal: pause.NewSignal(), bookSignal: pause.NewSignal(), policySignal: pause.NewSignal(), syncSignal: pause.NewSignal(),
-		wantsSignal: pause.NewSignal(), exchanging: make(limits.Semaphore, 1), comparing: make(chan struct{}, 1), chunkPeers: make(limits.Semaphore, chunkPeers),
-		sessions: map[peer.ID]*session{}, removing: map[peer.ID]bool{}, needed: map[record.PublicKey]int{}, dialErrors: map[peer.ID]string{},
+		sessions: map[peer.ID]*session{}, removing: map[peer.ID]bool{},
 	}
+	n.dialer, n.admission, n.policies = newDialer(n), newAdmission(n), newPolicyExchange(n)
+	n.syncer, n.broadcaster, n.fetcher = newSyncer(n), newBroadcaster(n), newFetcher(n)
 	n.limits = limits.New(o.PeerBytes, func(name string) { n.stats.limited.WithLabelValues(name).Inc() })
 	n.gate = &gater{n: n, hangUps: map[peer.ID]hangUps{}}
 	var listenOn []ma.Multiaddr
@@ -195,17 +170,13 @@ func New(o Options) (*Node, error) {
 		}
 		listenOn = append(listenOn, a)
 	}
-	for _, s := range o.Announce {
-		t, err := peeraddr.ParseAnnounce(s)
-		if err != nil {
-			return nil, fmt.Errorf("announce %w", err)
-		}
-		n.announce = append(n.announce, t.Addr)
+	n.addrs, err = newAddrExchange(n, o.Announce)
+	if err != nil {
+		return nil, err
 	}
 	if err := n.SetBootstrap(o.Bootstrap); err != nil {
 		return nil, err
 	}
-	n.lookup = net.DefaultResolver.LookupIP
 	n.book, err = addrbook.Open(o.PeersFile)
 	if err != nil {
 		n.log.Warn("known peers not read, they will be learned again", "err", err)
@@ -214,11 +185,11 @@ func New(o Options) (*Node, error) {
 	if o.Libp2pMetrics {
 		libp2pMetrics = o.Registerer
 	}
-	n.relayed, err = noise.New(protoRelay, key, nil)
+	n.querier, err = newQuerier(n)
 	if err != nil {
 		return nil, err
 	}
-	n.host, err = nethost.New(key, n.gate, o.Version, libp2pMetrics, o.QUIC, n.handshakeAsMember)
+	n.host, err = nethost.New(key, n.gate, o.Version, libp2pMetrics, o.QUIC, n.admission.handshakeAsMember)
 	if err != nil {
 		return nil, err
 	}
@@ -249,8 +220,8 @@ func (n *Node) SetBootstrap(addrs []string) error {
 		return err
 	}
 	n.gate.setBootstrap(targets)
-	n.dialSignal.Notify()
-	n.policySignal.Notify()
+	n.dialer.wake.Notify()
+	n.policies.wake.Notify()
 	return nil
 }
 
@@ -265,21 +236,21 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	n.running, n.replica = true, r
 	n.mu.Unlock()
 
-	n.noteBlocks()
-	n.waitWhileCloned(ctx)
-	if _, err := n.refreshAddrs(); err != nil {
+	n.syncer.noteBlocks()
+	n.admission.waitWhileCloned(ctx)
+	if _, err := n.addrs.refresh(); err != nil {
 		return errors.Join(err, n.Close())
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends gossip that started only in part
-	t, err := n.joinTopic(ctx)
+	t, err := n.broadcaster.joinTopic(ctx)
 	if err != nil && ctx.Err() != nil {
 		return n.Close() // ctx ended before it had begun
 	}
 	if err != nil {
 		return errors.Join(err, n.Close())
 	}
-	n.handle(ctx, protoPolicy, bootstrap, n.servePolicy)
+	n.handle(ctx, protoPolicy, bootstrap, n.policies.serve)
 	n.handle(ctx, protoSync, member, n.serveMember)
 	n.handle(ctx, protoRelay, member, n.serveMember)
 	n.handle(ctx, protoEntry, member, n.serveMember)
@@ -292,11 +263,11 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	var loops sync.WaitGroup // none of them can fail: what goes wrong with a peer is tried again
 	defer loops.Wait()
 	for _, loop := range []func(context.Context){
-		n.dialLoop, n.joinLoop, n.offerLoop, n.absentLoop, n.policyLoop, n.syncLoop, n.wantsLoop, n.tickLoop, n.saveLoop,
+		n.dialer.run, n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.policies.run, n.syncer.run, n.fetcher.run, n.tickLoop, n.addrs.saveLoop,
 	} {
 		loops.Go(func() { loop(ctx) })
 	}
-	loops.Go(func() { n.publishLoop(ctx, t) })
+	loops.Go(func() { n.broadcaster.run(ctx, t) })
 	<-ctx.Done()
 	return n.Close()
 }
@@ -321,7 +292,7 @@ func (n *Node) Close() error {
 		_ = n.host.Network().Close() // first: what the host waits for may use connections
 		err := n.host.Close()
 		n.handlers.Wait()
-		n.saveBook() // on a full disk, too, an agent stops cleanly
+		n.addrs.saveBook() // on a full disk, too, an agent stops cleanly
 		done <- err
 	}()
 	select {
@@ -350,68 +321,10 @@ func (n *Node) Self() record.PublicKey { return n.self }
 // Addrs returns the addresses of this agent, each with its peer ID.
 func (n *Node) Addrs() []string {
 	var out []string
-	for _, a := range n.ownAddrs() {
+	for _, a := range n.addrs.own() {
 		out = append(out, a.String()+"/p2p/"+n.self.String())
 	}
 	return out
-}
-
-func (n *Node) ownAddrs() []ma.Multiaddr {
-	if len(n.announce) > 0 {
-		return n.announce
-	}
-	return n.detectedAddrs()
-}
-
-func (n *Node) detectedAddrs() []ma.Multiaddr {
-	return peeraddr.Expand(n.host.Network().ListenAddresses()) // what the library resolved itself is up to a minute old
-}
-
-// refreshAddrs signs our addresses anew if they changed, and reports whether they did.
-func (n *Node) refreshAddrs() (changed bool, err error) {
-	ips := sync.OnceValue(n.usedIPs)
-	used := func(a ma.Multiaddr) bool {
-		ip, err := manet.ToIP(a)
-		return err == nil && slices.ContainsFunc(ips(), ip.Equal)
-	}
-	addrs := n.ownAddrs()
-	if len(n.announce) > 0 { // neighbours must find each other while the way outside is down
-		last, _ := n.book.Get(n.self.PeerID())
-		for _, a := range n.detectedAddrs() {
-			known := slices.ContainsFunc(last.Addrs, a.Equal)
-			if !manet.IsIPLoopback(a) && !slices.ContainsFunc(addrs, a.Equal) && (known || used(a)) {
-				addrs = append(slices.Clip(addrs), a)
-			}
-		}
-	}
-	return n.book.SignOwn(n.key, n.self.PeerID(), addrs, used)
-}
-
-// usedIPs returns the addresses of this host from which its packets reach the connected peers. Connections by QUIC do not know
-// theirs, but the kernel does.
-func (n *Node) usedIPs() (ips []net.IP) {
-	for _, c := range n.host.Network().Conns() {
-		to, err := manet.ToIP(c.RemoteMultiaddr())
-		if err != nil {
-			continue
-		}
-		if probe, err := net.DialUDP("udp", nil, &net.UDPAddr{IP: to, Port: 9}); err == nil { // this sends nothing
-			ips = append(ips, probe.LocalAddr().(*net.UDPAddr).IP) //nolint:forcetypeassert // DialUDP made it
-			_ = probe.Close()
-		}
-	}
-	return ips
-}
-
-// announceAddrs sends our addresses to the connected members if they changed. A host that moved at the same time finds us through them.
-func (n *Node) announceAddrs() {
-	changed, err := n.refreshAddrs()
-	if err != nil {
-		n.log.Warn("own addresses not signed", "err", err)
-	}
-	if r, ok := n.book.Get(n.self.PeerID()); changed && ok {
-		n.forwardRecord(r.Signed, n.self.PeerID())
-	}
 }
 
 // Pause closes all connections and refuses and makes no new ones until Resume.
@@ -426,7 +339,7 @@ func (n *Node) Pause() {
 // Resume ends Pause.
 func (n *Node) Resume() {
 	n.gate.paused.Store(false)
-	n.dialSignal.Notify()
+	n.dialer.wake.Notify()
 	n.log.Info("peers resumed")
 }
 
@@ -436,13 +349,9 @@ func (n *Node) Paused() bool { return n.gate.paused.Load() }
 // PolicyChanged notifies the node that another policy is in force or that there are new texts to send on. The node closes the
 // connections of peers that lost their membership, and notifies the others.
 func (n *Node) PolicyChanged() {
-	n.policyChanges.Add(1)
-	n.policySignal.Notify()
+	n.policies.changes.Add(1)
+	n.policies.wake.Notify()
 }
 
 // WantsChanged notifies the node that the replica wants entries or chunks.
-func (n *Node) WantsChanged() { n.wantsSignal.Notify() }
-
-// SetLibraryLog sends the log lines of libp2p and pubsub to h. It has to be called before the first Node is made: the
-// libraries keep the first handler that they see.
-func SetLibraryLog(h slog.Handler) { gologshim.SetDefaultHandler(h) }
+func (n *Node) WantsChanged() { n.fetcher.wake.Notify() }

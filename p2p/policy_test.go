@@ -47,9 +47,9 @@ func TestOldestTextCounts(t *testing.T) {
 	for i := range codec.MaxHaves + 1 {
 		r.texts = append(r.texts, fmt.Append(nil, i))
 	}
-	all := (&Node{replica: r}).texts()
+	all := newPolicyExchange(&Node{replica: r}).texts()
 	r.texts = r.texts[:codec.MaxHaves]
-	if (&Node{replica: r}).texts() == all {
+	if newPolicyExchange(&Node{replica: r}).texts() == all {
 		t.Error("a member without the oldest text has the same digest")
 	}
 }
@@ -71,10 +71,10 @@ func TestHostThatAnOlderPolicyRevokesIsNotDialled(t *testing.T) {
 	b, c := record.KeyOf(testKey(t)), record.KeyOf(testKey(t))
 	r := newFake(testKey(t), &fakePolicy{Number: 1, Keys: []record.PublicKey{b, c}})
 	n.replica, r.node = revoking{r}, n
-	d := &dialer{states: map[string]*dialState{}}
-	n.wanted(d)
+	d := &attempts{states: map[string]*dialState{}}
+	n.dialer.wanted(d)
 	r.setPolicy(&fakePolicy{Number: 2, Keys: []record.PublicKey{b}})
-	n.wanted(d)
+	n.dialer.wanted(d)
 	if !slices.Equal(d.picked, []record.PublicKey{b}) {
 		t.Errorf("%d hosts are dialled, want 1", len(d.picked))
 	}

@@ -42,23 +42,23 @@ type Comparison struct {
 	More                   bool         // there are more
 }
 
-func (n *Node) bucketOf(path string) (i int, k record.Tag) {
-	k = n.o.Network.PathKey(path)
+func (q *querier) bucketOf(path string) (i int, k record.Tag) {
+	k = q.n.o.Network.PathKey(path)
 	return int(binary.BigEndian.Uint16(k[:]) >> 4), k
 }
 
 // sumUp calls alive after every keepAliveEvery entries, and ends with its error.
-func (n *Node) sumUp(reader record.PublicKey, alive func() error) (b *codec.Summary, withheld int64, err error) {
-	b = &codec.Summary{Note: n.shownNote()}
+func (q *querier) sumUp(reader record.PublicKey, alive func() error) (b *codec.Summary, withheld int64, err error) {
+	b = &codec.Summary{Note: q.n.shownNote()}
 	seen := 0
-	withheld, err = n.o.Listing(reader, func(e progress.PathVersion) error {
+	withheld, err = q.n.o.Listing(reader, func(e progress.PathVersion) error {
 		seen++
 		if seen%keepAliveEvery == 0 {
 			if err := alive(); err != nil {
 				return err
 			}
 		}
-		i, k := n.bucketOf(e.Path)
+		i, k := q.bucketOf(e.Path)
 		h := sha256.Sum256(e.Version.Append(k[:]))
 		b.Of[i].Count++
 		for j := range b.Of[i].Sum {
@@ -70,28 +70,28 @@ func (n *Node) sumUp(reader record.PublicKey, alive func() error) (b *codec.Summ
 }
 
 // serveCompare answers one step of a comparison: the buckets, or what some of them hold.
-func (n *Node) serveCompare(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
+func (q *querier) serveCompare(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
 	seen := 0
-	err := n.limits.Of(s.id).Comparisons.Do(ctx, func() (err error) {
-		seen, err = n.answerCompare(s, f, payload)
+	err := q.n.limits.Of(s.id).Comparisons.Do(ctx, func() (err error) {
+		seen, err = q.answerCompare(s, f, payload)
 		return err
 	})
-	n.throttle(ctx, s, seen*comparedBytes) // it has its answer; the next one waits
+	q.n.throttle(ctx, s, seen*comparedBytes) // it has its answer; the next one waits
 	return err
 }
 
 // answerCompare returns how many entries it went over. One comparison at a time does so; another one may while this one waits
 // for its reader.
-func (n *Node) answerCompare(s *session, f *codec.Conn, payload []byte) (seen int, err error) {
-	n.comparing <- struct{}{}
-	defer func() { <-n.comparing }()
+func (q *querier) answerCompare(s *session, f *codec.Conn, payload []byte) (seen int, err error) {
+	q.comparing <- struct{}{}
+	defer func() { <-q.comparing }()
 	write := func(kind byte, payload []byte) error {
-		<-n.comparing
-		defer func() { n.comparing <- struct{}{} }()
+		<-q.comparing
+		defer func() { q.comparing <- struct{}{} }()
 		return f.Write(kind, payload)
 	}
 	if len(payload) == 0 {
-		b, withheld, err := n.sumUp(s.key, func() error { return write(codec.FrameListed, codec.Compress(nil)) })
+		b, withheld, err := q.sumUp(s.key, func() error { return write(codec.FrameListed, codec.Compress(nil)) })
 		if err != nil {
 			return 0, err
 		}
@@ -110,9 +110,9 @@ func (n *Node) answerCompare(s *session, f *codec.Conn, payload []byte) (seen in
 		part = part[:0]
 		return err
 	}
-	withheld, err := n.o.Listing(s.key, func(e progress.PathVersion) error {
+	withheld, err := q.n.o.Listing(s.key, func(e progress.PathVersion) error {
 		seen++
-		if i, _ := n.bucketOf(e.Path); payload[i/8]&(1<<(i%8)) != 0 {
+		if i, _ := q.bucketOf(e.Path); payload[i/8]&(1<<(i%8)) != 0 {
 			part = codec.AppendPathVersion(part, e)
 		}
 		if len(part) < listedTarget && seen%keepAliveEvery != 0 {
@@ -134,11 +134,11 @@ func (n *Node) answerCompare(s *session, f *codec.Conn, payload []byte) (seen in
 // the policies of both. What changes meanwhile may count as a difference. It tells read whenever this agent or the peer has read
 // some more entries; the two alternate, twice at most.
 func (n *Node) Compare(ctx context.Context, peer record.PublicKey, read func(there bool, entries int)) (c Comparison, err error) {
-	s, err := n.reach(ctx, peer)
+	s, err := n.querier.reach(ctx, peer)
 	if err != nil {
 		return c, err
 	}
-	ours, withheld, err := n.sumUp(peer, func() error {
+	ours, withheld, err := n.querier.sumUp(peer, func() error {
 		read(false, keepAliveEvery)
 		return ctx.Err()
 	})
@@ -185,19 +185,19 @@ func (n *Node) Compare(ctx context.Context, peer record.PublicKey, read func(the
 		}
 	}
 	if listed > 0 {
-		c.Paths, err = n.listDifferences(f, peer, choice, read)
+		c.Paths, err = n.querier.listDifferences(f, peer, choice, read)
 	}
 	return c, err
 }
 
 // listDifferences compares the chosen buckets path by path.
-func (n *Node) listDifferences(f *codec.Conn, peer record.PublicKey, choice []byte, read func(there bool, entries int)) (found []Difference, err error) {
-	chosen := func(path string) bool { i, _ := n.bucketOf(path); return choice[i/8]&(1<<(i%8)) != 0 }
+func (q *querier) listDifferences(f *codec.Conn, peer record.PublicKey, choice []byte, read func(there bool, entries int)) (found []Difference, err error) {
+	chosen := func(path string) bool { i, _ := q.bucketOf(path); return choice[i/8]&(1<<(i%8)) != 0 }
 	if err := f.Write(codec.FrameCompare, choice); err != nil {
 		return nil, err
 	}
 	here := map[string]record.Version{}
-	if _, err := n.o.Listing(peer, func(e progress.PathVersion) error {
+	if _, err := q.n.o.Listing(peer, func(e progress.PathVersion) error {
 		read(false, 1)
 		if chosen(e.Path) {
 			here[e.Path] = e.Version

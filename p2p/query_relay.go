@@ -39,45 +39,45 @@ const (
 var forRelayed = []byte{codec.FramePing, codec.FrameProgress, codec.FrameReport, codec.FrameCompare, codec.FrameNear, codec.FrameRelay}
 
 // reach returns the session of a member. If this agent is not connected to it, that is one for questions only.
-func (n *Node) reach(ctx context.Context, member record.PublicKey) (*session, error) {
+func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session, error) {
 	known := func() (s *session, old bool) {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		return n.indirect[member], time.Since(n.searched) > searchAgain
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		return q.indirect[member], time.Since(q.searched) > searchAgain
 	}
-	if s := n.memberSession(member); s != nil {
+	if s := q.n.memberSession(member); s != nil {
 		return s, nil
 	}
 	s, old := known()
-	if s == nil && old && n.isRunning() && n.replica.Rights().Member(member) {
+	if s == nil && old && q.n.isRunning() && q.n.replica.Rights().Member(member) {
 		select {
-		case <-n.searches.DoChan("", func() (any, error) { n.search(); return nil, nil }):
+		case <-q.searches.DoChan("", func() (any, error) { q.search(); return nil, nil }):
 		case <-ctx.Done():
 			return nil, errNoAnswer
 		}
 		s, _ = known()
 	}
 	if s == nil {
-		return nil, n.unreachableError(member)
+		return nil, q.n.dialer.unreachableError(member)
 	}
 	return s, nil
 }
 
 // search asks the members that can be reached, the nearest first, which of the others they are connected to.
-func (n *Node) search() {
-	if !n.enter() {
+func (q *querier) search() {
+	if !q.n.enter() {
 		return
 	}
-	defer n.handlers.Done()
+	defer q.n.handlers.Done()
 	missing := map[record.PublicKey]bool{}
-	for _, k := range n.replica.Rights().Members() {
-		if k != n.self && n.memberSession(k) == nil {
+	for _, k := range q.n.replica.Rights().Members() {
+		if k != q.n.self && q.n.memberSession(k) == nil {
 			missing[k] = true
 		}
 	}
 	found := map[record.PublicKey]*session{}
 	var mu sync.Mutex
-	for relays, hops := n.members(), 0; hops < maxRelays && len(relays) > 0; hops++ {
+	for relays, hops := q.n.members(), 0; hops < maxRelays && len(relays) > 0; hops++ {
 		var next []*session
 		var all errgroup.Group
 		all.SetLimit(searchers)
@@ -89,7 +89,7 @@ func (n *Node) search() {
 				if len(wanted) == 0 {
 					return nil
 				}
-				near, _ := n.askNear(relay, wanted) // an older agent, or one that is going away, knows nobody
+				near, _ := q.askNear(relay, wanted) // an older agent, or one that is going away, knows nobody
 				mu.Lock()
 				defer mu.Unlock()
 				for _, k := range near {
@@ -106,56 +106,63 @@ func (n *Node) search() {
 		_ = all.Wait()
 		relays = next
 	}
-	n.mu.Lock()
-	n.indirect, n.searched = found, time.Now()
-	n.mu.Unlock()
+	q.mu.Lock()
+	q.indirect, q.searched = found, time.Now()
+	q.mu.Unlock()
+}
+
+// indirectSession returns the session of a member that the last search found behind a relay, or nil.
+func (q *querier) indirectSession(member record.PublicKey) *session {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.indirect[member]
 }
 
 // forgetRoute forgets how a member was reached that cannot be reached any more, so that the next question looks for another way.
-func (n *Node) forgetRoute(s *session) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.indirect[s.key] == s {
-		delete(n.indirect, s.key)
-		n.searched = time.Time{}
+func (q *querier) forgetRoute(s *session) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.indirect[s.key] == s {
+		delete(q.indirect, s.key)
+		q.searched = time.Time{}
 	}
 }
 
 // askNear returns those of the members that another one is connected to.
-func (n *Node) askNear(s *session, of []record.PublicKey) ([]record.PublicKey, error) {
+func (q *querier) askNear(s *session, of []record.PublicKey) ([]record.PublicKey, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), searchWait)
 	defer cancel()
-	answer, err := n.ask(ctx, s, protoRelay, codec.FrameNear, codec.EncodeKeys(of))
+	answer, err := q.ask(ctx, s, protoRelay, codec.FrameNear, codec.EncodeKeys(of))
 	if err != nil {
 		return nil, err
 	}
 	near, err := codec.ParseKeys(answer)
-	n.penalize(s, err)
+	q.n.penalize(s, err)
 	return near, err
 }
 
-func (n *Node) serveNear(f *codec.Conn, payload []byte) error {
+func (q *querier) serveNear(f *codec.Conn, payload []byte) error {
 	of, err := codec.ParseKeys(payload)
 	if err != nil {
 		return err
 	}
-	return f.Write(codec.FrameNear, codec.EncodeKeys(slices.DeleteFunc(of, func(k record.PublicKey) bool { return n.memberSession(k) == nil })))
+	return f.Write(codec.FrameNear, codec.EncodeKeys(slices.DeleteFunc(of, func(k record.PublicKey) bool { return q.n.memberSession(k) == nil })))
 }
 
 // serveRelay joins the rest of an asker's stream with one to the member that it names, until one of them ends.
-func (n *Node) serveRelay(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
+func (q *querier) serveRelay(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
 	keys, err := codec.ParseKeys(payload)
 	if err != nil || len(keys) != 1 {
 		return codec.Invalidf("want one member to reach, got %d bytes", len(payload))
 	}
-	to := n.memberSession(keys[0])
+	to := q.n.memberSession(keys[0])
 	if to == nil {
 		return f.Write(codec.FrameRefuse, []byte("not connected"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, limits.Idle)
 	defer cancel()
-	return n.limits.Of(to.id).Relayed.Do(ctx, func() error {
-		out, done, err := n.openStream(ctx, to, protoRelay)
+	return q.n.limits.Of(to.id).Relayed.Do(ctx, func() error {
+		out, done, err := q.n.openStream(ctx, to, protoRelay)
 		if err != nil {
 			return err
 		}
@@ -172,7 +179,7 @@ func (n *Node) serveRelay(ctx context.Context, s *session, f *codec.Conn, payloa
 		_ = errors.Join(asker.SetDeadline(time.Time{}), asked.SetDeadline(time.Time{})) // ctx ends both
 		ended := make(chan error, 2)
 		join := func(to, from net.Conn) {
-			_, err := io.Copy(to, countingReader{from, func(bytes int) { n.throttle(ctx, s, bytes) }})
+			_, err := io.Copy(to, countingReader{from, func(bytes int) { q.n.throttle(ctx, s, bytes) }})
 			ended <- err
 		}
 		var both sync.WaitGroup
@@ -198,10 +205,10 @@ func (c countingReader) Read(b []byte) (int, error) {
 }
 
 // serveRelayed answers the questions of a member that come over another one.
-func (n *Node) serveRelayed(ctx context.Context, f *codec.Conn) error {
+func (q *querier) serveRelayed(ctx context.Context, f *codec.Conn) error {
 	secured, cancel := context.WithTimeout(ctx, limits.Hello)
 	defer cancel()
-	c, err := n.relayed.SecureInbound(secured, f.Raw(), "")
+	c, err := q.secure.SecureInbound(secured, f.Raw(), "")
 	if err != nil {
 		return err
 	}
@@ -211,7 +218,7 @@ func (n *Node) serveRelayed(ctx context.Context, f *codec.Conn) error {
 	}
 	s := newSession(key, member)
 	s.relayed = true
-	return ofAnotherPeer(n.accept(ctx, s, c, protoRelay, member, n.serveMember))
+	return ofAnotherPeer(q.n.accept(ctx, s, c, protoRelay, member, q.n.serveMember))
 }
 
 // ofAnotherPeer returns err so that it does not count as a violation by the peer whose stream it ends.
@@ -224,15 +231,15 @@ func ofAnotherPeer(err error) error {
 
 // openRelayed opens a stream to a member that this agent is not connected to. It takes until opening ends at most, and the stream
 // lasts until ctx ends.
-func (n *Node) openRelayed(ctx, opening context.Context, s *session) (stream, error) {
-	over := n.limits.Of(s.over.id).Relayed
+func (q *querier) openRelayed(ctx, opening context.Context, s *session) (stream, error) {
+	over := q.n.limits.Of(s.over.id).Relayed
 	if err := over.Enter(opening); err != nil {
 		return nil, err
 	}
-	f, done, err := n.openStream(ctx, s.over, protoRelay)
+	f, done, err := q.n.openStream(ctx, s.over, protoRelay)
 	if err != nil {
 		over.Leave()
-		n.forgetRoute(s)
+		q.forgetRoute(s)
 		return nil, err
 	}
 	once := sync.OnceFunc(over.Leave)
@@ -240,13 +247,13 @@ func (n *Node) openRelayed(ctx, opening context.Context, s *session) (stream, er
 	err = f.Write(codec.FrameRelay, s.key[:])
 	if err == nil {
 		var c sec.SecureConn
-		c, err = n.relayed.SecureOutbound(opening, f.Raw(), s.id)
+		c, err = q.secure.SecureOutbound(opening, f.Raw(), s.id)
 		if err == nil {
 			return &relayedStream{c, end}, nil
 		}
 	}
 	end(err)
-	n.forgetRoute(s)
+	q.forgetRoute(s)
 	return nil, err
 }
 

@@ -87,9 +87,9 @@ func TestRelayedMembersOnlyAsk(t *testing.T) {
 	hs := chain(t, 3)
 	a, c := hs[0], hs[2]
 	var s *session
-	eventually(t, func() (found bool) { s, _ = a.node.reach(t.Context(), c.self); return s != nil }, "it is found")
+	eventually(t, func() (found bool) { s, _ = a.node.querier.reach(t.Context(), c.self); return s != nil }, "it is found")
 	for _, kind := range []byte{codec.FramePull, codec.FrameAsk, codec.FrameHeads, codec.FramePeers, codec.FrameDigest, codec.FrameRelayed} {
-		if _, err := a.node.ask(t.Context(), s, protoSync, kind, nil); !errors.Is(err, codec.ErrRefused) {
+		if _, err := a.node.querier.ask(t.Context(), s, protoSync, kind, nil); !errors.Is(err, codec.ErrRefused) {
 			t.Errorf("frame %d: %v", kind, err)
 		}
 	}

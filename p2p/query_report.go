@@ -13,11 +13,11 @@ var ErrNoReport = errors.New("its version does not report its state")
 
 // Report asks a member for its Options.Report.
 func (n *Node) Report(ctx context.Context, member record.PublicKey) (report []byte, err error) {
-	s, err := n.reach(ctx, member)
+	s, err := n.querier.reach(ctx, member)
 	if err != nil {
 		return nil, err
 	}
-	report, err = n.ask(ctx, s, protoSync, codec.FrameReport, nil)
+	report, err = n.querier.ask(ctx, s, protoSync, codec.FrameReport, nil)
 	if errors.Is(err, errUnknown) {
 		return nil, ErrNoReport
 	}
@@ -25,8 +25,8 @@ func (n *Node) Report(ctx context.Context, member record.PublicKey) (report []by
 }
 
 // serveReport answers Report.
-func (n *Node) serveReport(ctx context.Context, s *session, f *codec.Conn) error {
-	report := n.o.Report(s.key)
-	n.throttle(ctx, s, len(report))
+func (q *querier) serveReport(ctx context.Context, s *session, f *codec.Conn) error {
+	report := q.n.o.Report(s.key)
+	q.n.throttle(ctx, s, len(report))
 	return f.Write(codec.FrameReport, report)
 }

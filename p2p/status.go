@@ -2,7 +2,6 @@ package p2p
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -33,13 +32,10 @@ func (n *Node) Peers() []PeerStatus {
 	if !n.isRunning() {
 		return nil
 	}
-	n.mu.Lock()
-	sessions := make(map[record.PublicKey]*session, len(n.sessions))
-	for _, s := range n.sessions {
+	sessions := map[record.PublicKey]*session{}
+	for _, s := range n.allSessions() {
 		sessions[s.key] = s
 	}
-	dialErrors, indirect := maps.Clone(n.dialErrors), maps.Clone(n.indirect)
-	n.mu.Unlock()
 	rights := n.replica.Rights()
 	digest, vector := n.replica.BlockDigest(), n.replica.Vector(n.self)
 	var out []PeerStatus
@@ -47,11 +43,11 @@ func (n *Node) Peers() []PeerStatus {
 		if k == n.self || sessions[k] != nil {
 			continue
 		}
-		p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: dialErrors[k.PeerID()]}
+		p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: n.dialer.failure(k)}
 		if r, ok := n.book.Get(k.PeerID()); ok && len(r.Addrs) > 0 {
 			p.Addr = r.Addrs[0].String()
 		}
-		if s := indirect[k]; s != nil { // it was asked something over others
+		if s := n.querier.indirectSession(k); s != nil { // it was asked something over others
 			s.mu.Lock()
 			if s.hello != nil {
 				p.Name, p.Version = s.hello.Name, s.hello.Version

@@ -79,7 +79,7 @@ func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f
 	defer cancel()
 	var st stream
 	if s.over != nil {
-		st, err = n.openRelayed(ctx, openCtx, s)
+		st, err = n.querier.openRelayed(ctx, openCtx, s)
 	} else {
 		st, err = n.newStream(openCtx, s.id, proto)
 	}
@@ -193,6 +193,6 @@ func (n *Node) noteHello(s *session, h *codec.Hello) {
 	}
 	n.replica.Met(s.key, h.Format)
 	if len(signed) > 0 {
-		_ = n.noteRecords(s.id, codec.EncodeRecords([][]byte{signed})) // without a valid one, it is reached as it was
+		_ = n.addrs.noteRecords(s.id, codec.EncodeRecords([][]byte{signed})) // without a valid one, it is reached as it was
 	}
 }

@@ -38,13 +38,13 @@ type synced struct {
 }
 
 // sync runs one sync as the asking side. It fetches the blocks of a gap, or everything that the peer has and we lack.
-func (n *Node) sync(ctx context.Context, s *session, gaps []record.Digest) (r synced, err error) {
-	r = synced{missing: n.seen.notGossiped(gaps), lastNew: uptime(), sliceEnd: uptime() + syncSlice}
-	began := n.replica.AgentTime()
+func (sy *syncer) sync(ctx context.Context, s *session, gaps []record.Digest) (r synced, err error) {
+	r = synced{missing: sy.n.broadcaster.seen.notGossiped(gaps), lastNew: uptime(), sliceEnd: uptime() + syncSlice}
+	began := sy.n.replica.AgentTime()
 	if gaps != nil && len(r.missing) == 0 {
 		return r, nil
 	}
-	f, done, err := n.openStream(ctx, s, protoSync)
+	f, done, err := sy.n.openStream(ctx, s, protoSync)
 	if err != nil {
 		return r, err
 	}
@@ -53,7 +53,7 @@ func (n *Node) sync(ctx context.Context, s *session, gaps []record.Digest) (r sy
 		return r, err
 	}
 	if gaps != nil {
-		err := n.askMissing(ctx, s, f, &r, gapRounds)
+		err := sy.askMissing(ctx, s, f, &r, gapRounds)
 		if err == nil && r.delayed > 0 {
 			err = errDelayed
 		}
@@ -62,7 +62,7 @@ func (n *Node) sync(ctx context.Context, s *session, gaps []record.Digest) (r sy
 		}
 		r.missing = nil // more than a gap is missing: in ascending height nothing has to be parked
 	}
-	for _, part := range codec.EncodeVector(n.replica.Vector(s.key)) {
+	for _, part := range codec.EncodeVector(sy.n.replica.Vector(s.key)) {
 		if err := f.Write(codec.FrameVector, part); err != nil {
 			return r, err
 		}
@@ -70,27 +70,27 @@ func (n *Node) sync(ctx context.Context, s *session, gaps []record.Digest) (r sy
 	if err := f.Write(codec.FramePull, nil); err != nil {
 		return r, err
 	}
-	if err := n.receive(ctx, s, f, &r); err != nil {
+	if err := sy.receive(ctx, s, f, &r); err != nil {
 		return r, err
 	}
-	if err := n.askMissing(ctx, s, f, &r, askRounds); err != nil {
+	if err := sy.askMissing(ctx, s, f, &r, askRounds); err != nil {
 		return r, err
 	}
 	if r.delayed > 0 {
 		return r, errDelayed // a failure like others: it is retried, and explains why the digests differ
 	}
 	if len(r.missing) == 0 {
-		n.replica.CaughtUp(began)
+		sy.n.replica.CaughtUp(began)
 	}
-	if r.blocks > 0 || r.note.Digest == n.replica.BlockDigest() || s.knowsFormat1Only() {
+	if r.blocks > 0 || r.note.Digest == sy.n.replica.BlockDigest() || s.knowsFormat1Only() {
 		return r, nil
 	}
-	return r, n.compareHeads(ctx, s, f, &r)
+	return r, sy.compareHeads(ctx, s, f, &r)
 }
 
 // askMissing asks for blocks by digest, and for those that the answers name, until nothing is missing or the rounds are
 // used up.
-func (n *Node) askMissing(ctx context.Context, s *session, f *codec.Conn, r *synced, rounds int) error {
+func (sy *syncer) askMissing(ctx context.Context, s *session, f *codec.Conn, r *synced, rounds int) error {
 	asked := map[record.Digest]bool{}
 	for range rounds {
 		want := slices.DeleteFunc(r.missing, func(d record.Digest) bool { return asked[d] })
@@ -105,7 +105,7 @@ func (n *Node) askMissing(ctx context.Context, s *session, f *codec.Conn, r *syn
 		if err := f.Write(codec.FrameAsk, codec.EncodeDigests(want)); err != nil {
 			return err
 		}
-		if err := n.receive(ctx, s, f, r); err != nil {
+		if err := sy.receive(ctx, s, f, r); err != nil {
 			return err
 		}
 	}
@@ -114,23 +114,23 @@ func (n *Node) askMissing(ctx context.Context, s *session, f *codec.Conn, r *syn
 
 // compareHeads finds blocks that no vector shows, which are forks. If neither side lacks anything and the digests still
 // differ, one of the two stores is damaged.
-func (n *Node) compareHeads(ctx context.Context, s *session, f *codec.Conn, r *synced) error {
-	ours := n.replica.Heads()
+func (sy *syncer) compareHeads(ctx context.Context, s *session, f *codec.Conn, r *synced) error {
+	ours := sy.n.replica.Heads()
 	if err := f.Write(codec.FrameHeads, codec.EncodeDigests(ours)); err != nil {
 		return err
 	}
-	err := n.receive(ctx, s, f, r)
+	err := sy.receive(ctx, s, f, r)
 	if err != nil {
 		return err
 	}
-	r.missing, err = n.replica.Unknown(r.heads)
+	r.missing, err = sy.n.replica.Unknown(r.heads)
 	if err != nil {
 		return err
 	}
-	if err := n.askMissing(ctx, s, f, r, askRounds); err != nil {
+	if err := sy.askMissing(ctx, s, f, r, askRounds); err != nil {
 		return err
 	}
-	same := r.blocks == 0 && r.unknown == 0 && r.note.Digest != n.replica.BlockDigest() && slices.Equal(ours, n.replica.Heads())
+	same := r.blocks == 0 && r.unknown == 0 && r.note.Digest != sy.n.replica.BlockDigest() && slices.Equal(ours, sy.n.replica.Heads())
 	s.mu.Lock()
 	if same {
 		s.sameRounds++
@@ -146,21 +146,21 @@ type delivery func(context.Context) (record.Ingested, error)
 
 // receive takes the answer to one request, to its last frame. While the replica stores what some frames brought, the next ones
 // are read and checked.
-func (n *Node) receive(ctx context.Context, s *session, f *codec.Conn, r *synced) error {
+func (sy *syncer) receive(ctx context.Context, s *session, f *codec.Conn, r *synced) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	delivered := make(chan delivery, readAhead)
 	ended := make(chan error, 1)
 	go func() {
 		defer close(delivered)
-		ended <- n.readAnswer(ctx, s, f, r, delivered)
+		ended <- sy.readAnswer(ctx, s, f, r, delivered)
 	}()
 	var failed error
 	for stored := range delivered {
 		if failed != nil {
 			continue
 		}
-		failed = n.noteStored(ctx, s, stored, r)
+		failed = sy.noteStored(ctx, s, stored, r)
 		if failed != nil {
 			cancel()
 		}
@@ -169,12 +169,12 @@ func (n *Node) receive(ctx context.Context, s *session, f *codec.Conn, r *synced
 }
 
 // noteStored waits for a delivery and adds the outcome to r.
-func (n *Node) noteStored(ctx context.Context, s *session, stored delivery, r *synced) error {
+func (sy *syncer) noteStored(ctx context.Context, s *session, stored delivery, r *synced) error {
 	got, err := stored(ctx)
 	if err != nil {
 		return fmt.Errorf("store blocks: %w", err)
 	}
-	n.noteIngested(s, got, "sync")
+	sy.n.noteIngested(s, got, "sync")
 	r.early += got.Early
 	if got.New > 0 {
 		r.early = 0
@@ -188,12 +188,12 @@ func (n *Node) noteStored(ctx context.Context, s *session, stored delivery, r *s
 	r.delayed += got.Delayed
 	r.missing = append(r.missing, got.Missing[:min(len(got.Missing), codec.MaxDigests-len(r.missing))]...) // more are not asked for
 	if got.Invalid != nil {
-		n.violation(s.id)
-		n.o.Alarm(AlarmInvalid, fmt.Sprintf("%s sent invalid data: %v", s.id, got.Invalid))
+		sy.n.violation(s.id)
+		sy.n.o.Alarm(AlarmInvalid, fmt.Sprintf("%s sent invalid data: %v", s.id, got.Invalid))
 		return fmt.Errorf("invalid data: %w", got.Invalid)
 	}
 	if r.blocks > 0 && uptime() > r.sliceEnd {
-		if other, _ := n.waitsLongest(time.Now(), s); other != nil {
+		if other, _ := sy.waitsLongest(time.Now(), s); other != nil {
 			return errSliceOver
 		}
 	}
@@ -202,7 +202,7 @@ func (n *Node) noteStored(ctx context.Context, s *session, stored delivery, r *s
 
 // readAnswer reads the frames of one answer and delivers what they brought. What it writes to r may be read when it has
 // returned.
-func (n *Node) readAnswer(ctx context.Context, s *session, f *codec.Conn, r *synced, delivered chan<- delivery) error {
+func (sy *syncer) readAnswer(ctx context.Context, s *session, f *codec.Conn, r *synced, delivered chan<- delivery) error {
 	var vector []record.Position
 	vectors := 0
 	for {
@@ -225,15 +225,15 @@ func (n *Node) readAnswer(ctx context.Context, s *session, f *codec.Conn, r *syn
 			s.vector = vector
 			s.mu.Unlock()
 		case codec.FrameParcels:
-			parcels, err := n.readParcels(payload)
+			parcels, err := sy.n.broadcaster.readParcels(payload)
 			if err != nil {
 				return err
 			}
-			if err := n.stillMember(s); err != nil {
+			if err := sy.n.stillMember(s); err != nil {
 				return err
 			}
 			fault.Point("sync.received")
-			stored, err := n.replica.Deliver(ctx, s.key, parcels)
+			stored, err := sy.n.replica.Deliver(ctx, s.key, parcels)
 			if err != nil {
 				return fmt.Errorf("store blocks: %w", err)
 			}
@@ -251,24 +251,13 @@ func (n *Node) readAnswer(ctx context.Context, s *session, f *codec.Conn, r *syn
 				return err
 			}
 		case codec.FrameDone:
-			return n.noteDone(s, payload, r)
+			return sy.noteDone(s, payload, r)
 		}
 	}
-}
-
-// readParcels reads one frame of a sync or a push, and notes that its blocks have come.
-func (n *Node) readParcels(payload []byte) ([]record.Parcel, error) {
-	parcels, err := codec.ParseParcels(payload)
-	for _, p := range parcels {
-		if p.Block != nil {
-			n.seen.add(record.DigestOf(p.Block), "")
-		}
-	}
-	return parcels, err
 }
 
 // noteDone takes the last frame of an answer: the peer's digest and, if heads were compared, how many of ours it lacks.
-func (n *Node) noteDone(s *session, payload []byte, r *synced) error {
+func (sy *syncer) noteDone(s *session, payload []byte, r *synced) error {
 	done, err := codec.ParseDone(payload)
 	if err != nil {
 		return err

@@ -241,13 +241,13 @@ func TestInterruptedSyncGoesOnWhereItWas(t *testing.T) {
 
 // TestPeerThatSendsNothingNewIsGivenUp: a peer that sends blocks without end, and none that is new, does not hold up others.
 func TestPeerThatSendsNothingNewIsGivenUp(t *testing.T) {
-	n, r := &Node{}, synced{lastNew: uptime()}
+	sy, r := newSyncer(&Node{}), synced{lastNew: uptime()}
 	old := func(context.Context) (record.Ingested, error) { return record.Ingested{}, nil }
-	if err := n.noteStored(t.Context(), &session{}, old, &r); err != nil {
+	if err := sy.noteStored(t.Context(), &session{}, old, &r); err != nil {
 		t.Fatal(err)
 	}
 	r.lastNew -= limits.Fruitless
-	if err := n.noteStored(t.Context(), &session{}, old, &r); err == nil {
+	if err := sy.noteStored(t.Context(), &session{}, old, &r); err == nil {
 		t.Error("it is listened to for ever")
 	}
 }
@@ -354,12 +354,12 @@ func TestBlocksAreCheckedWhileOthersAreTaken(t *testing.T) {
 }
 
 func TestMissingBlocksOfASyncAreBounded(t *testing.T) {
-	n, r := &Node{}, synced{lastNew: uptime()}
+	sy, r := newSyncer(&Node{}), synced{lastNew: uptime()}
 	endless := func(context.Context) (record.Ingested, error) { // blocks that name ever others
 		return record.Ingested{Missing: make([]record.Digest, codec.MaxDigests-1)}, nil
 	}
 	for range 10 {
-		if err := n.noteStored(t.Context(), &session{}, endless, &r); err != nil {
+		if err := sy.noteStored(t.Context(), &session{}, endless, &r); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -384,7 +384,7 @@ func TestPutOffBlocksComeLater(t *testing.T) {
 			s.mu.Lock()
 			s.syncRetry.after = time.Time{}
 			s.mu.Unlock()
-			b.node.syncSignal.Notify()
+			b.node.syncer.wake.Notify()
 		}
 		return equal(a, b)()
 	}, "it comes in the end")
@@ -405,7 +405,7 @@ func TestHeadsComeOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := new(Node).readAnswer(t.Context(), &session{}, f, &synced{}, nil); !errors.Is(err, codec.ErrInvalid) {
+		if err := new(Node).syncer.readAnswer(t.Context(), &session{}, f, &synced{}, nil); !errors.Is(err, codec.ErrInvalid) {
 			t.Errorf("after heads of %d bytes twice: %v", len(heads), err)
 		}
 	}

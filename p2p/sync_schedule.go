@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
@@ -28,6 +32,24 @@ const (
 // errSliceOver ends a sync in favour of another peer. The blocks that came are stored, and the next sync brings the rest.
 var errSliceOver = errors.New("another peer is next")
 
+// syncer fetches the blocks that this host lacks, and serves those that its peers lack. A sync is the guarantee: it brings everything
+// that gossip lost.
+//
+// Its goroutine is run, which starts a reader for each answer; requests are served on the goroutines of their streams. It has no lock:
+// its state for each peer is a syncState, under the lock of the session.
+type syncer struct {
+	n       *Node
+	wake    pause.Signal                        // a session may need a sync
+	changed atomic.Int64                        // uptime when the replica got its last block
+	latest  atomic.Pointer[[32]byte]            // its digest then
+	past    *lru.Cache[[32]byte, time.Duration] // the digests before, each with the uptime until which it was ours
+}
+
+func newSyncer(n *Node) *syncer {
+	past, _ := lru.New[[32]byte, time.Duration](pastDigests) // it fails only for a size below 1
+	return &syncer{n: n, wake: pause.NewSignal(), past: past}
+}
+
 // syncState says which sync with a peer is due. A digest that differs requests a sync, and blocks that name missing ones
 // make a gap. Both wait for syncRetry; a gap then waits for gapDelay, and a sync, unless it is urgent, until no new blocks
 // come. The gap is asked for first.
@@ -42,19 +64,19 @@ type syncState struct {
 }
 
 // digestNote returns what we hold.
-func (n *Node) digestNote(ask bool) codec.DigestNote {
-	return codec.DigestNote{Ask: ask, Serial: n.replica.Rights().Serial(), Digest: n.replica.BlockDigest()}
+func (sy *syncer) digestNote(ask bool) codec.DigestNote {
+	return codec.DigestNote{Ask: ask, Serial: sy.n.replica.Rights().Serial(), Digest: sy.n.replica.BlockDigest()}
 }
 
 // noteDigest takes what a peer says it holds, and requests a sync if that differs from ours. Ask reports that the peer wants to know
 // what we hold.
-func (n *Node) noteDigest(s *session, payload []byte) (ask bool, err error) {
+func (sy *syncer) noteDigest(s *session, payload []byte) (ask bool, err error) {
 	d, err := codec.ParseDigestNote(payload)
 	if err != nil {
 		return false, err
 	}
-	lacksNothing := n.holdsAllOf(d.Digest)
-	serial := n.replica.Rights().Serial()
+	lacksNothing := sy.holdsAllOf(d.Digest)
+	serial := sy.n.replica.Rights().Serial()
 	s.mu.Lock()
 	first := !s.hasDigest
 	s.digest, s.serial, s.hasDigest = d.Digest, d.Serial, true
@@ -65,9 +87,9 @@ func (n *Node) noteDigest(s *session, payload []byte) (ask bool, err error) {
 	}
 	s.mu.Unlock()
 	if lacksNothing {
-		n.replica.CaughtUp(n.replica.AgentTime())
+		sy.n.replica.CaughtUp(sy.n.replica.AgentTime())
 	} else {
-		n.syncSignal.Notify()
+		sy.wake.Notify()
 	}
 	if d.Serial > serial {
 		s.policySignal.Notify()
@@ -84,35 +106,35 @@ func (s *syncState) requestSync(urgent bool) {
 }
 
 // noteGap has a peer asked for missing blocks that its blocks name.
-func (n *Node) noteGap(s *session, missing []record.Digest) {
+func (sy *syncer) noteGap(s *session, missing []record.Digest) {
 	s.mu.Lock()
 	if len(s.gaps) == 0 {
 		s.dueSince = time.Now()
 	}
 	s.gaps = append(s.gaps, missing[:min(len(missing), limits.Gaps-min(len(s.gaps), limits.Gaps))]...)
 	s.mu.Unlock()
-	n.syncSignal.Notify()
+	sy.wake.Notify()
 }
 
-// syncLoop fetches what we lack from one peer at a time, because peers mostly have the same blocks. Each gets a slice of time, so
+// run fetches what we lack from one peer at a time, because peers mostly have the same blocks. Each gets a slice of time, so
 // that a slow one does not hold up the others.
-func (n *Node) syncLoop(ctx context.Context) {
+func (sy *syncer) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		s, gaps, next := n.nextSync(time.Now())
+		s, gaps, next := sy.nextSync(time.Now())
 		if s == nil {
-			n.syncSignal.WaitOr(ctx, time.After(next))
+			sy.wake.WaitOr(ctx, time.After(next))
 			continue
 		}
-		r, err := n.sync(ctx, s, gaps)
+		r, err := sy.sync(ctx, s, gaps)
 		if ctx.Err() == nil {
-			n.noteSync(s, r, err)
+			sy.noteSync(s, r, err)
 		}
 	}
 }
 
 // nextSync returns the next session to sync with and the blocks to ask it for, or how long to wait before looking again.
-func (n *Node) nextSync(now time.Time) (pick *session, gaps []record.Digest, next time.Duration) {
-	pick, next = n.waitsLongest(now, nil)
+func (sy *syncer) nextSync(now time.Time) (pick *session, gaps []record.Digest, next time.Duration) {
+	pick, next = sy.waitsLongest(now, nil)
 	if pick == nil {
 		return nil, nil, next
 	}
@@ -128,15 +150,15 @@ func (n *Node) nextSync(now time.Time) (pick *session, gaps []record.Digest, nex
 
 // waitsLongest returns the session, except other, whose sync is due and whose last sync began longest ago. If there is none, it
 // returns how long to wait for the first.
-func (n *Node) waitsLongest(now time.Time, other *session) (pick *session, next time.Duration) {
+func (sy *syncer) waitsLongest(now time.Time, other *session) (pick *session, next time.Duration) {
 	next = time.Minute
 	var since time.Time
-	for _, s := range n.members() {
+	for _, s := range sy.n.members() {
 		if s == other {
 			continue
 		}
 		s.mu.Lock()
-		ready, due := s.readyAt(now, n.holdsAllOf, n.quietFor())
+		ready, due := s.readyAt(now, sy.holdsAllOf, sy.quietFor())
 		last := s.lastStart
 		s.mu.Unlock()
 		switch {
@@ -191,7 +213,7 @@ func later(a, b time.Time) time.Time {
 }
 
 // noteSync takes the outcome of a sync.
-func (n *Node) noteSync(s *session, r synced, err error) {
+func (sy *syncer) noteSync(s *session, r synced, err error) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -202,11 +224,11 @@ func (n *Node) noteSync(s *session, r synced, err error) {
 	if err != nil {
 		s.syncRetry.failed(syncRetryMin, syncRetryMax)
 		s.requestSync(true)
-		n.stats.syncs.WithLabelValues("failed").Inc()
-		n.log.Debug("sync failed", "peer", s.id, "blocks", r.blocks, "err", err)
+		sy.n.stats.syncs.WithLabelValues("failed").Inc()
+		sy.n.log.Debug("sync failed", "peer", s.id, "blocks", r.blocks, "err", err)
 		return
 	}
-	n.stats.syncs.WithLabelValues("done").Inc()
+	sy.n.stats.syncs.WithLabelValues("done").Inc()
 	s.syncRetry, s.lastSync = retry{}, now
 	s.fetchSignal.Notify()
 	s.chunkSignal.Notify()
@@ -216,31 +238,39 @@ func (n *Node) noteSync(s *session, r synced, err error) {
 	}
 	if r.blocks > 0 {
 		s.fetchRetry = retry{}
-		n.log.Debug("synced", "peer", s.id, "blocks", r.blocks)
-		if s.digest != n.replica.BlockDigest() {
+		sy.n.log.Debug("synced", "peer", s.id, "blocks", r.blocks)
+		if s.digest != sy.n.replica.BlockDigest() {
 			s.requestSync(false) // once more: if it then brings nothing new, the heads are compared
 		}
 	}
 }
 
 // noteBlocks notes that the replica has got a block.
-func (n *Node) noteBlocks() {
-	n.changed.Store(int64(uptime()))
-	digest := n.replica.BlockDigest()
-	if before := n.latest.Swap(&digest); before != nil {
-		n.past.Add(*before, uptime())
+func (sy *syncer) noteBlocks() {
+	sy.changed.Store(int64(uptime()))
+	digest := sy.n.replica.BlockDigest()
+	if before := sy.latest.Swap(&digest); before != nil {
+		sy.past.Add(*before, uptime())
 	}
 }
 
 // quietFor returns how long the replica has got no block.
-func (n *Node) quietFor() time.Duration { return uptime() - time.Duration(n.changed.Load()) }
+func (sy *syncer) quietFor() time.Duration { return uptime() - time.Duration(sy.changed.Load()) }
 
 // holdsAllOf reports whether we hold all that a peer with this digest has: it is ours, or was a moment ago. While writes go on, some are
 // always on their way, so the digests of two members differ. A sync would find nothing then, and costs bytes for each chain.
-func (n *Node) holdsAllOf(digest [32]byte) bool {
-	if digest == n.replica.BlockDigest() {
+func (sy *syncer) holdsAllOf(digest [32]byte) bool {
+	if digest == sy.n.replica.BlockDigest() {
 		return true
 	}
-	until, had := n.past.Peek(digest)
+	until, had := sy.past.Peek(digest)
 	return had && uptime()-until < pastDigestTTL
+}
+
+// hintSome sends our digest to hintPeers random members.
+func (sy *syncer) hintSome() {
+	all := sy.n.members()
+	for _, s := range all[:min(len(all), hintPeers)] {
+		s.hintSignal.Notify()
+	}
 }

@@ -84,7 +84,7 @@ func TestEqualDigestsAreAllThatIsSaid(t *testing.T) {
 		s.hintSignal.Notify()
 		eventually(t, told(serial.Load()), "round %d", i)
 	}
-	if due, _, _ := a.node.nextSync(time.Now().Add(time.Hour)); due != nil {
+	if due, _, _ := a.node.syncer.nextSync(time.Now().Add(time.Hour)); due != nil {
 		t.Error("a sync is due")
 	}
 	came, bytes := x.counts()
@@ -144,7 +144,7 @@ func TestWriteCostsTheSameInALargeNetwork(t *testing.T) {
 	for i := range 300 {
 		n.sessions[peer.ID(rune(i))] = &session{role: member, hintSignal: pause.NewSignal()}
 	}
-	n.hintSome()
+	newSyncer(n).hintSome()
 	notified := 0
 	for _, s := range n.sessions {
 		notified += len(s.hintSignal)
@@ -165,16 +165,16 @@ func TestDigestOfAMomentAgoNeedsNoSync(t *testing.T) {
 	defer n.Close()
 	n.replica = r
 	synctest.Test(t, func(t *testing.T) {
-		n.noteBlocks()
+		n.syncer.noteBlocks()
 		before := r.BlockDigest()
 		time.Sleep(time.Hour)
 		r.put([]byte("v"), "/x")
-		n.noteBlocks()
-		if !n.holdsAllOf(before) || n.holdsAllOf([32]byte{1}) {
+		n.syncer.noteBlocks()
+		if !n.syncer.holdsAllOf(before) || n.syncer.holdsAllOf([32]byte{1}) {
 			t.Error("the digest before the last block needs a sync, or an unknown one does not")
 		}
 		time.Sleep(pastDigestTTL)
-		if n.holdsAllOf(before) || !n.holdsAllOf(r.BlockDigest()) {
+		if n.syncer.holdsAllOf(before) || !n.syncer.holdsAllOf(r.BlockDigest()) {
 			t.Error("a peer that stays behind needs no sync, or an equal one does")
 		}
 	})

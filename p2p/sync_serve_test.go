@@ -110,7 +110,7 @@ func TestNoBlocksForWhoIsNoMemberAnyMore(t *testing.T) {
 	eventually(t, func() bool { return a.node.stillMember(s) == nil }, "x is a member")
 	var b bytes.Buffer
 	sends := func() error {
-		return a.node.sendParcels(t.Context(), s, codec.NewConn(pipe{&b, &b}, nil), func(send func(record.Parcel) error) error {
+		return a.node.syncer.sendParcels(t.Context(), s, codec.NewConn(pipe{&b, &b}, nil), func(send func(record.Parcel) error) error {
 			return send(record.Parcel{Block: []byte{1}})
 		})
 	}

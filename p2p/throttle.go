@@ -63,7 +63,7 @@ func (n *Node) violation(p peer.ID) {
 // peer opens too many chains.
 func (n *Node) noteIngested(s *session, got record.Ingested, road string) {
 	if got.New > 0 {
-		n.noteBlocks()
+		n.syncer.noteBlocks()
 		n.stats.blocks.WithLabelValues(road).Add(float64(got.New))
 	}
 	if got.Delayed == 0 {

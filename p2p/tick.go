@@ -11,16 +11,6 @@ import (
 	"syncagent/internal/pause"
 )
 
-const saveRest = 200 * time.Millisecond // between two times that the address book is saved: in a common start all records are new
-
-// saveLoop saves the address book when it changed, at once: if all agents are killed now, they still find each other.
-func (n *Node) saveLoop(ctx context.Context) {
-	for n.bookSignal.Wait(ctx) {
-		n.saveBook()
-		pause.For(ctx, saveRest)
-	}
-}
-
 // tickLoop does what is due from time to time: it closes dead connections, reports divergence, tells members what we have and show,
 // and listens on addresses that came up.
 func (n *Node) tickLoop(ctx context.Context) {
@@ -38,7 +28,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 		now := time.Now()
 		if d := n.replica.BlockDigest(); d != sent {
 			sent = d
-			n.hintSome()
+			n.syncer.hintSome()
 		}
 		if now.After(nextShown) {
 			nextShown = now.Add(jittered(syncEvery))
@@ -52,26 +42,12 @@ func (n *Node) tickLoop(ctx context.Context) {
 		if now.After(nextLook) {
 			nextLook = now.Add(syncEvery)
 			n.listenAgain()
-			n.announceAddrs()
+			n.addrs.announce()
 			n.book.Forget(func(id peer.ID) bool {
-				return id == n.self.PeerID() || n.gate.role(id) != stranger || n.Paused() || slices.Contains(n.absentPeers(), id)
+				return id == n.self.PeerID() || n.gate.role(id) != stranger || n.Paused() || slices.Contains(n.admission.absentPeers(), id)
 			})
-			n.bookSignal.Notify()
+			n.addrs.unsaved.Notify()
 		}
-	}
-}
-
-// hintSome sends our digest to hintPeers random members.
-func (n *Node) hintSome() {
-	all := n.members()
-	for _, s := range all[:min(len(all), hintPeers)] {
-		s.hintSignal.Notify()
-	}
-}
-
-func (n *Node) saveBook() {
-	if err := n.book.Save(); err != nil {
-		n.log.Warn("known peers not saved", "err", err)
 	}
 }
 

@@ -111,7 +111,7 @@ var bugs = []bug{
 
 	// The network.
 	{"admit-strangers", by("p2p", "TestStrangerIsRefused"), []edit{{`if g.role(p) != stranger`, `SAME || BUG`}}},
-	{"anybody-on-topic", by("p2p", "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly"), []edit{{`p2p/gossip_receive.go: n.gate.role(p) != member`, notBug}}},
+	{"anybody-on-topic", by("p2p", "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly"), []edit{{`br.n.gate.role(p) != member`, notBug}}},
 	{"keep-connections", by("p2p", "TestRemovedMemberHearsNoGossip"), []edit{{`n.gate.role(id) != s.role`, notBug}}},
 	{"diverge-silently", by("p2p", "TestDivergenceIsReported"), []edit{{`blocks := s.sameRounds >= sameRounds`, `SAME && !BUG`}}},
 	{"no-redial", by("p2p", "TestRedialAfterRestart"), []edit{
@@ -119,7 +119,7 @@ var bugs = []bug{
 	}},
 	{"no-sync", by("p2p", "TestConvergeBySync"), []edit{
 		{"n.sessions[p] = s\n\tif role == member", `SAME && !BUG`},
-		{`lacksNothing := n.holdsAllOf(d.Digest)`, `if BUG { return d.Ask, nil }; SAME`},
+		{`lacksNothing := sy.holdsAllOf(d.Digest)`, `if BUG { return d.Ask, nil }; SAME`},
 	}},
 
 	// Files and commands.

@@ -127,21 +127,21 @@ var guards = []guard{
 		return err
 	}
 	defer s.Leave()`, ``, "TestPeerIsServedOneAtATime", "requests of one peer were answered at a time"},
-	{"members only on the topic", `if n.gate.role(p) != member {`, `if false {`, "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly", "reached a peer that is no member"},
+	{"members only on the topic", `if br.n.gate.role(p) != member {`, `if false {`, "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly", "reached a peer that is no member"},
 	{"one network", `if h.Network != n.o.Network {`, `if false {`,
 		"TestOtherNetworkIsRefused", ""},
-	{"removed members hear no gossip", `			n.reconcile(ctx)`, ``, "TestRemovedMemberHearsNoGossip", "no member any more"},
-	{"nothing is published to nobody", `if len(n.members()) == 0 {`, `if false {`, "TestNothingIsPublishedToNobody", "it published"},
-	{"a comparison waits for its reader alone", `		<-n.comparing
-		defer func() { n.comparing <- struct{}{} }()
+	{"removed members hear no gossip", `			br.n.reconcile(ctx)`, ``, "TestRemovedMemberHearsNoGossip", "no member any more"},
+	{"nothing is published to nobody", `if len(br.n.members()) == 0 {`, `if false {`, "TestNothingIsPublishedToNobody", "it published"},
+	{"a comparison waits for its reader alone", `		<-q.comparing
+		defer func() { q.comparing <- struct{}{} }()
 `, ``, "TestG10_ComparisonThatIsNotRead", ""},
 	{"who sends nothing new is given up", `} else if uptime()-r.lastNew > limits.Fruitless {`, `} else if false {`,
 		"TestPeerThatSendsNothingNewIsGivenUp", ""},
 	{"removed members are closed", `if n.gate.role(id) != s.role {`, `if n.gate.role(id) != s.role && false {`,
 		"TestRemovedMemberThatDoesNotListen", ""},
-	{"removed members are told", `if err := n.exchangeOn(ctx, s, f); err != nil {`, `if err := ctx.Err(); err != nil {`,
+	{"removed members are told", `if err := n.policies.exchangeOn(ctx, s, f); err != nil {`, `if err := ctx.Err(); err != nil {`,
 		"TestMemberRemovedWhileConnected", "told"},
-	{"duplicates are not forwarded", `if duplicate, blame := n.duplicate(g, from); duplicate {`, `if duplicate, blame := n.duplicate(g, from); duplicate && false {`, "TestRepeatedGossipIsNotListenedTo", ""},
+	{"duplicates are not forwarded", `if duplicate, blame := br.duplicate(g, from); duplicate {`, `if duplicate, blame := br.duplicate(g, from); duplicate && false {`, "TestRepeatedGossipIsNotListenedTo", ""},
 	{"only an origin stops forwarding", ` && !g.forwardedBy(from) {`, ` {`, "TestMessageSentToAllIsNotForwarded", "another member"},
 	{"forged blocks are not forwarded", `b.Origin.PeerID() != from && g.parcels[i]`, `b == nil && g.parcels[i]`, "TestForgedBlocksAreNotForwarded", "forged"},
 	{"nobody carries what was not signed", `!isEntry || !named[id] {`, `!isEntry || !named[id] && false {`,

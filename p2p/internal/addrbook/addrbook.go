@@ -162,7 +162,7 @@ func (b *Book) SignOwn(key crypto.PrivKey, self peer.ID, addrs []ma.Multiaddr, i
 	return changed, err
 }
 
-// mostUseful returns at most maxAddrs of the addresses. A host with many container networks has more, and which of them others
+// mostUseful returns at most peeraddr.MaxPerPeer addresses. A host with many container networks has more, and which of them others
 // can reach is known from those that did.
 func mostUseful(addrs, last []ma.Multiaddr, inUse func(ma.Multiaddr) bool) []ma.Multiaddr {
 	if len(addrs) <= peeraddr.MaxPerPeer {

@@ -1,0 +1,164 @@
+package p2p
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/codec"
+)
+
+const saveRest = 200 * time.Millisecond // between two times that the address book is saved: in a common start all records are new
+
+// addrExchange keeps the address book current: it signs the addresses of this host, and passes records between members.
+//
+// Its goroutine is saveLoop; Node.tickLoop calls announce. It has no lock: the book has its own.
+type addrExchange struct {
+	n          *Node
+	configured []ma.Multiaddr // Options.Announce
+	unsaved    pause.Signal   // the book may have changed
+}
+
+func newAddrExchange(n *Node, announce []string) (*addrExchange, error) {
+	ax := &addrExchange{n: n, unsaved: pause.NewSignal()}
+	for _, s := range announce {
+		t, err := peeraddr.ParseAnnounce(s)
+		if err != nil {
+			return nil, fmt.Errorf("announce %w", err)
+		}
+		ax.configured = append(ax.configured, t.Addr)
+	}
+	return ax, nil
+}
+
+// own returns the configured addresses of this host, or else the detected ones.
+func (ax *addrExchange) own() []ma.Multiaddr {
+	if len(ax.configured) > 0 {
+		return ax.configured
+	}
+	return ax.detected()
+}
+
+func (ax *addrExchange) detected() []ma.Multiaddr {
+	return peeraddr.Expand(ax.n.host.Network().ListenAddresses()) // what the library resolved itself is up to a minute old
+}
+
+// refresh signs our addresses anew if they changed, and reports whether they did.
+func (ax *addrExchange) refresh() (changed bool, err error) {
+	ips := sync.OnceValue(ax.usedIPs)
+	used := func(a ma.Multiaddr) bool {
+		ip, err := manet.ToIP(a)
+		return err == nil && slices.ContainsFunc(ips(), ip.Equal)
+	}
+	addrs := ax.own()
+	if len(ax.configured) > 0 { // neighbours must find each other while the way outside is down
+		last, _ := ax.n.book.Get(ax.n.self.PeerID())
+		for _, a := range ax.detected() {
+			known := slices.ContainsFunc(last.Addrs, a.Equal)
+			if !manet.IsIPLoopback(a) && !slices.ContainsFunc(addrs, a.Equal) && (known || used(a)) {
+				addrs = append(slices.Clip(addrs), a)
+			}
+		}
+	}
+	return ax.n.book.SignOwn(ax.n.key, ax.n.self.PeerID(), addrs, used)
+}
+
+// usedIPs returns the addresses of this host from which its packets reach the connected peers. Connections by QUIC do not know
+// theirs, but the kernel does.
+func (ax *addrExchange) usedIPs() (ips []net.IP) {
+	for _, c := range ax.n.host.Network().Conns() {
+		to, err := manet.ToIP(c.RemoteMultiaddr())
+		if err != nil {
+			continue
+		}
+		if probe, err := net.DialUDP("udp", nil, &net.UDPAddr{IP: to, Port: 9}); err == nil { // this sends nothing
+			ips = append(ips, probe.LocalAddr().(*net.UDPAddr).IP) //nolint:forcetypeassert // DialUDP made it
+			_ = probe.Close()
+		}
+	}
+	return ips
+}
+
+// announce sends our addresses to the connected members if they changed. A host that moved at the same time finds us through them.
+func (ax *addrExchange) announce() {
+	changed, err := ax.refresh()
+	if err != nil {
+		ax.n.log.Warn("own addresses not signed", "err", err)
+	}
+	if r, ok := ax.n.book.Get(ax.n.self.PeerID()); changed && ok {
+		ax.forwardRecord(r.Signed, ax.n.self.PeerID())
+	}
+}
+
+// recordsFor picks address records of members to send to a peer. Ours goes with hello.
+func (ax *addrExchange) recordsFor(to peer.ID) [][]byte {
+	var out [][]byte
+	for _, k := range ax.n.replica.Rights().Members() {
+		id := k.PeerID()
+		if r, ok := ax.n.book.Get(id); ok && id != to && id != ax.n.self.PeerID() {
+			out = append(out, r.Signed)
+		}
+	}
+	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
+	return out[:min(len(out), codec.MaxRecords)]
+}
+
+// forwardRecord sends an address record that is new to us to the connected members.
+func (ax *addrExchange) forwardRecord(signed []byte, from peer.ID) {
+	ax.unsaved.Notify()
+	ax.n.dialer.wake.Notify()
+	for _, s := range ax.n.members() {
+		if s.id != from {
+			s.records.put(signed, len(signed))
+		}
+	}
+}
+
+// noteRecords takes address records that a member sent, and sends on a new one of its own.
+func (ax *addrExchange) noteRecords(from peer.ID, payload []byte) error {
+	records, err := codec.ParseRecords(payload)
+	if err != nil {
+		return err
+	}
+	for _, signed := range records {
+		id, r, err := ax.n.book.Verify(signed)
+		if err != nil {
+			return err
+		}
+		if k, err := record.PublicKeyOf(id); err == nil && k != ax.n.self && ax.n.replica.Rights().Member(k) {
+			switch isNew := ax.n.book.Keep(id, r); {
+			case isNew && id == from:
+				ax.forwardRecord(signed, from)
+			case isNew:
+				ax.unsaved.Notify()
+				ax.n.dialer.wake.Notify()
+			}
+		}
+	}
+	return nil
+}
+
+// saveLoop saves the address book when it changed, at once: if all agents are killed now, they still find each other.
+func (ax *addrExchange) saveLoop(ctx context.Context) {
+	for ax.unsaved.Wait(ctx) {
+		ax.saveBook()
+		pause.For(ctx, saveRest)
+	}
+}
+
+func (ax *addrExchange) saveBook() {
+	if err := ax.n.book.Save(); err != nil {
+		ax.n.log.Warn("known peers not saved", "err", err)
+	}
+}
