@@ -42,6 +42,16 @@ var guards = []guard{
 		`return true`, "TestG6_G10_AttacksByBlocks|TestG6_AttacksByPolicies", ""},
 	{"time far ahead", `return v.HLC.Milli() <= r.Now+DueAhead.Milliseconds()`, `return true`,
 		"TestG6_G10_AttacksByBlocks", "time_far_ahead"},
+	// What other users and authors of templates can make a host do.
+	{"links of other users", `controller == (user{}) || controller.owns(w.at)`, `true || controller.owns(w.at)`, "TestLinksOfOtherUsers", "want followed false"},
+	{"what is opened is what was checked", `!os.SameFile(w.at.info, opened)`, `!os.SameFile(w.at.info, opened) && false`,
+		"TestLinkThatAppearsBetweenCheckAndUse", "opened etc"},
+	{"a template in a mirror", `mirror.WriterOf(f.Real); marker != ""`, `mirror.WriterOf(f.Real); false`,
+		"TestTemplatesThatOthersCanChangeDoNotReadTheHost", "in_a_mirror"},
+	{"a template of another user", `if f.Exposed != "" {`, `if false {`, "TestTemplatesThatOthersCanChangeDoNotReadTheHost", "writable_by_all"},
+	{"an included template", `r.foreign = f.foreign`, ``, "TestIncludedTemplateOfAMirrorDoesNotReadTheHost", ""},
+	{"arguments of a template's call", `r.measureArguments(spread(f.Type(), args), prints); err != nil`, `r.measureArguments(spread(f.Type(), args), prints); err != nil && name != "sprig_concat"`,
+		"TestG10_TemplatesAreRefusedBeforeTheCall", "many_lists"},
 	// How hosts join by an invitation.
 	{"end of an invitation", `s.At.Milli() <= invitations[s.By][0].Until.UnixMilli()`, `true`,
 		"TestInvitedHosts", "after_the_end"},

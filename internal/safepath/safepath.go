@@ -13,22 +13,23 @@
 package safepath
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"syscall"
 )
 
 // LinkError reports a link that is not followed.
 type LinkError struct {
 	Link   string // with all links before it resolved
-	Target string // where it leads, resolved
+	Target string // where it leads
 	By     string // who controls it, such as "user 1000"
 }
 
 func (e *LinkError) Error() string {
-	return fmt.Sprintf("%s is a link that %s can redirect, and it leads to %s, which is not theirs: remove the link, or name the real path",
-		e.Link, e.By, e.Target)
+	return fmt.Sprintf("%s is a link to %s, and %s could lead it anywhere: remove the link, or name the real path", e.Link, e.Target, e.By)
 }
 
 // Check returns a *LinkError if the path has a link that must not be followed. The path need not exist. The answer may be out of date
@@ -73,6 +74,34 @@ func OpenRoot(dir string) (*os.Root, error) {
 		return nil, err
 	}
 	return root, nil
+}
+
+// Readlink is os.Readlink for a caller that will create or replace the target. So it refuses every link of another user, whoever owns
+// the target, and whether the process is privileged or not.
+func Readlink(name string) (string, error) {
+	w, err := walk(filepath.Dir(name), 0)
+	if err != nil {
+		return "", err
+	}
+	defer w.close() //nolint:errcheck // it only names a place
+	base := filepath.Base(name)
+	link, err := openPlace(w.at.fd(), base, filepath.Join(w.at.path, base), false)
+	if err != nil {
+		return "", &fs.PathError{Op: "readlink", Path: name, Err: err}
+	}
+	defer link.file.Close() //nolint:errcheck // it only names a place
+	target, err := link.target()
+	if err != nil {
+		return "", &fs.PathError{Op: "readlink", Path: name, Err: err}
+	}
+	controller := link.untrustedOwner()
+	if privileged() && !filepath.IsLocal(target) {
+		controller = cmp.Or(controller, w.at.whoReplaces(link))
+	}
+	if controller != (user{}) {
+		return "", &LinkError{Link: link.path, Target: absolute(w.at.path, target), By: controller.name}
+	}
+	return target, nil
 }
 
 // File is a regular file that is open for reading.

@@ -12,7 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const maxLinks = 40 // as many as Linux follows in one path
+// MaxLinks is how many links a path may have, as in Linux.
+const MaxLinks = 40
 
 var (
 	// ErrNotRegular is wrapped when Open finds a directory, a pipe or a device.
@@ -29,6 +30,16 @@ type place struct {
 }
 
 func (p place) fd() int { return int(p.file.Fd()) }
+
+// target returns the text of a link.
+func (p place) target() (string, error) {
+	if p.info.Mode()&fs.ModeSymlink == 0 {
+		return "", syscall.EINVAL
+	}
+	buffer := make([]byte, unix.PathMax)
+	n, err := unix.Readlinkat(p.fd(), "", buffer)
+	return string(buffer[:max(n, 0)]), err
+}
 
 // openPlace opens a name in a directory. A link is opened itself, unless follow is set.
 func openPlace(dir int, name, path string, follow bool) (place, error) {
@@ -149,15 +160,14 @@ func (w *walker) step(name string, create fs.FileMode) error {
 // followLink moves to the target of a link in the present directory, if the rules of the package allow it. Nothing is created on the way.
 func (w *walker) followLink(link place, replacer user) error {
 	w.links++
-	if w.links > maxLinks {
+	if w.links > MaxLinks {
 		return syscall.ELOOP
 	}
-	buffer := make([]byte, unix.PathMax)
-	n, err := unix.Readlinkat(link.fd(), "", buffer)
+	target, err := link.target()
 	if err != nil {
 		return err
 	}
-	dir, target := w.at.path, string(buffer[:n])
+	dir := w.at.path
 	if link.inProc() { // the text of a link such as /proc/self/fd/0 need not be a path
 		err = w.moveTo(openPlace(w.at.fd(), filepath.Base(link.path), absolute(dir, target), true))
 	} else {

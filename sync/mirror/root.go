@@ -86,6 +86,7 @@ func (m *Mirror) shareThere(j *journal.Journal) float64 {
 func (m *Mirror) rootOptions(j *journal.Journal) rootdir.Options {
 	return rootdir.Options{
 		FS: m.disk, Path: m.o.Dir, Prefix: m.o.Prefix, Owner: m.owner, Group: m.group, Header: j.Summary().Header, Journal: m.journalPath,
+		Push: m.o.Mode == ModePush,
 	}
 }
 

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -159,41 +157,6 @@ func (r *run) confdGetenv(name string, fallback ...string) (string, error) {
 		return fallback[0], err
 	}
 	return value, err
-}
-
-func (r *run) fileExists(name string) (bool, error) {
-	if r.t.Foreign {
-		return false, errForeign
-	}
-	r.used.files[name] = stampOf(name)
-	_, err := os.Stat(name)
-	return err == nil, nil
-}
-
-func (r *run) hostname() (string, error) {
-	if r.t.Foreign {
-		return "", errForeign
-	}
-	return os.Hostname()
-}
-
-// include renders another template of the same directory, or below it.
-func (r *run) include(name string, data ...any) (string, error) {
-	if !filepath.IsLocal(name) {
-		return "", errors.New("want a file below the directory of the template")
-	}
-	name = filepath.Join(filepath.Dir(r.t.Name), name)
-	if r.parsed.Lookup(name) == nil {
-		text, err := r.file(name)
-		if err != nil {
-			return "", err
-		}
-		if _, err := r.parsed.New(name).Parse(text); err != nil {
-			return "", r.parseError(err)
-		}
-		r.count(r.parsed)
-	}
-	return r.executeTemplate(name, data...)
 }
 
 // camelcase joins words, the first in small letters.

@@ -211,7 +211,8 @@ func (r *run) executeTemplate(name string, data ...any) (string, error) {
 	if len(data) == 1 {
 		dot = data[0]
 	}
-	var out capped
+	out := capped{shared: &r.buffered}
 	err := r.parsed.ExecuteTemplate(&out, name, dot)
+	r.buffered -= out.text.Len()
 	return out.text.String(), err
 }

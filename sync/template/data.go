@@ -238,12 +238,19 @@ func explode(pairs []*Pair) (map[string]any, error) {
 }
 
 func explodeMap(flat map[string]any) (map[string]any, error) {
-	top := map[string]any{}
+	top, made := map[string]any{}, 0
 	for _, key := range slices.Sorted(maps.Keys(flat)) {
+		if strings.Count(key, "/") > maxNested {
+			return nil, errNested
+		}
+		if made > maxRead/mapOverhead {
+			return nil, errTooLarge
+		}
 		at, segments := top, strings.Split(key, "/")
 		for _, s := range segments[:len(segments)-1] {
 			if at[s] == nil {
 				at[s] = map[string]any{}
+				made++
 			}
 			next, ok := at[s].(map[string]any)
 			if !ok {

@@ -3,10 +3,7 @@ package template
 import (
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -102,68 +99,6 @@ func (r *run) take(v Value) error {
 	return r.reads(len(v.Text))
 }
 
-var errForeign = errors.New("only for templates that are files of this host: this one comes from the store")
-
-// getenv returns an environment variable; false if it is not set.
-func (r *run) getenv(name string) (string, bool, error) {
-	if r.t.Foreign {
-		return "", false, errForeign
-	}
-	value, set := os.LookupEnv(name)
-	return value, set, nil
-}
-
-// file returns the content of a file of this host.
-func (r *run) file(name string) (string, error) {
-	if r.t.Foreign {
-		return "", errForeign
-	}
-	name = strings.TrimSpace(name)
-	if name == "" {
-		return "", nil
-	}
-	stamp := stampOf(name) // before it is read: a change in between is seen later
-	r.used.files[name] = stamp
-	text, err := readFile(name, MaxText)
-	if err != nil {
-		return "", err
-	}
-	r.mode &= stamp.mode
-	return text, r.reads(len(text))
-}
-
-// readFile reads a regular file.
-func readFile(name string, most int64) (string, error) {
-	info, err := os.Stat(name)
-	if err == nil && !info.Mode().IsRegular() { // a pipe would wait without end
-		return "", fmt.Errorf("%s is no regular file", name)
-	}
-	if err != nil {
-		return "", fmt.Errorf("read %s: %s", name, reason(err))
-	}
-	f, err := os.Open(name)
-	if err != nil {
-		return "", fmt.Errorf("read %s: %s", name, reason(err))
-	}
-	defer f.Close() //nolint:errcheck // read only
-	text, err := io.ReadAll(io.LimitReader(f, most+1))
-	if err != nil {
-		return "", fmt.Errorf("read %s: %s", name, reason(err))
-	}
-	if int64(len(text)) > most {
-		return "", fmt.Errorf("%s has more than %d bytes", name, most)
-	}
-	return string(text), nil
-}
-
-// reason returns an error of the file system without the name of the file.
-func reason(err error) string {
-	if at, ok := errors.AsType[*fs.PathError](err); ok {
-		return at.Err.Error()
-	}
-	return err.Error()
-}
-
 // Used is what a rendering depends on.
 type Used struct {
 	versions map[string]record.Version // by path; zero: there was no value
@@ -240,25 +175,4 @@ func shared(a, b string) string {
 // above returns the prefix above a path, "/" at the top.
 func above(path string) string {
 	return path[:max(1, strings.LastIndexByte(path, '/'))]
-}
-
-// stamp changes when a file does.
-type stamp struct {
-	size     int64
-	modified time.Time
-	mode     uint16
-	fault    string
-}
-
-func stampOf(file string) stamp {
-	info, err := os.Stat(file)
-	if err != nil {
-		return stamp{fault: reason(err)}
-	}
-	return stamp{size: info.Size(), modified: info.ModTime(), mode: uint16(info.Mode().Perm())}
-}
-
-// filesChanged reports whether one of the used files of this host is not what it was.
-func (u *Used) filesChanged() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(u.files)), func(file string) bool { return stampOf(file) != u.files[file] })
 }

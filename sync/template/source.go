@@ -9,18 +9,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/pause"
+	"syncagent/internal/safepath"
 	"syncagent/sync/mirror"
 )
 
@@ -68,30 +67,6 @@ type Source struct {
 	last     *rendering
 	known    map[string]record.Version // what the last text was made of; nil: not read yet
 	accepted bool                      // it may go, whatever the reason
-}
-
-// Behind returns the file that a link leads to, also if it is not there yet, and the file itself if it is no link: what is rendered
-// goes there, and the link stays. It refuses links of other users than root and the own one, who could choose any file by them.
-func Behind(file string) (string, error) {
-	at := filepath.Clean(file)
-	for range 40 { // as many as Linux follows
-		info, err := os.Lstat(at)
-		if err != nil || info.Mode()&fs.ModeSymlink == 0 {
-			return at, nil //nolint:nilerr // it will be made
-		}
-		if owner := int(info.Sys().(*syscall.Stat_t).Uid); owner != 0 && owner != os.Geteuid() {
-			return "", fmt.Errorf("%s is a link of the user %d, who could lead it anywhere: name the file itself", at, owner)
-		}
-		to, err := os.Readlink(at)
-		if err != nil {
-			return "", err
-		}
-		if !filepath.IsAbs(to) {
-			to = filepath.Join(filepath.Dir(at), to)
-		}
-		at = filepath.Clean(to)
-	}
-	return "", fmt.Errorf("%s is a link that leads back to itself", file)
 }
 
 // Path returns the file that is rendered.
@@ -143,6 +118,7 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 	t.Name, t.Foreign = s.o.From, s.o.Stored
 	var v Value
 	var file stamp
+	var source hostFile
 	if s.o.Stored {
 		var there bool
 		v, there, err = r.Get(s.o.From)
@@ -152,12 +128,12 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 		v.Mode = cmp.Or(v.Mode, record.MaxMode)
 	} else {
 		file = stampOf(s.o.From) // before it is read: a change in between is seen later
-		v.Mode = file.mode
-		v.Text, err = readFile(s.o.From, MaxTemplate)
+		source, err = readFile(s.o.From, MaxTemplate)
+		v.Text, v.Mode = source.text, file.mode
 	}
 	t.Text = v.Text
 	if err == nil {
-		result, err = Render(ctx, t, r)
+		result, err = renderAs(ctx, t, source.foreign, r)
 	}
 	result.Mode &= v.Mode
 	if result.Used.files == nil {
@@ -426,7 +402,7 @@ func remember(file string, versions map[string]record.Version) error {
 	if old, err := os.ReadFile(file); err == nil && string(old) == string(b) {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+	if err := safepath.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
 	return atomicfile.Write(file, b, 0o600)

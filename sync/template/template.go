@@ -6,6 +6,7 @@
 // Guarantees:
 //   - The text is rendered from one state of the store.
 //   - Values are data: text in them is never parsed as a template.
+//   - A template that the store or another user can change reads neither files nor environment variables of the host.
 //   - Rendering ends: the rounds of loops, the depth of templates, what is read and every text that is made are bounded.
 //   - Errors name paths, functions and places in the template. They quote no value.
 package template
@@ -86,18 +87,27 @@ func (e *MissingError) Error() string {
 // Render renders a template from one state of a store. Errors: *MissingError, those of ctx and of the reader, and faults of the
 // template.
 func Render(ctx context.Context, t Template, from Reader) (Result, error) {
-	r, err := newRun(ctx, t, from, time.Time{})
-	if err != nil {
-		return Result{}, err
+	return renderAs(ctx, t, nil, from)
+}
+
+// renderAs is Render for a template that may not read the host if foreign gives a reason.
+func renderAs(ctx context.Context, t Template, foreign error, from Reader) (Result, error) {
+	if t.Foreign {
+		foreign = errForeign
 	}
-	text, err := r.execute()
-	if r.timed && err == nil { // the time is that of the latest write, so that rendering again gives the same bytes
-		r, err = newRun(ctx, t, from, r.used.latest())
-		if err == nil {
-			text, err = r.execute()
+	var now time.Time
+	for first := true; ; first = false {
+		r, err := newRun(ctx, t, from, now)
+		if err != nil {
+			return Result{}, err
 		}
+		r.foreign = foreign
+		text, err := r.execute()
+		if !first || !r.timed || err != nil {
+			return Result{Text: text, Mode: r.mode, Used: r.used}, err
+		}
+		now = r.used.latest() // the time is that of the latest write, so that rendering again gives the same bytes
 	}
-	return Result{Text: text, Mode: r.mode, Used: r.used}, err
 }
 
 // run is one rendering.
@@ -115,6 +125,7 @@ type run struct {
 	counted map[*parse.Tree]bool // those that have the calls of count
 	missing []string
 	readErr error // of the reader
+	foreign error // why the template may not read the host; nil: it may
 	bounds
 }
 
@@ -141,7 +152,7 @@ func (r *run) execute() ([]byte, error) {
 	default:
 		return nil, fmt.Errorf("functions %q: want %s or %s", r.t.Functions, Consul, Confd)
 	}
-	parsed, err := template.New(r.t.Name).Option(missingKey).Delims(r.t.LeftDelim, r.t.RightDelim).Funcs(r.guarded(functions)).Parse(r.t.Text)
+	parsed, err := template.New(r.t.Name).Option(missingKey).Delims(r.t.LeftDelim, r.t.RightDelim).Funcs(r.guarded(functions)).Funcs(comparisons).Parse(r.t.Text)
 	if err != nil {
 		return nil, r.parseError(err)
 	}
@@ -220,12 +231,12 @@ var (
 
 // runError returns an error of text/template without the values that it quotes.
 func runError(name string, err error) error {
-	for _, bound := range []error{errSteps, errDeep, errNested, errLong, errTooLarge, errAllocated} {
+	for _, bound := range []error{errSteps, errDeep, errStack, errNested, errLong, errTooLarge, errAllocated} {
 		if errors.Is(err, bound) {
 			return fmt.Errorf("%s: %w", name, bound)
 		}
 	}
-	text := strings.TrimPrefix(err.Error(), "template: ")
+	text := added.ReplaceAllString(strings.TrimPrefix(err.Error(), "template: "), "")
 	if errors.Is(err, errAbsent) {
 		return errors.New(showing.ReplaceAllString(text, ""))
 	}

@@ -13,6 +13,7 @@ package trigger
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ import (
 
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/safepath"
 )
 
 // Limits of a trigger directory.
@@ -141,18 +143,14 @@ func LeftOut(dir string) (names []string) {
 }
 
 func loadFile(name string) (Spec, error) {
-	// O_NONBLOCK: a FIFO must not block the start.
-	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	f, err := safepath.Open(name)
 	if err != nil {
-		return Spec{}, errors.Unwrap(err) // the name is in the caller's error
+		return Spec{}, cmp.Or(errors.Unwrap(err), err) // the name is in the caller's error
 	}
 	defer f.Close() //nolint:errcheck // read only
 	info, err := f.Stat()
 	if err != nil {
 		return Spec{}, err
-	}
-	if !info.Mode().IsRegular() {
-		return Spec{}, errors.New("not a regular file")
 	}
 	if err := checkTrusted(name, info); err != nil {
 		return Spec{}, err

@@ -41,6 +41,7 @@ const markerComment = "# "
 type marker struct {
 	ID     string `json:"id"`
 	Prefix string `json:"prefix"`
+	Push   bool   `json:"push,omitempty"` // see Options.Push
 }
 
 // HaltError says why a directory cannot be used until an operator acts.
@@ -67,6 +68,7 @@ type Options struct {
 	Header       journal.Header // of the journal; without an ID the directory is made, or what is there taken over
 	Journal      string         // its path, for messages
 	TakeOver     bool           // also the directory of another mirror that does not run
+	Push         bool           // the mirror only publishes, so no other host can change its files
 	Renew        bool           // make the marker of the journal again
 	ReadOnly     bool           // change nothing, and take no lock
 }
@@ -223,7 +225,7 @@ func (r *Root) openMarker() (err error) {
 		_ = f.Close() // nothing was written
 		return err
 	}
-	if old && !r.ReadOnly && r.makeMarker(m.ID) == nil { // where we may not write, it stays as it is
+	if (old || m.Push != r.Push) && !r.ReadOnly && r.makeMarker(m.ID) == nil { // where we may not write, it stays as it is
 		return errors.Join(f.Close(), r.openMarker())
 	}
 	r.marker, r.ID = f, m.ID
@@ -284,7 +286,7 @@ func readMarker(f fsys.File, before fs.FileInfo, prefix string) (m marker, old b
 
 // makeMarker puts a marker in place, with a new ID if none is given.
 func (r *Root) makeMarker(id string) error {
-	text, err := json.Marshal(marker{cmp.Or(id, layout.RandomHex(16)), r.Prefix})
+	text, err := json.Marshal(marker{cmp.Or(id, layout.RandomHex(16)), r.Prefix, r.Push})
 	if err != nil {
 		return err
 	}

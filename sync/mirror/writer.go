@@ -1,0 +1,7 @@
+package mirror
+
+import "syncagent/sync/mirror/internal/rootdir"
+
+// WriterOf returns the marker file of a mirror or template that can write a file, or nothing if there is none. It finds those of other
+// processes, too. The path must be absolute and without links.
+func WriterOf(file string) string { return rootdir.WriterOf(file) }

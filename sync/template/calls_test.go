@@ -1,0 +1,173 @@
+package template
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"text/template"
+	"time"
+)
+
+// allocatedBy returns the bytes that the process allocates while fn runs. Its callers are not parallel tests.
+func allocatedBy(fn func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	fn()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
+// Each of these would take gigabytes if it were refused only after the call.
+func TestG10_TemplatesAreRefusedBeforeTheCall(t *testing.T) {
+	const prefix = `{{ $a := sprig_repeat 4000000 "<" }}{{ $l := sprig_until 250000 }}`
+	many := strings.Repeat(" $a", 300)
+	cases := map[string]string{
+		"a pattern that repeats its match": `{{ regexReplaceAll "(.+)" (sprig_repeat 1000 "$1") $a }}`,
+		"a pattern of many groups":         `{{ regexReplaceAll (sprig_repeat 10000 "(a?)") "" "aaa" }}`,
+		"a pattern of many repetitions":    `{{ regexMatch (sprig_repeat 3000 "a{1000}") "" }}`,
+		"a width for each element":         `{{ printf "%999v%999[1]v%999[1]v" $l }}`,
+		"many lists":                       `{{ sprig_concat` + strings.Repeat(" $l", 300) + ` }}`,
+		"a key of many segments":           `{{ explodeMap (sprig_dict (sprig_repeat 4000000 "a/") 1) }}`,
+		"a method that doubles":            `{{ $t := sprig_toDate "2006-01-02" "2026-01-22" }}{{ $x := "2 " }}{{ range 60 }}{{ $x = $t.Format (print $x) }}{{ $x = $t.Format $x }}{{ end }}`,
+		"a long version":                   `{{ $v := (sprig_semver "1.0.0").SetMetadata (sprig_repeat 4000000 "a") }}` + strings.Repeat(`{{ $x := $v.String }}`, 300),
+		"texts that wait for each other":   `{{ define "x" }}{{ . }}{{ . }}{{ . }}{{ executeTemplate "x" . }}{{ end }}{{ template "x" $a }}`,
+		"a deep stack":                     `{{ define "x" }}` + strings.Repeat(`{{if 1}}`, 30_000) + `{{ template "x" }}` + strings.Repeat(`{{end}}`, 30_001) + `{{ template "x" }}`,
+		"comparing a map in itself":        `{{ $s := scratch }}{{ $s.Set "s" $s }}{{ eq $s $s }}`,
+	}
+	for _, name := range strings.Fields("print println html js urlquery sprig_cat sprig_quote sprig_squote") {
+		cases[name] = "{{ " + name + many + " }}"
+	}
+	for name, text := range cases {
+		t.Run(name, func(t *testing.T) {
+			var err error
+			bytes := allocatedBy(func() { _, err = Render(t.Context(), Template{Name: "t", Text: prefix + text}, values{}) })
+			if err == nil || bytes > 300<<20 {
+				t.Errorf("it allocated %d MiB, and ended with: %.300v", bytes>>20, err)
+			}
+		})
+	}
+}
+
+// What a function makes inside of its result counts, because variables keep it.
+func TestG10_NestedResultsAreCharged(t *testing.T) {
+	store := values{"/j": "[[" + strings.Repeat(`{"a":1},`, 1000) + "1]]"}
+	for _, call := range []string{`parseJSON (key "j")`, `parseYAML (key "j")`, `sprig_deepCopy $j`} {
+		r, err := newRun(t.Context(), Template{Name: "t", Text: `{{ $j := parseJSON (key "j") }}{{ range 9 }}{{ $x := ` + call + ` }}{{ end }}`}, store, time.Time{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.allocated = maxAllocated - 1<<20 // the rest is in use
+		if _, err := r.execute(); !errors.Is(err, errAllocated) {
+			t.Errorf("%s: %v", call, err)
+		}
+	}
+}
+
+var functionCalls = flag.Int("calls", 3, "how often TestG10_NoFunctionMakesMuchOfLittle calls each function")
+
+// Every function is called with arguments of some ten kilobytes that are made to multiply. It may allocate up to the limit of a text
+// that it knows in advance; a function that multiplies without a check takes several times as much.
+func TestG10_NoFunctionMakesMuchOfLittle(t *testing.T) {
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+	const n = 24_000
+	var pool []any
+	for _, unit := range []string{"a", "a ", "a/", "\n", "$0", "(a)", "%[1]s", "2 ", "1 || ", ",", "a=b,"} {
+		pool = append(pool, unit, strings.Repeat(unit, n))
+	}
+	texts, items := slices.Repeat([]string{"a"}, n), slices.Repeat([]any{"a"}, n)
+	pool = append(pool, "", ".*", 0, 1, -1, 999, n, math.MaxInt, math.MinInt, int64(math.MaxInt64), uint32(1), 1e308, true, texts, items,
+		map[string]any{strings.Repeat("a/", n): items}, time.Time{})
+	for _, set := range []Functions{Consul, Confd} {
+		newFunctions := func() (*run, template.FuncMap) {
+			r, err := newRun(t.Context(), Template{Name: "t", Text: "sprig_"}, values{}, time.Time{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.parsed, r.foreign = template.New("t"), errForeign
+			if set == Confd {
+				return r, r.guarded(r.confd())
+			}
+			return r, r.guarded(r.consul())
+		}
+		r, functions := newFunctions()
+		for _, name := range slices.Sorted(maps.Keys(functions)) {
+			f := reflect.ValueOf(functions[name])
+			for range *functionCalls {
+				r.bounds = bounds{}
+				args, described := drawArguments(random, f.Type(), pool)
+				bytes := allocatedBy(func() {
+					defer func() { _ = recover() }() // that is how they refuse
+					f.Call(args)
+				})
+				if bytes > 16*MaxText {
+					t.Errorf("%s%s allocated %d MiB", name, described, bytes>>20)
+				}
+			}
+		}
+	}
+}
+
+// drawArguments draws arguments of the right types. A parameter for which the pool has none gets its zero value.
+func drawArguments(random *rand.Rand, f reflect.Type, pool []any) (args []reflect.Value, described string) {
+	types := slices.Collect(f.Ins())
+	if f.IsVariadic() {
+		types = append(types[:len(types)-1], slices.Repeat([]reflect.Type{types[len(types)-1].Elem()}, 1+random.IntN(3))...)
+	}
+	for _, want := range types {
+		arg := reflect.Zero(want)
+		for _, i := range random.Perm(len(pool)) {
+			if v := reflect.ValueOf(pool[i]); v.Type().AssignableTo(want) {
+				arg, described = v, described+fmt.Sprintf(" pool[%d]", i)
+				break
+			}
+		}
+		if m, ok := arg.Interface().(map[string]any); ok { // functions change it
+			arg = reflect.ValueOf(maps.Clone(m))
+		}
+		args = append(args, arg)
+	}
+	return args, described
+}
+
+func TestComparisonsAreThoseOfTextTemplate(t *testing.T) {
+	pair := &Pair{}
+	operands := []any{nil, "a", "b", 1, 2, int64(1), uint64(1), -1, 1.0, true, []any{"hunter2"}, []any(nil), map[string]any{"a": "hunter2"},
+		map[string]any(nil), pair, &Pair{}, (*Pair)(nil), KV{"a", "hunter2"}}
+	const text = `{{ eq .A .B }} {{ ne .A .B }} {{ eq .A .B .A }} {{ eq .A nil }} {{ .A | eq .None }}`
+	theirs, ours := template.Must(template.New("").Parse(text)), template.Must(template.New("").Funcs(comparisons).Parse(text))
+	for _, a := range operands {
+		for _, b := range operands {
+			var want, got strings.Builder
+			data := map[string]any{"A": a, "B": b}
+			wantErr, err := theirs.Execute(&want, data), ours.Execute(&got, data)
+			if got.String() != want.String() || (err == nil) != (wantErr == nil) || strings.Contains(fmt.Sprint(err), "hunter2") {
+				t.Errorf("%#v and %#v: got %q, %v; want %q, %v", a, b, got.String(), err, want.String(), wantErr)
+			}
+		}
+	}
+}
+
+// Collecting entries must not measure all earlier ones at each step.
+func TestCollectingInScratchIsLinear(t *testing.T) {
+	cost := func(n int) uint64 {
+		text := fmt.Sprintf(`{{ range loop %d }}{{ scratch.MapSet "m" (printf "k%%d" .) "v" }}{{ end }}{{ len (scratch.Get "m") }}`, n)
+		return allocatedBy(func() {
+			if got, err := Render(t.Context(), Template{Name: "t", Text: text}, values{}); err != nil || string(got.Text) != fmt.Sprint(n) {
+				t.Fatalf("got %q, %v", got.Text, err)
+			}
+		})
+	}
+	if small, large := cost(300), cost(3000); large > 15*small {
+		t.Errorf("ten times the entries allocate %d times as much", large/small)
+	}
+}

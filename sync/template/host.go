@@ -1,0 +1,178 @@
+package template
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/internal/safepath"
+	"syncagent/sync/mirror"
+)
+
+// This file has everything by which a template reads its host. Only a template that root or the user of the process wrote may do
+// that: anyone else could make it hand over the secrets of the host.
+
+var errForeign = errors.New("only for templates that are files of this host: this one comes from the store")
+
+// hostFile is a file of this host that holds a template, or that a template reads.
+type hostFile struct {
+	text string
+	// foreign says why a template with this text must not read the host. It is nil if only trusted users can change the file.
+	foreign error
+}
+
+// readFile reads a regular file of at most so many bytes.
+func readFile(name string, most int64) (hostFile, error) {
+	f, err := safepath.Open(name)
+	if errors.Is(err, safepath.ErrNotRegular) {
+		return hostFile{}, fmt.Errorf("%s is no regular file", name)
+	}
+	if err != nil {
+		return hostFile{}, fmt.Errorf("read %s: %s", name, reason(err))
+	}
+	defer f.Close() //nolint:errcheck // read only
+	text, err := io.ReadAll(io.LimitReader(f, most+1))
+	if err != nil {
+		return hostFile{}, fmt.Errorf("read %s: %s", name, reason(err))
+	}
+	if int64(len(text)) > most {
+		return hostFile{}, fmt.Errorf("%s has more than %d bytes", name, most)
+	}
+	return hostFile{string(text), whyForeign(f)}, nil
+}
+
+func whyForeign(f safepath.File) error {
+	if marker := mirror.WriterOf(f.Real); marker != "" {
+		return fmt.Errorf("other hosts can change the template %s through a mirror (see %s), so it may not read this host: "+
+			"store what it needs as values, or keep the template outside of mirrors", f.Real, marker)
+	}
+	if f.Exposed != "" {
+		return fmt.Errorf("another user can change the template %s (%s), so it may not read this host: "+
+			"put it where only root or the user who renders it can write", f.Real, f.Exposed)
+	}
+	return nil
+}
+
+// reason returns an error of the file system without the name of the file.
+func reason(err error) string {
+	if at, ok := errors.AsType[*fs.PathError](err); ok {
+		return at.Err.Error()
+	}
+	return err.Error()
+}
+
+// getenv returns an environment variable; false if it is not set.
+func (r *run) getenv(name string) (string, bool, error) {
+	if r.foreign != nil {
+		return "", false, r.foreign
+	}
+	value, set := os.LookupEnv(name)
+	return value, set, nil
+}
+
+// file returns the content of a file of this host.
+func (r *run) file(name string) (string, error) {
+	f, err := r.useFile(name)
+	return f.text, err
+}
+
+// useFile reads a file, and records that the result depends on it.
+func (r *run) useFile(name string) (hostFile, error) {
+	name = strings.TrimSpace(name)
+	if r.foreign != nil || name == "" {
+		return hostFile{}, r.foreign
+	}
+	stamp := stampOf(name) // before it is read: a change in between is seen later
+	r.used.files[name] = stamp
+	f, err := readFile(name, MaxText)
+	if err != nil {
+		return f, err
+	}
+	r.mode &= stamp.mode
+	return f, r.reads(len(f.text))
+}
+
+func (r *run) fileExists(name string) (bool, error) {
+	if r.foreign != nil {
+		return false, r.foreign
+	}
+	r.used.files[name] = stampOf(name)
+	_, err := os.Stat(name)
+	return err == nil, nil
+}
+
+// hostname is no secret from the users of a host, so every template that is a file may have it.
+func (r *run) hostname() (string, error) {
+	if r.t.Foreign {
+		return "", errForeign
+	}
+	return os.Hostname()
+}
+
+// include renders another template of the same directory, or below it.
+func (r *run) include(name string, data ...any) (string, error) {
+	if !filepath.IsLocal(name) {
+		return "", errors.New("want a file below the directory of the template")
+	}
+	name = filepath.Join(filepath.Dir(r.t.Name), name)
+	if r.parsed.Lookup(name) == nil {
+		f, err := r.useFile(name)
+		if err != nil {
+			return "", err
+		}
+		r.foreign = f.foreign // for the rest of the rendering: the file can define templates that run later
+		if _, err := r.parsed.New(name).Parse(f.text); err != nil {
+			return "", r.parseError(err)
+		}
+		r.count(r.parsed)
+	}
+	return r.executeTemplate(name, data...)
+}
+
+// Behind returns the file that a link leads to, also if it is not there yet, and the file itself if it is no link: what is rendered
+// goes there, and the link stays. It refuses links of other users than root and the own one, who could choose any file by them.
+func Behind(file string) (string, error) {
+	at := filepath.Clean(file)
+	for range safepath.MaxLinks {
+		to, err := safepath.Readlink(at)
+		if _, refused := errors.AsType[*safepath.LinkError](err); refused {
+			return "", err
+		}
+		if err != nil {
+			return at, nil //nolint:nilerr // it is no link, or it will be made
+		}
+		if !filepath.IsAbs(to) {
+			to = filepath.Join(filepath.Dir(at), to)
+		}
+		at = filepath.Clean(to)
+	}
+	return "", fmt.Errorf("%s is a link that leads back to itself", file)
+}
+
+// stamp changes when a file does.
+type stamp struct {
+	size     int64
+	modified time.Time
+	mode     uint16
+	fault    string
+}
+
+func stampOf(file string) stamp {
+	info, err := os.Stat(file)
+	if err != nil {
+		return stamp{fault: reason(err)}
+	}
+	return stamp{size: info.Size(), modified: info.ModTime(), mode: uint16(info.Mode().Perm())}
+}
+
+// filesChanged reports whether one of the used files of this host is not what it was.
+func (u *Used) filesChanged() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(u.files)), func(file string) bool { return stampOf(file) != u.files[file] })
+}
