@@ -32,6 +32,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/progress"
 	"syncagent/p2p"
 )
 
@@ -230,11 +231,11 @@ func (r *running) openNode() error {
 		PeerBytes: int64(c.Limits.PeerBytes),
 		Log:       a.log.With("part", "network"), Registerer: r.metrics.registry, Libp2pMetrics: c.Metrics.Libp2p, Alarm: a.alarms.Set,
 		// Members ask while Run serves, when mirrors is set.
-		Progress: func(asker record.PublicKey, of []p2p.Placed, want p2p.Stage) p2p.Progress {
+		Progress: func(asker record.PublicKey, of []progress.PathVersion, want progress.Stage) progress.Progress {
 			return r.responder().Progress(asker, of, want)
 		},
 		Report: func(asker record.PublicKey) []byte { return r.responder().Report(asker) },
-		Listing: func(reader record.PublicKey, fn func(p2p.Placed) error) (int64, error) {
+		Listing: func(reader record.PublicKey, fn func(progress.PathVersion) error) (int64, error) {
 			return r.responder().Listing(reader, fn)
 		},
 	})

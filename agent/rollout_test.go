@@ -16,7 +16,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/crdtstore/record"
-	"syncagent/p2p"
+	"syncagent/internal/progress"
 )
 
 // newFleet starts agents web0, web1, ... that know each other; change may set them up before.
@@ -167,7 +167,7 @@ func TestG7_ProgressTellsNothingOfWhatOneMayNotRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	placed := []p2p.Placed{{Path: "/certs/a", Version: shown}}
+	placed := []progress.PathVersion{{Path: "/certs/a", Version: shown}}
 	members := agents[0].agent.Members()
 	if got := members.Progress(agents[0].key, placed, 0); got.Of[0].Stage == 0 {
 		t.Errorf("to itself: %v", got)

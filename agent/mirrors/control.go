@@ -16,7 +16,7 @@ import (
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
-	"syncagent/p2p"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )
@@ -35,7 +35,7 @@ func (s *Set) Status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
 }
 
 // Ask implements fleet.Mirrors.
-func (s *Set) Ask(list []p2p.Placed) { s.services.ask(targetsOf(list)) }
+func (s *Set) Ask(list []progress.PathVersion) { s.services.ask(targetsOf(list)) }
 
 // Report implements fleet.Mirrors.
 func (s *Set) Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {

@@ -9,7 +9,7 @@ import (
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore/record"
-	"syncagent/p2p"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )
@@ -19,14 +19,14 @@ const notRunning = ": it does not run: "
 
 // question asks how far files are with a version of a path. Its store shows another version by now, or is to show one.
 type question struct {
-	p2p.Placed
+	progress.PathVersion
 	shown    record.Version // by the store
 	visible  bool           // false: that is a delete
 	rollouts bool           // asks only the mirrors whose files take the steps of rollouts
 }
 
 // Progress implements fleet.Mirrors.
-func (s *Set) Progress(placed p2p.Placed, shown record.Version, visible bool) fleet.MirrorProgress {
+func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visible bool) fleet.MirrorProgress {
 	if _, _, staged := record.CutRollout(placed.Path); staged {
 		return s.rolloutProgress(placed)
 	}
@@ -97,7 +97,7 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (s mirror.P
 
 // stageOf returns how far a mirror is that says s of a path. Failed is why the trigger for the version failed.
 func stageOf(title string, s mirror.Progress, failed string, q question) fleet.MirrorProgress {
-	at := func(stage p2p.Stage, fault string) fleet.MirrorProgress {
+	at := func(stage progress.Stage, fault string) fleet.MirrorProgress {
 		return fleet.MirrorProgress{Mirrored: true, Stage: stage, Fault: fault}
 	}
 	there := s.Version.Compare(q.Version) >= 0
@@ -108,21 +108,21 @@ func stageOf(title string, s mirror.Progress, failed string, q question) fleet.M
 	current := q.shown.Compare(q.Version) >= 0
 	switch {
 	case s.Fault != "" && !there && (s.FaultOf.IsZero() || s.FaultOf.Compare(q.Version) >= 0):
-		return at(p2p.StageNone, fmt.Sprintf("mirror %s: %s", title, s.Fault))
+		return at(progress.StageNone, fmt.Sprintf("mirror %s: %s", title, s.Fault))
 	case !there || !current || s.Trial:
-		return at(p2p.StageNone, "")
+		return at(progress.StageNone, "")
 	case failed != "":
-		return at(p2p.StageMirrored, failed)
+		return at(progress.StageMirrored, failed)
 	case slices.Contains(s.Due, trigger.Unread):
-		return at(p2p.StageMirrored, "mirror "+title+": files of triggers cannot be read")
+		return at(progress.StageMirrored, "mirror "+title+": files of triggers cannot be read")
 	case len(s.Due) > 0:
-		return at(p2p.StageMirrored, "")
+		return at(progress.StageMirrored, "")
 	}
-	return at(p2p.StageTriggered, "")
+	return at(progress.StageTriggered, "")
 }
 
 // targetsOf returns a list with the paths for which values of rollouts are meant, in place of those where they lie.
-func targetsOf(list []p2p.Placed) []p2p.Placed {
+func targetsOf(list []progress.PathVersion) []progress.PathVersion {
 	list = slices.Clone(list)
 	for i := range list {
 		if target, ok := rollout.Target(list[i].Path); ok {
@@ -134,16 +134,16 @@ func targetsOf(list []p2p.Placed) []p2p.Placed {
 
 // rolloutProgress is Progress for a path of a rollout: how far the files are that it changes. The plan stands for those that it
 // removes.
-func (s *Set) rolloutProgress(placed p2p.Placed) fleet.MirrorProgress {
+func (s *Set) rolloutProgress(placed progress.PathVersion) fleet.MirrorProgress {
 	if s.o.Store.HasLeft(placed.Path) {
-		return fleet.MirrorProgress{Mirrored: true, Stage: p2p.StageStored, Fault: "it took this change back when the policy did not allow it; begin another rollout"}
+		return fleet.MirrorProgress{Mirrored: true, Stage: progress.StageStored, Fault: "it took this change back when the policy did not allow it; begin another rollout"}
 	}
 	if target, ok := rollout.Target(placed.Path); ok {
-		return s.progress(question{p2p.Placed{Path: target, Version: placed.Version}, record.Version{HLC: math.MaxUint64}, true, true})
+		return s.progress(question{progress.PathVersion{Path: target, Version: placed.Version}, record.Version{HLC: math.MaxUint64}, true, true})
 	}
 	all := fleet.MirrorProgress{}
 	for _, path := range s.removedBy(placed.Path) {
-		all = slowest(all, s.progress(question{Placed: p2p.Placed{Path: path}, rollouts: true}))
+		all = slowest(all, s.progress(question{PathVersion: progress.PathVersion{Path: path}, rollouts: true}))
 	}
 	return all
 }

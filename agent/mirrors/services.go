@@ -22,7 +22,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/pause"
-	"syncagent/p2p"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 )
 
@@ -360,7 +360,7 @@ func (one *service) takes(path string) bool {
 
 // ask has the mirrors say how far they are with versions of paths, and returns when they have. A mirror that is slower has
 // answered when it is asked again.
-func (s *services) ask(list []p2p.Placed) {
+func (s *services) ask(list []progress.PathVersion) {
 	since, asked := time.Now(), false
 	s.mu.Lock()
 	for _, one := range s.list {
@@ -390,7 +390,7 @@ func (s *services) ask(list []p2p.Placed) {
 }
 
 // allAnswered reports whether all mirrors have answered since then.
-func (s *services) allAnswered(list []p2p.Placed, since time.Time) bool {
+func (s *services) allAnswered(list []progress.PathVersion, since time.Time) bool {
 	for _, one := range s.list {
 		for _, p := range list {
 			if one.gone.IsZero() && record.Covers(one.Prefix, p.Path) && one.answers[p.Path].at.Before(since) {

@@ -25,6 +25,7 @@ import (
 	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/progress"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
 )
@@ -45,7 +46,7 @@ type Options struct {
 	// For waves: the network, and what a p2p.Node knows and asks.
 	Network record.NetworkID
 	Peers   func() []p2p.PeerStatus
-	Follow  func(ctx context.Context, peer record.PublicKey, of []p2p.Placed, want p2p.Stage) (p2p.Progress, error)
+	Follow  func(ctx context.Context, peer record.PublicKey, of []progress.PathVersion, want progress.Stage) (progress.Progress, error)
 	Report  func(ctx context.Context, peer record.PublicKey) ([]byte, error)
 }
 

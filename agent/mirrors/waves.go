@@ -16,6 +16,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
@@ -153,7 +154,7 @@ func nameOf(p p2p.PeerStatus) string { return cmp.Or(p.Alias, p.Name, p.Peer.Str
 // awaited returns those versions of a change in which other hosts can go first, the newest first. The others go live at once: what a
 // rollout shows or ends, for somebody looks after it; a return to an earlier version, since its author lost the right to write or a
 // rollout was taken back; and what somebody confirmed for all hosts.
-func (g *waveGate) awaited(change []mirror.Planned) (of []p2p.Placed, err error) {
+func (g *waveGate) awaited(change []mirror.Planned) (of []progress.PathVersion, err error) {
 	if len(change) == 0 {
 		return nil, nil
 	}
@@ -180,17 +181,17 @@ func (g *waveGate) awaited(change []mirror.Planned) (of []p2p.Placed, err error)
 			return nil, err
 		}
 		if !byRollout && p.Version.Compare(p.Had) > 0 && confirmed.IsZero() {
-			of = append(of, p2p.Placed{Path: p.Path, Version: p.Version})
+			of = append(of, progress.PathVersion{Path: p.Path, Version: p.Version})
 		}
 	}
-	slices.SortFunc(of, func(a, b p2p.Placed) int {
+	slices.SortFunc(of, func(a, b progress.PathVersion) int {
 		return cmp.Or(b.Version.Compare(a.Version), strings.Compare(a.Path, b.Path))
 	})
 	return of[:min(len(of), wavesPaths)], nil
 }
 
 // ask asks hosts how far they are with these versions, all at the same time.
-func (g *waveGate) ask(ctx context.Context, ids []wave.ID, of []p2p.Placed) map[wave.ID]wave.Answer {
+func (g *waveGate) ask(ctx context.Context, ids []wave.ID, of []progress.PathVersion) map[wave.ID]wave.Answer {
 	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
 	defer cancel()
 	rights, answers := g.Store.Policy(), map[wave.ID]wave.Answer{}
@@ -198,11 +199,11 @@ func (g *waveGate) ask(ctx context.Context, ids []wave.ID, of []p2p.Placed) map[
 	var all sync.WaitGroup
 	for _, id := range ids {
 		host := g.hosts[id].Peer
-		readable := slices.DeleteFunc(slices.Clone(of), func(p p2p.Placed) bool { return !rights.MayReadPath(host, p.Path) })
+		readable := slices.DeleteFunc(slices.Clone(of), func(p progress.PathVersion) bool { return !rights.MayReadPath(host, p.Path) })
 		all.Go(func() {
 			answer := wave.Answer{Kind: wave.Apart}
 			if len(readable) > 0 {
-				p, err := g.Follow(ctx, host, readable, p2p.StageNone)
+				p, err := g.Follow(ctx, host, readable, progress.StageNone)
 				if err != nil {
 					return
 				}
@@ -239,7 +240,7 @@ var idleFaults = []string{": it is paused", ": the mirror is halted", ": the mir
 	notRunning, "its policy does not let it read all of this"}
 
 // answerOf returns what an answer to the question of `put --wait` says about exactly the versions that were asked about.
-func answerOf(p p2p.Progress, of []p2p.Placed) wave.Answer {
+func answerOf(p progress.Progress, of []progress.PathVersion) wave.Answer {
 	switch {
 	case strings.Contains(p.Fault, ": "+mirror.HeldBack):
 		return wave.Answer{Kind: wave.Waits}
@@ -252,9 +253,9 @@ func answerOf(p p2p.Progress, of []p2p.Placed) wave.Answer {
 		}
 		return wave.Answer{Kind: wave.Refused, Fault: why}
 	}
-	lowest, mirrored := p2p.StageTriggered, false
+	lowest, mirrored := progress.StageTriggered, false
 	for i, r := range p.Of {
-		if r.Unmirrored && r.Stage >= p2p.StageStored {
+		if r.Unmirrored && r.Stage >= progress.StageStored {
 			continue
 		}
 		mirrored = true
@@ -266,9 +267,9 @@ func answerOf(p p2p.Progress, of []p2p.Placed) wave.Answer {
 	switch {
 	case !mirrored:
 		return wave.Answer{Kind: wave.Apart}
-	case lowest == p2p.StageTriggered:
+	case lowest == progress.StageTriggered:
 		return wave.Answer{Kind: wave.Well}
-	case lowest == p2p.StageMirrored:
+	case lowest == progress.StageMirrored:
 		return wave.Answer{Kind: wave.Tries}
 	}
 	return wave.Answer{Kind: wave.Waits}

@@ -6,7 +6,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore/record"
-	"syncagent/p2p"
+	"syncagent/internal/progress"
 )
 
 // NoMirrors is the fleet.Mirrors of a host without any.
@@ -16,7 +16,7 @@ type NoMirrors struct{}
 func (NoMirrors) Status() ([]*apiv1.Mirror, []*apiv1.Trigger) { return nil, nil }
 
 // Ask implements fleet.Mirrors.
-func (NoMirrors) Ask([]p2p.Placed) {}
+func (NoMirrors) Ask([]progress.PathVersion) {}
 
 // Report implements fleet.Mirrors.
 func (NoMirrors) Report(context.Context, *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
@@ -34,7 +34,7 @@ func (NoMirrors) Reset(context.Context, string, bool) (*apiv1.ResetMirrorRespons
 }
 
 // Progress implements fleet.Mirrors.
-func (NoMirrors) Progress(p2p.Placed, record.Version, bool) fleet.MirrorProgress {
+func (NoMirrors) Progress(progress.PathVersion, record.Version, bool) fleet.MirrorProgress {
 	return fleet.MirrorProgress{}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p"
 )
 
@@ -33,9 +34,9 @@ func (*Network) Compare(context.Context, record.PublicKey, func(bool, int)) (p2p
 }
 
 // Follow implements fleet.Peers.
-func (*Network) Follow(ctx context.Context, _ record.PublicKey, _ []p2p.Placed, _ p2p.Stage) (p2p.Progress, error) {
+func (*Network) Follow(ctx context.Context, _ record.PublicKey, _ []progress.PathVersion, _ progress.Stage) (progress.Progress, error) {
 	<-ctx.Done()
-	return p2p.Progress{}, errors.New("not connected")
+	return progress.Progress{}, errors.New("not connected")
 }
 
 // Report implements fleet.Peers.

@@ -10,6 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p"
 )
 
@@ -110,10 +111,10 @@ func (q *Querier) explain(ctx context.Context, peer record.PublicKey, list []p2p
 		if d.Here.Compare(d.There) > 0 {
 			h, lacks = there, d.Here
 		}
-		h.placed, asked[h] = append(h.placed, p2p.Placed{Path: d.Path, Version: lacks}), append(asked[h], i)
+		h.placed, asked[h] = append(h.placed, progress.PathVersion{Path: d.Path, Version: lacks}), append(asked[h], i)
 	}
 	for h, places := range asked {
-		answer, _ := q.ask(ctx, h, p2p.StageNone) // if the peer has gone away, the other reasons are still worth an answer
+		answer, _ := q.ask(ctx, h, progress.StageNone) // if the peer has gone away, the other reasons are still worth an answer
 		for i, r := range answer.Of {
 			reasons[places[i]] = reasonOf(r, h.placed[i].Version)
 		}
@@ -121,9 +122,9 @@ func (q *Querier) explain(ctx context.Context, peer record.PublicKey, list []p2p
 	return reasons, ctx.Err()
 }
 
-func reasonOf(r p2p.Reached, v record.Version) apiv1.DifferenceReason {
+func reasonOf(r progress.Reached, v record.Version) apiv1.DifferenceReason {
 	switch {
-	case r.Stage < p2p.StageStored:
+	case r.Stage < progress.StageStored:
 		return apiv1.DifferenceReason_DIFFERENCE_REASON_NOT_ARRIVED
 	case r.Shown.Compare(v) >= 0:
 		return apiv1.DifferenceReason_DIFFERENCE_REASON_PASSED

@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/internal/fake"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p"
 )
 
@@ -22,7 +23,7 @@ import (
 type otherNetwork struct {
 	fake.Network
 	found   []p2p.Difference
-	reached map[string]p2p.Reached
+	reached map[string]progress.Reached
 	more    bool
 	away    bool
 }
@@ -34,7 +35,7 @@ func (n *otherNetwork) Compare(_ context.Context, _ record.PublicKey, _ func(boo
 	return p2p.Comparison{SameBlocks: true, Settled: true, Here: 7, There: 8, Withheld: 2, Paths: n.found, More: n.more}, nil
 }
 
-func (n *otherNetwork) Follow(_ context.Context, _ record.PublicKey, of []p2p.Placed, _ p2p.Stage) (p p2p.Progress, err error) {
+func (n *otherNetwork) Follow(_ context.Context, _ record.PublicKey, of []progress.PathVersion, _ progress.Stage) (p progress.Progress, err error) {
 	for _, q := range of {
 		p.Of = append(p.Of, n.reached[q.Path])
 	}
@@ -44,8 +45,8 @@ func (n *otherNetwork) Follow(_ context.Context, _ record.PublicKey, of []p2p.Pl
 // TestCompareSaysWhy holds what is reported for each kind of difference, and that the list is cut and the count is not.
 func TestCompareSaysWhy(t *testing.T) {
 	v := func(hlc int) record.Version { return record.Version{HLC: record.HLC(hlc)} }
-	n := &otherNetwork{reached: map[string]p2p.Reached{
-		"/a": {}, "/b": {Stage: p2p.StageStored, Shown: v(1)}, "/c": {Stage: p2p.StageStored, Shown: v(9)},
+	n := &otherNetwork{reached: map[string]progress.Reached{
+		"/a": {}, "/b": {Stage: progress.StageStored, Shown: v(1)}, "/c": {Stage: progress.StageStored, Shown: v(9)},
 	}}
 	s := newHost(t, n)
 	n.found = []p2p.Difference{

@@ -17,6 +17,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p"
 )
 
@@ -33,7 +34,7 @@ type Peers interface {
 	// Compare compares what both sides show and may read.
 	Compare(ctx context.Context, peer record.PublicKey, read func(there bool, entries int)) (p2p.Comparison, error)
 	// Follow asks a peer how far it is until all is at the stage, something holds it up, or ctx ends.
-	Follow(ctx context.Context, peer record.PublicKey, of []p2p.Placed, want p2p.Stage) (p2p.Progress, error)
+	Follow(ctx context.Context, peer record.PublicKey, of []progress.PathVersion, want progress.Stage) (progress.Progress, error)
 	// Waiting returns the hosts that tried to connect and are no members.
 	Waiting() []*apiv1.WaitingHost
 	// Report asks a member for its HostReport.
@@ -49,17 +50,17 @@ type Mirrors interface {
 	// Reset has a halted mirror start anew, and returns what that does; with dryRun it does nothing.
 	Reset(ctx context.Context, name string, dryRun bool) (*apiv1.ResetMirrorResponse, error)
 	// Ask has mirrors in other processes say how far they are with versions of paths. It waits a quarter of a second at most.
-	Ask(list []p2p.Placed)
+	Ask(list []progress.PathVersion)
 	// Report takes the report of a mirror in another process, and returns what to ask it.
 	Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error)
 	// Progress returns how far they are with a path that shows a version, which is a delete's if it is not visible.
-	Progress(placed p2p.Placed, shown record.Version, visible bool) MirrorProgress
+	Progress(placed progress.PathVersion, shown record.Version, visible bool) MirrorProgress
 }
 
 // MirrorProgress is how far all mirrors of this host are with one path.
 type MirrorProgress struct {
 	Mirrored bool // at least one holds the path
-	Stage    p2p.Stage
+	Stage    progress.Stage
 	Fault    string // what holds one of them up; may be empty
 }
 

@@ -18,7 +18,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
-	"syncagent/p2p"
+	"syncagent/internal/progress"
 )
 
 const (
@@ -30,14 +30,14 @@ const (
 type hostProgress struct {
 	key    record.PublicKey
 	name   string
-	placed []p2p.Placed
-	last   p2p.Progress // empty: nothing is known
-	err    error        // why nothing is known, or no more
-	whole  bool         // placed is one write, and only its first path was asked for
+	placed []progress.PathVersion
+	last   progress.Progress // empty: nothing is known
+	err    error             // why nothing is known, or no more
+	whole  bool              // placed is one write, and only its first path was asked for
 }
 
 // readersOf returns all members that may read one of the paths, this agent first, the others by name.
-func (q *Querier) readersOf(placed []p2p.Placed) []*hostProgress {
+func (q *Querier) readersOf(placed []progress.PathVersion) []*hostProgress {
 	hosts := []*hostProgress{{key: q.own.Self, name: q.name, placed: placed}}
 	rights := q.values.Store.Policy()
 	for _, peer := range q.own.Peers.Peers() {
@@ -61,7 +61,7 @@ func (q *Querier) readersOf(placed []p2p.Placed) []*hostProgress {
 
 // follow asks all hosts at the same time how far they are, until enough reports true or ctx ends. Enough is called after each
 // answer, one call at a time.
-func (q *Querier) follow(ctx context.Context, hosts []*hostProgress, want p2p.Stage, enough func() bool) {
+func (q *Querier) follow(ctx context.Context, hosts []*hostProgress, want progress.Stage, enough func() bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex
@@ -81,20 +81,20 @@ func (q *Querier) follow(ctx context.Context, hosts []*hostProgress, want p2p.St
 }
 
 // ask follows one host.
-func (q *Querier) ask(ctx context.Context, h *hostProgress, want p2p.Stage) (all p2p.Progress, err error) {
+func (q *Querier) ask(ctx context.Context, h *hostProgress, want progress.Stage) (all progress.Progress, err error) {
 	placed := h.placed
-	if want == p2p.StageStored {
+	if want == progress.StageStored {
 		placed, h.whole = placed[:1], true // a write is stored as a whole
 	}
 	for part := range slices.Chunk(placed, questionPaths) {
-		var p p2p.Progress
+		var p progress.Progress
 		if h.key == q.own.Self {
 			p = q.followSelf(ctx, part, want)
 		} else {
 			p, err = q.own.Peers.Follow(ctx, h.key, part, want)
 		}
 		all.Of, all.Fault = append(all.Of, p.Of...), cmp.Or(all.Fault, p.Fault)
-		if err != nil || all.Fault != "" && want != p2p.StageNone { // then there is nothing to wait for
+		if err != nil || all.Fault != "" && want != progress.StageNone { // then there is nothing to wait for
 			return all, err
 		}
 	}
@@ -102,10 +102,10 @@ func (q *Querier) ask(ctx context.Context, h *hostProgress, want p2p.Stage) (all
 }
 
 // followSelf is Follow for this agent.
-func (q *Querier) followSelf(ctx context.Context, placed []p2p.Placed, want p2p.Stage) p2p.Progress {
+func (q *Querier) followSelf(ctx context.Context, placed []progress.PathVersion, want progress.Stage) progress.Progress {
 	for began := time.Now(); ; {
 		p := q.own.Progress(q.own.Self, placed, want)
-		next := p2p.NextLook(time.Since(began), len(placed))
+		next := progress.NextLook(time.Since(began), len(placed))
 		if p.Fault != "" || p.Done(want) || !pause.For(ctx, next) {
 			return p
 		}
@@ -113,22 +113,22 @@ func (q *Querier) followSelf(ctx context.Context, placed []p2p.Placed, want p2p.
 }
 
 // complete reports whether the host has answered for all it was asked.
-func (h *hostProgress) complete(want p2p.Stage) bool {
-	return len(h.last.Of) == len(h.placed) || want == p2p.StageStored && len(h.last.Of) > 0
+func (h *hostProgress) complete(want progress.Stage) bool {
+	return len(h.last.Of) == len(h.placed) || want == progress.StageStored && len(h.last.Of) > 0
 }
 
 // counts reports whether the host is one of those that got to a stage.
-func (h *hostProgress) counts(want p2p.Stage) bool {
+func (h *hostProgress) counts(want progress.Stage) bool {
 	return h.complete(want) && h.last.Done(want) && !h.idle(want)
 }
 
 // idle reports whether the host has nothing to do: mirrors are waited for, and none of it holds any of the paths.
-func (h *hostProgress) idle(want p2p.Stage) bool {
-	return want > p2p.StageStored && h.complete(want) && h.last.Done(want) && h.unmirrored()
+func (h *hostProgress) idle(want progress.Stage) bool {
+	return want > progress.StageStored && h.complete(want) && h.last.Done(want) && h.unmirrored()
 }
 
 func (h *hostProgress) unmirrored() bool {
-	return len(h.last.Of) > 0 && !slices.ContainsFunc(h.last.Of, func(r p2p.Reached) bool { return !r.Unmirrored })
+	return len(h.last.Of) > 0 && !slices.ContainsFunc(h.last.Of, func(r progress.Reached) bool { return !r.Unmirrored })
 }
 
 // remoteFault stands for what may name paths.
@@ -145,18 +145,18 @@ func (h *hostProgress) message(c *access.Caller, p *acl.Policy) *apiv1.HostProgr
 		out.Error = cmp.Or(out.Error, h.err.Error())
 	}
 	var shown record.Version
-	lowest := p2p.StageTriggered
+	lowest := progress.StageTriggered
 	for i, r := range h.last.Of {
-		if r.Stage >= p2p.StageStored {
+		if r.Stage >= progress.StageStored {
 			out.Stored++
 		}
-		if r.Stage >= p2p.StageMirrored {
+		if r.Stage >= progress.StageMirrored {
 			out.Mirrored++
 		}
-		if r.Stage >= p2p.StageTriggered {
+		if r.Stage >= progress.StageTriggered {
 			out.Triggered++
 		}
-		if !r.Unmirrored || out.Unmirrored || r.Stage < p2p.StageStored {
+		if !r.Unmirrored || out.Unmirrored || r.Stage < progress.StageStored {
 			lowest = min(lowest, r.Stage)
 		}
 		if r.Shown.Compare(shown) > 0 && c.MayRead(p, h.placed[i].Path) {
@@ -203,7 +203,7 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 	ctx, cancelTimeout := context.WithTimeout(ctx, timeout)
 	defer cancelTimeout()
 	hosts := q.readersOf(placed)
-	q.follow(ctx, hosts, p2p.StageNone, func() bool { return false })
+	q.follow(ctx, hosts, progress.StageNone, func() bool { return false })
 	for _, h := range hosts {
 		out.Hosts = append(out.Hosts, h.message(access.CallerOf(ctx), q.values.Store.Policy()))
 	}
@@ -212,13 +212,13 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 
 // shownBelow returns the versions that are shown at and below a prefix, or that of the delete if it is a path whose entry
 // was deleted.
-func shownBelow(ctx context.Context, b *kv.Reading) (placed []p2p.Placed, deleted bool, err error) {
+func shownBelow(ctx context.Context, b *kv.Reading) (placed []progress.PathVersion, deleted bool, err error) {
 	err = b.Each(ctx, false, func(i crdtstore.Item) error {
 		if len(placed) == maxRolloutPaths {
 			return &api.Error{Code: api.CodeTooLarge, Message: fmt.Sprintf("more than %d entries at and below %s", maxRolloutPaths, b.Prefix),
 				Hint: "name a prefix further down"}
 		}
-		placed = append(placed, p2p.Placed{Path: i.Path, Version: i.Version})
+		placed = append(placed, progress.PathVersion{Path: i.Path, Version: i.Version})
 		return nil
 	})
 	if err != nil || len(placed) > 0 || b.Prefix == "/" {
@@ -228,5 +228,5 @@ func shownBelow(ctx context.Context, b *kv.Reading) (placed []p2p.Placed, delete
 	if err == nil && v.IsZero() {
 		err = fmt.Errorf("%s: %w", b.Prefix, crdtstore.ErrNotFound)
 	}
-	return []p2p.Placed{{Path: b.Prefix, Version: v}}, true, err
+	return []progress.PathVersion{{Path: b.Prefix, Version: v}}, true, err
 }

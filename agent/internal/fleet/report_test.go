@@ -13,7 +13,7 @@ import (
 	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
-	"syncagent/p2p"
+	"syncagent/internal/progress"
 )
 
 // Errors of a template name and quote it. Those who may read the values that it uses may not be those who may read it.
@@ -64,7 +64,7 @@ func TestG7_ListingLeavesOutWhatOneMayNotRead(t *testing.T) {
 		f.Items[path] = crdtstore.Item{Path: path, Version: record.Version{HLC: 1}}
 	}
 	var paths []string
-	withheld, err := fleet.Responder{Store: f}.Listing(f.Self, func(e p2p.Placed) error { paths = append(paths, e.Path); return nil })
+	withheld, err := fleet.Responder{Store: f}.Listing(f.Self, func(e progress.PathVersion) error { paths = append(paths, e.Path); return nil })
 	if err != nil || withheld != 1 || !slices.Equal(paths, []string{"/a"}) {
 		t.Errorf("%v, %d, %v", paths, withheld, err)
 	}

@@ -8,7 +8,7 @@ import (
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
-	"syncagent/p2p"
+	"syncagent/internal/progress"
 )
 
 // Responder answers the questions of other members. It reveals nothing about paths that the asker may not read.
@@ -25,13 +25,13 @@ type Responder struct {
 
 // Progress returns how far this agent is with versions of paths. It is asked again and again, so it waits for nothing but
 // mirrors in other processes, and for these only shortly. The agent itself may ask, too.
-func (o Responder) Progress(asker record.PublicKey, list []p2p.Placed, want p2p.Stage) p2p.Progress {
-	out := p2p.Progress{Of: make([]p2p.Reached, len(list))}
+func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion, want progress.Stage) progress.Progress {
+	out := progress.Progress{Of: make([]progress.Reached, len(list))}
 	rights := o.Store.Policy()
 	if rights == nil {
 		return out
 	}
-	o.Mirrors.Ask(slices.DeleteFunc(slices.Clone(list), func(p p2p.Placed) bool { return asker != o.Self && !rights.MayReadPath(asker, p.Path) }))
+	o.Mirrors.Ask(slices.DeleteFunc(slices.Clone(list), func(p progress.PathVersion) bool { return asker != o.Self && !rights.MayReadPath(asker, p.Path) }))
 	snap, err := o.Store.Snapshot()
 	if err != nil {
 		return out // the agent stops
@@ -55,7 +55,7 @@ func (o Responder) Progress(asker record.PublicKey, list []p2p.Placed, want p2p.
 }
 
 // one returns how far the agent is with one path, and what holds it up on the way to want.
-func (o Responder) one(snap kv.Snapshot, placed p2p.Placed, want p2p.Stage) (r p2p.Reached, fault string, err error) {
+func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progress.Stage) (r progress.Reached, fault string, err error) {
 	shown, visible, err := snap.Shown(placed.Path)
 	if err != nil {
 		return r, "", err
@@ -66,15 +66,15 @@ func (o Responder) one(snap kv.Snapshot, placed p2p.Placed, want p2p.Stage) (r p
 		return r, "", err
 	}
 	state := o.Mirrors.Progress(placed, r.Shown, visible)
-	r.Stage, r.Unmirrored = max(state.Stage, p2p.StageStored), !state.Mirrored
-	if r.Stage < want || want == p2p.StageNone {
+	r.Stage, r.Unmirrored = max(state.Stage, progress.StageStored), !state.Mirrored
+	if r.Stage < want || want == progress.StageNone {
 		fault = state.Fault
 	}
 	return r, fault, nil
 }
 
 // Listing calls fn for what this agent shows and a member may read, and counts the rest.
-func (o Responder) Listing(reader record.PublicKey, fn func(p2p.Placed) error) (withheld int64, err error) {
+func (o Responder) Listing(reader record.PublicKey, fn func(progress.PathVersion) error) (withheld int64, err error) {
 	rights := o.Store.Policy()
 	snap, err := o.Store.Snapshot()
 	if err != nil {
@@ -89,7 +89,7 @@ func (o Responder) Listing(reader record.PublicKey, fn func(p2p.Placed) error) (
 			withheld++
 			return nil
 		}
-		return fn(p2p.Placed{Path: i.Path, Version: i.Version})
+		return fn(progress.PathVersion{Path: i.Path, Version: i.Version})
 	})
 	return withheld, err
 }

@@ -19,7 +19,7 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
-	"syncagent/p2p"
+	"syncagent/internal/progress"
 )
 
 const (
@@ -62,7 +62,7 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	}
 	ctx, cancel := q.values.UntilStop(ctx)
 	defer cancel()
-	if r.Msg.GetTimeout() == nil && stage == p2p.StageTriggered {
+	if r.Msg.GetTimeout() == nil && stage == progress.StageTriggered {
 		timeout = min(timeout+q.splay(ctx, hosts), maxWait)
 	}
 	waiting, cancelTimeout := context.WithTimeout(ctx, timeout)
@@ -97,7 +97,7 @@ func (q *Querier) lastLook(ctx context.Context, hosts []*hostProgress) {
 			if h.whole {
 				asked.placed = h.placed[:1]
 			}
-			now, err := q.ask(ctx, asked, p2p.StageNone)
+			now, err := q.ask(ctx, asked, progress.StageNone)
 			if err == nil {
 				h.last.Of, h.err = now.Of, nil // without its fault, which may concern a later stage
 			}
@@ -107,7 +107,7 @@ func (q *Querier) lastLook(ctx context.Context, hosts []*hostProgress) {
 }
 
 // waitOf reads a request.
-func waitOf(r *apiv1.WaitRequest) (paths []string, stage p2p.Stage, timeout time.Duration, err error) {
+func waitOf(r *apiv1.WaitRequest) (paths []string, stage progress.Stage, timeout time.Duration, err error) {
 	paths = r.GetPaths()
 	if r.GetPath() != "" || len(paths) == 0 {
 		paths = slices.Insert(slices.Clone(paths), 0, r.GetPath())
@@ -121,11 +121,11 @@ func waitOf(r *apiv1.WaitRequest) (paths []string, stage p2p.Stage, timeout time
 	if err != nil {
 		return nil, 0, 0, err
 	}
-	stage = max(p2p.Stage(r.GetStage()), p2p.StageStored)
+	stage = max(progress.Stage(r.GetStage()), progress.StageStored)
 	switch {
 	case r.GetAgents() < 0:
 		err = kv.BadRequest("want a number of agents that is not negative")
-	case r.GetStage() < 0 || stage > p2p.StageTriggered:
+	case r.GetStage() < 0 || stage > progress.StageTriggered:
 		err = kv.BadRequest("no stage %d", r.GetStage())
 	case len(paths) > record.MaxSlots:
 		err = kv.BadRequest("%d paths, a write has at most %d", len(paths), record.MaxSlots)
@@ -157,7 +157,7 @@ func (q *Querier) connected(hosts []*hostProgress) []*hostProgress {
 }
 
 // place completes the version of a write by the index that it has at each path, and checks that it is here.
-func (q *Querier) place(paths []string, text string) ([]p2p.Placed, error) {
+func (q *Querier) place(paths []string, text string) ([]progress.PathVersion, error) {
 	want, err := kv.PreconditionOf(text, false)
 	if err == nil && want == nil {
 		err = kv.BadRequest("name a version")
@@ -173,7 +173,7 @@ func (q *Querier) place(paths []string, text string) ([]p2p.Placed, error) {
 		return nil, err
 	}
 	defer snap.Close()
-	placed := make([]p2p.Placed, len(paths))
+	placed := make([]progress.PathVersion, len(paths))
 	for i, path := range paths {
 		v := *want
 		if v.Index == crdtstore.AnyIndex {
@@ -192,14 +192,14 @@ func (q *Querier) place(paths []string, text string) ([]p2p.Placed, error) {
 			}
 			v.Index = (v.Index + 1) % record.MaxSlots
 		}
-		placed[i] = p2p.Placed{Path: path, Version: v}
+		placed[i] = progress.PathVersion{Path: path, Version: v}
 	}
 	return placed, nil
 }
 
 // goal is what a Wait is for: that many of some hosts at a stage, or without a number all that can get there.
 type goal struct {
-	stage p2p.Stage
+	stage progress.Stage
 	of    []*hostProgress
 	count int
 }

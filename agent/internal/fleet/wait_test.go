@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
+	"syncagent/internal/progress"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -20,7 +21,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore/record"
-	"syncagent/p2p"
 )
 
 // TestWait holds what is refused, and what is said when not all have a write in time.
@@ -73,10 +73,10 @@ func (n *leavingNetwork) Peers() []*apiv1.Peer {
 	return n.SampleNetwork.Peers()
 }
 
-func (n *leavingNetwork) Follow(ctx context.Context, _ record.PublicKey, _ []p2p.Placed, _ p2p.Stage) (p2p.Progress, error) {
+func (n *leavingNetwork) Follow(ctx context.Context, _ record.PublicKey, _ []progress.PathVersion, _ progress.Stage) (progress.Progress, error) {
 	n.left.Store(true)
 	<-ctx.Done()
-	return p2p.Progress{}, ctx.Err()
+	return progress.Progress{}, ctx.Err()
 }
 
 func TestWaitForConnectedHostsGoesOnWithoutThoseThatLeave(t *testing.T) {
@@ -94,10 +94,10 @@ type tellingNetwork struct {
 	shown record.Version
 }
 
-func (n *tellingNetwork) Follow(_ context.Context, _ record.PublicKey, placed []p2p.Placed, _ p2p.Stage) (p2p.Progress, error) {
-	p := p2p.Progress{Of: make([]p2p.Reached, len(placed)), Fault: "mirror hush: /srv/hush/key is no file"}
+func (n *tellingNetwork) Follow(_ context.Context, _ record.PublicKey, placed []progress.PathVersion, _ progress.Stage) (progress.Progress, error) {
+	p := progress.Progress{Of: make([]progress.Reached, len(placed)), Fault: "mirror hush: /srv/hush/key is no file"}
 	for i := range p.Of {
-		p.Of[i] = p2p.Reached{Stage: p2p.StageStored, Shown: n.shown}
+		p.Of[i] = progress.Reached{Stage: progress.StageStored, Shown: n.shown}
 	}
 	return p, nil
 }
@@ -148,11 +148,11 @@ func TestG7_WaitAndRolloutTellACallerNoMoreThanItMayRead(t *testing.T) {
 // busyNetwork has members that have stored everything and mirror nothing. Like real ones, they hold a question open.
 type busyNetwork struct{ fake.SampleNetwork }
 
-func (*busyNetwork) Follow(ctx context.Context, _ record.PublicKey, placed []p2p.Placed, want p2p.Stage) (p2p.Progress, error) {
-	if want > p2p.StageStored {
+func (*busyNetwork) Follow(ctx context.Context, _ record.PublicKey, placed []progress.PathVersion, want progress.Stage) (progress.Progress, error) {
+	if want > progress.StageStored {
 		<-ctx.Done()
 	}
-	return p2p.Progress{Of: slices.Repeat([]p2p.Reached{{Stage: p2p.StageStored}}, len(placed))}, ctx.Err()
+	return progress.Progress{Of: slices.Repeat([]progress.Reached{{Stage: progress.StageStored}}, len(placed))}, ctx.Err()
 }
 
 func TestWaitThatTimesOutReportsAllPathsOfBusyHosts(t *testing.T) {
