@@ -16,6 +16,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/pending"
 )
 
 const (
@@ -42,10 +43,10 @@ const (
 // Its goroutines are joinLoop, offerLoop and absentLoop, one for each case; libp2p calls handshakeAsMember. Only pending has a lock.
 type admission struct {
 	n       *Node
-	pending *waitingHosts
+	pending *pending.Hosts
 }
 
-func newAdmission(n *Node) *admission { return &admission{n: n, pending: newWaitingHosts()} }
+func newAdmission(n *Node) *admission { return &admission{n: n, pending: pending.New()} }
 
 // joinLoop makes handshakes with members for as long as this host is none. They learn its name, and take its invitation if it has one.
 func (ad *admission) joinLoop(ctx context.Context) {

@@ -63,7 +63,7 @@ func (ad *admission) handshakeAsMember(ctx context.Context, s sec.SecureConn) er
 	if err != nil {
 		return err
 	}
-	ad.pending.add(key, name, host)
+	ad.pending.Add(key, name, host)
 	if _, err := s.Write([]byte{nameAndPolicy}); err != nil {
 		return err
 	}

@@ -4,12 +4,11 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
-	"fmt"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -105,7 +104,7 @@ func TestMemberThatSaysLittleToStrangers(t *testing.T) {
 	at, _ = memberThatAnswers(t, "")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if err := b.node.admission.handshakeWith(ctx, "", at); !timedOut(err) {
+	if err := b.node.admission.handshakeWith(ctx, "", at); !os.IsTimeout(err) {
 		t.Errorf("without an answer: %v", err)
 	}
 }
@@ -197,26 +196,4 @@ func secureConn(t *testing.T, key ed25519.PrivateKey, to ma.Multiaddr) net.Conn 
 	}
 	t.Cleanup(func() { _ = s.Close() })
 	return s
-}
-
-// TestWaitingHostsAreBounded: notes end after some minutes, and many from one address push out none of others.
-func TestWaitingHostsAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWaitingHosts()
-		key := func(i int) record.PublicKey { return record.PublicKey{byte(i), byte(i >> 8), 1} }
-		w.add(key(0), "honest", "10.0.0.1")
-		w.add(key(0), "", "10.0.0.1")
-		for i := range 10 * maxWaiting {
-			w.add(key(i+1), fmt.Sprint(i), "10.0.0.2")
-			time.Sleep(time.Millisecond)
-		}
-		if len(w.all) != maxWaiting || w.all[key(0)] == nil || w.all[key(0)].Name != "honest" {
-			t.Errorf("%d notes, honest one: %v", len(w.all), w.all[key(0)])
-		}
-		time.Sleep(waitingFor + time.Second)
-		w.add(key(1), "x", "")
-		if len(w.all) != 1 {
-			t.Errorf("%d notes after their time", len(w.all))
-		}
-	})
 }

@@ -10,15 +10,12 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
-	"github.com/quic-go/quic-go"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
@@ -295,44 +292,7 @@ func (d *dialer) noteDialError(id peer.ID, err error) {
 		delete(d.failures, id)
 		return
 	}
-	d.failures[id] = dialCause(err)
-}
-
-// dialCause returns the causes of a failed attempt in one line: the library's text has a line for each address.
-func dialCause(err error) string {
-	dial, ok := errors.AsType[*swarm.DialError](err)
-	if !ok || len(dial.DialErrors) == 0 {
-		if timedOut(err) {
-			return errNoAnswer.Error()
-		}
-		return strings.Join(strings.Fields(err.Error()), " ")
-	}
-	var causes []string
-	for _, d := range dial.DialErrors {
-		// Where nobody is, QUIC ends like this, whatever TCP returned. TCP also says in a word why nothing can be sent.
-		if timedOut(d.Cause) || errors.Is(d.Cause, &quic.TransportError{ErrorCode: quic.InternalError}) {
-			continue
-		}
-		if other, ok := errors.AsType[sec.ErrPeerIDMismatch](d.Cause); ok {
-			return "another host has its address now: " + other.Actual.String()
-		}
-		if errors.Is(d.Cause, swarm.ErrDialToSelf) {
-			return "this host has its address now"
-		}
-		cause := d.Cause
-		for next := errors.Unwrap(cause); next != nil; next = errors.Unwrap(next) {
-			cause = next
-		}
-		if text := cause.Error(); !slices.Contains(causes, text) {
-			causes = append(causes, text)
-		}
-	}
-	return cmp.Or(strings.Join(causes, ", "), errNoAnswer.Error())
-}
-
-func timedOut(err error) bool {
-	e, ok := errors.AsType[net.Error](err)
-	return ok && e.Timeout()
+	d.failures[id] = cmp.Or(nethost.Cause(err), errNoAnswer.Error())
 }
 
 // resolve returns host:port for IP addresses of a TCP address, which may have a host name. Their order is random, so that a later

@@ -27,6 +27,7 @@ import (
 	"syncagent/internal/progress"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/nethost"
 )
 
 func TestRedialAfterRestart(t *testing.T) {
@@ -286,7 +287,7 @@ func TestDialCauseIsPlain(t *testing.T) {
 		"another host has its address now: " + other.String(): {{Cause: fmt.Errorf("handshake: %w", sec.ErrPeerIDMismatch{Actual: other})}},
 		"this host has its address now":                       {{Cause: swarm.ErrDialToSelf}},
 	} {
-		if got := dialCause(&swarm.DialError{DialErrors: causes}); got != want {
+		if got := nethost.Cause(&swarm.DialError{DialErrors: causes}); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -57,8 +57,8 @@ func FuzzGossip(f *testing.F) {
 	f.Add(codec.AppendParcel(make([]byte, codec.NonceSize), record.Parcel{Block: block.Raw}))
 	f.Add(codec.AppendParcel(make([]byte, codec.NonceSize), record.Parcel{Block: block.Raw, Entries: [][]byte{e.Encode()}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		g, err := parseGossip(b)
-		if err == nil && (len(g.blocks) == 0 || len(g.blocks) != len(g.parcels)) {
+		g, err := codec.ParseGossip(b)
+		if err == nil && (len(g.Blocks) == 0 || len(g.Blocks) != len(g.Parcels)) {
 			t.Fatal("a message without blocks is accepted")
 		}
 	})

@@ -80,7 +80,7 @@ func (g *gater) refused(p peer.ID, addr ma.Multiaddr) {
 		return
 	}
 	ip, _ := manet.ToIP(addr)
-	if since := g.n.admission.pending.add(key, "", ip.String()); time.Since(since) < joinTime || !g.n.lines.allow(aboutAdmission, p) {
+	if since := g.n.admission.pending.Add(key, "", ip.String()); time.Since(since) < joinTime || !g.n.lines.allow(aboutAdmission, p) {
 		return
 	}
 	g.n.log.Warn("host refused, it is no member", "peer", p, "addr", addr,

@@ -7,6 +7,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/dedup"
 	"syncagent/p2p/limits"
 )
 
@@ -68,11 +69,11 @@ func TestDuplicate(t *testing.T) {
 	a.node.Publish(own)
 	unknown := block(newFake(a.key, &fakePolicy{}).put([]byte("v"), "/unknown").Block)
 	forwarded := block(a.put([]byte("v"), "/forwarded").Block)
-	seen.add(forwarded.Digest, "b")
+	seen.Add(forwarded.Digest, "b")
 	first := block(a.put([]byte("v"), "/first").Block)
-	seen.add(first.Digest, "b")
+	seen.Add(first.Digest, "b")
 	both := block(a.put([]byte("v"), "/both").Block)
-	seen.add(both.Digest, "b")
+	seen.Add(both.Digest, "b")
 	for _, c := range []struct {
 		name             string
 		from             peer.ID
@@ -91,14 +92,14 @@ func TestDuplicate(t *testing.T) {
 		{"one of them unknown", "c", []*record.Block{forwarded, old, unknown}, false, false},
 		{"one of them pushed", "c", []*record.Block{forwarded, old, block(pushed.Block)}, false, false},
 	} {
-		if duplicate, blame := a.node.broadcaster.duplicate(&gossip{blocks: c.blocks}, c.from); duplicate != c.duplicate || blame && duplicate != c.blame {
+		if duplicate, blame := a.node.broadcaster.duplicate(&codec.Gossip{Blocks: c.blocks}, c.from); duplicate != c.duplicate || blame && duplicate != c.blame {
 			t.Errorf("%s: duplicate %v, blame %v", c.name, duplicate, blame)
 		}
 	}
-	for i := range maxSeen { // so many that those of the last seconds are not all remembered
-		seen.add(record.DigestOf([]byte{byte(i), byte(i >> 8)}), "")
+	for i := range dedup.MaxBlocks { // so many that those of the last seconds are not all remembered
+		seen.Add(record.DigestOf([]byte{byte(i), byte(i >> 8)}), "")
 	}
-	if duplicate, _ := a.node.broadcaster.duplicate(&gossip{blocks: []*record.Block{old}}, "b"); duplicate {
+	if duplicate, _ := a.node.broadcaster.duplicate(&codec.Gossip{Blocks: []*record.Block{old}}, "b"); duplicate {
 		t.Error("a block that may have come a moment ago is not forwarded")
 	}
 }

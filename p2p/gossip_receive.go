@@ -18,16 +18,10 @@ import (
 )
 
 const (
-	maxMessage     = record.MaxBlock + 64<<10 // bytes of a gossip message
-	maxGossipEntry = 64 << 10
-	gossipQueue    = 512      // messages from all peers, in each queue of pubsub
-	smallMessage   = 16 << 10 // bytes: announcing that one has it costs as much as receiving it twice
-	seenFor        = 30 * time.Second
+	gossipQueue  = 512      // messages from all peers, in each queue of pubsub
+	smallMessage = 16 << 10 // bytes: announcing that one has it costs as much as receiving it twice
+	seenFor      = 30 * time.Second
 )
-
-// sentToAll begins the nonce of a message that its origin has sent to every member itself. Such a message is not forwarded. Older agents
-// see a nonce like any other.
-const sentToAll = "SAD1"
 
 func (br *broadcaster) topicName() string { return "/syncagent/1/" + br.n.o.Network.String() }
 
@@ -55,7 +49,7 @@ func (br *broadcaster) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
 		pubsub.WithValidateQueueSize(gossipQueue),
 		pubsub.WithPeerOutboundQueueSize(limits.GossipOut),
 		pubsub.WithSeenMessagesTTL(seenFor),
-		pubsub.WithMaxMessageSize(maxMessage+4<<10),
+		pubsub.WithMaxMessageSize(codec.MaxMessage+4<<10),
 	)
 	if err != nil {
 		return nil, fmt.Errorf("start gossip: %w", err)
@@ -90,70 +84,6 @@ func messageID(m *pb.Message) string {
 	return string(d[:16])
 }
 
-// gossip is a parsed message.
-type gossip struct {
-	parcels []record.Parcel // each with its block; the store finds them parsed
-	blocks  []*record.Block
-}
-
-// forwardedBy reports whether a message has blocks of others than the peer that sent it.
-func (g *gossip) forwardedBy(from peer.ID) bool {
-	return slices.ContainsFunc(g.blocks, func(b *record.Block) bool { return b.Origin.PeerID() != from })
-}
-
-// parseGossip reads a message and makes the cheap checks: all but signatures and the block before.
-func parseGossip(b []byte) (*gossip, error) {
-	if len(b) > maxMessage {
-		return nil, codec.Invalidf("message of %d bytes", len(b))
-	}
-	if len(b) <= codec.NonceSize {
-		return nil, codec.Invalidf("message without parcels")
-	}
-	parcels, err := codec.ParseParcels(b[codec.NonceSize:])
-	if err != nil {
-		return nil, err
-	}
-	g := &gossip{parcels: parcels}
-	for i := range parcels {
-		for _, e := range parcels[i].Entries {
-			if len(e) > maxGossipEntry {
-				return nil, codec.Invalidf("entry of %d bytes", len(e))
-			}
-		}
-		block, entries, err := parcels[i].Parse()
-		if err != nil {
-			return nil, codec.Invalidf("parcel: %v", err)
-		}
-		if block == nil {
-			return nil, codec.Invalidf("parcel without a block")
-		}
-		if err := matchEntries(block, entries); err != nil {
-			return nil, err
-		}
-		g.blocks = append(g.blocks, block)
-	}
-	return g, nil
-}
-
-// matchEntries refuses stubs, and entries that the block does not name: agents forward only what somebody signed.
-func matchEntries(block *record.Block, entries []*record.Received) error {
-	if len(entries) == 0 {
-		return nil
-	}
-	named := map[record.ID]bool{}
-	for _, w := range block.Writes {
-		for i := range w.Slots {
-			named[w.Slots[i].Entry] = true
-		}
-	}
-	for _, e := range entries {
-		if id, isEntry := e.EntryID(); !isEntry || !named[id] {
-			return codec.Invalidf("entry that the block does not name")
-		}
-	}
-	return nil
-}
-
 // validate is the topic validator. It puts a valid message into the inbox of the peer that sent it, and decides whether it is forwarded.
 func (br *broadcaster) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
 	if from == br.n.host.ID() {
@@ -170,7 +100,7 @@ func (br *broadcaster) validate(_ context.Context, from peer.ID, m *pubsub.Messa
 			return pubsub.ValidationIgnore // a sync brings what it held
 		}
 	}
-	g, err := parseGossip(m.Data)
+	g, err := codec.ParseGossip(m.Data)
 	if err != nil { // no honest agent forwards this, so the sender is to blame
 		br.n.stats.garbage.Inc()
 		br.n.violation(from)
@@ -191,14 +121,14 @@ func (br *broadcaster) validate(_ context.Context, from peer.ID, m *pubsub.Messa
 		return pubsub.ValidationReject
 	}
 	if s != nil && s.inbox.put(g, len(m.Data)) {
-		for _, b := range g.blocks {
-			br.seen.add(b.Digest, from)
+		for _, b := range g.Blocks {
+			br.seen.Add(b.Digest, from)
 		}
 	} else {
 		br.n.stats.dropped.Inc()
 	}
 	// Only an origin may say so: otherwise a hostile member could stop the blocks of others by being first with them.
-	if bytes.HasPrefix(m.Data, []byte(sentToAll)) && !g.forwardedBy(from) {
+	if bytes.HasPrefix(m.Data, []byte(codec.SentToAll)) && !g.ForwardedBy(from) {
 		return pubsub.ValidationIgnore
 	}
 	return pubsub.ValidationAccept
@@ -206,9 +136,9 @@ func (br *broadcaster) validate(_ context.Context, from peer.ID, m *pubsub.Messa
 
 // signed checks the signatures of blocks that a peer forwards, so that what it forges in the name of others goes no further. Its
 // own blocks are checked when they are stored, many together, which takes a third of the time.
-func (br *broadcaster) signed(g *gossip, from peer.ID) bool {
-	for i, b := range g.blocks {
-		if b.Origin.PeerID() != from && g.parcels[i].Verify(br.n.o.Network) != nil {
+func (br *broadcaster) signed(g *codec.Gossip, from peer.ID) bool {
+	for i, b := range g.Blocks {
+		if b.Origin.PeerID() != from && g.Parcels[i].Verify(br.n.o.Network) != nil {
 			return false
 		}
 	}
@@ -217,9 +147,9 @@ func (br *broadcaster) signed(g *gossip, from peer.ID) bool {
 
 // byMembers reports whether all blocks of a message are of members. Others come by sync, from members that hold them: an
 // agent that forwarded what a hostile member publishes by invented keys would be charged for opening so many chains.
-func (br *broadcaster) byMembers(g *gossip) bool {
+func (br *broadcaster) byMembers(g *codec.Gossip) bool {
 	rights := br.n.replica.Rights()
-	for _, b := range g.blocks {
+	for _, b := range g.Blocks {
 		if !rights.Member(b.Origin) {
 			return false
 		}
@@ -235,8 +165,8 @@ func (br *broadcaster) gossipLoop(ctx context.Context, s *session) {
 		forwarded := false
 		for _, g := range s.inbox.take() {
 			ask = br.origin(s, g)
-			forwarded = forwarded || g.forwardedBy(s.id)
-			parcels = append(parcels, g.parcels...)
+			forwarded = forwarded || g.ForwardedBy(s.id)
+			parcels = append(parcels, g.Parcels...)
 		}
 		if len(parcels) == 0 {
 			continue
@@ -249,8 +179,8 @@ func (br *broadcaster) gossipLoop(ctx context.Context, s *session) {
 
 // origin returns the session to ask for missing blocks that a message names. It is the origin's if that is connected,
 // because a peer that forwards a message may not hold the block itself yet.
-func (br *broadcaster) origin(from *session, g *gossip) *session {
-	origin := br.n.memberSession(g.blocks[0].Origin)
+func (br *broadcaster) origin(from *session, g *codec.Gossip) *session {
+	origin := br.n.memberSession(g.Blocks[0].Origin)
 	if origin == nil {
 		return from
 	}
@@ -277,7 +207,7 @@ func (br *broadcaster) readParcels(payload []byte) ([]record.Parcel, error) {
 	parcels, err := codec.ParseParcels(payload)
 	for _, p := range parcels {
 		if p.Block != nil {
-			br.seen.add(record.DigestOf(p.Block), "")
+			br.seen.Add(record.DigestOf(p.Block), "")
 		}
 	}
 	return parcels, err

@@ -188,8 +188,8 @@ func TestMessageSentToAllIsNotForwarded(t *testing.T) {
 		from        peer.ID
 		want        pubsub.ValidationResult
 	}{
-		{"sent to all by its origin", sentToAll, origin.self.PeerID(), pubsub.ValidationIgnore},
-		{"another member says so", sentToAll, other, pubsub.ValidationAccept},
+		{"sent to all by its origin", codec.SentToAll, origin.self.PeerID(), pubsub.ValidationIgnore},
+		{"another member says so", codec.SentToAll, other, pubsub.ValidationAccept},
 		{"any other nonce", "none", origin.self.PeerID(), pubsub.ValidationAccept},
 	} {
 		m := &pubsub.Message{Message: &pb.Message{Data: pack([]record.Outgoing{origin.put([]byte("v"), "/p")}, policy)[0]}}
@@ -205,7 +205,7 @@ func TestMessageSentToAllIsTaken(t *testing.T) {
 	a := start(t, "a", newFake(keys[0], policy), Options{})
 	topic := joinRaw(t, a, rawPeer(t, keys[1])) // it answers no sync
 	m := pack([]record.Outgoing{newFake(keys[1], policy).put([]byte("v"), "/p")}, policy)[0]
-	copy(m, sentToAll)
+	copy(m, codec.SentToAll)
 	if err := topic.Publish(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/dedup"
 )
 
 const (
@@ -41,11 +42,11 @@ const busyWithin = 20 * time.Millisecond
 type broadcaster struct {
 	n      *Node
 	outbox *mailbox[record.Outgoing] // own blocks that wait to be sent
-	seen   *seenBlocks
+	seen   *dedup.Blocks
 }
 
 func newBroadcaster(n *Node) *broadcaster {
-	return &broadcaster{n: n, outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes), seen: newSeenBlocks()}
+	return &broadcaster{n: n, outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes), seen: dedup.New()}
 }
 
 // needsForwarding reports whether members should forward an own message that follows the last one after so long. A busy agent that
@@ -72,7 +73,7 @@ func (n *Node) Publish(o record.Outgoing) {
 	for _, e := range o.Entries {
 		size += len(e.Bytes)
 	}
-	n.broadcaster.seen.add(record.DigestOf(o.Block), "")
+	n.broadcaster.seen.Add(record.DigestOf(o.Block), "")
 	if !n.broadcaster.outbox.put(o, size) {
 		n.stats.dropped.Inc()
 	}
@@ -101,7 +102,7 @@ func (br *broadcaster) run(ctx context.Context, topic *pubsub.Topic) {
 				return
 			}
 			if !br.needsForwarding(rights, time.Since(last)) {
-				copy(message, sentToAll)
+				copy(message, codec.SentToAll)
 			}
 			last = time.Now()
 			if err := topic.Publish(ctx, message); err != nil && !errors.Is(err, ctx.Err()) {
@@ -116,7 +117,7 @@ func (br *broadcaster) run(ctx context.Context, topic *pubsub.Topic) {
 func split(o record.Outgoing, rights record.Rights) (public, private []record.OutgoingEntry) {
 	size := codec.NonceSize + len(o.Block) + 16
 	for _, e := range o.Entries {
-		if len(e.Bytes) <= maxGossipEntry && size+len(e.Bytes)+8 <= maxMessage && rights.MembersMayRead(e.Tags) {
+		if len(e.Bytes) <= codec.MaxGossipEntry && size+len(e.Bytes)+8 <= codec.MaxMessage && rights.MembersMayRead(e.Tags) {
 			public = append(public, e)
 			size += len(e.Bytes) + 8
 		} else {

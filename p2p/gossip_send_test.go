@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
 )
 
 func TestPublishNeverBlocks(t *testing.T) {
@@ -57,22 +58,6 @@ func TestPaceWidensWithPublishers(t *testing.T) {
 	}
 }
 
-func TestSeenBlocksAreBounded(t *testing.T) {
-	r := newSeenBlocks()
-	for i := range 19 {
-		r.add(record.Digest{byte(i)}, "a")
-	}
-	if got := r.notGossiped([]record.Digest{{1}, {200}}); len(got) != 1 || got[0] != (record.Digest{200}) {
-		t.Errorf("not gossiped %v", got)
-	}
-	for i := range 2 * maxSeen {
-		r.add(record.DigestOf([]byte{byte(i), byte(i >> 8)}), "a")
-	}
-	if len(r.by) != maxSeen || len(r.order) != maxSeen {
-		t.Errorf("%d blocks remembered, want %d", len(r.by), maxSeen)
-	}
-}
-
 func TestSplitKeepsMessagesWithinTheLimit(t *testing.T) {
 	r := newFake(testKey(t), nil)
 	policy := &fakePolicy{Private: map[string][]record.PublicKey{"/secret": {r.self}}}
@@ -82,15 +67,15 @@ func TestSplitKeepsMessagesWithinTheLimit(t *testing.T) {
 	if len(public)+len(private) != len(paths) || len(public) < 8 || len(private) < 2 {
 		t.Errorf("%d public and %d private of %d", len(public), len(private), len(paths))
 	}
-	queue := []record.Outgoing{o, r.put(make([]byte, maxGossipEntry), "/too/large"), r.put(nil, "/small"), r.put(nil, "/small/2")}
+	queue := []record.Outgoing{o, r.put(make([]byte, codec.MaxGossipEntry), "/too/large"), r.put(nil, "/small"), r.put(nil, "/small/2")}
 	blocks := 0
 	for _, m := range pack(queue, policy) {
-		g, err := parseGossip(m)
+		g, err := codec.ParseGossip(m)
 		if err != nil {
 			t.Fatal(err)
 		}
-		blocks += len(g.blocks)
-		for _, p := range g.parcels {
+		blocks += len(g.Blocks)
+		for _, p := range g.Parcels {
 			for _, raw := range p.Entries {
 				if e, err := record.ParseEntry(raw); err != nil || e.Path == "/secret/x" || e.Path == "/too/large" {
 					t.Errorf("entry %v on the topic, %v", e, err)

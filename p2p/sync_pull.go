@@ -39,7 +39,7 @@ type synced struct {
 
 // sync runs one sync as the asking side. It fetches the blocks of a gap, or everything that the peer has and we lack.
 func (sy *syncer) sync(ctx context.Context, s *session, gaps []record.Digest) (r synced, err error) {
-	r = synced{missing: sy.n.broadcaster.seen.notGossiped(gaps), lastNew: uptime(), sliceEnd: uptime() + syncSlice}
+	r = synced{missing: sy.n.broadcaster.seen.NotGossiped(gaps), lastNew: uptime(), sliceEnd: uptime() + syncSlice}
 	began := sy.n.replica.AgentTime()
 	if gaps != nil && len(r.missing) == 0 {
 		return r, nil
