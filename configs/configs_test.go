@@ -24,7 +24,7 @@ func read(t *testing.T, name string) string {
 
 // TestUnits holds that the units parse, and that the services stay as locked up as they are. Those of mirrors and templates run as root.
 func TestUnits(t *testing.T) {
-	for unit, threshold := range map[string]string{"syncagent.service": "20", "syncagent-mirror@.service": "40", "syncagent-render@.service": "40"} {
+	for unit, threshold := range map[string]string{"syncagent.service": "20", "syncagent-mirror@.service": "41", "syncagent-render@.service": "41"} {
 		t.Run(unit, func(t *testing.T) { checkUnit(t, unit, threshold) })
 	}
 }
@@ -45,6 +45,9 @@ func checkUnit(t *testing.T, unit, threshold string) {
 		default:
 			t.Errorf("line %d: %q", i+1, line)
 		}
+	}
+	if !strings.Contains(read(t, unit), "\nRestart=always\n") {
+		t.Error("the unit stays down after a signal such as SIGPIPE")
 	}
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {

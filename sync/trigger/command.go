@@ -14,9 +14,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
+
+	"syncagent/internal/children"
 
 	"golang.org/x/sys/unix"
 )
@@ -25,7 +26,7 @@ const (
 	maxOutput = 64 << 10        // bytes kept of a run's output
 	maxWrites = 100             // versions named in SYNCAGENT_WRITE: a variable may have 128 KiB
 	maxScript = 1 << 20         // bytes of a file that is searched for variables
-	killGrace = 2 * time.Second // between SIGTERM and SIGKILL, and for output after the command's end
+	killGrace = 2 * time.Second // between SIGTERM and SIGKILL
 )
 
 // Command is a program with its arguments, and how it is run.
@@ -50,13 +51,12 @@ type Result struct {
 }
 
 // Run runs the command and waits for its end. At the timeout, or when ctx ends, the whole process group gets SIGTERM and
-// two seconds later SIGKILL. Processes that the command leaves in the background live on, and nobody reads their output. On
+// two seconds later SIGKILL. Processes that the command leaves in the background live on, and their output is discarded. On
 // Linux the command itself, but not its children, is killed when this process is. Env is added to Command.Env.
 func (c Command) Run(ctx context.Context, stdin []byte, env ...string) Result {
 	start := time.Now()
 	limited, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	out := &capped{limit: maxOutput}
 	args := slices.Concat(c.Via, c.words())
 	cmd := exec.CommandContext(limited, args[0], args[1:]...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -69,29 +69,37 @@ func (c Command) Run(ctx context.Context, stdin []byte, env ...string) Result {
 	defer runtime.UnlockOSThread()
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	cmd.Stdin = bytes.NewReader(stdin)
-	cmd.Stdout, cmd.Stderr = out, out
-	cmd.Env = slices.Concat(os.Environ(), c.Env, env)
+	cmd.Env = slices.Concat(environment(), c.Env, env)
 	if err := c.setUser(cmd); err != nil {
 		return Result{Exit: -1, Err: fmt.Errorf("run command: %w", err), Took: time.Since(start)}
 	}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = killGrace
-	err := cmd.Run()
-	if cmd.Process != nil && limited.Err() != nil {
+	out, err := newOutput()
+	if err != nil {
+		return Result{Exit: -1, Err: fmt.Errorf("run command: %w", err), Took: time.Since(start)}
+	}
+	cmd.Stdout, cmd.Stderr = out.writer, out.writer
+	wait, err := children.Start(cmd)
+	if err == nil {
+		err = wait()
+	}
+	stopped := limited.Err() != nil
+	if cmd.Process != nil && stopped {
 		// The shell is gone by now; its children may not be, if they ignore SIGTERM.
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 	}
-	r := Result{Exit: -1, Output: out.bytes(), Took: time.Since(start)}
+	r := Result{Exit: -1, Output: out.finish(), Took: time.Since(start)}
 	state := cmd.ProcessState
 	if state != nil {
 		r.Exit = state.ExitCode()
 	}
 	switch {
-	case state != nil && state.Success() && limited.Err() == nil:
-		// err may be exec.ErrWaitDelay: a background child holds the output open.
+	case state != nil && state.Success() && !stopped:
+		// err may be exec.ErrWaitDelay: a background child holds the input open.
 	case ctx.Err() != nil:
 		r.Err = fmt.Errorf("run command: %w", ctx.Err())
-	case limited.Err() != nil:
+	case stopped:
 		r.Err = fmt.Errorf("run command: timed out after %s", c.Timeout)
 	default:
 		r.Err = fmt.Errorf("run command: %w", err)
@@ -206,31 +214,6 @@ func (b batch) writes() string {
 		all = all[1:]
 	}
 	return strings.Join(all[max(0, len(all)-maxWrites):], " ")
-}
-
-// capped keeps the last bytes written to it, where a failed command says why, and never blocks the command.
-type capped struct {
-	mu    sync.Mutex // the command's output may still come in when we give up waiting for it
-	buf   []byte
-	limit int
-}
-
-func (c *capped) Write(p []byte) (int, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.buf = append(c.buf, p...)
-	if len(c.buf) > 2*c.limit { // not at each write
-		c.buf = append(c.buf[:0], c.last()...)
-	}
-	return len(p), nil
-}
-
-func (c *capped) last() []byte { return c.buf[max(0, len(c.buf)-c.limit):] }
-
-func (c *capped) bytes() []byte {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.last())
 }
 
 // ownMounts gives a command a mount namespace of its own and the right to mount there. Without root that takes a user
