@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"golang.org/x/sys/unix"
+
 	"syncagent/internal/pause"
 	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/fsys"
@@ -109,6 +111,10 @@ func (m *Mirror) openRoot(j *journal.Journal) (*rootdir.Root, error) {
 	var halt *rootdir.HaltError
 	if mount := o.Header.Mount; errors.As(err, &halt) && mount != "" && m.disk.MountPoint(mount) != mount {
 		halt.Reason += ", and nothing is mounted at " + mount + " any more"
+		if errors.Is(unix.Access(m.o.Dir, unix.W_OK), unix.EROFS) {
+			halt.Reason += ". If a deployment replaced the directory, restart this service and do not reset the mirror: " +
+				"ReadWritePaths= of systemd stays with the old directory, unless it names the one above"
+		}
 	}
 	return r, err
 }
