@@ -35,7 +35,8 @@ type Options struct {
 	// Splay delays it further by a random time up to this, so that many hosts do not run it at once. Changes that come
 	// meanwhile are seen by the same run.
 	Splay time.Duration
-	// A failed run is repeated after RetryMin (1 s), then twice as long each time up to RetryMax (5 min).
+	// A failed run is repeated after RetryMin (1 s), then twice as long each time up to RetryMax (5 min). A new change
+	// ends that delay, since it may be the repair.
 	RetryMin, RetryMax time.Duration
 	// Unread reports that there are more triggers, whose files cannot be read at present. Changes are recorded for them
 	// under the name Unread.
@@ -57,7 +58,8 @@ type Runner struct {
 	slots    chan struct{}
 }
 
-// Done is called after a run of the named trigger succeeded that saw all changes up to seq.
+// Done is called after a run of the named trigger that saw all changes up to seq, if it succeeded or was the last attempt.
+// Runner.GaveUp tells which.
 type Done func(name string, seq uint64)
 
 // Status is the condition of one trigger.
@@ -139,6 +141,33 @@ func (r *Runner) Restore(name string, seq uint64, changes []Change) {
 		if t.spec.Name == name {
 			t.add(time.Now(), seq, changes)
 		}
+	}
+}
+
+// GaveUp returns why the last run of a trigger failed, if that was its last attempt; empty otherwise.
+func (r *Runner) GaveUp(name string) (why string) {
+	for _, t := range r.triggers {
+		t.mu.Lock()
+		if t.spec.Name == name && t.gaveUp {
+			why = t.status.LastError
+		}
+		t.mu.Unlock()
+	}
+	return why
+}
+
+// RestoreGaveUp reports that a trigger gave up on changes before the last stop. It counts as failed until its next run.
+func (r *Runner) RestoreGaveUp(name, why string, changes []Change) {
+	failed := make(map[string]string, len(changes))
+	for _, c := range changes {
+		failed[c.Path] = c.Write
+	}
+	for _, t := range r.triggers {
+		t.mu.Lock()
+		if t.spec.Name == name {
+			t.gaveUp, t.failed, t.status.LastError, t.status.LastExit = true, failed, why, -1
+		}
+		t.mu.Unlock()
 	}
 }
 
@@ -326,7 +355,8 @@ type state struct {
 	first, last time.Time     // of the changes that wait
 	splay       time.Duration // of splay, for these changes
 	notBefore   time.Time     // after a failure
-	failures    int           // in a row
+	failures    int           // in a row, since the last change
+	gaveUp      bool          // the last run failed, and was the last attempt
 	running     bool
 	failed      map[string]string // path -> write: what the last run was for, if it failed
 	status      Status
@@ -366,7 +396,7 @@ func (t *state) add(now time.Time, seq uint64, changes []Change) {
 	if before == 0 {
 		t.first, t.splay = now, rand.N(t.spec.Splay+1)
 	}
-	t.last = now
+	t.last, t.failures, t.notBefore = now, 0, time.Time{}
 	t.waiting.seq = max(t.waiting.seq, seq)
 	pause.Wake(t.wake)
 }
@@ -427,19 +457,19 @@ func (t *state) record(b batch, res Result, stopped, limitAttempts bool) (seen b
 	t.status.Runs++
 	t.status.LastExit, t.status.LastOutput = res.Exit, res.Output
 	t.status.LastRun, t.status.LastTook = now.Add(-res.Took), res.Took
-	t.status.LastError, t.failed = "", nil
+	t.status.LastError, t.failed, t.gaveUp = "", nil, false
 	if res.Err == nil {
 		t.failures, t.notBefore = 0, time.Time{}
 		return true
 	}
 	t.status.LastError, t.failed = res.Err.Error(), b.paths
-	if !stopped {
+	if !stopped && len(t.waiting.paths) == 0 { // a change that came during the run starts the count again
 		t.failures++
 	}
 	last := t.spec.Attempts > 0 && t.failures >= t.spec.Attempts && !errors.Is(res.Err, errNoUser) // who may come yet
 	if limitAttempts && last && !stopped {
 		t.status.LastError += ", given up"
-		t.failures = 0
+		t.failures, t.gaveUp = 0, true
 		return true
 	}
 	t.notBefore = now.Add(backoff(t.failures, t.runner.o.RetryMin, t.runner.o.RetryMax))
