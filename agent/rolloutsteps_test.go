@@ -414,3 +414,27 @@ func TestRolloutKeepsTheModeOfADeletedPath(t *testing.T) {
 		t.Errorf("after the rollout the path has %+v, %v", e, err)
 	}
 }
+
+// The command of a rollout that was stopped may still run. It must neither store nor take back the next rollout of the prefix.
+func TestG13_StoppedRolloutCannotEndTheNext(t *testing.T) {
+	t.Parallel()
+	a := rolloutFleet(t, 1)[0]
+	ctx, c := t.Context(), a.client.Client()
+	stopped := a.begin("all", rollout.Change{Path: "/certs/a", Value: []byte("first")})
+	if err := stopped.TakeBack(ctx, c, "stopped"); err != nil {
+		t.Fatal(err)
+	}
+	if err := stopped.Finish(ctx, c); !errors.Is(err, rollout.ErrOther) {
+		t.Errorf("finish after the end: %v", err)
+	}
+	a.begin("all", rollout.Change{Path: "/certs/a", Value: []byte("untested")})
+	if err := stopped.Finish(ctx, c); !errors.Is(err, rollout.ErrOther) {
+		t.Errorf("finish during the next rollout: %v", err)
+	}
+	if err := stopped.TakeBack(ctx, c, "late"); !errors.Is(err, rollout.ErrOther) {
+		t.Errorf("take back during the next rollout: %v", err)
+	}
+	if next, err := rollout.Get(ctx, c, "/certs"); err != nil || next.Ended() {
+		t.Errorf("the next rollout: %+v, %v", next, err)
+	}
+}

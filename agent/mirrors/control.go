@@ -35,7 +35,7 @@ func (s *Set) Status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
 }
 
 // Ask implements fleet.Mirrors.
-func (s *Set) Ask(list []progress.PathVersion) { s.services.ask(targetsOf(list)) }
+func (s *Set) Ask(list []progress.PathVersion) { s.services.ask(s.targetsOf(list)) }
 
 // Report implements fleet.Mirrors.
 func (s *Set) Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {

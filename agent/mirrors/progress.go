@@ -121,15 +121,18 @@ func stageOf(title string, s mirror.Progress, failed string, q question) fleet.M
 	return at(progress.StageTriggered, "")
 }
 
-// targetsOf returns a list with the paths for which values of rollouts are meant, in place of those where they lie.
-func targetsOf(list []progress.PathVersion) []progress.PathVersion {
-	list = slices.Clone(list)
-	for i := range list {
-		if target, ok := rollout.Target(list[i].Path); ok {
-			list[i].Path = target
+// targetsOf returns a list in which the paths that rollouts change stand for the paths of those rollouts, as in rolloutProgress.
+func (s *Set) targetsOf(list []progress.PathVersion) (targets []progress.PathVersion) {
+	for _, p := range list {
+		if target, ok := rollout.Target(p.Path); ok {
+			p.Path = target
+		}
+		targets = append(targets, p)
+		for _, path := range s.removedBy(p.Path) {
+			targets = append(targets, progress.PathVersion{Path: path})
 		}
 	}
-	return list
+	return targets
 }
 
 // rolloutProgress is Progress for a path of a rollout: how far the files are that it changes. The plan stands for those that it

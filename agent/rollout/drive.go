@@ -80,7 +80,11 @@ func (d *Steps) Take(ctx context.Context, s *Status) error {
 		d.markWaiting(ctx, s)
 		return cmp.Or(ctx.Err(), why)
 	}
-	if err := s.TakeBack(ctx, d.Client, why.Error()); err != nil {
+	err := s.TakeBack(ctx, d.Client, why.Error())
+	if errors.Is(err, ErrOther) {
+		return err
+	}
+	if err != nil {
 		return fmt.Errorf("%w; and it could not be taken back: %w", why, err)
 	}
 	d.waitShown(ctx, s)

@@ -44,7 +44,7 @@ type Status struct {
 	Prefix string
 	Seen   time.Time // when its driver last wrote
 
-	reached, driver string // versions
+	plan, reached, driver string // versions
 }
 
 // Ended reports whether nothing is left of the rollout but how it ended.
@@ -76,7 +76,7 @@ func Get(ctx context.Context, c *client.Client, prefix string) (*Status, error) 
 	if err != nil {
 		return nil, invalid(prefix, PlanPath(prefix))
 	}
-	s.Plan = *plan
+	s.Plan, s.plan = *plan, e.Version
 	e, err = c.Get(ctx, ReachedPath(prefix))
 	if err != nil {
 		return nil, err
@@ -197,7 +197,7 @@ func modeOf(change Change, old *client.Entry) client.Option {
 }
 
 // Finish writes the change for real, and ends the rollout. If somebody has written one of the paths meanwhile, the error is
-// client.ErrPrecondition.
+// client.ErrPrecondition; if the rollout has ended, ErrOther.
 func (s *Status) Finish(ctx context.Context, c *client.Client) error {
 	values := map[string]*client.Entry{}
 	for e, err := range c.List(ctx, record.RolloutDir(s.Prefix), client.Values()) {
@@ -218,7 +218,7 @@ func (s *Status) Finish(ctx context.Context, c *client.Client) error {
 		}
 		e := values[FilePath(s.Prefix, r.Path)]
 		if e == nil {
-			return fmt.Errorf("read the new value of %s: %w", at, client.ErrNotFound)
+			return s.unlessEnded(ctx, c, fmt.Errorf("read the new value of %s: %w", at, client.ErrNotFound))
 		}
 		options := []client.Option{only}
 		if e.Mode != 0 { // else the path keeps its own
@@ -229,14 +229,19 @@ func (s *Status) Finish(ctx context.Context, c *client.Client) error {
 	return s.end(ctx, c, ops, Driver{Host: s.Host, State: Done})
 }
 
-// TakeBack ends the rollout without the change: all files are as they were.
+// TakeBack ends the rollout without the change: all files are as they were. The error is ErrOther if it has ended already.
 func (s *Status) TakeBack(ctx context.Context, c *client.Client, why string) error {
 	return s.end(ctx, c, nil, Driver{Host: s.Host, State: TakenBack, Why: why})
 }
 
-// end deletes what a rollout has written, in one write with ops.
+// end deletes what a rollout has written, in one write with ops. The write requires this rollout's plan, since the next rollout of
+// the prefix uses the same paths.
 func (s *Status) end(ctx context.Context, c *client.Client, ops []client.Op, outcome Driver) error {
-	ops = append(ops, client.Delete(PlanPath(s.Prefix), client.AllowMissing()), client.Delete(ReachedPath(s.Prefix), client.AllowMissing()),
+	own := client.IfVersion(s.plan)
+	if s.plan == "" { // the plan could not be read
+		own = client.AllowMissing()
+	}
+	ops = append(ops, client.Delete(PlanPath(s.Prefix), own), client.Delete(ReachedPath(s.Prefix), client.AllowMissing()),
 		client.Put(DriverPath(s.Prefix), toJSON(outcome), client.TTL(outcomeTTL)))
 	for e, err := range c.List(ctx, record.RolloutDir(s.Prefix)) { // and not the plan, which may be invalid
 		if err != nil {
@@ -247,5 +252,17 @@ func (s *Status) end(ctx context.Context, c *client.Client, ops []client.Op, out
 		}
 	}
 	_, err := c.Batch(ctx, ops...)
+	return s.unlessEnded(ctx, c, err)
+}
+
+// unlessEnded returns ErrOther in place of an error if the store does not show this rollout's plan any more.
+func (s *Status) unlessEnded(ctx context.Context, c *client.Client, err error) error {
+	if s.plan == "" || !errors.Is(err, client.ErrPrecondition) && !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+	plan, failed := c.Get(ctx, PlanPath(s.Prefix))
+	if errors.Is(failed, client.ErrNotFound) || failed == nil && plan.Version != s.plan {
+		return ErrOther
+	}
 	return err
 }

@@ -39,7 +39,7 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 		return "", nil, err
 	}
 	have := map[string]bool{}
-	if err := i.below(ctx, func(path string) { have[path] = true }); err != nil {
+	if err := i.below(ctx, func(path string) { have[path], i.rest[hashOf(path)] = true, struct{}{} }); err != nil {
 		return "", nil, err
 	}
 	take := func(v *convert.Value) error { return i.take(ctx, v) }
