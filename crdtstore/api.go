@@ -69,6 +69,9 @@ type Item struct {
 	Value   []byte // nil unless asked for, and for a large value
 	// Chunks are those of a large value, whether or not values were asked for. Store.Content reads it.
 	Chunks []record.ID
+	// Damaged is set in lists, events and histories for a value that is damaged here and has not been fetched again. Size, Mode and
+	// Expires are unknown. It looks like a large value, so no caller takes it for an empty one, and Store.Content fails with ErrCorrupt.
+	Damaged bool
 	// Repeats is for callers that keep files of what rollouts change, see package rollout: files of hosts that took the rollout
 	// have this value already. The store never sets it.
 	Repeats bool

@@ -18,6 +18,9 @@ import (
 // fails with ErrNotFound if the version was dropped since, and with ErrCorrupt if a chunk is lost; the chunk is then
 // fetched again.
 func (s *Store) Content(i *Item) io.ReadCloser {
+	if i.Damaged {
+		return unreadable{i.Path}
+	}
 	if i.Chunks == nil {
 		return io.NopCloser(bytes.NewReader(i.Value))
 	}
@@ -104,6 +107,9 @@ func (s *Store) lost(sl *view.Slot, chunk chunks.Ref, cause error) error {
 // Reuse prepares the value of an item for another write of its path, without reading it. It fails with ErrNotFound if
 // the version was dropped since, and with ErrCorrupt if a chunk is lost.
 func (s *Store) Reuse(i *Item) (*Upload, error) {
+	if i.Damaged {
+		return nil, errDamaged(i.Path)
+	}
 	u := s.chunks.NewUpload(i.Path)
 	u.Value = i.Value
 	if i.Chunks == nil {

@@ -28,6 +28,7 @@
 //	incoming   what came too early: a block before the one that it follows, an entry before its block
 //	missing    what has not come, and whom to ask for it
 //	compact    log compaction
+//	mend       makes a store of the rows that are left of a damaged one
 //	schema     keys and layouts of the rows; package disk stores them in badger
 //	contents   reads an entry wherever it lies
 //	clock      agent time, which never goes back
@@ -68,7 +69,7 @@
 // # What is missing
 //
 // There is one kind of missing: a slot that this agent may read, and whose value is not all here. Its entry or a chunk has not come
-// yet, or a chunk was lost. view.Resolve finds such slots whenever it judges a path, and package missing asks other agents for them.
+// yet, or was damaged (damage.go). view.Resolve finds such slots whenever it judges a path, and package missing asks other agents for them.
 // No row lists them: a start finds them in one pass over the slots (loadslots.go).
 //
 // # Guarantees

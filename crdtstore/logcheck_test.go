@@ -47,7 +47,7 @@ func TestFlawInALogLosesOneRow(t *testing.T) {
 		disktest.Copy(t, copied, dir)
 		a := n.startOn("a", nil, copied)
 		got := a.Stats()
-		if !a.alarmed("store-damaged") || got.Blocks != 51 || got.Entries != 49 {
+		if !a.alarmed("store-damaged") || got.Blocks != 51 || got.Entries != 50 || a.unreadable() != 1 {
 			t.Errorf("%s: alarm %t, %d blocks, %d entries", hurt, a.alarmed("store-damaged"), got.Blocks, got.Entries)
 		}
 		a.stop()

@@ -86,7 +86,7 @@ func (n *Snapshot) Get(path string, value bool) (Item, error) {
 	if err != nil {
 		return Item{}, err
 	}
-	item, err := n.item(path, shown, value)
+	item, err := intact(n.item(path, shown, value))
 	if err == nil && item.Deleted {
 		return Item{}, fmt.Errorf("%s: %w", path, ErrNotFound)
 	}
@@ -170,8 +170,8 @@ func (n *Snapshot) read(s *view.Slot) ([]byte, error) {
 	return contents.Reader(n.s.chunks, n.view)(s) // if the entry is damaged, this finds out why
 }
 
-// itemOf reads a slot's entry and checks it against its ID. A damaged entry is an error, never a wrong value. A path without a slot
-// shows nothing.
+// itemOf reads a slot's entry and checks it against its ID. A damaged entry gives a stand-in, never a wrong value. A path
+// without a slot shows nothing.
 func (n *Snapshot) itemOf(path string, s *view.Slot, value bool) (Item, error) {
 	if s == nil {
 		return Item{Path: path, Deleted: true}, nil
@@ -180,6 +180,9 @@ func (n *Snapshot) itemOf(path string, s *view.Slot, value bool) (Item, error) {
 		return Item{}, fmt.Errorf("%s: %w", path, ErrNotFound)
 	}
 	c, err := s.Read(n.read)
+	if errors.Is(err, ErrCorrupt) {
+		return n.standIn(path, s)
+	}
 	if err == nil && c.Path != path {
 		err = fmt.Errorf("%w: the entry is that of another path", ErrCorrupt)
 	}
@@ -205,15 +208,8 @@ func (n *Snapshot) itemFrom(s *view.Slot, c view.Content, value bool) Item {
 	return item
 }
 
-func (n *Snapshot) corrupt(path string, err error) error {
-	if errors.Is(err, ErrCorrupt) {
-		n.s.alarm("corrupt", "the stored value of "+path+" is damaged; stop the agent, rename data_dir/store to store.old, and start it: "+
-			"it fetches everything from the other hosts")
-	}
-	return fmt.Errorf("read %s: %w", path, err)
-}
-
-// List calls fn for every visible path that prefix covers, in ascending order of bytes. It ends with an error of fn.
+// List calls fn for every visible path that prefix covers, in ascending order of bytes. It ends with an error of fn. A damaged
+// value does not end it: see Item.Damaged.
 func (n *Snapshot) List(prefix string, values bool, fn func(Item) error) error {
 	visible := func(_ string, shown schema.Shown) bool { return shown.Visible }
 	return n.each(prefix, visible, n.findShown, func(l *listed) (*Item, error) {
@@ -296,7 +292,7 @@ func (n *Snapshot) Version(path string, v record.Version) (Item, error) {
 		return Item{}, n.corrupt(path, err)
 	}
 	if s != nil && s.State != view.Void && n.may(s) && s.Holds() {
-		return n.itemOf(path, s, true)
+		return intact(n.itemOf(path, s, true))
 	}
 	return Item{}, fmt.Errorf("%s: %w", path, ErrNotFound)
 }

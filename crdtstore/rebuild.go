@@ -6,121 +6,171 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/internal/mend"
+	"syncagent/crdtstore/internal/schema"
+	"syncagent/internal/atomicfile"
 )
 
-// rebuildList is a file beside the store. It names, one a line, the damaged stores whose content is being carried over.
-// It exists from before the first is renamed until all content is durable in the new store. So a start after a crash in
-// between continues where it must; carrying over twice does no harm.
-const rebuildList = "store.rebuilding"
+// A store that cannot be read is rebuilt beside it: disk.Recover copies the rows that are left, and package mend makes a store of
+// them. Segments and chunks stay where they are. Only then the damaged store is set aside, and the new one gets its name. So a start
+// after a crash sees from the names what is left to do.
 
-// openDir opens the rows in dir. If they are damaged, it sets them aside and makes a new store from what proves itself.
-func (s *Store) openDir(dir string) error {
-	list := filepath.Join(filepath.Dir(dir), rebuildList)
-	asides, err := readRebuildList(list)
-	if err != nil {
-		return err
-	}
-	cause := s.tryOpen(dir)
-	if damaged(cause) {
-		aside := asideName + s.AgentTime().Format("20060102T150405.000")
-		asides = append(asides, aside)
-		if err := s.setAside(dir, aside, list, asides); err != nil {
-			return errors.Join(cause, err)
-		}
-		s.log.Error("store is damaged", "error", cause, "moved_to", aside)
-		fault.Point("rebuild.set-aside")
-		if err := s.tryOpen(dir); err != nil {
-			return err
-		}
-		fault.Point("rebuild.opened")
-	} else if cause != nil {
-		return cause
-	}
-	if len(asides) > 0 {
-		if err := s.carryOver(list, asides); err != nil {
-			return errors.Join(err, s.closeAll())
-		}
-	}
-	s.alarmAside(filepath.Dir(dir), cause)
-	return nil
+// Names in the data directory.
+const (
+	rebuiltName = "store.rebuilt"    // the new store until it is complete
+	asideName   = "store.damaged-"   // begins the new name of a damaged store; the time follows
+	reportFile  = "REPORT"           // in a damaged store: what the rebuild found
+	rebuildList = "store.rebuilding" // of earlier releases, which set a damaged store aside first and listed it here
+)
+
+// damaged reports whether an error of opening a store means that its content is bad, so that a new one must be made. A lock,
+// a full disk, another network, an unknown version and a host that lacks something are for the operator.
+func damaged(err error) bool {
+	return err != nil && !errors.Is(err, ErrLocked) && !errors.Is(err, ErrDiskFull) && !errors.Is(err, ErrNetwork) &&
+		!errors.Is(err, ErrVersion) && !errors.Is(err, fs.ErrPermission) && !disk.IsResourceError(err)
 }
 
-// carryOver takes what proves itself from all stores in the list, and then removes the list.
-func (s *Store) carryOver(list string, asides []string) error {
-	for _, aside := range asides {
-		if err := s.takeOver(s.salvage(filepath.Join(filepath.Dir(list), aside))); err != nil {
-			return err
-		}
-		fault.Point("rebuild.taken-over")
-	}
-	if err := s.loop.CheckRoom(); err != nil { // the turns may have refused something: the next start takes it
-		return fmt.Errorf("rebuild store: %w", err)
-	}
-	if err := os.Remove(list); err != nil {
-		return fmt.Errorf("rebuild store: %w", err)
-	}
-	fault.Point("rebuild.list-removed")
-	return nil
-}
-
-// alarmAside raises an alarm as long as a damaged store lies there. Neither a restart nor a crash may hide it.
-func (s *Store) alarmAside(dir string, cause error) {
-	asides, err := disk.Match(dir, asideName+"*")
-	if err != nil || len(asides) == 0 {
+// markDamaged makes the next start rebuild the store. It is called when damaged rows were met: this run and the next would only
+// meet them again.
+func (s *Store) markDamaged(cause error) {
+	if s.dir == "" || !errors.Is(cause, ErrCorrupt) {
 		return
 	}
-	reason := ""
+	if err := schema.MarkDamaged(filepath.Join(s.dir, "store"), cause); err != nil {
+		s.log.Error("damaged store not marked", "error", err)
+	}
+}
+
+// openDir opens the rows in dir. If they are damaged, it rebuilds them first.
+func (s *Store) openDir(dir string) error {
+	if err := s.takeBackListed(dir); err != nil {
+		return fmt.Errorf("rebuild store: %w", err)
+	}
+	cause := fmt.Errorf("%w: a rebuild was cut off", ErrCorrupt)
+	if exists(dir) || len(s.directories(rebuiltName)) == 0 {
+		cause = s.tryOpen(dir)
+	}
+	if damaged(cause) {
+		s.log.Error("store is damaged, and is rebuilt", "error", cause)
+		if err := s.rebuild(dir, cause); err != nil {
+			return fmt.Errorf("rebuild the damaged store: %w", err)
+		}
+		cause = s.tryOpen(dir)
+	}
 	if cause != nil {
-		reason = " (" + cause.Error() + ")"
+		return cause
 	}
-	s.alarm("store-damaged", fmt.Sprintf("the store was damaged%s; it was moved to %s, and its valid parts were copied; "+
-		"the rest comes from the other agents; delete the old store when nothing is missing any more", reason, strings.Join(asides, ", ")))
+	asides := s.directories(asideName + "*")
+	if len(asides) == 0 {
+		return nil
+	}
+	s.alarm("store-damaged", describeAsides(asides)) // neither a restart nor a crash may hide it
+	return s.finishMending()
 }
 
-// setAside adds a damaged store to the list and renames it.
-func (s *Store) setAside(dir, aside, list string, asides []string) error {
-	if err := writeRebuildList(list, asides); err != nil {
-		return fmt.Errorf("set damaged store aside: %w", err)
-	}
-	fault.Point("rebuild.noted")
-	if err := os.Rename(dir, filepath.Join(filepath.Dir(dir), aside)); err != nil {
-		return fmt.Errorf("set damaged store aside: %w", err)
-	}
-	return disk.SyncDir(filepath.Dir(dir))
-}
-
-// readRebuildList returns the damaged stores that are not carried over yet. A store that is listed, but was not renamed
-// before the crash, will be found damaged again.
-func readRebuildList(list string) (asides []string, err error) {
-	text, err := os.ReadFile(list)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	for _, name := range strings.Fields(string(text)) {
-		if _, err := os.Stat(filepath.Join(filepath.Dir(list), filepath.Base(name))); err == nil {
-			asides = append(asides, filepath.Base(name))
+// rebuild replaces the damaged store in dir. If it fails, the next start continues.
+func (s *Store) rebuild(dir string, cause error) error {
+	rebuilt, there := filepath.Join(s.dir, rebuiltName), exists(dir)
+	if there {
+		if err := schema.MarkDamaged(dir, cause); err != nil {
+			return err
 		}
 	}
-	return asides, err
-}
-
-// writeRebuildList replaces the list, durably.
-func writeRebuildList(list string, asides []string) error {
-	f, err := os.Create(list + ".new")
+	fault.Point("rebuild.marked")
+	db, damage, err := disk.Recover(dir, rebuilt, disk.RecoverOptions{Skip: mend.Derived, Reserve: s.options.MinFree, Log: s.log})
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteString(strings.Join(asides, "\n") + "\n")
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+	report, err := s.mend(db, damage)
+	if err := errors.Join(err, db.Close()); err != nil {
 		return err
 	}
-	fault.Point("rebuild.list-written")
-	if err := os.Rename(list+".new", list); err != nil {
+	if there {
+		if err := s.setAside(dir, describe(cause, report)); err != nil {
+			return err
+		}
+	}
+	fault.Point("rebuild.set-aside")
+	if err := os.Rename(rebuilt, dir); err != nil {
 		return err
 	}
-	return disk.SyncDir(filepath.Dir(list))
+	fault.Point("rebuild.in-place")
+	return disk.SyncDir(s.dir)
+}
+
+func (s *Store) mend(db schema.DB, damage disk.Damage) (mend.Report, error) {
+	o := &s.options
+	return mend.Rows(mend.Config{
+		DB: db, Files: s.chunks, Damage: damage, Network: o.Network, Key: o.Key, Admins: o.Admins, Now: s.clock.Milli(), Rand: o.Rand,
+	})
+}
+
+// finishMending judges the paths of a rebuilt store before anybody reads it: a path whose view row was lost would look deleted.
+// After an error nothing is open.
+func (s *Store) finishMending() error {
+	if !s.loop.Stats().Judging {
+		return nil
+	}
+	if err := s.loop.CatchUp(); err != nil {
+		s.markDamaged(err)
+		return errors.Join(fmt.Errorf("judge the rebuilt store: %w", err), s.closeAll())
+	}
+	return nil
+}
+
+// setAside renames a store, with a report in it.
+func (s *Store) setAside(dir, report string) error {
+	if err := atomicfile.Write(filepath.Join(dir, reportFile), []byte(report+"\n"), 0o600); err != nil {
+		return err
+	}
+	aside := filepath.Join(s.dir, asideName+s.AgentTime().Format("20060102T150405.000"))
+	for exists(aside) {
+		aside += "+"
+	}
+	if err := os.Rename(dir, aside); err != nil {
+		return err
+	}
+	return disk.SyncDir(s.dir)
+}
+
+// takeBackListed undoes a rebuild that an earlier release began and did not finish: the damaged store gets its name back.
+func (s *Store) takeBackListed(dir string) error {
+	list := filepath.Join(s.dir, rebuildList)
+	text, err := os.ReadFile(list)
+	if err != nil {
+		return nil //nolint:nilerr // there is no such list
+	}
+	first, _, _ := strings.Cut(string(text), "\n")
+	if aside := filepath.Join(s.dir, filepath.Base(first)); strings.HasPrefix(first, asideName) && exists(aside) {
+		err = schema.MarkDamaged(aside, errors.New("an earlier release found it damaged"))
+		if err == nil && exists(dir) {
+			err = s.setAside(dir, "it is the beginning of a rebuild by an earlier release")
+		}
+		if err == nil {
+			err = os.Rename(aside, dir)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return os.Remove(list)
+}
+
+// directories returns the directories in the data directory whose names match a pattern.
+func (s *Store) directories(pattern string) []string {
+	names, _ := disk.Match(s.dir, pattern) // the pattern is well formed
+	return slices.DeleteFunc(names, func(name string) bool {
+		info, err := os.Stat(name)
+		return err == nil && !info.IsDir()
+	})
+}
+
+func exists(name string) bool {
+	_, err := os.Stat(name)
+	return !errors.Is(err, fs.ErrNotExist)
 }

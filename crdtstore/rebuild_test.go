@@ -1,7 +1,6 @@
 package crdtstore
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,7 +9,7 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// TestRebuildGoesOnAfterACrash holds that a crash in the middle of a rebuild loses nothing of the damaged store.
+// TestRebuildGoesOnAfterACrash holds that a rebuild that an earlier release began loses nothing of the damaged store.
 func TestRebuildGoesOnAfterACrash(t *testing.T) {
 	t.Parallel()
 	for name, left := range map[string]func(t *testing.T, n *testNet, dir string){
@@ -38,7 +37,7 @@ func TestRebuildGoesOnAfterACrash(t *testing.T) {
 				t.Fatal(err)
 			}
 			left(t, n, dir)
-			if err := writeRebuildList(filepath.Join(dir, rebuildList), []string{asideName + "1"}); err != nil {
+			if err := os.WriteFile(filepath.Join(dir, rebuildList), []byte(asideName+"1\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			a = n.startOn("a", nil, dir)
@@ -67,20 +66,21 @@ func (n *testNet) damaged(dir string) (tree string) {
 	return tree
 }
 
-// TestG1_RebuildWaitsForRoom holds that nothing of a damaged store is given up because the disk is nearly full.
-func TestG1_RebuildWaitsForRoom(t *testing.T) {
+// TestG1_RebuildNeedsNoRoomForASecondCopy holds that nothing of a damaged store is given up because the disk is nearly full.
+func TestG1_RebuildNeedsNoRoomForASecondCopy(t *testing.T) {
 	t.Parallel()
 	n := newTestNet(t, 1)
 	dir := t.TempDir()
 	want := n.damaged(dir)
 	o := n.options("a")
 	o.Dir, o.MinFree = dir, 1<<62
-	s, err := Open(o)
-	if err == nil {
-		err = errors.Join(errors.New("it started"), s.Close())
+	a := n.run("a", o)
+	if a.tree() != want {
+		t.Errorf("without room it shows %.100q", a.tree())
 	}
-	if !errors.Is(err, ErrDiskFull) {
-		t.Errorf("without room: %v", err)
+	a.stop()
+	if left, err := filepath.Glob(filepath.Join(dir, asideName+"*", "*.sst")); err != nil || len(left) > 0 {
+		t.Errorf("intact tables take room twice: %v, %v", left, err)
 	}
 	if a := n.startOn("a", nil, dir); a.tree() != want {
 		t.Errorf("with room it shows %.100q", a.tree())

@@ -364,9 +364,8 @@ func TestSalvageLosesOneBlockOfATableOnly(t *testing.T) {
 	if !a.alarmed("store-damaged") {
 		t.Error("no alarm")
 	}
-	// A write of which an entry is lost is not shown; the flipped block has entries of one or two of the 30 writes.
-	if got := a.Stats(); got.Blocks != 31 || got.Entries < 500 || got.Entries == 600 {
-		t.Errorf("%d blocks, %d entries", got.Blocks, got.Entries)
+	if got := a.Stats(); got.Blocks != 31 || got.Entries != 600 || a.unreadable() != 1 {
+		t.Errorf("%d blocks, %d entries, %d of them damaged", got.Blocks, got.Entries, a.unreadable())
 	}
 }
 

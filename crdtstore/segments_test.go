@@ -257,8 +257,8 @@ func TestSnapshotKeepsItsEntries(t *testing.T) {
 	eventually(t, "no file", func() bool { return a.fileBytes() == 0 })
 }
 
-// TestDamagedSegment holds that damage in a segment is never a wrong value, that the daily look finds it, and that the next start
-// has everything back with the help of another agent.
+// TestDamagedSegment holds that damage in a segment is never a wrong value, that the daily look finds it, and that another agent
+// gives everything back, also after a restart.
 func TestDamagedSegment(t *testing.T) {
 	t.Parallel()
 	damage := map[string]func(name string, data []byte) error{
@@ -297,15 +297,17 @@ func TestDamagedSegment(t *testing.T) {
 				}
 			}
 			s.Close()
-			found := a.verifyFiles(t.Context())
-			if !errors.Is(found, ErrCorrupt) {
-				t.Fatalf("the daily look says %v", found)
+			if err := a.verifyFiles(t.Context()); err != nil {
+				t.Fatalf("the daily look says %v", err)
 			}
-			a.markDamaged(found) // as Run does
+			a.chunksMaintained()
+			if !a.alarmed("corrupt") || a.Stats().Missing == 0 {
+				t.Errorf("alarms %v, %d missing", a.alarms, a.Stats().Missing)
+			}
 			a.stop()
 			a = n.startOn("a", nil, dir)
-			if !a.alarmed("store-damaged") {
-				t.Error("no alarm")
+			if a.alarmed("store-damaged") || !a.alarmed("value-lost") {
+				t.Errorf("after a restart: alarms %v", a.alarms)
 			}
 			meet(a, b)
 			eventually(t, "the same view", func() bool { return a.Stats().ViewDigest == b.Stats().ViewDigest })

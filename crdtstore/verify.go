@@ -25,7 +25,7 @@ const (
 	verifyAtOnce = 1024
 )
 
-// keepVerified verifies rows and files from time to time until ctx ends. It returns an error if a row or a segment is damaged.
+// keepVerified verifies rows and files from time to time until ctx ends. It returns an error if a row is damaged.
 func (s *Store) keepVerified(ctx context.Context) error {
 	for pause.For(ctx, verifyEvery-rand.N(verifyEvery/4)) {
 		for _, verify := range []func(context.Context) error{s.kv.Verify, s.verifyFiles} {
@@ -41,7 +41,7 @@ func (s *Store) keepVerified(ctx context.Context) error {
 	return nil
 }
 
-// verifyFiles reads all entries that lie in segments, and all chunks. It fails with ErrCorrupt if an entry does not have its ID.
+// verifyFiles reads all entries that lie in segments, and all chunks. What is damaged is fetched again.
 func (s *Store) verifyFiles(ctx context.Context) error {
 	for next := []byte{'s'}; next != nil; {
 		began := time.Now()
@@ -54,12 +54,22 @@ func (s *Store) verifyFiles(ctx context.Context) error {
 				next = bytes.Clone(k)
 				return false, nil
 			}
-			if sl.Chunked && !sl.Lacking {
-				large = append(large, sl)
-			} else if sl.State != view.Elsewhere {
+			isLarge := sl.Chunked && !sl.Lacking
+			if sl.State == view.Lost {
+				s.loop.Suspect(sl) // somebody may have put its file back
+			}
+			if !isLarge && sl.State != view.Elsewhere {
 				return true, nil
 			}
-			return true, sl.Load(contents.Reader(s.chunks, v))
+			err := sl.Load(contents.Reader(s.chunks, v))
+			if errors.Is(err, ErrCorrupt) {
+				s.entryDamaged(sl)
+				return true, nil
+			}
+			if isLarge {
+				large = append(large, sl)
+			}
+			return true, err
 		})
 		v.Close()
 		if err != nil {

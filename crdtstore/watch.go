@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"syncagent/crdtstore/internal/schema"
@@ -254,14 +255,24 @@ func (w *watch) shown(n *Snapshot, i schema.FeedItem) (Event, bool, error) {
 	if err != nil || s == nil || !s.Holds() || !n.may(s) {
 		return Event{}, false, err
 	}
-	c, err := s.Read(n.read)
-	if err != nil {
-		return Event{}, false, n.corrupt("a watched path", err)
+	var item Item
+	switch c, err := s.Read(n.read); {
+	case err == nil:
+		item = n.itemFrom(s, c, w.o.Values)
+	case !errors.Is(err, ErrCorrupt):
+		return Event{}, false, fmt.Errorf("read a watched path: %w", err)
+	case s.Path == "":
+		n.s.entryDamaged(s) // the turn that finds its name reports it again
+		return Event{}, false, nil
+	default:
+		item, err = n.standIn(s.Path, s)
+		if err != nil {
+			return Event{}, false, err
+		}
 	}
-	if !w.wanted(c.Path) {
+	if !w.wanted(item.Path) {
 		return Event{}, false, nil
 	}
-	item := n.itemFrom(s, c, w.o.Values)
 	if item.Deleted {
 		return Event{Type: EventDelete, Item: item}, true, nil
 	}

@@ -63,11 +63,11 @@ var Kinds = []Kind{
 		"fix the time service of this host; if agent time is still ahead when the clock is right, run syncagent doctor --reset-clock", false},
 	{"corrupt", "stored data no longer matches its hash",
 		"check the disk. If the message says \"fetched again\", the repair is automatic; restart the agent later to clear the alarm. " +
-			"Otherwise stop the agent, rename `data_dir/store` to `store.old`, and start it: it fetches everything from the other hosts", true},
-	{"value-lost", "a part of a large value is damaged or missing here, and no other agent has it: the value cannot be read",
-		"start a host that may still have it, write the value again, or export it from a backup (syncagent export --backup)", false},
-	{"store-damaged", "the store was damaged; it was moved aside, and a new one was filled from its valid parts and from the peers",
-		"check the disk; when nothing is missing any more, remove the old store that the message names", true},
+			"Otherwise restart it now: it rebuilds its store", true},
+	{"value-lost", "a value, or a part of it, is damaged or missing here, and no other agent has sent it: the value cannot be read",
+		"start a host that may still have it, write or delete the value again, or export it from a backup (syncagent export --backup)", false},
+	{"store-damaged", "the store was damaged, and was rebuilt from all that is intact; the message says what was lost",
+		"check the disk, and what the message names. The old store may hold the only copy of something: docs/recovery.md says when it is no longer needed", true},
 	{"value-orphaned", "this host shows values that the host which published them has dropped, so new hosts do not get them: " +
 		"they were deleted while this host was away, or a revoked key withdrew or replaced them",
 		"write the values that you need again, and delete the others; unless a revocation caused this, they go after a week", false},

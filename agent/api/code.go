@@ -66,7 +66,7 @@ var answers = map[Code]struct {
 	CodeDiskFull: {connect.CodeResourceExhausted, http.StatusInsufficientStorage,
 		"free space on the disk of data_dir, or lower store.min_free"},
 	CodeCorrupt: {connect.CodeDataLoss, http.StatusInternalServerError,
-		"the entry is fetched again from a peer; check the disk and syncagent status"},
+		"the value is fetched again if another host has it; check the disk and syncagent status"},
 	CodeBadCursor: {connect.CodeInvalidArgument, http.StatusBadRequest, "leave the cursor out to start from the present state"},
 	CodeBadPolicy: {connect.CodeInvalidArgument, http.StatusBadRequest, "syncagent acl check lists what is wrong with a policy"},
 	CodeStopping:  {connect.CodeUnavailable, http.StatusServiceUnavailable, ""},

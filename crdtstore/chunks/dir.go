@@ -211,27 +211,41 @@ func (d *Dir) Remove(ref Ref) error {
 	return nil
 }
 
-// Each implements Files. Files that a crash left incomplete are removed, so it must not run beside Put.
+// Each implements Files. Files that a crash left incomplete are removed, so it must not run beside Put. Files and directories of
+// other programs are left alone.
 func (d *Dir) Each(fn func(ref Ref, whole bool) error) error {
 	dirs, err := os.ReadDir(d.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("list chunks: %w", err)
 	}
 	for _, sub := range dirs {
-		files, err := os.ReadDir(filepath.Join(d.dir, sub.Name()))
-		if err != nil {
-			return fmt.Errorf("list chunks: %w", err)
+		if b, err := hex.DecodeString(sub.Name()); err != nil || len(b) != 1 || sub.Type().IsRegular() {
+			continue
 		}
-		for _, f := range files {
-			name, aside := strings.CutSuffix(f.Name(), damagedSuffix)
-			if strings.HasPrefix(name, newPrefix) {
-				err = os.Remove(filepath.Join(d.dir, sub.Name(), f.Name()))
-			} else if ref, ok := parseName(name); ok {
-				err = fn(ref, !aside)
-			}
-			if err != nil {
-				return err
-			}
+		if err := d.eachIn(filepath.Join(d.dir, sub.Name()), fn); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *Dir) eachIn(dir string, fn func(ref Ref, whole bool) error) error {
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return fmt.Errorf("list chunks: %w", err)
+	}
+	for _, f := range files {
+		name, aside := strings.CutSuffix(f.Name(), damagedSuffix)
+		ref, isChunk := parseName(name)
+		switch {
+		case f.IsDir():
+		case strings.HasPrefix(name, newPrefix):
+			err = os.Remove(filepath.Join(dir, f.Name()))
+		case isChunk && d.name(ref) == filepath.Join(dir, name):
+			err = fn(ref, !aside)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

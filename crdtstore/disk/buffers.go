@@ -2,7 +2,6 @@ package disk
 
 import (
 	"reflect"
-	"unsafe"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/ristretto/v2/z"
@@ -15,8 +14,10 @@ type buffers chan *z.Allocator
 
 // buffersOf returns where badger keeps them.
 func buffersOf(db *badger.DB) buffers {
-	pool := reflect.ValueOf(db).Elem().FieldByName("allocPool").Elem()
-	return *(*buffers)(unsafe.Pointer(pool.FieldByName("allocCh").UnsafeAddr())) //nolint:gosec // TestBuffersGoWithTheMemtable notices when badger changes
+	if pool := privateField[chan *z.Allocator](reflect.ValueOf(db), "allocPool", "allocCh"); pool != nil {
+		return *pool
+	}
+	return nil
 }
 
 // forget gives them to the collector.

@@ -4,7 +4,7 @@
 // # How to use it
 //
 // Lock the data directory, then Open the DB in it. Collect changes in Rows and Commit them; read through a View. If Open
-// fails with ErrCorrupt, Salvage reads the rows that are left.
+// fails with ErrCorrupt, Recover copies the rows that are left into a new DB.
 //
 // # Guarantees
 //

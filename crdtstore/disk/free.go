@@ -27,8 +27,11 @@ func OutOfInodes(dir string) bool {
 }
 
 // CopyFits reports whether there is space for a second copy of the DB in dir.
-func CopyFits(dir string) bool {
-	needed := uint64(4 * memtable) // logs
+func CopyFits(dir string) bool { return fitsBeside(dir, 0) }
+
+// fitsBeside reports whether a second copy of the DB in dir leaves so many bytes free.
+func fitsBeside(dir string, reserve uint64) bool {
+	needed := reserve + 4*memtable // logs
 	files, err := os.ReadDir(dir)
 	for _, f := range files {
 		if fi, err := f.Info(); err == nil {

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 
+	"github.com/dgraph-io/badger/v4/y"
 	"github.com/dgraph-io/ristretto/v2/z"
 )
 
@@ -27,12 +27,10 @@ const (
 // logEntry is an entry of a log: meta, user meta (here 0), length of the key, length of the value, expiry (here 0), key,
 // value, checksum.
 type logEntry struct {
-	key, value []byte // of the row, without the 8 bytes of timestamp behind the key
+	key, value []byte // of the row, with 8 bytes of timestamp behind the key
 	size       int    // of the whole entry, also if the checksum is wrong; 0: the head makes no sense
 	good       bool
 }
-
-const inValueLog = 1 << 1 // bit of meta: the value is a place in another log
 
 func readLogEntry(log []byte) (e logEntry) {
 	if len(log) < 2 {
@@ -53,9 +51,9 @@ func readLogEntry(log []byte) (e logEntry) {
 	}
 	end := at + int(key+value)
 	e.size = end + crc32.Size
-	e.good = key > 8 && crc32.Checksum(log[:end], crc32.MakeTable(crc32.Castagnoli)) == binary.BigEndian.Uint32(log[end:])
+	e.good = key > 8 && crc32.Checksum(log[:end], y.CastagnoliCrcTable) == binary.BigEndian.Uint32(log[end:])
 	if e.good {
-		e.key, e.value = log[at:at+int(key)-8], log[at+int(key):end]
+		e.key, e.value = log[at:at+int(key)], log[at+int(key):end]
 	}
 	return e
 }
@@ -80,9 +78,13 @@ func cutOff(log []byte, at int) bool {
 		return len(bytes.Trim(log[min(from, len(log)):min(to, len(log))], "\x00")) == 0
 	}
 	end := at + readLogEntry(log[at:]).size
-	if end == at {
+	written := len(bytes.TrimRight(log[:min(end+logEntryMax, len(log))], "\x00"))
+	switch next := nextLogEntry(log, at, written); {
+	case end == at:
 		end = at + logEntryMax
-	} else if log[end-1] == 0 && zeros(end, end+logEntryMax) { // killed while it was written
+	case next < min(end, written): // its size is wrong, and takes in the entries that follow
+		end = next
+	case written < end: // killed while it was written
 		return true
 	}
 	for from := at; from < min(end, len(log)); from = (from/sector + 1) * sector {
@@ -93,27 +95,39 @@ func cutOff(log []byte, at int) bool {
 	return at == len(log)
 }
 
-// salvageLogs calls fn for the rows in logs. Where an entry is bad it looks for the next good one.
-func salvageLogs(dir string, to *slog.Logger, fn func(key, value []byte)) error {
-	return eachLog(dir, func(name string, log []byte) error {
-		bad := 0
-		for at, end := logHead, len(bytes.TrimRight(log, "\x00")); at < end; {
-			e := readLogEntry(log[at:])
-			if !e.good {
-				at++
-				bad++
-				continue
-			}
-			if log[at]&inValueLog == 0 {
-				fn(e.key, e.value)
-			}
+// salvageLog calls fn for the rows in a log that can be read.
+func salvageLog(log []byte, fn func(rowVersion)) (found Damage) {
+	end := len(bytes.TrimRight(log, "\x00"))
+	for at := logHead; at < end; {
+		if e := readLogEntry(log[at:]); e.good {
+			visitRow(e.key, e.value, log[at], fn)
 			at += e.size
+			continue
 		}
-		if bad > 0 {
-			to.Warn("log of the damaged store is unreadable", "log", name, "bytes", bad)
+		next := nextLogEntry(log, at, end)
+		found.Rubble, found.Commits = append(found.Rubble, bytes.Clone(log[at:next])), true
+		at = next
+	}
+	return found
+}
+
+// nextLogEntry returns where the entries continue after a bad one, or end. If its head is damaged, they are searched for. A value may
+// look like entries, so these have to reach the end of the log, or to go on for longer than a value can.
+func nextLogEntry(log []byte, bad, end int) int {
+	if next := bad + readLogEntry(log[bad:]).size; next > bad && next < end && readLogEntry(log[next:]).good {
+		return next
+	}
+	for at := bad + 1; at < end; {
+		run := at
+		for e := readLogEntry(log[run:]); e.good && run-at < valueLogFrom; e = readLogEntry(log[run:]) {
+			run += e.size
 		}
-		return nil
-	})
+		if run >= end || run-at >= valueLogFrom {
+			return at
+		}
+		at = max(run, at+1)
+	}
+	return end
 }
 
 // eachLog calls fn with the content of each of badger's logs in dir.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -94,5 +95,27 @@ func TestFlawInALog(t *testing.T) {
 		if err := checkLogs(dir); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("at %d of %d: %v", at, end, err)
 		}
+	}
+}
+
+// TestWrongSizeInALogIsDamage: an entry that seems to reach beyond the end of the log looks like one that a kill cut off.
+func TestWrongSizeInALogIsDamage(t *testing.T) {
+	dir := t.TempDir()
+	db, err := openBadger(dir, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range []string{"first", "second"} {
+		r := NewRows()
+		r.Set([]byte(key), bytes.Repeat([]byte{'x'}, 200))
+		err = errors.Join(err, db.Commit(r))
+	}
+	log, readErr := os.ReadFile(filepath.Join(dir, logName(1)))
+	if err := errors.Join(err, readErr, db.Close()); err != nil {
+		t.Fatal(err)
+	}
+	log[bytes.Index(log, []byte("first"))-2] ^= 1 << 5
+	if cutOff(log, logHead) {
+		t.Error("it is taken for the end of the log")
 	}
 }

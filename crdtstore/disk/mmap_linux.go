@@ -8,37 +8,24 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	_ "unsafe" // for go:linkname
 
 	"golang.org/x/sys/unix"
 )
 
 // badger writes its logs and tables through mappings of files that have a size but no blocks. On a full disk the kernel can
 // answer such a write only with SIGBUS, which kills the process. Neither badger nor the library that maps its files has an
-// option against that. But unix.Mmap calls the kernel through a variable, so files get their blocks here, before they are
-// mapped. If the disk has none left,
+// option against that. But unix.Mmap calls the kernel through a variable (hook_linux.go), so files get their blocks here,
+// before they are mapped. If the disk has none left,
 //
 //   - a table waits for them. An error would be worse: badger takes a table that a merge could not make for one that was not
 //     needed, and drops its rows;
 //   - a log that Open makes is memory until persistLogs finds blocks for it. So a DB can be opened on a full disk.
-
-//go:linkname mapper golang.org/x/sys/unix.mapper
-var mapper *struct { // as in golang.org/x/sys/unix; TestNewMappingsHaveBlocks notices when that changes
-	sync.Mutex
-	active map[*byte][]byte
-	mmap   func(addr, length uintptr, prot, flags, fd int, offset int64) (uintptr, error)
-	munmap func(addr, length uintptr) error
-}
-
-var systemMmap = mapper.mmap
 
 // guarded holds the directories of the DBs that this process has opened.
 var guarded sync.Map
 
 // guardFiles makes new files in a directory get their blocks before they are mapped.
 func guardFiles(dir string) { guarded.Store(dir, nil) }
-
-func init() { mapper.mmap = mmap }
 
 func mmap(addr, length uintptr, prot, flags, fd int, offset int64) (uintptr, error) {
 	if prot&unix.PROT_WRITE == 0 || flags&unix.MAP_SHARED == 0 || !isNew(fd, int64(length)) {

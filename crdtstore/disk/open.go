@@ -20,6 +20,12 @@ type Options struct {
 // Open opens or makes the DB in dir, after it has checked all that lies there. An error that wraps ErrCorrupt means damage.
 // So does any other, unless IsResourceError explains it, or it wraps ErrFull: badger has no error of its own for most damage.
 func Open(dir string, o Options) (*DB, error) {
+	if errNoHook != nil {
+		o.Log.Warn("this program was built with a version of golang.org/x/sys that the store does not know: it may be killed if its disk fills up", "reason", errNoHook)
+	}
+	if err := renameStrays(dir); err != nil {
+		return nil, err
+	}
 	tables, err := tablesOf(dir)
 	if err != nil {
 		return nil, err

@@ -4,7 +4,6 @@ import (
 	"reflect"
 	"sync"
 	"time"
-	"unsafe"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
@@ -35,13 +34,15 @@ const (
 
 func pagesOf(db *badger.DB) *pages {
 	p := new(pages)
-	levels := reflect.ValueOf(db).Elem().FieldByName("lc").Elem().FieldByName("levels")
+	levels := fieldOf(reflect.ValueOf(db), "lc", "levels")
+	if levels.Kind() != reflect.Slice {
+		return p
+	}
 	for i := range levels.Len() {
-		l := levels.Index(i).Elem()
-		p.levels = append(p.levels, level{
-			mu:     (*sync.RWMutex)(unsafe.Pointer(l.FieldByName("RWMutex").UnsafeAddr())),  //nolint:gosec // TestPagesOfTablesAreReleased notices when badger changes
-			tables: (*[]*table.Table)(unsafe.Pointer(l.FieldByName("tables").UnsafeAddr())), //nolint:gosec // TestPagesOfTablesAreReleased notices when badger changes
-		})
+		l := level{mu: privateField[sync.RWMutex](levels.Index(i), "RWMutex"), tables: privateField[[]*table.Table](levels.Index(i), "tables")}
+		if l.mu != nil && l.tables != nil {
+			p.levels = append(p.levels, l)
+		}
 	}
 	return p
 }

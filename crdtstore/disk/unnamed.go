@@ -18,7 +18,7 @@ import (
 // rows it is known when they are deleted: if the DB has all others of those in the table, a kill cut off the flush or merge
 // that wrote it; if one is missing, the MANIFEST lost the table.
 
-// hiddenPrefix begins the name of such a table. Salvage reads it like any other.
+// hiddenPrefix begins the name of such a table. Recover reads it like any other.
 const hiddenPrefix = "lost-"
 
 // hideUnnamed renames the tables that are complete and not named. Tables that an earlier start renamed before it crashed

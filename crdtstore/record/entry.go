@@ -16,6 +16,9 @@ const (
 	MaxMode        = 0o777
 )
 
+// EntryMagic begins every entry and stub.
+const EntryMagic = "SAE1"
+
 // ID is a SHA-256 hash that names an entry, a write or a chunk by its content.
 type ID [32]byte
 
@@ -132,7 +135,7 @@ func ParseStub(b []byte) (e *Entry, size int, id ID, err error) {
 
 func parseEntryHead(d *wire.Reader) (*Entry, int) {
 	e := new(Entry)
-	d.Magic("SAE1")
+	d.Magic(EntryMagic)
 	copy(e.Salt[:], d.Bytes(16))
 	e.Kind = Kind(d.U8())
 	if d.Err == nil && (e.Kind < KindPut || e.Kind > KindChunked) {

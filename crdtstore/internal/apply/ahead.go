@@ -2,6 +2,7 @@ package apply
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -106,13 +107,13 @@ func (r *ClockReset) hides(l *Loop) error {
 		if !sl.Own || !sl.Has() {
 			return true, nil
 		}
-		if err := sl.Load(contents.Reader(l.Chunks, v)); err != nil {
+		if err := sl.Load(contents.Reader(l.Chunks, v)); err != nil && !errors.Is(err, disk.ErrCorrupt) {
 			return false, err
 		}
 		if due := sl.Version.HLC.Time().Add(-view.DueAhead); due.After(r.Until) {
 			r.Until = due
 		}
-		if len(r.Hidden) < hiddenPaths && !slices.Contains(r.Hidden, sl.Path) {
+		if sl.Path != "" && len(r.Hidden) < hiddenPaths && !slices.Contains(r.Hidden, sl.Path) {
 			r.Hidden = append(r.Hidden, sl.Path)
 		}
 		return true, nil

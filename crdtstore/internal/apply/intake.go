@@ -61,14 +61,18 @@ func (t *Turn) due() error {
 // takeAgain marks the next paths that were queued by LookAgain. They do not add to the size of the turn: a write that was postponed
 // for its size must find the turn empty.
 func (t *Turn) takeAgain() error {
-	for size := 0; size < turnBytes/2; {
+	for size := 0; size < turnBytes/2 && t.hasRoom(); {
 		at, ok := t.loop.Wants.NextAgain()
 		if !ok {
 			break
 		}
 		p, err := t.path(at.Path, false)
 		if err == nil && !at.Version.IsZero() {
-			_, _, err = t.slot(at.Path, at.Version)
+			var s *view.Slot
+			p, s, err = t.slot(at.Path, at.Version)
+			if err == nil {
+				err = t.reread(p, s)
+			}
 		}
 		if err != nil {
 			return err

@@ -64,17 +64,20 @@ func (c *slotScan) add(_ []byte, s *view.Slot) (more bool, err error) {
 	}
 	l.known.add(c.key)
 	if s.Chunked || s.State == view.Stub {
-		if err := s.Load(c.turn.read); err != nil {
+		if err := c.turn.load(s); err != nil {
 			return false, err
 		}
 		l.Chunks.Pin(chunks.Refs(c.key, s.Chunks))
 		s.Partial = !l.Chunks.Has(c.key, s.Chunks...)
 	}
+	if g := l.segments.all[s.At.Segment]; s.State == view.Lost || g != nil && g.cutOff {
+		l.Suspect(s)
+	}
 	s.Data = nil // valid during the scan only
 	if len(c.slots) > 0 && c.rules.Shows(s) {
 		c.slots = slices.DeleteFunc(c.slots, func(older *view.Slot) bool { return !older.Partial })
 	}
-	lacks := !s.Holds() || s.Partial || s.State == view.Stub
+	lacks := !s.Holds() || s.Partial || s.State == view.Stub || s.State == view.Lost
 	if (lacks || len(c.slots) > 0) && c.rules.Reads(s) {
 		c.slots = append(c.slots, s)
 	}

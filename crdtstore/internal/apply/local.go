@@ -90,8 +90,8 @@ func (t *Turn) precondition(op *Op, p *pathState, r *view.Rules) error {
 		return err
 	}
 	if shown != nil {
-		if err := shown.Load(t.read); err != nil {
-			return t.damaged(err)
+		if err := t.load(shown); err != nil {
+			return err
 		}
 		if !shown.Visible(t.now) {
 			shown = nil

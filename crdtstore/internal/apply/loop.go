@@ -140,7 +140,7 @@ type memory struct {
 	lost     lostPaths          // values that no host has
 	released map[record.ID]bool // unready writes that EndFilling shows
 
-	unreadable map[record.Tag]unreadable // shown values that have lost a chunk
+	unreadable map[record.Tag]unreadable // shown values that have lost a chunk or their entry
 	lostAlarm  string                    // the message of the alarm about them
 
 	// Policies and invitations.

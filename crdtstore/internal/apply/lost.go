@@ -63,7 +63,7 @@ func (t *Turn) noteLost(p *pathState) {
 	stillWanted := false
 	for _, s := range p.result.Wants {
 		if s.Holds() && !s.EndedTooSoon(t.now) {
-			continue // it has lost a chunk: that is the alarm value-lost
+			continue // it has lost a chunk or its entry: that is the alarm value-lost
 		}
 		if known && s.Version.Compare(reported) <= 0 {
 			stillWanted = true

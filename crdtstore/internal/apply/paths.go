@@ -146,7 +146,7 @@ func (t *Turn) describe(s *view.Slot) error {
 	if s.State == view.Elsewhere && !s.Chunked {
 		return nil
 	}
-	return s.Load(t.read)
+	return t.load(s)
 }
 
 // insert adds a slot, or replaces the one with the same version.

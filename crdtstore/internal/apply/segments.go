@@ -32,7 +32,10 @@ const segmentBytes = 4 << 20
 type segment struct {
 	schema.Segment
 	moving bool // the pass moves what is left of it
+	cutOff bool // the start did not find the end of its file
 }
+
+func (g *segment) withdrawn() bool { return g != nil && g.Withdrawn }
 
 func (g *segment) stale() bool { return g.Withdrawn || g.Live < g.Size/2 }
 
@@ -65,6 +68,10 @@ func (l *Loop) loadSegments(v disk.View) error {
 		l.Chunks.Pin([]chunks.Ref{contents.SegmentRef(number)})
 		g.stale, g.withdrawn = g.stale || one.stale(), g.withdrawn || one.Withdrawn
 		_, err := contents.ReadAt(l.Chunks, view.Place{Segment: number, At: one.Size - 1, Size: 1})
+		if errors.Is(err, disk.ErrCorrupt) {
+			one.cutOff = true
+			return nil
+		}
 		return err
 	})
 	for _, old := range []byte(schema.Retired) {
@@ -127,7 +134,7 @@ func (t *Turn) putInSegment(s *view.Slot, data []byte) error {
 
 // free notes that a slot no longer needs its entry. If the right to read it was withdrawn, its bytes have to go soon.
 func (t *Turn) free(s *view.Slot, withdrawn bool) error {
-	if s.State != view.Elsewhere || s.At.Segment == 0 {
+	if !s.InSegment() {
 		return nil
 	}
 	g := t.loop.segments.all[s.At.Segment]
@@ -215,8 +222,14 @@ func (t *Turn) collectGarbage() error {
 			return true, nil
 		}
 		sl, err := schema.SlotOf(k, value)
-		if err != nil || sl.State != view.Elsewhere {
-			return err == nil, err
+		if err != nil {
+			return false, err
+		}
+		if sl.State == view.Lost && sl.InSegment() {
+			t.loop.Suspect(sl)
+		}
+		if sl.State != view.Elsewhere {
+			return true, nil
 		}
 		if in := g.all[sl.At.Segment]; in == nil || in.moving {
 			g.found = append(g.found, slices.Clone(k))
@@ -260,8 +273,11 @@ func (t *Turn) move(keys [][]byte) error {
 			continue // expired since
 		}
 		c, err := sl.Read(t.read)
-		if err != nil {
+		if err := t.unlessDamaged(sl, err); err != nil {
 			return err
+		}
+		if sl.Damaged {
+			continue
 		}
 		sl.Data = c.Raw
 		slots, size = append(slots, sl), size+len(sl.Data)

@@ -2,7 +2,6 @@ package apply
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -156,8 +155,10 @@ func (t *Turn) finish() error {
 	if err := t.settle(); err != nil {
 		return err
 	}
-	touched := slices.SortedFunc(maps.Keys(t.paths), func(a, b record.Tag) int { return bytes.Compare(a[:], b[:]) })
-	for _, k := range touched {
+	if err := t.forgetDamaged(); err != nil {
+		return err
+	}
+	for _, k := range sortedKeys(t.paths) {
 		if p := t.paths[k]; p.judged {
 			if err := t.finishPath(p); err != nil {
 				return err
@@ -175,13 +176,12 @@ func (t *Turn) finish() error {
 	return nil
 }
 
+func sortedKeys(paths map[record.Tag]*pathState) []record.Tag {
+	return slices.SortedFunc(maps.Keys(paths), func(a, b record.Tag) int { return bytes.Compare(a[:], b[:]) })
+}
+
 func (t *Turn) finishPath(p *pathState) error {
 	shown := p.result.Shown
-	if shown != nil {
-		if err := shown.Load(t.read); err != nil {
-			return t.damaged(err)
-		}
-	}
 	path, err := t.nameOf(p)
 	if err != nil {
 		return err
@@ -235,29 +235,21 @@ func (t *Turn) nameOf(p *pathState) (string, error) {
 		return name, nil
 	}
 	for _, s := range p.slots {
-		if s.Has() {
-			if err := s.Load(t.read); err != nil {
-				return "", t.damaged(err)
-			}
+		if err := t.load(s); err != nil {
+			return "", err
+		}
+		if s.Known && p.name() != "" {
 			return p.name(), nil
 		}
 	}
 	return "", nil
 }
 
-// damaged raises an alarm for an entry that cannot be read back. Unlike a read, a turn cannot continue without it.
-func (t *Turn) damaged(err error) error {
-	if errors.Is(err, disk.ErrCorrupt) {
-		t.loop.Alarm("corrupt", "a stored entry is damaged: "+err.Error())
-	}
-	return err
-}
-
 // expire replaces an expired entry by its stub.
 func (t *Turn) expire(s *view.Slot) error {
 	c, err := s.Read(t.read)
 	if err != nil {
-		return err
+		return t.unlessDamaged(s, err)
 	}
 	if err := t.free(s, false); err != nil {
 		return err

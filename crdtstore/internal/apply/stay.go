@@ -62,8 +62,8 @@ func (t *Turn) stay(s *view.Slot, b *record.Block, gone map[record.ID]bool, caug
 	case !s.Has():
 		return at.hides, nil
 	}
-	if err := s.Load(t.read); err != nil {
-		return false, t.damaged(err)
+	if err := t.load(s); err != nil {
+		return false, err
 	}
 	if !s.Visible(t.now) {
 		return at.hides, nil

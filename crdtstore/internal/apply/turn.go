@@ -379,6 +379,13 @@ func (t *Turn) deliver(p *pathState, s *view.Slot, r *record.Received) error {
 	}
 	p.dirty = true
 	s.Changed = true
+	shown := tooSoon || s.State == view.Lost
+	if s.State == view.Lost {
+		if err := t.free(s, false); err != nil {
+			return err
+		}
+		t.reportAgain(p, s)
+	}
 	if !slices.Equal(e.Tags(t.loop.Network), s.Tags) {
 		s.State, s.Data = view.Void, nil
 		return nil
@@ -388,7 +395,7 @@ func (t *Turn) deliver(p *pathState, s *view.Slot, r *record.Received) error {
 	}
 	if s.Chunked {
 		t.loop.Chunks.CheckAll(p.key, s.Chunks) // files that it shares with older versions may be gone unnoticed
-		s.Lacking = !tooSoon                    // a value that is shown stays shown
+		s.Lacking = !shown                      // a value that is shown stays shown
 		t.checkChunks(s)
 	}
 	return nil

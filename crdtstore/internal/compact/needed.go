@@ -1,6 +1,8 @@
 package compact
 
 import (
+	"errors"
+
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
@@ -90,7 +92,8 @@ func (c *Compactor) flagNeeded(v disk.View, w *window, r *view.Rules, alive func
 			return true, nil
 		}
 		if first && r.Now-version.HLC.Milli() > c.loop.Deletes.Milliseconds() && sl.Has() {
-			if err := sl.Load(contents.Reader(c.loop.Chunks, v)); err != nil {
+			// A damaged entry stays unknown, and so counts as a value.
+			if err := sl.Load(contents.Reader(c.loop.Chunks, v)); err != nil && !errors.Is(err, disk.ErrCorrupt) {
 				return false, err
 			}
 			if !sl.Visible(r.Now) {

@@ -17,11 +17,9 @@ func LoadChains(v disk.View) (*chain.State, error) {
 		return nil, err
 	}
 	err := v.Scan([]byte{'z'}, nil, false, func(k, value []byte) (bool, error) {
-		if len(k) != 1+32+8 || len(value) != 16 {
-			return false, fmt.Errorf("%w: mark row", disk.ErrCorrupt)
-		}
-		d.Marks[chain.ID{Origin: record.PublicKey(k[1:33]), Incarnation: be.Uint64(k[33:])}] = chain.Mark{Seq: be.Uint64(value), Came: int64(be.Uint64(value[8:]))}
-		return true, nil
+		id, mark, err := DecodeMark(k, value)
+		d.Marks[id] = mark
+		return true, err
 	})
 	if err != nil {
 		return nil, err
@@ -30,12 +28,21 @@ func LoadChains(v disk.View) (*chain.State, error) {
 		if len(k) != 1+32 {
 			return false, fmt.Errorf("%w: fork row", disk.ErrCorrupt)
 		}
-		b, err := loadBlock(v, record.Digest(k[1:]))
+		b, err := ReadBlock(v, record.Digest(k[1:]))
 		if err == nil {
 			d.Forks[b.Digest] = chain.Position{ID: chain.Of(b), Seq: b.Seq}
 		}
 		return err == nil, err
 	})
+}
+
+// DecodeMark reads a row z.
+func DecodeMark(k, value []byte) (id chain.ID, m chain.Mark, err error) {
+	if len(k) != 1+32+8 || len(value) != 16 {
+		return id, m, fmt.Errorf("%w: mark row", disk.ErrCorrupt)
+	}
+	id = chain.ID{Origin: record.PublicKey(k[1:33]), Incarnation: be.Uint64(k[33:])}
+	return id, chain.Mark{Seq: be.Uint64(value), Came: int64(be.Uint64(value[8:]))}, nil
 }
 
 // loadEnds finds the end of every chain. Each costs two seeks, whatever its length.
@@ -103,8 +110,8 @@ func FindForks(v disk.View) ([]record.Digest, error) {
 	return slices.Collect(maps.Keys(forked.Forks)), nil
 }
 
-// loadBlock returns a block that must be there.
-func loadBlock(v disk.View, digest record.Digest) (*record.Block, error) {
+// ReadBlock returns a block that must be there.
+func ReadBlock(v disk.View, digest record.Digest) (*record.Block, error) {
 	raw, err := Get(v, BlockKey(digest))
 	if err != nil {
 		return nil, err
@@ -126,7 +133,7 @@ func EachBlock(v disk.View, id chain.ID, from, end uint64, fn func(*record.Block
 		if seq > end {
 			return false, nil
 		}
-		b, err := loadBlock(v, digest)
+		b, err := ReadBlock(v, digest)
 		if err == nil {
 			err = fn(b)
 		}

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/chain"
@@ -68,6 +69,16 @@ func Get(v disk.View, key []byte) ([]byte, error) {
 
 // DamagedFile is a file in a store that was found damaged while it ran. The next start builds the store anew.
 const DamagedFile = "DAMAGED"
+
+// MarkDamaged writes the DamagedFile of the store in dir, unless it has one.
+func MarkDamaged(dir string, cause error) error {
+	name := filepath.Join(dir, DamagedFile)
+	if _, err := os.Stat(name); err == nil {
+		return nil
+	}
+	reason := strings.TrimPrefix(cause.Error(), disk.ErrCorrupt.Error()+": ")
+	return errors.Join(os.WriteFile(name, []byte(reason), 0o600), disk.SyncDir(dir))
+}
 
 // openRows opens the rows in dir, unless they were marked as damaged.
 func openRows(dir string, log *slog.Logger) (*disk.DB, error) {

@@ -70,6 +70,17 @@ func DecodeShown(b []byte) (r Shown, err error) {
 	return r, err
 }
 
+// EachShown calls fn for all rows v, until it fails. The path is valid during the call only.
+func EachShown(v disk.View, fn func(path []byte, row Shown) error) error {
+	return v.Scan([]byte{'v'}, nil, false, func(k, value []byte) (bool, error) {
+		row, err := DecodeShown(value)
+		if err != nil {
+			return false, err
+		}
+		return true, fn(k[1:], row)
+	})
+}
+
 // ScanSlots calls fn for the slots whose path keys begin with some bytes, from a row on; see disk.View.Scan. The key and the Data
 // of a slot are valid during the call only.
 func ScanSlots(v disk.View, paths, start []byte, down bool, fn func(key []byte, s *view.Slot) (more bool, err error)) error {

@@ -100,7 +100,7 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 		case out.Shown == nil && r.Holds(s) && r.Ready(s.Version.Write):
 			out.Shown = s
 			out.expires(s, r)
-			if s.Partial && !s.Over(r.Now) || s.EndedTooSoon(r.Now) {
+			if s.Partial && !s.Over(r.Now) || s.LacksEntry(r.Now) {
 				out.Wants = append(out.Wants, s)
 			}
 		case out.Shown == nil:
@@ -171,7 +171,7 @@ func JudgeAlike(a, b *acl.Policy, self record.PublicKey, s *Slot) bool {
 // has expired keeps its mode.
 func LastMode(slots []*Slot, r *Rules, read Reader) (mode uint16, known bool, err error) {
 	for _, s := range slots {
-		if !s.Has() || !r.Due(s.Version) || !r.Allowed(s) {
+		if !s.Has() || s.State == Lost || !r.Due(s.Version) || !r.Allowed(s) {
 			continue
 		}
 		switch err := s.Load(read); {

@@ -18,6 +18,7 @@ const (
 	Elsewhere              // entry in a segment
 	Stub                   // expired: the stub is in the slot's row
 	Void                   // the entry's path does not give the slot's tags: never shown
+	Lost                   // shown, and the entry is damaged: see lost.go
 )
 
 // Flags beside the state in a row s.
@@ -59,14 +60,15 @@ type Slot struct {
 
 	Changed bool // the row must be written at the end of the turn
 	Partial bool // a chunk is not here at present; no row says so, the turn finds it out
+	Damaged bool // the entry could not be read in this turn; no row says so
 }
 
 // PathKey returns the tag of the whole path.
 func (s *Slot) PathKey() record.Tag { return s.Tags[len(s.Tags)-1] }
 
-// Has reports whether the entry or its stub is here.
+// Has reports whether the entry or its stub is here, or counts as here although it is lost.
 func (s *Slot) Has() bool {
-	return s.State == Held || s.State == Elsewhere || s.State == Stub
+	return s.State == Held || s.State == Elsewhere || s.State == Stub || s.State == Lost
 }
 
 // Holds reports whether the entry is here with all its chunks, or its stub is.
@@ -80,7 +82,9 @@ func (s *Slot) Over(ms int64) bool { return s.Known && s.Expires != 0 && int64(s
 func (s *Slot) EndedTooSoon(ms int64) bool { return s.State == Stub && !s.Over(ms) }
 
 // LacksEntry reports whether it is worth asking for the entry at time ms.
-func (s *Slot) LacksEntry(ms int64) bool { return s.State == Absent || s.EndedTooSoon(ms) }
+func (s *Slot) LacksEntry(ms int64) bool {
+	return s.State == Absent || s.State == Lost || s.EndedTooSoon(ms)
+}
 
 // Visible reports whether a path that shows this slot has a value at time ms.
 func (s *Slot) Visible(ms int64) bool {
@@ -110,8 +114,11 @@ const slotHead = 32 + 32 + 1 + 1
 // Encode returns the row's value: author entry state depth tags-but-the-last data. The last tag is in the key.
 func (s *Slot) Encode() []byte {
 	rest := s.Data
-	if s.State == Elsewhere {
+	switch s.State {
+	case Elsewhere:
 		rest = s.At.append(make([]byte, 0, placeSize))
+	case Lost:
+		rest = s.encodeLost()
 	}
 	b := make([]byte, 0, slotHead+16*(len(s.Tags)-1)+len(rest))
 	b = append(b, s.Author[:]...)
@@ -143,7 +150,7 @@ func Decode(path record.Tag, v record.Version, value []byte) (*Slot, error) {
 	s.State, s.Own = State(flags&stateBits), flags&ownFlag != 0
 	s.Chunked, s.Lacking = flags&chunkedFlag != 0, flags&lackingFlag != 0
 	depth := int(value[65])
-	if depth < 1 || depth > record.MaxSegments || len(value) < slotHead+16*(depth-1) || s.State > Void {
+	if depth < 1 || depth > record.MaxSegments || len(value) < slotHead+16*(depth-1) || s.State > Lost {
 		return nil, fmt.Errorf("%w: slot row", disk.ErrCorrupt)
 	}
 	s.Tags = make([]record.Tag, depth)
@@ -153,8 +160,11 @@ func Decode(path record.Tag, v record.Version, value []byte) (*Slot, error) {
 	}
 	s.Tags[depth-1] = path
 	s.Data = rest[16*(depth-1):]
-	if s.State == Elsewhere {
+	switch s.State {
+	case Elsewhere:
 		s.At, s.Data = placeFrom(s.Data), nil
+	case Lost:
+		return s, s.decodeLost()
 	}
 	return s, nil
 }
@@ -173,7 +183,7 @@ type Content struct {
 // Read returns the content of a slot that has one. It fails with disk.ErrCorrupt if the bytes do not have their ID.
 func (s *Slot) Read(read Reader) (c Content, err error) {
 	c.Raw = s.Data
-	if c.Raw == nil {
+	if c.Raw == nil && s.State != Lost {
 		c.Raw, err = read(s)
 		if err != nil {
 			return c, err
