@@ -20,6 +20,7 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/agent/server/listen"
 	"syncagent/crdtstore"
+	"syncagent/internal/shell"
 	"syncagent/p2p"
 )
 
@@ -79,7 +80,7 @@ func openError(err error, c *config.Config) error {
 	case errors.Is(err, crdtstore.ErrCorrupt):
 		e.Code, e.Hint = api.CodeCorrupt, "check the disk of "+c.DataDir+" and start again: the agent rebuilds its store. Keep all files there: they may hold the only copy of a value"
 	case strings.Contains(e.Message, unix.EACCES.Error()) && strings.Contains(e.Message, c.DataDir): // badger only quotes the system's error
-		e.Hint = fmt.Sprintf("an agent ran there as another user: give the files to this one (chown -R %d:%d %s)", os.Getuid(), os.Getgid(), c.DataDir)
+		e.Hint = fmt.Sprintf("an agent ran there as another user: give the files to this one (chown -R %d:%d %s)", os.Getuid(), os.Getgid(), shell.Quote(c.DataDir))
 	default:
 		return fmt.Errorf("start agent: %w", err)
 	}

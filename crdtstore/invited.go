@@ -11,6 +11,7 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // This file is how a host shows its invitation, and how a member admits it. internal/apply judges by the sightings that follow.
@@ -112,7 +113,7 @@ func (s *Store) checkFirst(host record.PublicKey, raw []byte) error {
 		return fmt.Errorf("%w: it is revoked, or not known here yet", ErrInvitation)
 	}
 	if i := by[0]; now.After(i.Until) {
-		return fmt.Errorf("%w: it ended on %s; `syncagent acl invite %s` makes another", ErrInvitation, i.Until.Format(time.DateOnly), i.Group)
+		return fmt.Errorf("%w: it ended on %s; `syncagent acl invite %s` makes another", ErrInvitation, i.Until.Format(time.DateOnly), shell.Quote(i.Group))
 	}
 	live := 0
 	for _, g := range p.Guests() {
@@ -121,7 +122,7 @@ func (s *Store) checkFirst(host record.PublicKey, raw []byte) error {
 		}
 	}
 	if live >= by[0].Hosts {
-		return fmt.Errorf("%w: all %d hosts of it are there; retire some, or make another with `syncagent acl invite %s`", ErrInvitation, live, by[0].Group)
+		return fmt.Errorf("%w: all %d hosts of it are there; retire some, or make another with `syncagent acl invite %s`", ErrInvitation, live, shell.Quote(by[0].Group))
 	}
 	return nil
 }

@@ -179,6 +179,30 @@ var guards = []guard{
 	{"state that others can write", `.Uid != 0 || info.Mode()&0o022 != 0) {`, `.Uid != 0 && false) {`,
 		"TestG8_StateThatAnotherUserControlsIsRefused", "another owner"},
 
+	// What reaches the operator.
+	{"words in hints", `if word != "" && word[0] != '=' && !strings.ContainsFunc(word, special) {`, `if word != "" {`,
+		"TestShellReadsTheSameWord", ""},
+	{"output on a terminal", `terminal: terminal, escapes: terminal}`, `terminal: terminal}`, "TestStoreCannotControlTheTerminal", "gpj.exe"},
+	{"reports in a pipe", `{ o.escapes = true }`, `{}`, "TestPipesGetExactValuesAndHarmlessReports", "status"},
+	{"errors and notes", `Stderr: printable.Writer{To: stderr},`, `Stderr: printable.Writer{To: stderr}.To,`,
+		"TestPipesGetExactValuesAndHarmlessReports", "reload"},
+	{"words for completion", `return printable.Text(word) != word`, `return printable.Text(word) == ""`, "TestCompletionOffersNoDirectionMarks", ""},
+	{"direction marks on the page", `[]byte(printable.Text(b.String()))`, `[]byte(printable.Text("") + b.String())`,
+		"TestStatusPageSpellsOutDirectionMarks", ""},
+	{"direction marks in the log", `w = printable.Writer{To: w}`, `_ = printable.Writer{To: w}`, "TestLogSpellsOutDirectionMarks", ""},
+	{"a key on the command line", `if err := checkNoKeys(cmd, words); err != nil {`, `if err := error(nil); err != nil {`, "TestErrorsRepeatNoKey", ""},
+	{"a key in place of its file", `if !forms.MatchString(name) {`, `if true {`,
+		"TestKeyInPlaceOfItsFileIsNotRepeated|TestKeyInPlaceOfItsFileIsDropped", "hunter2"},
+
+	// What imports and services do to secrets.
+	{"files with 0777", `case 0o644, 0o664, 0o666, 0o777:`, `case 0o644, 0o664, 0o666:`, "TestImportWidensNoModeInSilence", "disk without modes"},
+	{"modes in archives from git", `case v.FromGit && old != 0:`, `case false:`, "TestImportWidensNoModeInSilence", "in git"},
+	{"warning of a wider mode", `case old != 0 && now&^old&readWrite != 0:`, `case false:`, "TestImportWidensNoModeInSilence", "chmod 755"},
+	{"names of services", `if err := checkServiceName(name); err != nil {`, `if err := error(nil); err != nil {`,
+		"TestServiceCanBeChangedButNotDoubled", "a.service"},
+	{"generations of a removed service", `if err := s.dropGenerations(); err != nil {`, `if err := error(nil); err != nil {`,
+		"TestRemovedServiceLeavesNoGenerations", ""},
+
 	// Who calls the API.
 	{"values that drip in", `c.left = min(c.left-time.Since(began)+time.Duration(bytes)*time.Second/minRate, c.timeout)`,
 		`c.left = c.timeout + time.Duration(bytes) + time.Since(began)`, "TestUploadThatDrips", ""},

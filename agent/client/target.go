@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/url"
@@ -16,6 +17,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/keys"
+	"syncagent/internal/secret"
+	"syncagent/internal/shell"
 )
 
 // Target says where an agent is, and with which files client and agent prove to each other who they are.
@@ -89,7 +92,11 @@ func (t Target) certificate() (*tls.Certificate, error) {
 		return &c, err
 	}
 	if err := keys.CheckMode(t.Key); err != nil {
-		return nil, &api.Error{Code: api.CodeBadKeyFile, Message: fmt.Sprintf("key file: %v", err), Hint: "chmod 600 " + t.Key, Err: err}
+		e := api.Errorf(api.CodeBadKeyFile, "key file: %w", err)
+		if !errors.Is(err, secret.ErrNotAName) {
+			e.Hint = "chmod 600 " + shell.Quote(t.Key)
+		}
+		return nil, e
 	}
 	c, err := keys.Pair(t.Cert, t.Key)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/shell"
 	"syncagent/sync/trigger"
 )
 
@@ -266,7 +267,7 @@ func (fs Faults) Err(file string) error {
 	}
 	e := &api.Error{Code: api.CodeBadConfig, Hint: "/usr/share/doc/syncagent/syncagent.yaml shows every key and its default"}
 	if named {
-		e.Hint = "syncagent config check --config " + file + " tests it; " + e.Hint
+		e.Hint = "syncagent config check --config " + shell.Quote(file) + " tests it; " + e.Hint
 	}
 	if len(fs) == 1 {
 		e.Message = fmt.Sprintf("%s: %s", file, fs[0])

@@ -14,6 +14,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/configs/usertext"
+	"syncagent/internal/secret"
 )
 
 // SystemFile is where the configuration of the host's own agent lies.
@@ -226,11 +227,20 @@ func (r *reader) origin(key string) string {
 // can be moved, and so that the working directory never matters.
 func (c *Config) resolvePaths() {
 	for _, p := range c.paths() {
-		if file := p.value.String(); file != "" && !filepath.IsAbs(file) {
-			p.value.SetString(c.beside(file))
+		file := p.value.String()
+		if file != "" && !filepath.IsAbs(file) {
+			file = c.beside(file)
 		}
+		if secret.CheckFileName(file) != nil {
+			file = filepath.Join(os.DevNull, keyInPlaceOfName)
+		}
+		p.value.SetString(file)
 	}
 }
+
+// keyInPlaceOfName replaces a key in a setting that should name its file, so that no error, alarm or support bundle can repeat the key.
+// The file cannot exist, and the agent starts without the part that needs it.
+const keyInPlaceOfName = "(the setting has a key itself, not the name of its file)"
 
 // paths returns the settings that are paths of files.
 func (c *Config) paths() []setting {

@@ -49,3 +49,15 @@ func TestConfiguredSocket(t *testing.T) {
 		t.Errorf("without a file: %q", got)
 	}
 }
+
+func TestKeyInPlaceOfItsFileIsDropped(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "c.yaml")
+	text := "api:\n  tls:\n    listen: 127.0.0.1:7426\n    cert: a.crt\n    key: |\n      -----BEGIN PRIVATE KEY-----\n      hunter2\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, err := Load(file, nil)
+	if err != nil || strings.Contains(c.API.TLS.Key, "hunter2") || !strings.Contains(c.API.TLS.Key, "not the name of its file") {
+		t.Errorf("%q, %v", c.API.TLS.Key, err)
+	}
+}

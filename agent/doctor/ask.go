@@ -22,6 +22,7 @@ import (
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // slightSkew is the largest difference of clocks that is normal with a working time service.
@@ -37,7 +38,7 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 		case d.config.File == config.SystemFile:
 			e.Hint = "systemctl enable --now syncagent; if it does not start, journalctl -u syncagent says why"
 		default:
-			e.Hint = "start it with syncagent agent --config " + d.config.File
+			e.Hint = "start it with syncagent agent --config " + shell.Quote(d.config.File)
 		}
 		d.fail("agent", e.Hint, "%s", e.Message)
 		return false
@@ -105,7 +106,7 @@ func alarmHint(a *apiv1.Alarm, mirrors []*apiv1.Mirror) string {
 	}
 	return fmt.Sprintf("to let root write the files, take this out of the configuration and run syncagent mirror or render with --service NAME\n"+
 		"if the agent should own the directory: mkdir -p %[1]s; chown syncagent %[1]s; "+
-		"add ReadWritePaths=-%[1]s under [Service] with systemctl edit syncagent; systemctl restart syncagent", dir)
+		"add ReadWritePaths=-%[2]s under [Service] with systemctl edit syncagent; systemctl restart syncagent", shell.Quote(dir), dir)
 }
 
 // answering returns the keys of the peers that the agent reaches over others.

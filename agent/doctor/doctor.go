@@ -22,6 +22,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/agent/server/listen"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 	"syncagent/p2p"
 )
 
@@ -108,7 +109,7 @@ func (d *diagnosis) files() {
 		d.fail("data-dir", "move it to a local disk", "%s", why)
 	}
 	if info, err := os.Stat(c.DataDir); err == nil && info.Mode().Perm()&0o077 != 0 {
-		d.warn("data-dir", "chmod 700 "+c.DataDir, "other users have access to %s (mode %04o)", c.DataDir, info.Mode().Perm())
+		d.warn("data-dir", "chmod 700 "+shell.Quote(c.DataDir), "other users have access to %s (mode %04o)", c.DataDir, info.Mode().Perm())
 	}
 }
 
@@ -123,7 +124,7 @@ func (d *diagnosis) permissions() {
 	}
 	for _, file := range files {
 		if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o022 != 0 {
-			d.fail("permissions", "chmod go-w "+file, "other users can write %s (mode %04o), and so choose what the agent runs", file, info.Mode().Perm())
+			d.fail("permissions", "chmod go-w "+shell.Quote(file), "other users can write %s (mode %04o), and so choose what the agent runs", file, info.Mode().Perm())
 		}
 	}
 	if info, err := os.Stat(c.API.Socket); err == nil && info.Mode().Perm()&0o002 != 0 {

@@ -19,6 +19,8 @@ import (
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record/wire"
 	"syncagent/internal/atomicfile"
+	"syncagent/internal/secret"
+	"syncagent/internal/shell"
 )
 
 // Block is the type of the PEM block of a key: PKCS#8, RFC 5958, as openssl genpkey -algorithm ed25519 writes it.
@@ -31,6 +33,9 @@ const (
 
 // Load reads an Ed25519 key from a PKCS#8 PEM file. It refuses files that anyone but their owner can read or write.
 func Load(file string) (ed25519.PrivateKey, error) {
+	if err := secret.CheckFileName(file); err != nil {
+		return nil, api.Errorf(api.CodeBadKeyFile, "key file: %w", err).WithHint("write the key to a file with mode 0600, and name that file")
+	}
 	f, err := os.Open(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &api.Error{
@@ -58,7 +63,7 @@ func Load(file string) (ed25519.PrivateKey, error) {
 		return nil, &api.Error{
 			Code:    api.CodeBadKeyFile,
 			Message: fmt.Sprintf("key file %s has mode %04o: others than its owner can use it", file, info.Mode().Perm()),
-			Hint:    "chmod 600 " + file + "; if someone may have read it, make a new identity",
+			Hint:    "chmod 600 " + shell.Quote(file) + "; if someone may have read it, make a new identity",
 		}
 	}
 	text, err := usertext.Read(f, maxKeyBytes)
@@ -102,6 +107,9 @@ func parseKey(text []byte) (ed25519.PrivateKey, error) {
 
 // CheckMode refuses a file that others than its owner and its group can use. A key for TLS is often shared with a group.
 func CheckMode(file string) error {
+	if err := secret.CheckFileName(file); err != nil {
+		return err
+	}
 	info, err := os.Stat(file)
 	if err != nil {
 		return err

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"syncagent/configs/usertext"
+	"syncagent/internal/secret"
+	"syncagent/internal/shell"
 )
 
 // Pair reads a certificate, with those that lead to its authority, and its key. Both files may be PEM or DER, and the
@@ -86,13 +88,16 @@ func Certificates(file string) (certs []*x509.Certificate, err error) {
 
 // readPEM returns the PEM blocks of a file. One in DER form counts as a block of the wanted type.
 func readPEM(file, want string) (blocks []*pem.Block, err error) {
+	if err := secret.CheckFileName(file); err != nil {
+		return nil, err
+	}
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
 	if len(text) > 1 && text[0] == 0x30 && text[1] >= 0x80 { // a long ASN.1 sequence; as text it would begin with 0
 		if isPKCS12(text) {
-			return nil, fmt.Errorf("%s is a PKCS#12 file: write certificate and key to files of their own, with openssl pkcs12 -in %[1]s -nodes", file)
+			return nil, fmt.Errorf("%s is a PKCS#12 file: write certificate and key to files of their own, with openssl pkcs12 -in %s -nodes", file, shell.Quote(file))
 		}
 		return []*pem.Block{{Type: want, Bytes: text}}, nil
 	}

@@ -129,3 +129,14 @@ func TestJoinedFilesWithoutALineEnd(t *testing.T) {
 		t.Errorf("%d certificates, %v", len(certs), err)
 	}
 }
+
+func TestKeyInPlaceOfItsFileIsNotRepeated(t *testing.T) {
+	const key = "-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----\n"
+	_, load := Load(key)
+	_, pair := Pair(key, key)
+	for name, err := range map[string]error{"Load": load, "Pair": pair, "CheckMode": CheckMode(key)} {
+		if err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 	"syncagent/sync/trigger"
@@ -115,7 +116,7 @@ func (one *Mirror) Status() mirror.Status {
 	}
 	if one.rollouts != nil {
 		for _, prefix := range one.rollouts() {
-			s.Notes = append(s.Notes, "its files have the new values of a rollout: syncagent rollout status "+prefix)
+			s.Notes = append(s.Notes, "its files have the new values of a rollout: syncagent rollout status "+shell.Quote(prefix))
 		}
 	}
 	if one.closed != "" {

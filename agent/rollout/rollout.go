@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/client"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 const (
@@ -94,14 +95,14 @@ var ErrInvalid = errors.New("not valid")
 
 func invalid(prefix, at string) error {
 	return &api.Error{Code: api.CodePrecondition, Message: "the rollout of " + prefix + " cannot be read: " + at + " is not valid",
-		Hint: "syncagent rollout stop " + prefix + " removes it", Err: ErrInvalid}
+		Hint: "syncagent rollout stop " + shell.Quote(prefix) + " removes it", Err: ErrInvalid}
 }
 
 // Check returns an error if these changes cannot be rolled out now: there are too many, or another rollout is in the way.
 func Check(ctx context.Context, c *client.Client, prefix string, changes []Change) error {
 	if running, err := Get(ctx, c, prefix); err == nil && !running.Ended() {
 		return &api.Error{Code: api.CodePrecondition, Message: "a rollout of " + prefix + " is under way, begun by " + running.Host,
-			Hint: fmt.Sprintf("see `syncagent rollout status %s`", prefix)}
+			Hint: fmt.Sprintf("see `syncagent rollout status %s`", shell.Quote(prefix))}
 	} else if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return err
 	}
@@ -138,7 +139,7 @@ func checkOthers(ctx context.Context, c *client.Client, changes []Change) error 
 			}
 			if other != nil && other.changes(change.Path) {
 				return &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("a rollout of %s, begun by %s, changes %s, too", prefix, other.Host, change.Path),
-					Hint: fmt.Sprintf("wait for its end, see `syncagent rollout status %s`", prefix)}
+					Hint: fmt.Sprintf("wait for its end, see `syncagent rollout status %s`", shell.Quote(prefix))}
 			}
 		}
 	}

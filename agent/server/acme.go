@@ -10,6 +10,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/crdtstore"
+	"syncagent/internal/shell"
 )
 
 const (
@@ -40,7 +41,7 @@ func (s *Server) challenge(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	writeHTTPError(w, &api.Error{Code: api.CodeNotFound, Message: "no answer to this challenge is here",
-		Hint: "an ACME client puts it with: syncagent put " + challengePath + "TOKEN ANSWER --ttl 10m"})
+		Hint: "an ACME client puts it with: syncagent put " + shell.Quote(challengePath) + "TOKEN ANSWER --ttl 10m"})
 }
 
 // challengeAnswer returns the answer to a challenge, empty if there is none. It may be on its way from the host that asked for the

@@ -18,6 +18,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fleet"
+	"syncagent/internal/printable"
 )
 
 // The page is one HTML document without outside references. It is complete without JavaScript, which only keeps it up to date.
@@ -89,13 +90,13 @@ type pagePrefix struct {
 // pageChange is a path that shows something else since then.
 type pageChange struct{ Time, What, Path, By, Size string }
 
-// render returns the page, or one of pageSections.
+// render returns the page, or one of pageSections. Direction marks in paths and errors are spelled out.
 func (v *pageView) render(name string) ([]byte, error) {
 	var b bytes.Buffer
 	if err := pageTemplate().ExecuteTemplate(&b, name, v); err != nil {
 		return nil, fmt.Errorf("render %s: %w", name, err)
 	}
-	return b.Bytes(), nil
+	return []byte(printable.Text(b.String())), nil
 }
 
 // newPageView puts a status, and what the members answered, this agent first, into words.

@@ -224,3 +224,14 @@ func TestStatusPageLeavesOutConfirmations(t *testing.T) {
 		t.Errorf("the page shows %v", changes)
 	}
 }
+
+func TestStatusPageSpellsOutDirectionMarks(t *testing.T) {
+	s := startServer(t)
+	if _, err := s.client.KV.Put(t.Context(), put("/a\u202egpj.exe", "1")); err != nil {
+		t.Fatal(err)
+	}
+	s.service.Alarms.Raise("paused", "", "\x1b[2J")
+	if _, page := s.do(t, http.MethodGet, "/", ""); strings.ContainsAny(page, "\u202e\x1b") || !strings.Contains(page, `/a\u202egpj.exe`) {
+		t.Errorf("%q", page)
+	}
+}

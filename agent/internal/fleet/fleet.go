@@ -10,7 +10,6 @@ package fleet
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/shell"
 	"syncagent/p2p"
 )
 
@@ -85,5 +85,5 @@ func PeerName(p *apiv1.Peer) string { return cmp.Or(p.GetAlias(), p.GetName(), p
 
 // HowToAdmit returns the command that admits a waiting host, as a hint.
 func HowToAdmit(name, peerID string) string {
-	return fmt.Sprintf("to admit this host, run on the one with the admin key: syncagent acl admit 'identity %s %s'", name, peerID)
+	return "to admit this host, run on the one with the admin key: syncagent acl admit " + shell.Quote("identity "+name+" "+peerID)
 }

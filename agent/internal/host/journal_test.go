@@ -57,3 +57,15 @@ func TestLogToTheJournalHasPriorities(t *testing.T) {
 		}
 	}
 }
+
+func TestLogSpellsOutDirectionMarks(t *testing.T) {
+	var out strings.Builder
+	log, _, err := NewLogger(&out, config.LogConfig{Level: "info", Format: "json"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	log.Info("written", "path", "/a\u202e\u009b")
+	if !strings.Contains(out.String(), `"path":"/a\u202e\u009b"`) {
+		t.Errorf("%q", &out)
+	}
+}

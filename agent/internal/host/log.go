@@ -16,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"syncagent/agent/config"
+	"syncagent/internal/printable"
 )
 
 // NewLogger makes the agent's logger on w: text when w is a terminal, else JSON, unless the format is given. Lines to the
@@ -35,6 +36,7 @@ func NewLogger(w io.Writer, c config.LogConfig) (*slog.Logger, *Levels, error) {
 		h.journal = &journalWriter{w: w}
 		w = h.journal
 	}
+	w = printable.Writer{To: w} // JSON leaves direction marks as they are
 	h.Handler = slog.NewJSONHandler(w, options)
 	if text {
 		h.Handler = slog.NewTextHandler(w, options)

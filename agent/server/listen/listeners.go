@@ -30,6 +30,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
 	"syncagent/configs/usertext"
+	"syncagent/internal/shell"
 )
 
 // Config says where the API listens and who may call it. All but Socket and TLS.Listen can change while it does.
@@ -262,7 +263,7 @@ func readToken(file string) (string, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			return bad(err, "make the file, or take the key out")
 		}
-		return bad(err, "chmod 600 "+file)
+		return bad(err, "chmod 600 "+shell.Quote(file))
 	}
 	text, err := usertext.ReadFile(file, maxToken)
 	if err != nil && !errors.Is(err, usertext.ErrTooLong) {

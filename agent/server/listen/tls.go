@@ -19,6 +19,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
+	"syncagent/internal/shell"
 )
 
 // TLS says where and with which files the API is served by TLS. Without Listen it is not.
@@ -71,7 +72,7 @@ func readTLS(c TLS) (*tlsFiles, error) {
 	if err := keys.CheckMode(c.Key); errors.Is(err, fs.ErrNotExist) {
 		return nil, bad("key", makePair, err)
 	} else if err != nil {
-		return nil, bad("key", "chmod 600 "+c.Key, err)
+		return nil, bad("key", "chmod 600 "+shell.Quote(c.Key), err)
 	}
 	var err error
 	f.cert, err = keys.Pair(c.Cert, c.Key)

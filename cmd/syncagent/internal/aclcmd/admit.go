@@ -21,6 +21,7 @@ import (
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/shell"
 )
 
 const (
@@ -252,7 +253,7 @@ func (l waitingList) one(name string) (*apiv1.WaitingHost, error) {
 	}
 	switch {
 	case len(found) == 0 && userfile.IsRegular(name):
-		return nil, cli.Usagef("%s is a file", name).WithHint("to admit the hosts in its lines: syncagent acl admit @%s", name)
+		return nil, cli.Usagef("%s is a file", name).WithHint("to admit the hosts in its lines: syncagent acl admit @%s", shell.Quote(name))
 	case len(found) == 0:
 		return nil, api.Errorf(api.CodeNotFound, "no host %s waits for admission", name).
 			WithHint("`syncagent acl pending` lists those that do, once their agents run; or %s", identityLineHint)
@@ -266,7 +267,7 @@ func (l waitingList) one(name string) (*apiv1.WaitingHost, error) {
 		return nil, api.Errorf(api.CodePrecondition, "the host has no valid name").WithHint("%s", identityLineHint)
 	case name != own && l.policy.File.Names(own): // it was named by its key
 		return nil, api.Errorf(api.CodePrecondition, "the policy has rights for the name %s, by which this host calls itself", own).
-			WithHint("if it is that host: syncagent acl admit 'identity %s %s'", own, found[0].GetPeerId())
+			WithHint("if it is that host: syncagent acl admit %s", shell.Quote("identity "+own+" "+found[0].GetPeerId()))
 	}
 	return found[0], nil
 }

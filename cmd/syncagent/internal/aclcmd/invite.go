@@ -17,6 +17,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 type inviteOptions struct {
@@ -127,7 +128,7 @@ func runInvite(ctx context.Context, env *cli.Env, args []string, o inviteOptions
 	hostcmd.WarnUnreachable(env, cfg, token.Bootstrap)
 	text := acl.InvitationText(token.Text, key)
 	env.Show(map[string]any{"invitation": text, "name": i.Name, "group": group, "until": i.Until.Format(time.RFC3339)}, func() { fmt.Fprintln(env.Stdout, text) })
-	env.Note("anyone who has this text can add hosts to %s until %s; to end it: syncagent acl retire %s", group, i.Until.Format(time.DateOnly), i.Name)
+	env.Note("anyone who has this text can add hosts to %s until %s; to end it: syncagent acl retire %s", group, i.Until.Format(time.DateOnly), shell.Quote(i.Name))
 	return nil
 }
 

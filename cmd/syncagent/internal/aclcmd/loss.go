@@ -14,6 +14,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // A policy can take away values, whose authors may not write there any more, and rights to read. These functions find out before it is
@@ -78,7 +79,7 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 				warnings = slices.Insert(warnings, 0, lost.void(o.revokes))
 			}
 			if key, err := p.before.File().Find(o.revokes); err == nil && p.before.Live(key) {
-				hint = fmt.Sprintf("if the host was only wiped, use `syncagent acl retire %s`: it keeps what the host wrote", o.revokes)
+				hint = fmt.Sprintf("if the host was only wiped, use `syncagent acl retire %s`: it keeps what the host wrote", shell.Quote(o.revokes))
 			}
 		case o.drop:
 		case err != nil:

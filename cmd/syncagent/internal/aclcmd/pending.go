@@ -12,6 +12,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // Pending returns the command `syncagent acl pending`.
@@ -108,7 +109,7 @@ func (l waitingList) whyNotAutomatic(h *apiv1.WaitingHost) string {
 	case slices.ContainsFunc(l.hosts, func(o *apiv1.WaitingHost) bool { return o != h && o.GetName() == name }):
 		return fmt.Sprintf("its name %q is used by two hosts", name)
 	case slices.ContainsFunc(f.Identities, func(id acl.Identity) bool { return id.Alias == name }):
-		return fmt.Sprintf("its name belongs to another host; if that was installed anew: syncagent acl admit %s --replace", name)
+		return fmt.Sprintf("its name belongs to another host; if that was installed anew: syncagent acl admit %s --replace", shell.Quote(name))
 	case f.Names(name):
 		return fmt.Sprintf("the policy has rights for its name %q already", name)
 	}

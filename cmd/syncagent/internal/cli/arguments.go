@@ -11,6 +11,8 @@ import (
 	"syncagent/agent/client"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/configs/usertext"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/secret"
 )
 
 // All arguments, flags and variables of a command are checked here and in variables.go before it runs. Scripts and services fail in a few ways,
@@ -25,6 +27,9 @@ func (env *Env) readArguments(cmd *cobra.Command, words []string) error {
 		return err
 	}
 	if err := env.readEnvironment(cmd); err != nil {
+		return err
+	}
+	if err := checkNoKeys(cmd, words); err != nil {
 		return err
 	}
 	if err := checkFiles(cmd, words); err != nil {
@@ -84,11 +89,46 @@ func isEmpty(v pflag.Value) bool {
 	return v.Type() == "string" && v.String() == ""
 }
 
+// checkNoKeys refuses a key in place of the name of a file, before another error can repeat it.
+func checkNoKeys(cmd *cobra.Command, words []string) error {
+	const hint = "write it to a file with mode 0600, and name that file"
+	for i, word := range words {
+		name := argumentName(cmd, i)
+		file, isFile := strings.CutPrefix(word, "@")
+		if !isFile && (name == "VALUE" || name == "TOKEN") { // these may be secrets
+			continue
+		}
+		if err := secret.CheckFileName(file); err != nil && !isStorePath(name, word) {
+			return Usagef("%s: %w", name, err).WithHint(hint)
+		}
+	}
+	var failed error
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		kind, _ := pflag.UnquoteUsage(f)
+		if failed != nil || !namesFile(kind) && kind != "PATH" {
+			return
+		}
+		if err := secret.CheckFileName(f.Value.String()); err != nil {
+			failed = Usagef("--%s (or %s): %w", f.Name, VariableOf(cmd, f), err).WithHint(hint)
+		}
+	})
+	return failed
+}
+
+// isStorePath reports whether an argument is a path of the store, which may have any name.
+func isStorePath(name, word string) bool {
+	return (name == "PATH" || name == "PREFIX") && record.CheckPath(word) == nil
+}
+
+// namesFile reports whether a placeholder in a usage line stands for a file or directory.
+func namesFile(placeholder string) bool {
+	return slices.Contains([]string{"DIR", "FILE", "DEST", "TEMPLATE"}, placeholder)
+}
+
 // checkFiles refuses names of files and directories that only a shell would understand. It replaces a ~ at the beginning of flags.
 func checkFiles(cmd *cobra.Command, words []string) error {
-	isFile := func(kind string) bool { return slices.Contains([]string{"DIR", "FILE", "DEST", "TEMPLATE"}, kind) }
 	for i, word := range words {
-		if name := argumentName(cmd, i); isFile(name) {
+		if name := argumentName(cmd, i); namesFile(name) {
 			if err := usertext.CheckFile("", word); err != nil {
 				return Usagef("%s %q: %v", name, word, err)
 			}
@@ -97,13 +137,13 @@ func checkFiles(cmd *cobra.Command, words []string) error {
 	var failed error
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		kind, _ := pflag.UnquoteUsage(f)
-		if !f.Changed || failed != nil || !isFile(kind) && kind != "PATH" {
+		if !f.Changed || failed != nil || !namesFile(kind) && kind != "PATH" {
 			return
 		}
 		if f.Value.Type() == "string" {
 			failed = f.Value.Set(userfile.ExpandHome(f.Value.String())) // shells leave the ~ in --dir=~/x
 		}
-		if err := usertext.CheckFile("", f.Value.String()); err != nil && isFile(kind) {
+		if err := usertext.CheckFile("", f.Value.String()); err != nil && namesFile(kind) {
 			failed = Usagef("--%s %q: %v", f.Name, f.Value, err)
 		}
 		if info, err := os.Stat(f.Value.String()); kind == "DIR" && f.Name != "from" && err == nil && !info.IsDir() { // --from takes a file, too

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/printable"
 )
 
 // Limits of completion: no suggestion is better than a slow one.
@@ -26,7 +28,9 @@ func (env *Env) Completer(words func(ctx context.Context, given []string) []stri
 		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), completionTime)
 		defer cancel()
-		return words(ctx, given), none | cobra.ShellCompDirectiveKeepOrder
+		// The shell shows the words as they are.
+		safe := slices.DeleteFunc(words(ctx, given), func(word string) bool { return printable.Text(word) != word })
+		return safe, none | cobra.ShellCompDirectiveKeepOrder
 	}
 }
 

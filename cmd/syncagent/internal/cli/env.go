@@ -11,15 +11,17 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
+	"syncagent/internal/printable"
 )
 
 // Env is the environment of one run of the program: its streams, its global flags and its client of the agent.
 type Env struct {
 	Program Program
 
-	Stdin  *Input
-	Stdout *Output
-	Stderr io.Writer
+	Stdin     *Input
+	Stdout    *Output
+	Stderr    io.Writer // for messages; they pass through package printable
+	RawStderr io.Writer // for progress lines, which move the cursor, and for loggers, which escape their own text
 
 	ConfigFile string        // --config; empty: the default locations
 	Socket     string        // --socket; empty: api.socket of the configuration
@@ -34,7 +36,7 @@ type Env struct {
 
 // NewEnv returns an environment with these streams and no flags set. Reads of stdin end when ctx does.
 func NewEnv(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) *Env {
-	return &Env{Stdin: &Input{ctx, stdin}, Stdout: &Output{w: stdout}, Stderr: stderr}
+	return &Env{Stdin: &Input{ctx, stdin}, Stdout: newOutput(stdout), Stderr: printable.Writer{To: stderr}, RawStderr: stderr}
 }
 
 // LoadConfig reads the configuration that --config or its defaults name.

@@ -10,6 +10,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // ParsePositive reads a duration above zero, such as 90s, 12h or 30d. The error does not quote other text: it may be a misplaced
@@ -62,7 +63,7 @@ func CheckOrder(command, prefix, dir string) error {
 		return nil
 	}
 	return api.Errorf(api.CodeBadPath, "bad path %q: it must begin with /", prefix).
-		WithHint("the prefix comes first: syncagent %s %s %s", command, dir, prefix)
+		WithHint("the prefix comes first: syncagent %s %s %s", command, shell.Quote(dir), shell.Quote(prefix))
 }
 
 // DurationVar adds a flag that reads durations as the configuration does, such as 500ms or 7d. The value of *to is the default.

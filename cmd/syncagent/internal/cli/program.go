@@ -14,6 +14,7 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/systemd"
+	"syncagent/internal/shell"
 )
 
 // Program is a tree of commands. Package main has the whole tree; a test can run a part of it.
@@ -38,8 +39,9 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 	root.SetArgs(args)
 	root.SetIn(env.Stdin)
 	root.SetOut(env.Stdout)
-	root.SetErr(stderr)
+	root.SetErr(env.Stderr)
 	cmd, err := root.ExecuteContextC(ctx)
+	env.Stdout.flush()
 	if env.Stdout.err != nil {
 		err = fmt.Errorf("print result: %w", env.Stdout.err)
 	}
@@ -55,9 +57,9 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 	case systemd.Agent.Reads(config.Find(file)):
 		e.Hint = strings.Replace(e.Hint, eitherStart, "systemctl start syncagent", 1)
 	case file != "" && env.Socket == "" && env.Server.Address == "":
-		e.Hint = strings.Replace(e.Hint, eitherStart, "syncagent agent --config "+file, 1)
+		e.Hint = strings.Replace(e.Hint, eitherStart, "syncagent agent --config "+shell.Quote(file), 1)
 	}
 	hosts, _ := errors.AsType[HostProgressError](err)
-	printError(stderr, e, hosts, env.wantsJSON(args))
+	printError(env.Stderr, e, hosts, env.wantsJSON(args))
 	return ExitCode(e)
 }

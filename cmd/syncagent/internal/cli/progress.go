@@ -24,10 +24,10 @@ type Progress struct {
 
 // NewProgress starts a progress line. It returns nil with --quiet, or if standard error is not a terminal.
 func (env *Env) NewProgress(doing, unit string) *Progress {
-	if env.Quiet || !isTerminal(env.Stderr) {
+	if env.Quiet || !isTerminal(env.RawStderr) {
 		return nil
 	}
-	return startProgress(env.Stderr, doing, unit)
+	return startProgress(env.RawStderr, doing, unit)
 }
 
 // Busy is NewProgress for a request in which nothing can be counted.

@@ -4,31 +4,64 @@ import (
 	"context"
 	"io"
 	"os"
+	"strings"
 
 	"golang.org/x/term"
+
+	"syncagent/internal/printable"
 )
 
 // Output is standard output. It keeps the first error, so commands can print without checking: Program.Run reports it at the end.
+//
+// A pipe or file gets exactly what was written. On a terminal all text passes through package printable, whatever command prints it.
 type Output struct {
-	w   io.Writer
-	err error
+	w        io.Writer
+	err      error
+	terminal bool
+	escapes  bool   // text passes through printable.Text
+	pending  string // the end of the last write, if the next one decides how it is shown
 }
 
+func newOutput(w io.Writer) *Output {
+	terminal := isTerminal(w)
+	return &Output{w: w, terminal: terminal, escapes: terminal}
+}
+
+// ForPeople escapes the output in a pipe, too. It is for reports that quote errors: those are read through grep or less, and
+// scripts use -o json, whose meaning does not change.
+func (o *Output) ForPeople() { o.escapes = true }
+
 // Write implements io.Writer.
-func (o *Output) Write(b []byte) (int, error) {
+func (o *Output) Write(b []byte) (n int, err error) {
 	if o.err != nil {
 		return 0, o.err
 	}
-	n, err := o.w.Write(b)
-	o.err = err
-	return n, err
+	if !o.escapes {
+		n, o.err = o.w.Write(b)
+		return n, o.err
+	}
+	var text string
+	text, o.pending = printable.Cut(o.pending + string(b))
+	_, o.err = io.WriteString(o.w, strings.ReplaceAll(printable.Text(text), paintMark, "\x1b"))
+	if o.err != nil {
+		return 0, o.err
+	}
+	return len(b), nil
+}
+
+// flush writes what Write has held back, at the end of the output.
+func (o *Output) flush() {
+	if o.pending != "" && o.err == nil {
+		_, o.err = io.WriteString(o.w, printable.Text(o.pending))
+	}
+	o.pending = ""
 }
 
 // Err returns the first error of a write.
 func (o *Output) Err() error { return o.err }
 
 // IsTerminal reports whether the output is a terminal.
-func (o *Output) IsTerminal() bool { return isTerminal(o.w) }
+func (o *Output) IsTerminal() bool { return o.terminal }
 
 // Input is standard input. A read ends when ctx does, so a command can be interrupted while it waits for input.
 type Input struct {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"crypto/rand"
 	"fmt"
 	"io"
 	"os"
@@ -8,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"syncagent/internal/printable"
 )
 
 // Colour is an ANSI colour code.
@@ -25,12 +28,19 @@ func (o *Output) Paint(c Colour, text string) string {
 	if !o.IsTerminal() || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" {
 		return text
 	}
-	return "\x1b[" + string(c) + "m" + text + "\x1b[0m"
+	return paintMark + "[" + string(c) + "m" + text + paintMark + "[0m"
 }
 
-var painted = regexp.MustCompile("\x1b\\[[0-9]*m")
+// paintMark stands for the escape character in painted text, until Output has escaped everything else. It is random, so no text from
+// outside can contain it.
+var paintMark = rand.Text()
 
-func width(cell string) int { return utf8.RuneCountInString(painted.ReplaceAllString(cell, "")) }
+var painted = regexp.MustCompile(paintMark + `\[[0-9]*m`)
+
+// width returns how many columns a cell takes on a terminal.
+func width(cell string) int {
+	return utf8.RuneCountInString(printable.Text(painted.ReplaceAllString(cell, "")))
+}
 
 // Table writes rows in aligned columns. An empty head prints none.
 func Table(w io.Writer, head []string, rows [][]string) {

@@ -34,9 +34,10 @@ type Value struct {
 	LeftOut error     // set: why this cannot be a value; there is no content
 	Remark  string    // set: what this is, if it holds nothing that anybody misses; there is no content
 
-	Mode   *uint32     // permission bits that were chosen for the value
-	File   fs.FileMode // those of a file, which its umask may have chosen
-	Secret bool        // only the owner may read it, unless its path has a mode
+	Mode    *uint32     // permission bits that were chosen for the value
+	File    fs.FileMode // those of a file, which its umask may have chosen
+	FromGit bool        // File comes from git, which records only whether a file is executable
+	Secret  bool        // only the owner may read it, unless its path has a mode
 }
 
 // format is one that Read knows.

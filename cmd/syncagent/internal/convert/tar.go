@@ -77,6 +77,8 @@ func member(t *tar.Reader, h *tar.Header) *Value {
 	if h.PAXRecords["comment"] == NoMode {
 		v.File = 0
 	}
+	// git archive gives every file to root, under the umask 002. Only the archive of a commit has a header that names git.
+	v.FromGit = h.Uname == "root" && h.Gname == "root" && (v.File == 0o664 || v.File == 0o775)
 	switch h.Typeflag {
 	case tar.TypeDir, tar.TypeXGlobalHeader, 'D', 'V': // D and V: the directories of --listed-incremental, and the label of -V
 		return nil

@@ -19,6 +19,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/shell"
 )
 
 type exportOptions struct{ format, backup, identity string }
@@ -140,7 +141,7 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 			return err
 		}
 		if total == 1 && prefix != "/" && !above[prefix] {
-			return cli.Usagef("%s is one value, not a prefix", prefix).WithHint("`syncagent get %s > FILE` writes it to a file", prefix)
+			return cli.Usagef("%s is one value, not a prefix", prefix).WithHint("`syncagent get %s > FILE` writes it to a file", shell.Quote(prefix))
 		}
 	}
 	out, finish, err := openExport(env, dest, as)

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +17,7 @@ import (
 	"syncagent/cmd/syncagent/internal/mirrorcmd"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 var importHelp = `Import the files of a directory: DIR/a/b becomes PREFIX/a/b. Files that have not changed are
@@ -28,9 +28,11 @@ Import also reads the output of these commands, plain or compressed with gzip, b
 is standard input. The format is detected, or given with --format:
 
 ` + convert.Help() + `
-The mode of a file is imported unless it is 0644 or 0664, the usual mode of new files. Then
-the path keeps its mode; if it has none, mirrors use their file_mode. Values from Vault and
-from Secrets get 0600 if the path has no mode.
+The mode of a file is imported unless it is 0644 or 0664, the usual mode of new files, or 0666
+or 0777, as on disks without modes. Then the path keeps its mode; if it has none, mirrors use
+their file_mode. 0775 counts as 0755. An archive from git only says which files are executable.
+A warning names the paths whose mode becomes wider. Values from Vault and from Secrets get 0600
+if the path has no mode.
 
 Special files, files over the agent's limits.value and names that cannot be paths are left out
 and reported, and the exit code is 8. So are symbolic links in DIR without --follow-links.
@@ -98,7 +100,7 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	source, prefix := args[0], args[1]
 	if _, err := os.Stat(prefix); err == nil && prefix[0] != '/' && strings.HasPrefix(source, "/") {
 		return api.Errorf(api.CodeBadPath, "bad path %q: it must begin with /", prefix).
-			WithHint("the directory comes first: syncagent import %s %s", prefix, source)
+			WithHint("the directory comes first: syncagent import %s %s", shell.Quote(prefix), shell.Quote(source))
 	}
 	prefix, err = record.CleanPrefix(prefix)
 	if err != nil {
@@ -177,27 +179,22 @@ func (o *importOptions) checkInput(name string, dir bool) error {
 func noInput(name string, err error) error {
 	switch bad := cli.Usagef("%s is an address, not a file", name); {
 	case strings.HasPrefix(name, "git@"), strings.HasPrefix(name, "ssh://"), strings.Contains(name, "://") && strings.HasSuffix(name, ".git"):
-		return bad.WithHint("clone it first: git clone %s DIR && syncagent import DIR PREFIX", name)
+		return bad.WithHint("clone it first: git clone %s DIR && syncagent import DIR PREFIX", shell.Quote(name))
 	case strings.Contains(name, "://"):
-		return bad.WithHint("download it first: curl -fsSL %s | syncagent import - PREFIX", name)
+		return bad.WithHint("download it first: curl -fsSL %s | syncagent import - PREFIX", shell.Quote(name))
 	}
 	return cli.ReadFailure("input", name, err)
 }
 
-// badImport returns the failure for an invalid input. It replaces the placeholders in the hint, unless the shell would need
-// quotation marks.
+// badImport returns the failure for an invalid input. It replaces the placeholders in the hint.
 func badImport(bad *api.Error, file, prefix string) *api.Error {
 	f := api.Errorf(bad.Code, "cannot read the input: %s", bad.Message).WithHint("%s", bad.Hint)
 	if file == "-" {
 		return f
 	}
 	f.Message = file + ": " + f.Message
-	if !strings.ContainsFunc(file+prefix, func(r rune) bool {
-		return !strings.ContainsRune("/._-+@%,:=", r) && !unicode.IsLetter(r) && !unicode.IsDigit(r)
-	}) {
-		at := cli.PathBelow(prefix, filepath.Base(file))
-		f.Hint = strings.NewReplacer("PATH @FILE", at+" @"+file, "FILE", file, "PREFIX", prefix).Replace(f.Hint)
-	}
+	at, quotedFile := shell.Quote(cli.PathBelow(prefix, filepath.Base(file))), shell.Quote(file)
+	f.Hint = strings.NewReplacer("PATH @FILE", at+" @"+quotedFile, "FILE", quotedFile, "PREFIX", shell.Quote(prefix)).Replace(f.Hint)
 	return f
 }
 

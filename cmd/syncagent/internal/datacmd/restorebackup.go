@@ -24,6 +24,7 @@ import (
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 type restoreBackupOptions struct {
@@ -216,7 +217,7 @@ func fillFrom(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreBack
 		env.Note("warning: the backup was made with this identity; make sure that its old agent never runs again: one identity must not run twice")
 	}
 	env.Show(map[string]any{"blocks": got.Blocks, "entries": got.Stats.Entries, "view_digest": fmt.Sprintf("%x", got.Stats.ViewDigest)}, func() {
-		env.Note("%d entries restored; next: %s", got.Stats.Entries, hostcmd.StartCommand(cfg.File, " --config "+cfg.File))
+		env.Note("%d entries restored; next: %s", got.Stats.Entries, hostcmd.StartCommand(cfg.File, " --config "+shell.Quote(cfg.File)))
 	})
 	return nil
 }

@@ -50,7 +50,7 @@ func runAgent(ctx context.Context, env *cli.Env, _ []string, o agentOptions) err
 	if err := systemd.Agent.RefuseRoot(cfg.DataDir); err != nil {
 		return err
 	}
-	log, levels, err := agent.NewLogger(env.Stderr, cfg.Log)
+	log, levels, err := agent.NewLogger(env.RawStderr, cfg.Log)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 type initOptions struct {
@@ -81,7 +82,7 @@ func runInit(ctx context.Context, env *cli.Env, _ []string, o initOptions) error
 	for _, file := range kept {
 		env.Note("using the existing %s", file)
 	}
-	env.Note("next: run `%s`, and `syncagent join TOKEN` on every other host, with this token:", StartCommand(s.file, s.flag()))
+	env.Note("next: run `%s`, and `syncagent join TOKEN` on every other host, with this token:", StartCommand(s.file, s.quotedFlag()))
 	WarnUnreachable(env, s.cfg, token.Bootstrap)
 	showToken(env, token)
 	return nil
@@ -92,7 +93,7 @@ func initialisedAlready(ctx context.Context, env *cli.Env, s setup, o setupOptio
 	env.Note("%s is part of network %s already: nothing changed", cfg.AgentName(), cfg.Network)
 	noteIgnored(env, o, cfg)
 	if len(userfile.Existing(cfg.IdentityFile())) == 0 {
-		env.Warn("%s is missing: restore it, or create a new identity with `syncagent join \"$(cat %s)\"%s`", cfg.IdentityFile(), cfg.TokenFile(), s.flag())
+		env.Warn("%s is missing: restore it, or create a new identity with `syncagent join \"$(cat %s)\"%s`", cfg.IdentityFile(), shell.Quote(cfg.TokenFile()), s.quotedFlag())
 	}
 	return printToken(ctx, env, cfg, "", DefaultTokenLife)
 }

@@ -20,6 +20,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 type joinOptions struct {
@@ -92,7 +93,7 @@ func readToken(env *cli.Env, words []string) (t joinToken, err error) {
 		return t, cli.Usagef("syncagent join takes one TOKEN, not also %q", words[1]).WithHint("an address of an agent is given with --peer")
 	}
 	if err != nil && userfile.IsRegular(words[0]) {
-		return t, cli.Usagef("%s is a file", words[0]).WithHint("to read the token from it: syncagent join @%s", words[0])
+		return t, cli.Usagef("%s is a file", words[0]).WithHint("to read the token from it: syncagent join @%s", shell.Quote(words[0]))
 	}
 	if err != nil {
 		return t, api.Errorf("bad_token", "%w", err).WithHint("copy the whole token; `syncagent token` prints a new one")
@@ -143,10 +144,10 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 	}
 	if len(cfg.Bootstrap) == 0 || !s.private && !anyRemote(cfg.Bootstrap) {
 		env.Warn("the token has no address of another host, so this one finds nobody")
-		env.Hint("name a host that runs an agent: syncagent join TOKEN%s --peer HOST:PORT", s.flag())
+		env.Hint("name a host that runs an agent: syncagent join TOKEN%s --peer HOST:PORT", s.quotedFlag())
 	}
 	id := acl.Identity{Alias: cfg.Name, Key: record.KeyOf(key)}
-	files, admission := ", and in the same directory identity.key", "to admit this host, run on the host with the admin key: syncagent acl admit '"+id.String()+"'"
+	files, admission := ", and in the same directory identity.key", "to admit this host, run on the host with the admin key: syncagent acl admit "+shell.Quote(id.String())
 	if before != nil && !other {
 		files = "; the existing files of this network stay"
 	}
@@ -154,7 +155,7 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 		admission = "the invitation admits this host"
 	}
 	env.Note("wrote %s%s", s.file, files)
-	env.Note("next: run `%s`; %s", StartCommand(s.file, s.flag()), admission)
+	env.Note("next: run `%s`; %s", StartCommand(s.file, s.quotedFlag()), admission)
 	showIdentity(env, id)
 	return nil
 }

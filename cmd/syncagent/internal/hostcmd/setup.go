@@ -20,6 +20,7 @@ import (
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // What init and join have in common: where they put files, what they find there, and the settings that they write.
@@ -114,21 +115,21 @@ func (l layout) dataFolder(data string) string {
 	return filepath.Join(filepath.Dir(l.file), data)
 }
 
-// flag returns the flag that names this configuration in other commands, or "" if it is the default.
-func (l layout) flag() string {
+// quotedFlag returns the flag that names this configuration in a suggested command, or "" if it is the default.
+func (l layout) quotedFlag() string {
 	if !l.private {
 		return ""
 	}
-	return " --config " + l.file
+	return " --config " + shell.Quote(l.file)
 }
 
 // StartCommand returns the command line that starts the agent with a configuration file. It prefers the service, whose user could not
 // open the files of an agent that root ran by hand.
-func StartCommand(file, flag string) string {
+func StartCommand(file, quotedFlag string) string {
 	if systemd.Agent.Reads(file) {
 		return "systemctl enable --now syncagent"
 	}
-	return "syncagent agent" + flag
+	return "syncagent agent" + quotedFlag
 }
 
 // setup is a host on its way into a network.
@@ -259,13 +260,13 @@ func (r *leftovers) refuseInit(l layout, name string) *api.Error {
 	f := api.Errorf("has_network", "this host belongs to %s already: %s exists", of, r.file)
 	if r.token == "" {
 		return f.WithHint("to join it again, run `syncagent token` on another host and `syncagent join TOKEN%s` here; keys, policy and data stay\n"+
-			"for another network, choose another directory with --dir, or move %s away", l.flag(), r.file)
+			"for another network, choose another directory with --dir, or move %s away", l.quotedFlag(), r.file)
 	}
 	if name != "" {
-		name = " --name " + name
+		name = " --name " + shell.Quote(name)
 	}
 	return f.WithHint("`syncagent join \"$(cat %s)\"%s%s` writes a new configuration and keeps keys, policy and data\n"+
-		"for another network, choose another directory with --dir", r.file, name, l.flag())
+		"for another network, choose another directory with --dir", shell.Quote(r.file), name, l.quotedFlag())
 }
 
 // saveConfig writes the configuration that init or join made. Old is what was there, without a File if that is nothing: of an existing

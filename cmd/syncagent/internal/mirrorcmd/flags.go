@@ -96,7 +96,7 @@ func newSetup(env *cli.Env, f *fileFlags, m *config.ChangeConfig) (s mirrors.Set
 	if err != nil {
 		return s, err
 	}
-	s.Log, _, err = agent.NewLogger(env.Stderr, agent.LogConfig{Level: env.LogLevel(), Format: "auto"})
+	s.Log, _, err = agent.NewLogger(env.RawStderr, agent.LogConfig{Level: env.LogLevel(), Format: "auto"})
 	return s, err
 }
 
@@ -109,8 +109,11 @@ func (f *fileFlags) journalDir() (string, error) {
 	if err != nil {
 		return "", cli.Usagef("no place for the mirror's journal: %v", err).WithHint("choose a directory with --state-dir")
 	}
-	return filepath.Join(state, "syncagent", "mirrors"), nil
+	return journalsBelow(state), nil
 }
+
+// journalsBelow returns the default of --state-dir for a value of XDG_STATE_HOME.
+func journalsBelow(stateHome string) string { return filepath.Join(stateHome, "syncagent", "mirrors") }
 
 // debounce is a flag with how long commands wait for quiet, such as 1s, and how long at most: 1s:4s.
 type debounce config.DebounceConfig

@@ -23,6 +23,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )
@@ -126,7 +127,7 @@ func singleFile(ctx context.Context, client *client.Client, prefix, dir string, 
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() { // else it goes into the directory, as with cp
 		if filepath.Base(dir) != name {
 			return "", "", cli.Usagef("%s is one value, and its file has the name %s", prefix, name).
-				WithHint("syncagent mirror %s %s", prefix, filepath.Join(filepath.Dir(dir), name))
+				WithHint("syncagent mirror %s %s", shell.Quote(prefix), shell.Quote(filepath.Join(filepath.Dir(dir), name)))
 		}
 		dir = filepath.Dir(dir)
 	}

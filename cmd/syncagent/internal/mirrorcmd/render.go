@@ -20,6 +20,7 @@ import (
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 	"syncagent/sync/trigger"
@@ -244,7 +245,7 @@ func renderFailure(err error, f renderOptions) error {
 	}
 	if missing, ok := errors.AsType[*template.MissingError](err); ok {
 		return api.Errorf(api.CodeNotFound, "%w", err).
-			WithHint("put it there: syncagent put %s VALUE; or use %s in the template", missing.Paths[0], fallback)
+			WithHint("put it there: syncagent put %s VALUE; or use %s in the template", shell.Quote(missing.Paths[0]), fallback)
 	}
 	if api.ErrorOf(err).Code != api.CodeInternal || errors.Is(err, context.Canceled) {
 		return err

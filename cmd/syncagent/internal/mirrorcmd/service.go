@@ -22,6 +22,7 @@ import (
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/pause"
+	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 )
@@ -33,8 +34,11 @@ type service struct {
 	from, to   string // the arguments
 }
 
-// serviceFiles is where the units look for their files. Tests change it.
-var serviceFiles = "/etc/syncagent"
+// These directories are fixed in the units. Tests change them.
+var (
+	serviceFiles = "/etc/syncagent"            // has the settings
+	serviceState = "/var/lib/syncagent-mirror" // has the state of each mirror
+)
 
 // serviceArguments are the variables for the arguments, by kind.
 var serviceArguments = map[string][2]string{"mirror": {"PREFIX", "DIR"}, "render": {"TEMPLATE", "FILE"}}
@@ -54,13 +58,27 @@ var (
 	escaped = regexp.MustCompile("\\\\([\"\\\\$`])")
 )
 
+// unitTypes are the endings by which systemctl recognises a whole unit name. It would not add .service to them.
+var unitTypes = []string{".service", ".socket", ".device", ".mount", ".automount", ".swap", ".target", ".path", ".timer", ".slice", ".scope"}
+
+// checkServiceName refuses a name that cannot be both the instance of a unit and the name of its state directory.
+func checkServiceName(name string) error {
+	switch ending := path.Ext(name); {
+	case !serviceName.MatchString(name), name == ".", name == "..":
+		return cli.Usagef("--service %q: want a name of letters, digits, dots, - and _", name).WithHint("choose a name such as web or certs-1")
+	case slices.Contains(unitTypes, ending):
+		return cli.Usagef("--service %q: systemd would read %s as the type of the unit", name, ending).WithHint("leave out %s", ending)
+	}
+	return nil
+}
+
 // startService has systemd run a command from now on, whose flags are known to be valid. Target is the directory that the mirror
 // will keep, or the file of the template.
 func startService(env *cli.Env, f fileFlags, from, to, target string) error {
 	cmd, name := f.cmd, f.service
 	s := service{cmd.Name(), name, from, to}
-	if !serviceName.MatchString(name) {
-		return cli.Usagef("--service %q: want a name of letters, digits, dots, - and _", name)
+	if err := checkServiceName(name); err != nil {
+		return err
 	}
 	if env.Server.Address != "" {
 		return cli.Usagef("--service and --server exclude each other: a service uses the agent of its host")
@@ -82,7 +100,7 @@ func startService(env *cli.Env, f fileFlags, from, to, target string) error {
 	exists := err == nil
 	if exists && (old.from != from || old.to != to) {
 		return api.Errorf(api.CodePrecondition, "%s exists, and keeps %s equal to %s", s.unit(), old.to, old.from).
-			WithHint("choose another name, or run this first: syncagent services remove %s", s.unit())
+			WithHint("choose another name, or run this first: syncagent services remove %s", shell.Quote(s.unit()))
 	}
 	status, away := cli.Ask(cmd.Context(), env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
 	if !exists {
@@ -197,13 +215,17 @@ func variableText(f *pflag.Flag) string {
 func readService(file string) (s service, err error) {
 	text, err := os.ReadFile(file)
 	s.kind, s.name, _ = strings.Cut(strings.TrimSuffix(filepath.Base(file), ".env"), "-")
-	for i, to := range []*string{&s.from, &s.to} {
-		line := regexp.MustCompile(`(?m)^\s*` + serviceArguments[s.kind][i] + `=\s*["']?(.*?)["']?\s*$`).FindSubmatch(text)
-		if line != nil {
-			*to = escaped.ReplaceAllString(string(line[1]), "$1")
-		}
-	}
+	s.from, s.to = variableIn(text, serviceArguments[s.kind][0]), variableIn(text, serviceArguments[s.kind][1])
 	return s, err
+}
+
+// variableIn returns the value of a variable in the file of a service, or nothing.
+func variableIn(text []byte, name string) string {
+	line := regexp.MustCompile(`(?m)^\s*` + name + `=\s*["']?(.*?)["']?\s*$`).FindSubmatch(text)
+	if line == nil {
+		return ""
+	}
+	return escaped.ReplaceAllString(string(line[1]), "$1")
 }
 
 // readServices reads the files of all services.

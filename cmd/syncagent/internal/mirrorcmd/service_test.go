@@ -2,11 +2,13 @@ package mirrorcmd
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -110,21 +112,33 @@ func (oneValue) History(_ context.Context, r *connect.Request[apiv1.HistoryReque
 	return connect.NewResponse(&apiv1.HistoryResponse{Entries: []*apiv1.Entry{{}}}), nil
 }
 
-func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
-	oldFiles, oldHidden := serviceFiles, hiddenDirs
-	t.Cleanup(func() { serviceFiles, hiddenDirs = oldFiles, oldHidden })
-	serviceFiles, hiddenDirs = t.TempDir(), regexp.MustCompile(`^$`)
-	dir, bin := t.TempDir(), t.TempDir()
+// fakeSystemd lets services be made in temporary directories, with a systemctl that does nothing.
+func fakeSystemd(t *testing.T) {
+	t.Helper()
+	oldFiles, oldState, oldHidden := serviceFiles, serviceState, hiddenDirs
+	t.Cleanup(func() { serviceFiles, serviceState, hiddenDirs = oldFiles, oldState, oldHidden })
+	serviceFiles, serviceState, hiddenDirs = t.TempDir(), t.TempDir(), regexp.MustCompile(`^$`)
+	bin := t.TempDir()
 	if err := os.Symlink("/bin/true", filepath.Join(bin, "systemctl")); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", bin)
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
+}
+
+func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
+	fakeSystemd(t)
+	dir := t.TempDir()
 	mux := http.NewServeMux()
 	mux.Handle(apiv1connect.NewKVHandler(oneValue{clitest.NewAgent()}))
 	mux.Handle(apiv1connect.NewAgentHandler(mirroringAgent{dir: dir}))
 	socket := clitest.Serve(t, mux)
 	for _, step := range []struct{ args, says string }{
+		{"/a DIR --service ..", "want a name"},
+		{"/a DIR --service .", "want a name"},
+		{"/a DIR --service a/b", "want a name"},
+		{"/a DIR --service a.service", "type of the unit"},
+		{"/a DIR --service a.timer", "type of the unit"},
 		{"/a DIR --service first", "is up to date"},
 		{"/a DIR --service first", "is up to date"},
 		{"/a DIR --service first --file-mode 0600", "is up to date"},
@@ -141,5 +155,46 @@ func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(serviceFiles, "mirror-first.env"))
 	if err != nil || !strings.Contains(string(text), "600") || len(userfile.Existing(filepath.Join(serviceFiles, "mirror-second.env"))) > 0 {
 		t.Errorf("want only the first service, with its new mode: %s, %v", text, err)
+	}
+}
+
+// endedServices is an agent that accepts the report that a service has ended.
+type endedServices struct {
+	apiv1connect.UnimplementedMirrorsHandler
+}
+
+func (endedServices) ReportMirror(context.Context, *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
+	return connect.NewResponse(&apiv1.ReportMirrorResponse{}), nil
+}
+
+// A service that was killed leaves old generations, which may hold a deleted secret.
+func TestRemovedServiceLeavesNoGenerations(t *testing.T) {
+	for _, ownState := range []bool{false, true} {
+		fakeSystemd(t)
+		dir, state := t.TempDir(), journalsBelow(filepath.Join(serviceState, "web"))
+		settings := "PREFIX=/a\nDIR=" + dir + "\n"
+		if ownState {
+			state = t.TempDir()
+			settings += "SYNCAGENT_MIRROR_STATE_DIR=" + state + "\n"
+		}
+		mux := http.NewServeMux()
+		mux.Handle(apiv1connect.NewKVHandler(clitest.NewAgent()))
+		mux.Handle(apiv1connect.NewMirrorsHandler(endedServices{}))
+		env := cli.NewEnv(t.Context(), nil, io.Discard, io.Discard)
+		env.Socket = clitest.Serve(t, mux)
+		mirrorProgram.Run(t.Context(), []string{"mirror", "/a", dir, "--once", "--state-dir", state, "--socket", env.Socket}, nil, io.Discard, io.Discard)
+		journals, _ := filepath.Glob(state + "/*.journal")
+		if len(journals) != 1 {
+			t.Fatalf("journals: %s", journals)
+		}
+		const generation = ".syncagent-data-0123456789abcdef"
+		own, other := strings.TrimSuffix(journals[0], ".journal")+generation, filepath.Join(state, "other-000000000000"+generation)
+		err := errors.Join(os.MkdirAll(own+"/secrets", 0o700), os.Mkdir(other, 0o700), os.WriteFile(serviceFiles+"/mirror-web.env", []byte(settings), 0o600))
+		if err := errors.Join(err, runServicesRemove(t.Context(), env, []string{"web"})); err != nil {
+			t.Fatal(err)
+		}
+		if left := userfile.Existing(own, other, journals[0]); !slices.Equal(left, []string{other, journals[0]}) {
+			t.Errorf("left %s, want the journal and the generation of the other mirror", left)
+		}
 	}
 }

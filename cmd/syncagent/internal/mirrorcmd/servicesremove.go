@@ -1,9 +1,12 @@
 package mirrorcmd
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -13,6 +16,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/systemd"
+	"syncagent/sync/mirror"
 )
 
 // ServicesRemove returns the command `syncagent services remove`.
@@ -22,6 +26,7 @@ func ServicesRemove(env *cli.Env) *cobra.Command {
 		Aliases: []string{"rm"},
 		Short:   "End a service, and keep its files",
 		Long: `Stop a service and remove it with its settings. The files that it wrote stay as they are.
+Old generations of --swap directory are removed, because they may hold deleted secrets.
 
 NAME is the name given to --service, or the unit.`,
 		RunE: cli.Run(env, runServicesRemove),
@@ -46,6 +51,10 @@ func runServicesRemove(ctx context.Context, env *cli.Env, args []string) error {
 		return err
 	}
 	_, _ = systemd.Ctl(ctx, "reset-failed", s.unit()) // if it has failed: it is no fault of this host any more
+	if err := s.dropGenerations(); err != nil {       // first: while the settings are there, the command can be repeated
+		return api.Errorf("file", "%s is stopped, but old copies of its files remain: %w", s.unit(), err).
+			WithHint("fix that, and run this command again")
+	}
 	if err := os.Remove(s.file()); err != nil {
 		return fmt.Errorf("remove the settings of %s: %w", s.unit(), err)
 	}
@@ -57,4 +66,18 @@ func runServicesRemove(ctx context.Context, env *cli.Env, args []string) error {
 		}
 	}
 	return nil
+}
+
+// dropGenerations removes the old generations of a stopped service. Its state directory is that of --state-dir, or the default below
+// the XDG_STATE_HOME of its unit.
+func (s *service) dropGenerations() error {
+	text, err := os.ReadFile(s.file())
+	if err != nil || s.kind != "mirror" {
+		return err
+	}
+	state := cmp.Or(variableIn(text, "SYNCAGENT_MIRROR_STATE_DIR"), journalsBelow(filepath.Join(serviceState, s.name)))
+	for _, dir := range s.reported() {
+		err = errors.Join(err, mirror.DropGenerations(state, dir))
+	}
+	return err
 }

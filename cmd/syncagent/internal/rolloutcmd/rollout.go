@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/statuscmd"
+	"syncagent/internal/shell"
 	"syncagent/sync/trigger"
 )
 
@@ -31,6 +32,7 @@ func Rollout(env *cli.Env) *cobra.Command {
 }
 
 func runRollout(ctx context.Context, env *cli.Env, args []string) error {
+	env.Stdout.ForPeople()
 	return statuscmd.ShowHostsWith(ctx, env, args[0])
 }
 
@@ -105,10 +107,10 @@ func takeSteps(ctx context.Context, env *cli.Env, s *rollout.Status, probe strin
 		return api.Errorf("taken_back", "%w", err).
 			WithHint("all hosts have their old files again; if a command refused the change, `syncagent status` on its host shows the output for an hour")
 	case errors.Is(err, rollout.ErrOther):
-		return api.Errorf("error", "%w", err).WithHint("`syncagent rollout status %s` says who", s.Prefix)
+		return api.Errorf("error", "%w", err).WithHint("`syncagent rollout status %s` says who", shell.Quote(s.Prefix))
 	case ctx.Err() != nil:
 		return api.Errorf("interrupted", "interrupted: the rollout stays where it is").
-			WithHint("`syncagent rollout continue %s` takes the next steps, `syncagent rollout stop %s` takes the change back", s.Prefix, s.Prefix)
+			WithHint("`syncagent rollout continue %s` takes the next steps, `syncagent rollout stop %s` takes the change back", shell.Quote(s.Prefix), shell.Quote(s.Prefix))
 	}
 	return mayNotWrite(s.Prefix, err)
 }
@@ -119,7 +121,7 @@ func mayNotWrite(prefix string, err error) error {
 		return err
 	}
 	return api.Errorf(api.CodeDenied, "a rollout of %s needs the right to write all of it, which the policy does not give you", prefix).
-		WithHint("`syncagent acl can NAME write %s` says which rules count; an admin changes them with `syncagent acl apply`", prefix)
+		WithHint("`syncagent acl can NAME write %s` says which rules count; an admin changes them with `syncagent acl apply`", shell.Quote(prefix))
 }
 
 // shellProbe returns a function that runs a shell command. What that prints is for the user alone.

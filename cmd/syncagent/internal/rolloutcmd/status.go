@@ -13,6 +13,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/shell"
 )
 
 // Status returns the command `syncagent rollout status`.
@@ -27,6 +28,7 @@ day after the end, show the outcome.`,
 }
 
 func runStatus(ctx context.Context, env *cli.Env, args []string) error {
+	env.Stdout.ForPeople()
 	s, err := rolloutOf(ctx, env, args[0])
 	if err != nil {
 		return err
@@ -55,7 +57,7 @@ func printRollout(env *cli.Env, s *rollout.Status, hosts []string) {
 		return
 	}
 	fmt.Fprintf(env.Stdout, "driver   none since %s; the last was %s\n", seen, s.Host)
-	env.Hint("`syncagent rollout continue %s` takes the next steps, `syncagent rollout stop %s` takes the change back", s.Prefix, s.Prefix)
+	env.Hint("`syncagent rollout continue %s` takes the next steps, `syncagent rollout stop %s` takes the change back", shell.Quote(s.Prefix), shell.Quote(s.Prefix))
 }
 
 // hostNames returns the names of hosts, or their peer IDs where the agent does not know them. It needs no right to see the policy.

@@ -58,6 +58,7 @@ goroutines. It contains no values, keys, policies or commands, but names of host
 }
 
 func runDoctor(ctx context.Context, env *cli.Env, args []string, o doctorOptions) error {
+	env.Stdout.ForPeople()
 	if len(args) > 0 && o != (doctorOptions{}) {
 		return cli.Usagef("--scrub, --reset-clock and --bundle are for this host: leave out %s", args[0])
 	}

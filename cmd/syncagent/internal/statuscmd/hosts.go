@@ -72,6 +72,7 @@ func hostsTimeout(env *cli.Env) *durationpb.Duration {
 func answerTimeout(env *cli.Env) time.Duration { return env.Timeout + cli.ShortTimeout }
 
 func runHosts(ctx context.Context, env *cli.Env, args []string, o hostsOptions) error {
+	env.Stdout.ForPeople()
 	switch {
 	case o.connections && len(args) > 0:
 		return cli.Usagef("--connections is about this agent: leave out %s", args[0])

@@ -2,6 +2,7 @@ package statuscmd
 
 import (
 	"context"
+	"io"
 	"testing"
 	"time"
 
@@ -12,7 +13,8 @@ import (
 // An agent that hangs must not stop a script that asks for the hosts.
 func TestHostsOfAnAgentThatFallsSilent(t *testing.T) {
 	socket := clitest.ServeSilent(t)
-	env := &cli.Env{Socket: socket, Timeout: 50*time.Millisecond - cli.ShortTimeout}
+	env := cli.NewEnv(t.Context(), nil, io.Discard, io.Discard)
+	env.Socket, env.Timeout = socket, 50*time.Millisecond-cli.ShortTimeout
 	for _, words := range [][]string{nil, {"/a"}} {
 		patient, cancel := context.WithTimeout(t.Context(), time.Minute)
 		if err := runHosts(patient, env, words, hostsOptions{}); err == nil || patient.Err() != nil {

@@ -33,6 +33,7 @@ func Status(env *cli.Env) *cobra.Command {
 }
 
 func runStatus(ctx context.Context, env *cli.Env, _ []string, o statusOptions) error {
+	env.Stdout.ForPeople()
 	if o.all {
 		return runHosts(ctx, env, nil, hostsOptions{})
 	}

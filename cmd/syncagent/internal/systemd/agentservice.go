@@ -20,6 +20,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/configs/usertext"
+	"syncagent/internal/shell"
 )
 
 // Service describes a systemd service that runs the agent.
@@ -70,7 +71,7 @@ func (s Service) RefuseRoot(dataDir string) error {
 	}
 	return api.Errorf(api.CodePrecondition, "data_dir %s belongs to the user %s, who could not open the files of an agent that runs as root", dataDir, s.User).
 		WithHint("start the service: systemctl start syncagent; journalctl -fu syncagent shows its log\n"+
-			"to run the agent as root from now on: chown -R root: %s", dataDir)
+			"to run the agent as root from now on: chown -R root: %s", shell.Quote(dataDir))
 }
 
 // Unreadable looks for files of a configuration that root can read and the service cannot. The error lists the configuration itself
@@ -115,7 +116,7 @@ func (s Service) Unreadable(ctx context.Context, cfg *config.Config) (closed []s
 		}
 		if err != nil {
 			return api.Errorf(api.CodeBadConfig, "as the user %s, who runs the agent: %v", s.User, err).
-				WithHint("let that user read the file and enter the directories above it: chgrp %s FILE; chmod g+r FILE", s.User)
+				WithHint("let that user read the file and enter the directories above it: chgrp %s FILE; chmod g+r FILE", shell.Quote(s.User))
 		}
 		return nil
 	})

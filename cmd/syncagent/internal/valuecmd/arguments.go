@@ -15,6 +15,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // parseMode reads permission bits such as 0600. Empty means none. The error does not quote s: if arguments are in the wrong
@@ -108,7 +109,7 @@ func wholeVersion(ctx context.Context, env *cli.Env, path, text string) (string,
 		return text, nil
 	}
 	if !beginsVersion.MatchString(text) {
-		return "", cli.Usagef("%v", err).WithHint("`syncagent history %s` lists the versions", path)
+		return "", cli.Usagef("%v", err).WithHint("`syncagent history %s` lists the versions", shell.Quote(path))
 	}
 	r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 1000})
 	if err != nil {
@@ -120,7 +121,7 @@ func wholeVersion(ctx context.Context, env *cli.Env, path, text string) (string,
 			continue
 		}
 		if found != "" {
-			return "", cli.Usagef("several versions of %s begin with %s", path, text).WithHint("`syncagent history %s -l` lists them in full", path)
+			return "", cli.Usagef("several versions of %s begin with %s", path, text).WithHint("`syncagent history %s -l` lists them in full", shell.Quote(path))
 		}
 		found = e.GetVersion()
 	}
@@ -132,7 +133,7 @@ func condition(ctx context.Context, env *cli.Env, path, text string) (string, er
 	v, err := wholeVersion(ctx, env, path, text)
 	if err == nil && v == "" && text != "" {
 		err = api.Errorf(api.CodePrecondition, "%s: no version begins with %s", path, text).
-			WithHint("`syncagent history %s` lists the versions", path)
+			WithHint("`syncagent history %s` lists the versions", shell.Quote(path))
 	}
 	return v, err
 }

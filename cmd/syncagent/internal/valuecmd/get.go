@@ -14,6 +14,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // Get returns the command `syncagent get`.
@@ -31,7 +32,7 @@ func Get(env *cli.Env) *cobra.Command {
 func runGet(ctx context.Context, env *cli.Env, args []string) error {
 	at := args[0]
 	if p := strings.TrimRight(at, "/"); p != at && record.CheckPath(p) == nil {
-		return cli.Usagef("%s is a prefix, not a path", at).WithHint("`syncagent ls %s` lists the paths below it, `syncagent export %s DIR` copies them", p, p)
+		return cli.Usagef("%s is a prefix, not a path", at).WithHint("`syncagent ls %s` lists the paths below it, `syncagent export %s DIR` copies them", shell.Quote(p), shell.Quote(p))
 	}
 	if err := record.CheckPath(at); err != nil {
 		return err
@@ -43,7 +44,7 @@ func runGet(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		e := api.ErrorOf(explainMissing(ctx, env, at, err, "syncagent ls"))
 		if e.Code == api.CodeNotFound && e.Hint == "" {
-			e.Hint = fmt.Sprintf("`syncagent ls %s` lists what is there", path.Dir(at))
+			e.Hint = fmt.Sprintf("`syncagent ls %s` lists what is there", shell.Quote(path.Dir(at)))
 		}
 		return e
 	}

@@ -9,6 +9,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // writeJSON is what put, rm and batch print.
@@ -35,7 +36,7 @@ func explainMissing(ctx context.Context, env *cli.Env, path string, err error, c
 		return err
 	}
 	if below, err := cli.Ask(ctx, env, env.Agent().KV.Count, &apiv1.CountRequest{Prefix: path}); err == nil && below.GetCount() > 0 {
-		return e.WithHint("paths below it: %d (%s %s)", below.GetCount(), command, path)
+		return e.WithHint("paths below it: %d (%s %s)", below.GetCount(), command, shell.Quote(path))
 	}
 	r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 1})
 	if err != nil || !r.GetEntries()[0].GetDeleted() {
@@ -47,5 +48,5 @@ func explainMissing(ctx context.Context, env *cli.Env, path string, err error, c
 		return e
 	}
 	before := hlc.Time().Add(-time.Millisecond).UTC().Format(time.RFC3339Nano)
-	return e.WithHint("%s deleted it at %s; `syncagent restore %s --at %s` brings it back", cli.AuthorOf(last), cli.TimeOf(last.GetHlc()), path, before)
+	return e.WithHint("%s deleted it at %s; `syncagent restore %s --at %s` brings it back", cli.AuthorOf(last), cli.TimeOf(last.GetHlc()), shell.Quote(path), shell.Quote(before))
 }

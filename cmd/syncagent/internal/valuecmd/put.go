@@ -19,6 +19,7 @@ import (
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 type putOptions struct {
@@ -70,7 +71,7 @@ func runPut(ctx context.Context, env *cli.Env, args []string, o putOptions) erro
 	if !strings.HasPrefix(path, "/") { // it may be the value, so it is not quoted
 		f := api.Errorf(api.CodeBadPath, "bad path: it must begin with /")
 		if record.CheckPath(value) == nil {
-			return f.WithHint("the path comes first: syncagent put %s VALUE, or @FILE for the content of a file", value)
+			return f.WithHint("the path comes first: syncagent put %s VALUE, or @FILE for the content of a file", shell.Quote(value))
 		}
 		return f.WithHint("the path comes first: syncagent put /certs/web/tls.key @tls.key")
 	}
@@ -149,7 +150,7 @@ func checkPrefix(ctx context.Context, env *cli.Env, at, file string) error {
 		return nil
 	}
 	return env.WarnAndAsk(false, []string{fmt.Sprintf("%s has other paths below it, such as %s, so mirrors cannot write a file of this name", at, first)},
-		fmt.Sprintf("`syncagent put %s @%s` stores the file below it", cli.PathBelow(at, filepath.Base(file)), file), "store the file at "+at+" itself")
+		fmt.Sprintf("`syncagent put %s @%s` stores the file below it", shell.Quote(cli.PathBelow(at, filepath.Base(file))), shell.Quote(file)), "store the file at "+at+" itself")
 }
 
 var errFirst = errors.New("the first entry is enough")
@@ -160,9 +161,9 @@ func checkFileName(env *cli.Env, path, value string) error {
 	if info == nil || !strings.ContainsAny(value, "./") || info.IsDir() && filepath.IsAbs(value) { // a directory such as /var/log is a usual value
 		return nil
 	}
-	means := fmt.Sprintf("`syncagent put %s @%s` stores the content of the file", path, value)
+	means := fmt.Sprintf("`syncagent put %s @%s` stores the content of the file", shell.Quote(path), shell.Quote(value))
 	if info.IsDir() {
-		means = fmt.Sprintf("`syncagent import %s %s` stores the files of the directory", value, path)
+		means = fmt.Sprintf("`syncagent import %s %s` stores the files of the directory", shell.Quote(value), shell.Quote(path))
 	}
 	return env.WarnAndAsk(false, []string{"the value is the name of a file"}, means, "store the name itself as the value")
 }

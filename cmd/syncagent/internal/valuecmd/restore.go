@@ -13,6 +13,7 @@ import (
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 type restoreOptions struct {
@@ -67,12 +68,12 @@ func runRestore(ctx context.Context, env *cli.Env, args []string, o restoreOptio
 	switch many := o.at != "" || o.deleted; {
 	case at != "" && at[0] != '/' && userfile.IsRegular(at):
 		return cli.Usagef("%s is a file, not a path", at).
-			WithHint("to fill a stopped agent's store from a backup: syncagent restore-backup %s\nto take single values from it: syncagent export PREFIX DIR --backup %[1]s", at)
+			WithHint("to fill a stopped agent's store from a backup: syncagent restore-backup %s\nto take single values from it: syncagent export PREFIX DIR --backup %[1]s", shell.Quote(at))
 	case many && len(args) == 2:
 		return cli.Usagef("name a VERSION, --at TIME or --deleted, not two of them")
 	case !many && len(args) == 1:
 		return cli.Usagef("which version of %s?", at).
-			WithHint("`syncagent history %s` lists them; `syncagent restore %s --at 10m` restores how it was 10 minutes ago, and with --deleted what was deleted", at, at)
+			WithHint("`syncagent history %s` lists them; `syncagent restore %s --at 10m` restores how it was 10 minutes ago, and with --deleted what was deleted", shell.Quote(at), shell.Quote(at))
 	case !many && o.dryRun:
 		return cli.Usagef("--dry-run goes with --at and --deleted")
 	}
@@ -97,7 +98,7 @@ func restoreVersion(ctx context.Context, env *cli.Env, w *writer.Writer, path, v
 		return err
 	}
 	if version == "" {
-		return api.Errorf(api.CodeNotFound, "%s has no such version", path).WithHint("`syncagent history %s` lists the versions", path)
+		return api.Errorf(api.CodeNotFound, "%s has no such version", path).WithHint("`syncagent history %s` lists the versions", shell.Quote(path))
 	}
 	r := &apiv1.RestoreRequest{Path: path, Version: version}
 	r.IfVersion, err = condition(ctx, env, path, o.ifVersion)
@@ -147,7 +148,7 @@ func restoreTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix str
 	}
 	env.Note("%s%d paths restored, %d deleted%s", unless, r.restored, r.deleted, when)
 	if r.restored+r.deleted > 0 && !o.dryRun {
-		env.Note("to undo this: syncagent restore %s --at %s", prefix, now.UTC().Format(time.RFC3339Nano))
+		env.Note("to undo this: syncagent restore %s --at %s", shell.Quote(prefix), shell.Quote(now.UTC().Format(time.RFC3339Nano)))
 	}
 	if r.lost > 0 {
 		return api.Errorf("partly", "%d paths stay as they are: this agent no longer has what they were", r.lost).

@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/internal/shell"
 )
 
 // ChangesFrom returns the changes of a rollout: it compares the files of a directory with the values below a prefix, as an import
@@ -64,9 +65,10 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 		return "", nil, err
 	}
 	i.noteRemarks()
+	i.modes.print(env)
 	if i.report == (importReport{}) {
 		return "", nil, cli.Usagef("%s has no files", from).
-			WithHint("`syncagent rm --recursive %s` deletes all values below it, for all hosts at once", prefix)
+			WithHint("`syncagent rm --recursive %s` deletes all values below it, for all hosts at once", shell.Quote(prefix))
 	}
 	if remove {
 		if err := i.deleteRest(ctx); err != nil {

@@ -16,7 +16,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
-	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 )
@@ -46,6 +45,7 @@ type Importer struct {
 	writer *Writer
 	bar    *cli.Progress
 	report importReport
+	modes  modeWarnings
 
 	waits   map[string]incoming   // small values that were not compared yet, by path: of two for one path the later counts
 	bytes   int                   // of their content
@@ -79,7 +79,7 @@ func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Imp
 	}
 	w.DryRun = o.DryRun
 	i := &Importer{
-		ImportOptions: o, env: w.env, prefix: prefix, filter: filter, writer: w,
+		ImportOptions: o, env: w.env, prefix: prefix, filter: filter, writer: w, modes: modeWarnings{},
 		waits: map[string]incoming{}, rest: map[[16]byte]struct{}{}, empty: true, tools: map[string]bool{}, remarks: map[string][]string{},
 	}
 	return i, nil
@@ -185,19 +185,9 @@ func (i *Importer) has(ctx context.Context, name string) bool {
 	return has
 }
 
-// after returns what the store shows after a put to a path that shows old, and sets the mode of the put: for files see mirror.ModeOf.
-// Without one the path keeps its own. A mode that follows from a strict umask counts, unless the path has a stricter one.
+// after sets the mode of a put to a path that shows old, and returns what the path shows afterwards.
 func after(put *apiv1.PutRequest, v *convert.Value, old shown, sum [sha256.Size]byte) shown {
-	put.Mode = v.Mode
-	if v.File != 0 {
-		m := uint32(mirror.ModeOf(v.File, 0))
-		if m != 0 && (m != 0o666&^userfile.Umask() || old.mode == 0 || m&^old.mode == 0) {
-			put.Mode = &m
-		}
-	}
-	if v.Secret && old.mode == 0 {
-		put.Mode = new(uint32(0o600))
-	}
+	put.Mode = modeFor(v, old.mode)
 	if put.Mode == nil {
 		return shown{sum, old.mode}
 	}
@@ -236,11 +226,13 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 	for _, path := range paths {
 		v, old := i.waits[path], have[path]
 		put := &apiv1.PutRequest{Path: path, Value: v.content}
-		if after(put, v.Value, old, sha256.Sum256(v.content)) == old {
+		next := after(put, v.Value, old, sha256.Sum256(v.content))
+		if next == old {
 			i.report.Unchanged++
 			continue
 		}
 		i.report.Written++
+		i.modes.add(path, v.Value, old.mode, next.mode)
 		if err := i.writer.Change(ctx, "put", path, len(v.content), PutOps(put)[0]); err != nil {
 			return err
 		}
@@ -267,7 +259,8 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	}
 	old, put, content := have[path], &apiv1.PutRequest{Path: path}, value
 	file, again := value.(io.Seeker)
-	if now := after(put, v, old, old.sum); now == old && old != (shown{}) {
+	next := after(put, v, old, old.sum)
+	if next == old && old != (shown{}) {
 		content = &unlessSame{Reader: value, sum: old.sum}
 		if again || i.DryRun {
 			_, err = io.Copy(io.Discard, content)
@@ -289,6 +282,7 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	switch {
 	case err == nil:
 		i.report.Written++
+		i.modes.add(path, v, old.mode, next.mode)
 	case errors.Is(err, errUnchanged):
 		i.report.Unchanged++
 		return nil
@@ -427,6 +421,7 @@ func (i *Importer) skip(path, name string, err error) error {
 // Finish prints the counts, and returns the error of the command. Err is the result of Copy.
 func (i *Importer) Finish(err error) error {
 	r := i.report
+	i.modes.print(i.env) // also after an error: some of these paths may be written
 	if err != nil {
 		return i.writer.Failure(err, "wrote")
 	}

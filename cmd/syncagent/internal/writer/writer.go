@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // Limits of one request that changes many paths. They are well below those of a write (1,024 slots, 16 MiB) and of a block
@@ -77,7 +78,7 @@ func signingAgent(env *cli.Env, keyFile string) (*client.Client, error) {
 	}
 	key, err := keys.Load(keyFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, api.Errorf(api.CodeNoKeyFile, "no key file %s", keyFile).WithHint("`syncagent id new --out %s` creates one", keyFile)
+		return nil, api.Errorf(api.CodeNoKeyFile, "no key file %s", keyFile).WithHint("`syncagent id new --out %s` creates one", shell.Quote(keyFile))
 	}
 	if err != nil {
 		return nil, err

@@ -5,15 +5,21 @@ import (
 	"time"
 )
 
-// ModeOf returns the permission bits that a path with the mode old gets from a file; 0 means that the path keeps its mode. The modes
-// that a umask gives a new file never widen a path, since nobody chose them.
+// ModeOf returns the permission bits that a path with the mode old gets from a file; 0 means that the path keeps its mode. Modes that
+// nobody chose never widen a path: a umask gives new files 0644, 0664 and 0775, and disks without modes show 0666 or 0777.
 func ModeOf(file fs.FileMode, old uint16) uint16 {
 	mode := uint16(file.Perm())
+	if mode&^old == 0 {
+		return mode
+	}
 	switch mode {
-	case 0o644, 0o664, 0o666:
-		if old == 0 || mode&^old != 0 {
+	case 0o644, 0o664, 0o666, 0o777:
+		return 0
+	case 0o775: // only its x bits were chosen
+		if old == 0o755 || old != 0 && old&0o044 != 0o044 {
 			return 0
 		}
+		return 0o755
 	}
 	return mode
 }

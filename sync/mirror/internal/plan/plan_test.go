@@ -153,6 +153,13 @@ func TestModeOf(t *testing.T) {
 		{0o600, 0o644, 0o600},
 		{0o640, 0o600, 0o640}, // somebody chose it
 		{0o755, 0o600, 0o755},
+		{0o777, 0, 0}, // a disk without modes
+		{0o777, 0o600, 0},
+		{0o777, 0o777, 0o777},
+		{0o775, 0, 0o755}, // an executable under the umask 002
+		{0o775, 0o644, 0o755},
+		{0o775, 0o755, 0},
+		{0o775, 0o700, 0},
 	} {
 		if got := ModeOf(c.file, c.old); got != c.want {
 			t.Errorf("file %04o at a path with %04o: %04o, want %04o", c.file, c.old, got, c.want)
