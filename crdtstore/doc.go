@@ -27,6 +27,7 @@
 //	engine     go-ds-crdt, which makes the blocks of this agent
 //	incoming   what came too early: a block before the one that it follows, an entry before its block
 //	missing    what has not come, and whom to ask for it
+//	audit      what the agent showed that made a backup
 //	compact    log compaction
 //	mend       makes a store of the rows that are left of a damaged one
 //	schema     keys and layouts of the rows; package disk stores them in badger
@@ -69,12 +70,13 @@
 // # What is missing
 //
 // There is one kind of missing: a slot that this agent may read, and whose value is not all here. Its entry or a chunk has not come
-// yet, or was damaged (damage.go). view.Resolve finds such slots whenever it judges a path, and package missing asks other agents for them.
+// yet, or was damaged (damage.go). view.Resolve finds such slots whenever it judges a path, and package missing asks other agents for them,
+// and gives them up if none has them.
 // No row lists them: a start finds them in one pass over the slots (loadslots.go).
 //
 // # Guarantees
 //
-// G1 to G7, G10 and G12 of ARCHITECTURE.md. A write that returned survives a power cut. The view is a function of
+// G1 to G7, G10, G12 and G15 of ARCHITECTURE.md. A write that returned survives a power cut. The view is a function of
 // blocks, policy and time. Every value that is read is checked against its hash.
 //
 // # What may block

@@ -1,204 +1,23 @@
 package crdtstore
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"hash"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
 
-	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/audit"
 	"syncagent/crdtstore/record"
 )
 
-// ErrBackup means that a file is not a backup, or not a complete one.
-var ErrBackup = errors.New("bad backup")
-
 // ErrNotEmpty means that the directory to restore to is not empty.
 var ErrNotEmpty = errors.New("data directory is not empty")
-
-// BackupReader reads a backup from the beginning to its end, once.
-type BackupReader struct {
-	Head     BackupHead
-	Policies [][]byte // signed texts, by admins that may be unknown
-
-	// Progress, if set, is called with the number of blocks read so far.
-	Progress func(blocks int64)
-
-	r    *bufio.Reader
-	sum  hash.Hash
-	held frame // the first frame after the policies
-}
-
-type frame struct {
-	kind    byte
-	payload []byte
-}
-
-// ReadBackup reads the head and the policies. The rest is read when the backup is restored or checked.
-func ReadBackup(r io.Reader) (*BackupReader, error) {
-	b := &BackupReader{r: bufio.NewReaderSize(r, 256<<10), sum: sha256.New()}
-	magic := make([]byte, len(backupMagic))
-	if err := b.read(magic); err != nil {
-		return nil, err
-	}
-	if string(magic) != backupMagic {
-		return nil, fmt.Errorf("%w: it does not begin as one that this program knows", ErrBackup)
-	}
-	f, err := b.next()
-	if err != nil {
-		return nil, err
-	}
-	if f.kind != frameHead {
-		return nil, fmt.Errorf("%w: no head", ErrBackup)
-	}
-	if err := json.Unmarshal(f.payload, &b.Head); err != nil {
-		return nil, fmt.Errorf("%w: head: %w", ErrBackup, err)
-	}
-	for {
-		f, err = b.next()
-		if err != nil {
-			return nil, err
-		}
-		if f.kind != framePolicy {
-			b.held = f
-			return b, nil
-		}
-		b.Policies = append(b.Policies, f.payload)
-	}
-}
-
-func (b *BackupReader) read(p []byte) error {
-	_, err := io.ReadFull(b.r, p)
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it is cut off", ErrBackup)
-	}
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrBackup, err)
-	}
-	b.sum.Write(p)
-	return nil
-}
-
-// next reads a frame. It checks the end frame, and that nothing follows it.
-func (b *BackupReader) next() (frame, error) {
-	if f := b.held; f.kind != 0 {
-		b.held = frame{}
-		return f, nil
-	}
-	sum := b.sum.Sum(nil)
-	var head [5]byte
-	if err := b.read(head[:]); err != nil {
-		return frame{}, err
-	}
-	size := binary.BigEndian.Uint32(head[1:])
-	if size > maxBackupFrame {
-		return frame{}, fmt.Errorf("%w: a frame of %d bytes", ErrBackup, size)
-	}
-	f := frame{head[0], make([]byte, size)}
-	if err := b.read(f.payload); err != nil {
-		return frame{}, err
-	}
-	switch {
-	case f.kind == frameEnd && !bytes.Equal(f.payload, sum):
-		return frame{}, fmt.Errorf("%w: it was changed since it was made", ErrBackup)
-	case f.kind == frameEnd:
-		if _, err := b.r.ReadByte(); !errors.Is(err, io.EOF) {
-			return frame{}, fmt.Errorf("%w: something follows its end", ErrBackup)
-		}
-	case f.kind < frameHead || f.kind > frameChunk:
-		return frame{}, fmt.Errorf("%w: a frame of unknown type %d, of a later version perhaps", ErrBackup, f.kind)
-	}
-	return f, nil
-}
-
-// parcels calls fn for every block, with as many of its entries as may travel with it. The other entries come alone. It
-// calls chunk for every chunk, before fn for the entry that needs it.
-func (b *BackupReader) parcels(ctx context.Context, fn func(record.Parcel) error, chunk func([]byte) error) error {
-	var p record.Parcel
-	size, blocks := 0, int64(0)
-	flush := func() error {
-		full := p
-		p, size = record.Parcel{}, 0
-		if full.Block == nil && full.Entries == nil {
-			return ctx.Err()
-		}
-		return errors.Join(ctx.Err(), fn(full))
-	}
-	for {
-		f, err := b.next()
-		if err != nil {
-			return err
-		}
-		switch f.kind {
-		case frameEnd:
-			return flush()
-		case frameBlock:
-			if err := flush(); err != nil {
-				return err
-			}
-			p.Block = f.payload
-			blocks++
-			if b.Progress != nil {
-				b.Progress(blocks)
-			}
-		case frameEntry:
-			size += len(f.payload)
-			if size > parcelEntries {
-				if err := flush(); err != nil {
-					return err
-				}
-			}
-			p.Entries = append(p.Entries, f.payload)
-		case frameChunk:
-			if err := chunk(f.payload); err != nil {
-				return err
-			}
-		default:
-			return fmt.Errorf("%w: a frame of type %d among the blocks", ErrBackup, f.kind)
-		}
-	}
-}
-
-// Check reads the backup to its end and verifies every block and entry, as Restore would.
-func (b *BackupReader) Check(ctx context.Context) (blocks, entries int64, err error) {
-	network, err := record.ParseNetworkID(b.Head.Network)
-	if err != nil {
-		return 0, 0, fmt.Errorf("%w: head: %w", ErrBackup, err)
-	}
-	err = b.parcels(ctx, func(p record.Parcel) error {
-		if p.Block != nil {
-			block, err := record.ParseBlock(p.Block)
-			if err == nil {
-				err = block.Verify(network)
-			}
-			if err != nil {
-				return fmt.Errorf("%w: %w", ErrBackup, err)
-			}
-			blocks++
-		}
-		for _, e := range p.Entries {
-			if _, err := record.ParseReceived(e); err != nil {
-				return fmt.Errorf("%w: %w", ErrBackup, err)
-			}
-			entries++
-		}
-		return nil
-	}, func([]byte) error { return nil }) // a chunk needs no check, since the hash of the file covers it
-	return blocks, entries, err
-}
 
 // Restored is the result of a restore.
 type Restored struct {
@@ -212,7 +31,7 @@ const restoring = "restoring"
 // Restore fills the store in o.Dir from a backup, with a new incarnation. It uses the same turns that take blocks from
 // peers: signatures and hashes are checked, and what this identity may not read is left out. More signed policies can
 // be added to those of the backup. The directory must be empty. If the restore fails or is killed, it stays empty for
-// the next one.
+// the next one. The exception is an error that wraps ErrIncomplete: then the store is in place, and b.Omitted says what it lacks.
 func Restore(ctx context.Context, o Options, b *BackupReader, policies ...[]byte) (Restored, error) {
 	if err := checkEmpty(o.Dir); err != nil {
 		return Restored{}, err
@@ -260,7 +79,10 @@ func Restore(ctx context.Context, o Options, b *BackupReader, policies ...[]byte
 	if len(b.Head.Peers) > 0 {
 		err = os.Rename(filepath.Join(o.Dir, "peers"), filepath.Join(dir, "peers"))
 	}
-	return out, errors.Join(err, disk.SyncDir(dir))
+	if err := errors.Join(err, disk.SyncDir(dir)); err != nil {
+		return out, err
+	}
+	return out, Incomplete(b.Omitted)
 }
 
 // ownAs sets the owner of a tree to that of a directory: root restores, but another user runs the agent.
@@ -309,19 +131,78 @@ const restoreBatch = 4 << 20 // bytes of parcels that are given to the turns at 
 
 // restore takes the place of Run.
 func (s *Store) restore(ctx context.Context, b *BackupReader, policies [][]byte) (out Restored, err error) {
+	maker, err := b.maker(s.network, s.options.Admins)
+	if err != nil {
+		return out, err
+	}
+	s.loop.Filling = true
 	if err := s.restorePolicies(append(policies, b.Policies...)); err != nil {
 		return out, err
 	}
+	if len(s.Policy().File().Invitations()) > 0 {
+		spool, err := os.CreateTemp(s.dir, "backup-")
+		if err != nil {
+			return out, err
+		}
+		defer spool.Close() //nolint:errcheck // all of it was read back
+		if err := s.restoreSightings(ctx, b, spool); err != nil {
+			return out, err
+		}
+	}
+	a := audit.New(s.network)
+	out.Blocks, err = s.restoreBlocks(ctx, b, a)
+	if err != nil {
+		return out, err
+	}
+	shown := a.View(maker)
+	if err := s.showAs(shown); err != nil {
+		return out, err
+	}
+	if err := s.kv.Sync(); err != nil {
+		return out, err
+	}
+	if err := s.chunks.RemoveUnpinned(); err != nil { // removes the chunks that this identity may not read
+		return out, err
+	}
+	out.Stats = s.Stats()
+	if out.Stats.ViewDigest == maker.Digest {
+		return out, nil
+	}
+	n, err := s.Snapshot()
+	if err != nil {
+		return out, err
+	}
+	defer n.Close()
+	omitted, err := n.omitted(shown)
+	b.Omitted = append(omitted, absent(shown, b.Head.Entries)...)
+	return out, err
+}
+
+// restoreSightings admits the invited hosts before any of their values is judged. What admits them and what shows that they live can
+// stand anywhere in the backup, and a value that is refused cannot be asked for again.
+func (s *Store) restoreSightings(ctx context.Context, b *BackupReader, spool *os.File) error {
+	if err := os.Remove(spool.Name()); err != nil { // it has values that this host may not read
+		return err
+	}
+	seen, err := b.sightings(ctx, s.network, spool)
+	if err != nil {
+		return err
+	}
+	return s.loop.Foresee(seen)
+}
+
+// restoreBlocks takes the rest of the backup, and returns the number of new blocks.
+func (s *Store) restoreBlocks(ctx context.Context, b *BackupReader, a *audit.Audit) (blocks int64, err error) {
 	var batch []record.Parcel
 	size := 0
 	flush := func() error {
 		n, err := s.restoreParcels(batch)
-		out.Blocks += int64(n)
+		blocks += int64(n)
 		batch, size = nil, 0
 		fault.Point("restore.batch")
 		return err
 	}
-	err = b.parcels(ctx, func(p record.Parcel) error {
+	err = b.parcels(ctx, a, func(p record.Parcel) error {
 		batch = append(batch, p)
 		size += len(p.Block)
 		for _, e := range p.Entries {
@@ -331,32 +212,25 @@ func (s *Store) restore(ctx context.Context, b *BackupReader, policies [][]byte)
 			return nil
 		}
 		return flush()
-	}, s.restoreChunk)
+	}, s.chunks.Put)
 	if err == nil {
 		err = flush()
 	}
-	if err == nil {
-		err = s.noneParked() // since all marks are here, nothing waits for one
+	if err != nil {
+		return blocks, err
 	}
-	if err == nil {
-		err = s.kv.Sync()
-	}
-	if err == nil {
-		err = s.chunks.RemoveUnpinned() // removes the chunks that this identity may not read
-	}
-	out.Stats = s.Stats()
-	return out, err
+	return blocks, s.noneParked() // since all marks are here, nothing waits for one
 }
 
-// restoreChunk stores a chunk for the entries that follow.
-func (s *Store) restoreChunk(frame []byte) error {
-	var ref chunks.Ref
-	if len(frame) <= len(ref.Path) {
-		return fmt.Errorf("%w: a chunk of %d bytes", ErrBackup, len(frame))
+// showAs shows the writes that the maker of the backup showed, also if the backup lacks a part of them. Where that part is a delete,
+// the values below it are dropped, or they would come back.
+func (s *Store) showAs(shown audit.View) error {
+	for _, v := range shown.Values {
+		if v.Damaged && !v.Visible {
+			s.loop.Add(apply.NewTask(func(t *apply.Turn) error { return t.DropBelow(s.network.PathKey(v.Path), v.Version()) }))
+		}
 	}
-	data := frame[copy(ref.Path[:], frame):]
-	ref.ID = record.ChunkID(data)
-	return s.chunks.Put(ref, data)
+	return s.loop.EndFilling(func(write record.ID) bool { return !shown.Waiting[write] })
 }
 
 func (s *Store) restorePolicies(texts [][]byte) error {

@@ -2,15 +2,21 @@
 //
 // Open reads the beginning of a backup. Check verifies all of it, List shows what an agent would have shown when it was made, and
 // Restore fills the empty data directory of an agent that does not run. One Backup can be read once, by one of the three. They
-// take as long as the backup is, and keep no more than some MiB of it in memory; List needs room on a disk.
+// take as long as the backup is, and keep some 200 bytes for each entry in memory; List needs room on a disk.
+//
+// All three verify that the result is what the agent showed (G15). Omitted lists the differences. If one has another reason than
+// expiry or rights, they do all the rest, and return an error that wraps ErrIncomplete.
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"syscall"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -24,6 +30,12 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
+
+// Omission is a value that the agent showed, and that a restore does not show.
+type Omission = crdtstore.Omission
+
+// ErrIncomplete means that values are left out for another reason than expiry or rights.
+var ErrIncomplete = crdtstore.ErrIncomplete
 
 // Backup is a backup that is being read. It can be read once: by Check or by Restore.
 type Backup struct {
@@ -51,6 +63,9 @@ func Open(r io.Reader) (*Backup, error) {
 
 // OnProgress has fn called with the number of blocks that were read, while Check or Restore run.
 func (b *Backup) OnProgress(fn func(blocks int64)) { b.reader.Progress = fn }
+
+// Omitted returns what is left out, after Check, Restore or List. After List it has only what concerns the prefix.
+func (b *Backup) Omitted() []Omission { return b.reader.Omitted }
 
 // Close frees what the backup needs for reading.
 func (b *Backup) Close() { b.zstd.Close() }
@@ -127,9 +142,12 @@ func (b *Backup) List(ctx context.Context, c config.Config, prefix string, fn fu
 		return err
 	}
 	o.Dir = dir
-	if _, err := crdtstore.Restore(ctx, o, b.reader); err != nil {
+	if _, err := crdtstore.Restore(ctx, o, b.reader); err != nil && !errors.Is(err, ErrIncomplete) {
 		return restoreError(err, dir)
 	}
+	b.reader.Omitted = slices.DeleteFunc(b.reader.Omitted, func(o Omission) bool {
+		return o.Path != "" && (!record.Covers(prefix, o.Path) || record.Reserved(o.Path) || record.HiddenBelow(prefix, o.Path))
+	})
 	s, err := crdtstore.Open(o)
 	if err != nil {
 		return err
@@ -140,7 +158,7 @@ func (b *Backup) List(ctx context.Context, c config.Config, prefix string, fn fu
 		return err
 	}
 	defer n.Close()
-	return n.List(prefix, true, func(i crdtstore.Item) error {
+	err = n.List(prefix, true, func(i crdtstore.Item) error {
 		if record.Reserved(i.Path) {
 			return nil
 		}
@@ -148,6 +166,7 @@ func (b *Backup) List(ctx context.Context, c config.Config, prefix string, fn fu
 		defer content.Close() //nolint:errcheck // only read
 		return fn(kv.EntryOf(&i, s.Policy()), content)
 	})
+	return cmp.Or(err, restoreError(crdtstore.Incomplete(b.reader.Omitted), dir))
 }
 
 // restoreError returns an error with a code and a hint.
@@ -159,13 +178,15 @@ func restoreError(err error, dataDir string) error {
 	switch {
 	case errors.Is(err, crdtstore.ErrBackup):
 		e.Code, e.Hint = api.CodeBadBackup, "use another copy, or an older backup; nothing was changed"
+	case errors.Is(err, ErrIncomplete):
+		e.Code, e.Hint = api.CodeCorrupt, "all other values are there; another backup may have these"
 	case errors.Is(err, crdtstore.ErrNotEmpty):
 		e.Code, e.Hint = api.CodeInUse, "a backup becomes a new store: stop the agent and move "+dataDir+" away first"
 	case errors.Is(err, crdtstore.ErrNetwork):
 		e.Code, e.Hint = api.CodeWrongNetwork, "set this host up with a token of the backup's network: syncagent restore-backup --dry-run prints one"
 	case errors.Is(err, crdtstore.ErrPolicy):
 		e.Code, e.Hint = api.CodeBadPolicy, "compare admins in the configuration with the network's; an old backup needs --admin-key with a host that joined later"
-	case errors.Is(err, crdtstore.ErrDiskFull):
+	case errors.Is(err, crdtstore.ErrDiskFull), errors.Is(err, syscall.ENOSPC):
 		e.Code, e.Hint = api.CodeDiskFull, api.CodeDiskFull.Hint()
 	default:
 		return fmt.Errorf("restore: %w", err)

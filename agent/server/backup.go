@@ -2,7 +2,9 @@ package server
 
 import (
 	"bufio"
+	"cmp"
 	"context"
+	"errors"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -10,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/klauspost/compress/zstd"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
 )
@@ -34,6 +37,12 @@ func (s *service) Backup(ctx context.Context, _ *connect.Request[apiv1.BackupReq
 		known = nil // hosts that come back then need a token
 	}
 	head, err := s.Store.Backup(ctx, s.Self, crdtstore.BackupHead{Name: s.Name, Token: s.token(), Peers: string(known)}, z, out.progress)
+	var incomplete error // the caller gets the whole backup, and then this
+	if errors.Is(err, crdtstore.ErrIncomplete) {
+		incomplete = &api.Error{Code: api.CodeCorrupt, Message: err.Error(), Err: err,
+			Hint: "check the disk; back up again when the agent has fetched them from another host, or back up there"}
+		err = nil
+	}
 	if err == nil {
 		err = z.Close()
 	}
@@ -43,9 +52,10 @@ func (s *service) Backup(ctx context.Context, _ *connect.Request[apiv1.BackupReq
 	if err != nil {
 		return err
 	}
-	return stream.Send(&apiv1.BackupResponse{
+	err = stream.Send(&apiv1.BackupResponse{
 		BlocksDone: head.Blocks, Blocks: head.Blocks, Entries: head.Entries, MissingEntries: int64(head.Missing), ViewDigest: head.ViewDigest,
 	})
+	return cmp.Or(err, incomplete)
 }
 
 // token returns the text of the token by which this host knows its network, if it has one. After the loss of all hosts the

@@ -7,6 +7,32 @@ import (
 
 // A store that is filled from a backup or from a damaged store has nobody to ask: what the source lacks will not come.
 
+// Foresee judges the invited hosts by sightings whose blocks will follow, and makes turns until that is in force.
+func (l *Loop) Foresee(seen []record.Sighting) error {
+	l.foreseen, l.invitedJudged = seen, 0
+	return l.CatchUp()
+}
+
+// DropBelow drops the entries of a path that are older than a version.
+func (t *Turn) DropBelow(path record.Tag, v record.Version) error {
+	p, err := t.path(path, true)
+	if err != nil {
+		return err
+	}
+	if _, err := t.nameOf(p); err != nil { // while something tells it
+		return err
+	}
+	p.dirty = true
+	for _, s := range p.slots {
+		if s.Has() && s.Version.Compare(v) < 0 {
+			if err := t.dropEntry(s); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // EndFilling ends Loop.Filling, and makes turns until nothing is left to do. Everything that is still missing is given up. The
 // waiting writes that the source showed are shown without it; the others continue to wait.
 func (l *Loop) EndFilling(shown func(write record.ID) bool) error {
@@ -14,7 +40,7 @@ func (l *Loop) EndFilling(shown func(write record.ID) bool) error {
 		return err
 	}
 	l.released = make(map[record.ID]bool)
-	defer func() { l.released, l.Filling = nil, false }()
+	defer func() { l.released, l.foreseen, l.Filling = nil, nil, false }()
 	for u := range l.unready.All() {
 		if shown(u.ID) {
 			l.released[u.ID] = true

@@ -14,7 +14,7 @@ import (
 // A host that came by an invitation is judged as if the policy named it (acl.Policy.WithHosts). What admits it are sightings:
 // signed writes of one slot each, which spread and are stored and renewed as all writes are. They stand in blocks of their own,
 // and a turn ends before the blocks of a host that they admit. So what such a host wrote is judged when it comes, and its
-// entries are kept, also where nobody can be asked for them again, as in a restore.
+// entries need not be asked for again. A restore has nobody to ask, so it takes all sightings first (Foresee).
 
 const (
 	invitedEvery  = time.Hour     // how often is looked which hosts were away for too long; after a sleep they have as long to show up
@@ -30,6 +30,9 @@ func (l *Loop) Judge(in *acl.Signed, texts []*acl.Signed) (*acl.Policy, error) {
 }
 
 func (l *Loop) sightings(v disk.View) (seen []record.Sighting, err error) {
+	if l.foreseen != nil {
+		return l.foreseen, nil
+	}
 	err = schema.ScanSlots(v, record.SightingRange(), nil, false, func(_ []byte, sl *view.Slot) (bool, error) {
 		if one, ok := sl.Sighting(l.Network); ok {
 			seen = append(seen, one)

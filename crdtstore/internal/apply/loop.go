@@ -144,11 +144,12 @@ type memory struct {
 	lostAlarm  string                    // the message of the alarm about them
 
 	// Policies and invitations.
-	texts         []*acl.Signed // policies that are kept
-	rowsBy        []*acl.Policy // the policies that rows may follow while they are being judged anew; none: not known
-	firstBlock    []byte        // by which this host shows the invitation; nil: not made yet
-	firstBlockAt  int64         // agent time at which it was made, Unix milliseconds
-	invitedJudged int64         // agent time at which the policy got the hosts that came by invitations, Unix milliseconds; 0: there are new sightings
+	texts         []*acl.Signed     // policies that are kept
+	rowsBy        []*acl.Policy     // the policies that rows may follow while they are being judged anew; none: not known
+	foreseen      []record.Sighting // while Filling: all that will come
+	firstBlock    []byte            // by which this host shows the invitation; nil: not made yet
+	firstBlockAt  int64             // agent time at which it was made, Unix milliseconds
+	invitedJudged int64             // agent time at which the policy got the hosts that came by invitations, Unix milliseconds; 0: there are new sightings
 
 	// How turns are shared between local writes and peers.
 	wrote      int  // local writes in the last turn

@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,9 @@ A backup is for the loss of all hosts.
 
 With --recipient age1... the file is encrypted for that age identity (age-keygen makes
 one). Otherwise anyone with the file can read the values; its mode is 0600.
+
+If a value is damaged on this host, the backup is written without it, the command names its path,
+and the exit code is 8.
 
 syncagent restore-backup restores it, and with --dry-run only verifies it.`,
 		Example: "  syncagent backup /var/backups/syncagent-$(date +%F)",
@@ -103,10 +107,14 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 	case name != "-":
 		env.Note("%d entries in %s, %d bytes", last.GetEntries(), name, size)
 	}
-	return nil
+	if e := api.ErrorOf(stream.Err()); e != nil && e.Code == api.CodeCorrupt {
+		return api.Errorf("partly", "the backup is written, but %s", e.Message).WithHint("%s", e.Hint)
+	}
+	return stream.Err()
 }
 
-// copyBackup writes the data of a stream whose first message was received already, and returns the last message.
+// copyBackup writes the data of a stream whose first message was received already, and returns the last message. The
+// stream may end with an error after that message: then the backup is usable, and the error names the values that it lacks.
 func copyBackup(env *cli.Env, stream *connect.ServerStreamForClient[apiv1.BackupResponse], w io.Writer, to []age.Recipient) (*apiv1.BackupResponse, int64, error) {
 	counted := &countingWriter{w: w}
 	var out io.WriteCloser = counted
@@ -127,11 +135,8 @@ func copyBackup(env *cli.Env, stream *connect.ServerStreamForClient[apiv1.Backup
 		}
 		bar.Set(int(last.GetBlocksDone()), int(last.GetBlocks()))
 	}
-	if err := stream.Err(); err != nil {
-		return nil, 0, err
-	}
 	if last.GetViewDigest() == "" {
-		return nil, 0, errors.New("the backup is incomplete: the agent ended the stream early")
+		return nil, 0, cmp.Or(stream.Err(), errors.New("the backup is incomplete: the agent ended the stream early"))
 	}
 	return last, counted.n, out.Close()
 }

@@ -16,6 +16,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/backup"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
@@ -42,7 +43,8 @@ or tar file it is left out and reported, and the exit code is 8.
 An export is not a backup: it has no history, authors or expiry times.
 
 With --backup, read the values from a backup instead of the agent, which need not run. Use
-this to restore older values: export them, check them, and import them again.`,
+this to restore older values: export them, check them, and import them again. Values that the
+backup lacks although its agent showed them are reported, and the exit code is 8.`,
 		RunE: cli.RunWith(env, runExport, &o),
 	}
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of DEST: dir, tar or json (default: by its name)")
@@ -100,8 +102,9 @@ func listAgent(env *cli.Env) lister {
 	}
 }
 
-// listBackup lists a backup. Each call opens the file again, because a backup can be read only once.
-func listBackup(env *cli.Env, file, identity string) lister {
+// listBackup lists a backup. Each call opens the file again, because a backup can be read only once. It sets omitted
+// to what the list lacks.
+func listBackup(env *cli.Env, file, identity string, omitted *[]backup.Omission) lister {
 	return func(ctx context.Context, prefix string, _ bool, fn func(*apiv1.Entry, io.Reader) error) error {
 		cfg, err := env.LoadNetworkConfig()
 		if err != nil {
@@ -112,7 +115,11 @@ func listBackup(env *cli.Env, file, identity string) lister {
 			return err
 		}
 		defer b.Close()
-		return b.List(ctx, cfg, prefix, fn)
+		if err := b.List(ctx, cfg, prefix, fn); err != nil && !errors.Is(err, backup.ErrIncomplete) {
+			return err
+		}
+		*omitted = b.Omitted()
+		return nil
 	}
 }
 
@@ -125,8 +132,9 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	if o.backup == "-" {
 		return cli.Usagef("--backup -: want a file, because the backup is read more than once")
 	}
+	var omitted []backup.Omission
 	if o.backup != "" {
-		list = listBackup(env, o.backup, o.identity)
+		list = listBackup(env, o.backup, o.identity, &omitted)
 	}
 	prefix, err := env.CleanPrefix(prefix)
 	if err != nil {
@@ -189,13 +197,14 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	if err != nil {
 		return api.Errorf("file", "write %s: %w", dest, convert.Reason(err))
 	}
+	incomplete := reportOmitted(env, omitted)
 	if dest != "-" {
 		env.Note("%d exported", written)
 	}
 	if left > 0 {
 		return api.Errorf("partly", "left out %d paths", left).WithHint("the reasons are listed above")
 	}
-	return nil
+	return incomplete
 }
 
 func warnLeftOut(env *cli.Env, path, why string) {

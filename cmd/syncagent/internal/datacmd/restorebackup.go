@@ -40,8 +40,10 @@ func RestoreBackup(env *cli.Env) *cobra.Command {
 		Use:   "restore-backup FILE|-",
 		Short: "Fill a stopped agent's store from a backup",
 		Long: `Fill a stopped agent's store from a backup; "-" is standard input. The data directory must be
-empty. Every signature and hash is verified, and entries that this host may not read are left
-out.
+empty. Every signature and hash is verified, and the result is compared with what the agent
+showed. Values that are left out are named, with the reason. If one is missing for another reason
+than that it has expired or that this host may not read it, the rest is restored and the exit
+code is 8.
 
 Use this only after the loss of all hosts. If one is left, join and admit the new host instead:
 it then also gets later writes. To restore older values in a running network, see
@@ -134,9 +136,10 @@ func decrypted(file io.Reader, identityFile string) (io.Reader, error) {
 func checkBackup(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreBackupOptions, bar *cli.Progress) error {
 	blocks, entries, err := b.Check(ctx)
 	bar.End()
-	if err != nil {
+	if err != nil && !errors.Is(err, backup.ErrIncomplete) {
 		return err
 	}
+	incomplete := reportOmitted(env, b.Omitted())
 	h := b.Head
 	if o.adminKey != "" {
 		h.Token, err = freshToken(h.Token, o.adminKey)
@@ -145,8 +148,9 @@ func checkBackup(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreB
 		}
 	}
 	env.Show(map[string]any{
-		"ok": true, "network": h.Network, "peer_id": h.PeerID, "name": h.Name, "time": h.Time.Format(time.RFC3339), "blocks": blocks,
+		"ok": incomplete == nil, "network": h.Network, "peer_id": h.PeerID, "name": h.Name, "time": h.Time.Format(time.RFC3339), "blocks": blocks,
 		"entries": h.Entries, "missing_entries": h.Missing, "view_digest": h.ViewDigest, "token": h.Token,
+		"left_out": omittedJSON(b.Omitted()),
 	}, func() {
 		cli.Table(env.Stdout, nil, [][]string{
 			{"made", h.Time.Format(time.RFC3339) + " by " + h.Name + " " + h.PeerID},
@@ -157,7 +161,7 @@ func checkBackup(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreB
 			{"token", h.Token},
 		})
 	})
-	return nil
+	return incomplete
 }
 
 // freshToken signs a token again, with a new expiry: the one in a backup may have expired.
@@ -202,7 +206,7 @@ func fillFrom(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreBack
 	}
 	got, err := b.Restore(ctx, cfg, policies...)
 	bar.End()
-	if err != nil {
+	if err != nil && !errors.Is(err, backup.ErrIncomplete) {
 		return err
 	}
 	if admission != nil {
@@ -210,16 +214,16 @@ func fillFrom(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreBack
 			env.Note("the policy is in the store, but the copy beside the configuration could not be written: %v", err)
 		}
 	}
-	if left := b.Head.Entries - got.Stats.Entries; left > 0 {
-		env.Note("%d of the backup's %d entries are missing: this identity may not read them, or they have expired", left, b.Head.Entries)
-	}
+	incomplete := reportOmitted(env, b.Omitted())
 	if b.Head.PeerID == record.KeyOf(key).String() {
 		env.Note("warning: the backup was made with this identity; make sure that its old agent never runs again: one identity must not run twice")
 	}
-	env.Show(map[string]any{"blocks": got.Blocks, "entries": got.Stats.Entries, "view_digest": fmt.Sprintf("%x", got.Stats.ViewDigest)}, func() {
+	env.Show(map[string]any{
+		"blocks": got.Blocks, "entries": got.Stats.Entries, "view_digest": fmt.Sprintf("%x", got.Stats.ViewDigest), "left_out": omittedJSON(b.Omitted()),
+	}, func() {
 		env.Note("%d entries restored; next: %s", got.Stats.Entries, hostcmd.StartCommand(cfg.File, " --config "+shell.Quote(cfg.File)))
 	})
-	return nil
+	return incomplete
 }
 
 // admittingPolicy returns a signed policy that admits this host, or nil if the backup's policy does.
