@@ -253,14 +253,14 @@ func (b *BackupReader) Check(ctx context.Context) (blocks, entries int64, err er
 		return blocks, entries, err
 	}
 	shown := a.View(maker)
-	b.Omitted = append(omittedByAll(shown, time.Now()), absent(shown, b.Head.Entries)...)
+	b.Omitted = append(omittedByAll(shown, time.Now()), absent(shown, b.Head)...)
 	return blocks, entries, Incomplete(b.Omitted)
 }
 
 // maker returns what the head says about the agent that made the backup. A backup of an earlier release does not say which admins
 // that agent trusted: then they are taken to be these, or without any, all who signed.
 func (b *BackupReader) maker(network record.NetworkID, admins []record.PublicKey) (audit.Maker, error) {
-	m := audit.Maker{Now: cmp.Or(b.view.Time, b.Head.Time.UnixMilli()), Waiting: make(map[record.ID]bool)}
+	m := audit.Maker{Now: cmp.Or(b.view.Time, b.Head.Time.UnixMilli()), Exact: b.view.Time != 0, Waiting: make(map[record.ID]bool)}
 	digest, err := hex.DecodeString(b.Head.ViewDigest)
 	if err == nil {
 		m.Self, err = record.ParsePublicKey(b.Head.PeerID)

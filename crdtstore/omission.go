@@ -96,12 +96,15 @@ func Incomplete(all []Omission) error {
 	return fmt.Errorf("%w: %s", ErrIncomplete, strings.Join(named, ", "))
 }
 
-// absent returns what a backup of an earlier release lacks without saying so. shown is how many values its agent showed.
-func absent(v audit.View, shown int64) (out []Omission) {
+// absent returns what a backup of an earlier release lacks without saying so.
+func absent(v audit.View, head BackupHead) (out []Omission) {
 	if v.Proven {
 		return nil
 	}
-	unexplained := shown - v.Visible
+	unexplained := head.Entries - v.Visible
+	if head.Missing > 0 && unexplained <= 0 && len(v.Gaps) == 0 {
+		return nil // it has more than was shown: the last chunk of a value arrived while the backup was written
+	}
 	for _, g := range v.Gaps {
 		out = append(out, Omission{Path: g.Path, Reason: OmittedAbsent, Older: g.Older, Beside: g.Beside})
 		if !g.Older {

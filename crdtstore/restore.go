@@ -174,7 +174,7 @@ func (s *Store) restore(ctx context.Context, b *BackupReader, policies [][]byte)
 	}
 	defer n.Close()
 	omitted, err := n.omitted(shown)
-	b.Omitted = append(omitted, absent(shown, b.Head.Entries)...)
+	b.Omitted = append(omitted, absent(shown, b.Head)...)
 	return out, err
 }
 

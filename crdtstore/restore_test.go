@@ -153,7 +153,7 @@ func TestG15_RestoreShowsWhatTheAgentShowed(t *testing.T) {
 			file := backupOf(t, a, "a")
 			for release, file := range map[string][]byte{"this": file, "an earlier": asReleased(t, file)} {
 				got := n.restore("a", file)
-				if a.tree() != want || got.host.tree() != want || got.restored+got.checked != "" || got.host.Stats().Missing != 0 {
+				if a.tree() != want || got.host.tree() != want || got.restored+got.checked != "" || got.host.Stats().Missing != a.Stats().Unready {
 					t.Errorf("backup of %s release: a shows %q, the restore %q, want %q; %+v", release, a.tree(), got.host.tree(), want, got)
 				}
 			}
@@ -200,6 +200,43 @@ func TestHuntRestoreHasWhatAnOldInvitedHostWrote(t *testing.T) {
 	}
 	if got := n.restore("host", backupOf(t, a, "a")); got.host.tree() != a.tree() || got.restored+got.checked != "" {
 		t.Errorf("restored on the invited host itself: %+v", got)
+	}
+}
+
+// However old the backup is, a restore does not show the half of a write that the agent did not show.
+func TestG15_OldBackupKeepsAWriteWhole(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	a.putLarge("/p/crt", "old", "/p/key", "old")
+	b.pull(a)
+	b.putLarge("/p/crt", "new", "/p/key", "new")
+	a.takeHalf(b)
+	file := backupOf(t, a, "a")
+	n.clock.advance(30 * day)
+	got := n.restore("a", file).host
+	n.after(time.Hour, got)
+	if got.tree() != a.tree() {
+		t.Errorf("the restore shows %q", got.tree())
+	}
+}
+
+// The digest in the head is that of a moment, and chunks are read later.
+func TestG15_ValueThatArrivesDuringABackupIsNoFault(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	a.put("/p/first", "v")
+	b.pull(a)
+	b.put("/p/second", "v")
+	b.putLarge("/p/large", cheapValue(1, 2))
+	a.pull(b)
+	var file bytes.Buffer
+	if _, err := a.Backup(t.Context(), a.self, BackupHead{}, &file, func(int64, int64) { a.fetchChunks(b) }); err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range [][]byte{file.Bytes(), asReleased(t, file.Bytes())} {
+		if got := n.restore("a", file); got.restored+got.checked != "" || got.host.get("/p/large") == "-" {
+			t.Errorf("%+v", got)
+		}
 	}
 }
 

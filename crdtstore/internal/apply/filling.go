@@ -33,8 +33,8 @@ func (t *Turn) DropBelow(path record.Tag, v record.Version) error {
 	return nil
 }
 
-// EndFilling ends Loop.Filling, and makes turns until nothing is left to do. Everything that is still missing is given up. The
-// waiting writes that the source showed are shown without it; the others continue to wait.
+// EndFilling ends Loop.Filling, and makes turns until nothing is left to do. The waiting writes that the source showed are
+// shown without what they lack. The others continue to wait, and all else that is missing is given up.
 func (l *Loop) EndFilling(shown func(write record.ID) bool) error {
 	if err := l.CatchUp(); err != nil {
 		return err
@@ -50,6 +50,6 @@ func (l *Loop) EndFilling(shown func(write record.ID) bool) error {
 	if err := l.CatchUp(); err != nil {
 		return err
 	}
-	l.Wants.GiveUpAll() // after the writes are shown, which ends the wants for the versions below them
+	l.Wants.GiveUpAll(l.unready) // after the writes are shown, which ends the wants for the versions below them
 	return l.CatchUp()
 }

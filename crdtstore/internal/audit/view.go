@@ -18,6 +18,7 @@ type Maker struct {
 	Now     int64         // its agent time, Unix milliseconds
 	Digest  [32]byte      // of its view
 	Waiting map[record.ID]bool
+	Exact   bool // the backup says which writes waited and which values were damaged; those of earlier releases do not
 }
 
 // View is what the maker showed.
@@ -57,7 +58,7 @@ func (a *Audit) View(m Maker) View {
 	})
 
 	most := a.resolve(m.Waiting, false, m.Digest)
-	if most.Proven {
+	if most.Proven || m.Exact {
 		return most
 	}
 	young, all := make(map[record.ID]bool), make(map[record.ID]bool)

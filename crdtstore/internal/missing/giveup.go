@@ -56,12 +56,12 @@ func (l *List) GiveUp(others []record.PublicKey, now int64) {
 	}
 }
 
-// GiveUpAll gives up all wants at once, and has their paths judged again.
-func (l *List) GiveUpAll() {
+// GiveUpAll gives up all wants at once, except those of the writes that still wait, and has their paths judged again.
+func (l *List) GiveUpAll(waiting *Writes) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, o := range slices.Concat(l.small.all, l.large.all) {
-		if !o.gone {
+		if !o.gone && waiting.Get(o.Version.Write) == nil {
 			l.giveUp(o)
 		}
 	}
