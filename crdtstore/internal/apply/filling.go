@@ -5,7 +5,7 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// A store that is filled from a backup or from a damaged store has nobody to ask: what the source lacks will not come.
+// A store that is filled from a backup has nobody to ask: what the backup lacks will not come.
 
 // Foresee judges the invited hosts by sightings whose blocks will follow, and makes turns until that is in force.
 func (l *Loop) Foresee(seen []record.Sighting) error {
@@ -33,7 +33,7 @@ func (t *Turn) DropBelow(path record.Tag, v record.Version) error {
 	return nil
 }
 
-// EndFilling ends Loop.Filling, and makes turns until nothing is left to do. The waiting writes that the source showed are
+// EndFilling ends Loop.Filling, and makes turns until nothing is left to do. The waiting writes that the backed-up agent showed are
 // shown without what they lack. The others continue to wait, and all else that is missing is given up.
 func (l *Loop) EndFilling(shown func(write record.ID) bool) error {
 	if err := l.CatchUp(); err != nil {

@@ -97,7 +97,7 @@ type Loop struct {
 
 	// Set before Run, by the goroutine that makes the turns.
 	Callbacks Callbacks
-	Filling   bool // from a backup or a damaged store, until EndFilling: nothing is given up, and replaced blocks are taken
+	Filling   bool // from a backup, until EndFilling: nothing is given up, and replaced blocks are taken
 
 	// For all goroutines.
 	Chains   chain.Shared  // as of the last turn that is concluded

@@ -298,7 +298,7 @@ func (t *Turn) write(w *record.Write, own bool, entries map[record.ID]*record.Re
 			return err
 		}
 		p.insert(s)
-		if !t.policy.Allowed(s.Author, s.Tags, s.Version) && !t.loop.Filling {
+		if !t.policy.Allowed(s.Author, s.Tags, s.Version) {
 			continue // not stored, since its author may not write there; a later policy can make it a want
 		}
 		e := entries[s.Entry]
