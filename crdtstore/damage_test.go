@@ -202,13 +202,15 @@ func TestG1_RebuildCostsOnlyWhatIsDamaged(t *testing.T) {
 	_, late, peer, want := lived(n)
 	n.clock.advance(time.Second)
 	rows := sortedRows(late)
-	for from := 0; from < len(rows); from += sample(3, 1) {
+	for from, hit := range rows {
+		if from%sample(3, 1) != 0 && hit.key[0] != 'p' {
+			continue
+		}
 		kv, rubble := late.powerCut(1<<30), []byte{0}
-		hit := rows[from]
 		for i, r := range rows[from:min(from+8, len(rows))] {
 			kv.rows.Delete(r)
 			rubble = append(append(rubble, r.key...), r.value...)
-			if i == 0 && r.key[0] != 'p' {
+			if i == 0 {
 				rubble[len(rubble)-1] ^= 1
 			}
 			rubble = append(rubble, 0)
@@ -255,6 +257,32 @@ func TestRebuildRevivesNoDeletedValue(t *testing.T) {
 		}
 		a.stop()
 	}
+}
+
+// TestRebuildTakesAPolicyFromTheRubble: the store of an earlier release has no second copy of it.
+func TestRebuildTakesAPolicyFromTheRubble(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	a, policy := n.start("a", nil), n.openPolicy()
+	a.apply(policy)
+	a.put("/key", "value")
+	a.stop()
+	if report, err := a.mend(a.disk.powerCut(0).without('p', 'y'), disk.Damage{}); err != nil || report.Policies != 1 {
+		t.Errorf("without the rubble: %+v, %v", report, err)
+	}
+	if a = n.mended("a", a.disk.without('p', 'y'), disk.Damage{Rubble: [][]byte{slices.Concat([]byte("\x00key"), policy, []byte{0})}}); a.get("/key") != "value" {
+		t.Error("the policy is not in force")
+	}
+}
+
+// without removes all rows of some kinds.
+func (m *memKV) without(kinds ...byte) *memKV {
+	for _, r := range sortedRows(m) {
+		if slices.Contains(kinds, r.key[0]) {
+			m.rows.Delete(r)
+		}
+	}
+	return m
 }
 
 // TestG1_WritesBehindALostBlockReachOthers: nobody else has the lost block, so nobody could take those that follow it.

@@ -109,6 +109,9 @@ func (l *Loop) start() error {
 			return err
 		}
 	}
+	if err := l.addSparePolicies(r); err != nil {
+		return err
+	}
 	l.counters.AddFeed(r, l.run, nil)
 	mark := fingerprint(l.texts, l.Policy())
 	r.Set(schema.PolicyMarkKey, mark[:])

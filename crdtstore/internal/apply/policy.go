@@ -70,7 +70,7 @@ func (t *Turn) takePolicy(p *acl.Signed) error {
 	} else if before != nil && in.Serial > before.Serial {
 		l.Alarm("policy-twins", "")
 	}
-	t.rows.Set(schema.PolicyKey(p.Serial, p.Hash), p.Encode())
+	storePolicy(t.rows, p)
 	t.rows.Set(schema.TakenKey(p.Hash), schema.U64(uint64(t.now)))
 	policy, err := l.Judge(in, kept)
 	if err != nil {
@@ -140,10 +140,34 @@ func (t *Turn) addSignatures(i int, p *acl.Signed) {
 		return
 	}
 	slices.SortFunc(merged.Signatures, func(a, b acl.Signature) int { return record.CompareKeys(a.Admin, b.Admin) })
-	t.rows.Set(schema.PolicyKey(merged.Serial, merged.Hash), merged.Encode())
+	storePolicy(t.rows, &merged)
 	l.texts = slices.Clone(l.texts)
 	l.texts[i] = &merged
 	t.then = l.newPolicy
+}
+
+// storePolicy sets the rows of a policy text.
+func storePolicy(r *disk.Rows, p *acl.Signed) {
+	text := p.Encode()
+	r.Set(schema.PolicyKey(p.Serial, p.Hash), text)
+	r.Set(schema.SparePolicyKey(p.Hash), text)
+}
+
+// addSparePolicies adds the second copy of the policy texts that an earlier release stored, or whose copy was damaged. On a full disk
+// a later start does it.
+func (l *Loop) addSparePolicies(r *disk.Rows) error {
+	v := l.DB.View()
+	defer v.Close()
+	for _, p := range l.texts {
+		_, there, err := v.Get(schema.SparePolicyKey(p.Hash))
+		if err != nil {
+			return err
+		}
+		if !there && l.DB.Room() == disk.Roomy {
+			r.Set(schema.SparePolicyKey(p.Hash), p.Encode())
+		}
+	}
+	return nil
 }
 
 // pruneTexts keeps the text in force, the last ten, and all that revoke a key, since a revocation is permanent.
@@ -158,6 +182,7 @@ func (l *Loop) pruneTexts(texts []*acl.Signed, in *acl.Signed, r *disk.Rows) []*
 			continue
 		}
 		r.Delete(schema.PolicyKey(p.Serial, p.Hash))
+		r.Delete(schema.SparePolicyKey(p.Hash))
 		r.Delete(schema.TakenKey(p.Hash))
 	}
 	return kept

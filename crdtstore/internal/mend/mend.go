@@ -5,7 +5,7 @@
 // Blocks, policies and entries also prove themselves, by signature or hash, so they are taken from the rubble wherever they are intact.
 // Rows calls the steps in this order:
 //
-//	policies.go   policies from the rubble
+//	policies.go   policies from their second copies, and from the rubble
 //	blocks.go     blocks from the rubble; which blocks follow each other without a gap
 //	slots.go      missing slots come from their blocks, and slots that nothing vouches for go
 //	entries.go    the entries of those slots come from the rubble and from segments, which stay where they are

@@ -12,7 +12,7 @@ import (
 // signatureLines matches the end of a signed policy.
 var signatureLines = regexp.MustCompile(`(?m)^(signature \S+ \S+\n)+`)
 
-// takePolicies takes the policies from the rubble, and counts those that are lost: a row a names each.
+// takePolicies takes the policies from their second copies and from the rubble, and counts those that are lost: a row a names each.
 func (m *mender) takePolicies(v disk.View) error {
 	here := make(map[[32]byte]bool)
 	err := eachRow(v, 'p', func(key, value []byte) error {
@@ -26,12 +26,26 @@ func (m *mender) takePolicies(v disk.View) error {
 	if err != nil {
 		return err
 	}
+	take := func(p *acl.Signed) {
+		if !here[p.Hash] {
+			here[p.Hash] = true
+			m.rows.Set(schema.PolicyKey(p.Serial, p.Hash), p.Encode())
+		}
+	}
+	err = eachRow(v, 'y', func(key, value []byte) error {
+		p, err := acl.ParseSigned(value)
+		if err != nil {
+			return m.delete(key)
+		}
+		take(p)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
 	for _, piece := range m.Damage.Rubble {
 		for _, p := range m.policiesIn(piece) {
-			if !here[p.Hash] {
-				here[p.Hash] = true
-				m.rows.Set(schema.PolicyKey(p.Serial, p.Hash), p.Encode())
-			}
+			take(p)
 		}
 	}
 	return eachRow(v, 'a', func(key, _ []byte) error {

@@ -107,6 +107,10 @@ func FeedKey(number uint64) []byte { return Key('f', U64(number)) }
 // PolicyKey names row p: a signed policy text.
 func PolicyKey(serial uint64, hash [32]byte) []byte { return Key('p', U64(serial), hash[:]) }
 
+// SparePolicyKey names row y: a second copy of a row p, far from it in the tables. Without its policy an agent shows nothing, so
+// one damaged byte there would cost all values. Only a rebuild reads it.
+func SparePolicyKey(hash [32]byte) []byte { return Key('y', hash[:]) }
+
 // TakenKey names row a: the agent time at which a policy text was taken.
 func TakenKey(policy [32]byte) []byte { return Key('a', policy[:]) }
 
