@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -125,26 +126,48 @@ func (ax *addrExchange) forwardRecord(signed []byte, from peer.ID) {
 	}
 }
 
-// noteRecords takes address records that a member sent, and sends on a new one of its own.
+// noteRecords takes address records that a member sent.
 func (ax *addrExchange) noteRecords(from peer.ID, payload []byte) error {
 	records, err := codec.ParseRecords(payload)
 	if err != nil {
 		return err
 	}
 	for _, signed := range records {
-		id, r, err := ax.n.book.Verify(signed)
-		if err != nil {
+		if err := ax.noteRecord(from, signed); err != nil {
 			return err
 		}
-		if k, err := record.PublicKeyOf(id); err == nil && k != ax.n.self && ax.n.replica.Rights().Member(k) {
-			switch isNew := ax.n.book.Keep(id, r); {
-			case isNew && id == from:
-				ax.forwardRecord(signed, from)
-			case isNew:
-				ax.unsaved.Notify()
-				ax.n.dialer.wake.Notify()
-			}
-		}
+	}
+	return nil
+}
+
+// noteOwnRecord takes the record in a member's hello. If we hold a later one, the member gets that back. Records are dated by the
+// clock, so a host that lost its book, and whose clock is behind or was ahead, would otherwise keep its old addresses everywhere.
+func (ax *addrExchange) noteOwnRecord(s *session, signed []byte) {
+	if ax.noteRecord(s.id, signed) != nil {
+		return // without a valid one, it is reached as it was
+	}
+	if held, ok := ax.n.book.Get(s.id); ok && !bytes.Equal(held.Signed, signed) {
+		s.records.put(held.Signed, len(held.Signed))
+	}
+}
+
+// noteRecord keeps the record of a member if it is new, and passes it on if it is the sender's own.
+func (ax *addrExchange) noteRecord(from peer.ID, signed []byte) error {
+	id, r, err := ax.n.book.Verify(signed)
+	if err != nil {
+		return err
+	}
+	k, err := record.PublicKeyOf(id)
+	isMember := err == nil && ax.n.replica.Rights().Member(k)
+	switch {
+	case !isMember || !ax.n.book.Keep(id, r):
+	case k == ax.n.self:
+		ax.announce() // signs the present addresses with a still later date
+	case id == from:
+		ax.forwardRecord(signed, from)
+	default:
+		ax.unsaved.Notify()
+		ax.n.dialer.wake.Notify()
 	}
 	return nil
 }

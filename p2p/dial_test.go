@@ -15,6 +15,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	envelope "github.com/libp2p/go-libp2p/core/record"
 	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
@@ -369,4 +370,21 @@ func TestUnspecifiedBootstrapAddressIsThisHost(t *testing.T) {
 	a := start(t, "a", newFake(keys[0], policy), Options{})
 	b := start(t, "b", newFake(keys[1], policy), Options{Bootstrap: []string{strings.Replace(hostPortOf(t, a), "127.0.0.1", "0.0.0.0", 1)}})
 	eventuallyIn(t, 20*time.Second, func() bool { return connectedPeers(b) == 1 }, "b connects")
+}
+
+// TestAddressesSignedByAClockAheadAreReplaced: a host once signed its addresses with a clock that was ahead, and has lost its book.
+func TestAddressesSignedByAClockAheadAreReplaced(t *testing.T) {
+	keys, policy := testMembers(t, 2)
+	id := record.KeyOf(keys[1]).PeerID()
+	ahead := &peer.PeerRecord{PeerID: id, Addrs: []ma.Multiaddr{ma.StringCast("/ip4/127.0.0.1/tcp/0")}, Seq: uint64(time.Now().AddDate(1, 0, 0).UnixNano())}
+	a := start(t, "a", newFake(keys[0], policy), Options{})
+	_, old, err := a.node.book.Verify(must(must(envelope.Seal(ahead, libraryKey(keys[1]))).Marshal()))
+	if err != nil || !a.node.book.Keep(id, old) {
+		t.Fatal("the old record is not kept: ", err)
+	}
+	b := start(t, "b", newFake(keys[1], policy), Options{Bootstrap: a.node.Addrs()})
+	eventually(t, func() bool {
+		r, _ := a.node.book.Get(id)
+		return slices.ContainsFunc(r.Addrs, b.node.addrs.own()[0].Equal)
+	}, "a learns where b is")
 }

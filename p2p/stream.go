@@ -193,6 +193,6 @@ func (n *Node) noteHello(s *session, h *codec.Hello) {
 	}
 	n.replica.Met(s.key, h.Format)
 	if len(signed) > 0 {
-		_ = n.addrs.noteRecords(s.id, codec.EncodeRecords([][]byte{signed})) // without a valid one, it is reached as it was
+		n.addrs.noteOwnRecord(s, signed)
 	}
 }

@@ -33,7 +33,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
-	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
@@ -138,12 +137,9 @@ func tcpFirst(addrs []ma.Multiaddr) []network.AddrDelay {
 // muxers carry the streams of a connection by TCP.
 var muxers = []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
 
-// addTransports adds TCP, with TLS or Noise and yamux, and QUIC.
+// addTransports adds TCP, with Noise and yamux, and QUIC. TCP has no TLS, whose certificates depend on the clocks of both sides.
+// Earlier releases ask for TLS first, and then take Noise.
 func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionGater, resources network.ResourceManager, metrics prometheus.Registerer, more []quicreuse.Option, meet MeetStranger) error {
-	overTLS, err := libp2ptls.New(libp2ptls.ID, key, muxers)
-	if err != nil {
-		return err
-	}
 	overNoise, err := noise.New(noise.ID, key, muxers)
 	if err != nil {
 		return err
@@ -152,7 +148,7 @@ func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionG
 	if err != nil {
 		return err
 	}
-	up, err := upgrader.New([]sec.SecureTransport{overTLS, overNoise, strangers}, muxers, nil, resources, gate)
+	up, err := upgrader.New([]sec.SecureTransport{overNoise, strangers}, muxers, nil, resources, gate)
 	if err != nil {
 		return err
 	}
@@ -165,7 +161,7 @@ func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionG
 	if err != nil {
 		return err
 	}
-	overQUIC, err := libp2pquic.NewTransport(key, sockets, nil, gate, resources)
+	overQUIC, err := libp2pquic.NewTransport(key, sockets, nil, gate, resources, libp2pquic.WithTLSIdentityOption(timeless()))
 	if err != nil {
 		return err
 	}

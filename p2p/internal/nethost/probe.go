@@ -42,7 +42,7 @@ func Probe(ctx context.Context, key crypto.PrivKey, to string) (id peer.ID, at m
 
 // ProbeQUIC returns the ID of the peer that answers at host:port by QUIC.
 func ProbeQUIC(ctx context.Context, key crypto.PrivKey, to string) (peer.ID, error) {
-	me, err := libp2ptls.NewIdentity(key)
+	me, err := libp2ptls.NewIdentity(key, timeless())
 	if err != nil {
 		return "", err
 	}
