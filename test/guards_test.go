@@ -178,6 +178,22 @@ var guards = []guard{
 		"TestG8_StateThatAnotherUserControlsIsRefused", "behind the link"},
 	{"state that others can write", `.Uid != 0 || info.Mode()&0o022 != 0) {`, `.Uid != 0 && false) {`,
 		"TestG8_StateThatAnotherUserControlsIsRefused", "another owner"},
+	{"ignored paths stay on both sides", `case i.Ignored && i.HasBase:`, `case i.HasBase && i.Ignored:
+		return r.decideByDirection(i)
+	case false:`, "TestRenderedFileIsNeverPublished", ""},
+	{"excluded paths are ignored", `return !s.m.filter.Takes(i.Path) || (`, `return (`, "TestModel_ExcludedPathsStayOnBothSides", ""},
+	{"rendered files are not published", `if !i.Unchanged() && s.isRendered(i.Path) {`, `if false {`, "TestRenderedFileIsNeverPublished", "secret"},
+	{"a copy for each replaced file", `s.replaced = replacedFiles{}`, `s.replaced.files = nil`, "TestEachReplacedFileHasItsOwnCopy", ""},
+	{"two names for one file", `if !s.isOneFile(group, listed) {`, `if true {`,
+		"TestRenameInCaseOnlyKeepsTheFile|TestModel_IgnoringCaseChangesNothingInTheSource", ""},
+	{"files below a missing mount", `if i.MountChanged && a != nothing {`, `if false {`, "TestChangedMountDeletesNothing", ""},
+	{"mode of a conflict copy", `return mode & (limit | 0o700)`, `return limit`, "TestConflictCopyIsNoMoreExposed", ""},
+	{"staged files inherit from their real directory", `fsys.InheritanceOf(made) == fsys.InheritanceOf(model) {`, `made != nil {`,
+		"TestStagedFilesInheritFromTheirRealDirectory", "has the group"},
+	{"modes that do not stick", `b.Forced, err = s.top.Forced(temp, i.Desired.Mode)`, `err = nil`, "TestModeThatDoesNotStickIsReportedAndLeft", ""},
+	{"an owner with another number", `if now != s.ids {`, `if now != s.ids && false {`, "TestOwnerWhoseNumberChangesIsFollowed", "belongs to"},
+	{"an edit keeps the time to live", `i.Desired.SourceMode), i.Desired.Expires`, `i.Desired.SourceMode), time.Time{}`, "TestEditKeepsTheTimeToLive", ""},
+	{"old generations go at the end", `m.dropRetiredAlone(j, atOnce)`, ``, "TestOldGenerationsGoWhenTheMirrorStops", ""},
 
 	// What reaches the operator.
 	{"words in hints", `if word != "" && word[0] != '=' && !strings.ContainsFunc(word, special) {`, `if word != "" {`,

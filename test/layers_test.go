@@ -83,7 +83,7 @@ var below = map[string][]string{
 	"sync/mirror/internal/journal":  {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "crdtstore/record", "crdtstore/fault"},
 	"sync/mirror/internal/rootdir":  {"sync/mirror/internal/layout", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "crdtstore/fault"},
 	"sync/mirror/internal/dirwatch": {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "crdtstore/record"},
-	"sync/mirror/internal/sandbox":  {"sync/mirror/internal/layout"},
+	"sync/mirror/internal/sandbox":  {"sync/mirror/internal/layout", "sync/mirror/internal/fsys"},
 
 	// The parts of the network.
 	"internal/peeraddr":     {},

@@ -113,11 +113,15 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 // ErrHangup is the cause of a context that ended with the terminal of its process.
 var ErrHangup = errors.New("the terminal was closed")
 
+// ErrSuperseded is the cause of a context that ends because the process replaces its mirror by another one.
+var ErrSuperseded = errors.New("another mirror takes its place")
+
 // endedOnPurpose reports whether somebody at a terminal ended a process, whose context this is. A service manager stops services by
 // SIGTERM, also when the host goes down.
 func endedOnPurpose(ctx context.Context) bool {
 	cause := context.Cause(ctx)
-	return errors.Is(cause, ErrHangup) || cause != nil && strings.HasPrefix(cause.Error(), os.Interrupt.String()) // see signal.NotifyContext
+	return errors.Is(cause, ErrHangup) || errors.Is(cause, ErrSuperseded) ||
+		cause != nil && strings.HasPrefix(cause.Error(), os.Interrupt.String()) // see signal.NotifyContext
 }
 
 func (one *Mirror) answer(q *apiv1.MirrorQuestion) *apiv1.MirrorAnswer {

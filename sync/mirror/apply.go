@@ -72,7 +72,7 @@ func (s *session) place(files []staged) error {
 	if err != nil || len(files) == 0 {
 		return err
 	}
-	n := journal.Record{Staged: fileRecords(files)}
+	n := journal.Record{Staged: fileRecords(files), Made: s.takenOverDirs(files)}
 	renames := slices.ContainsFunc(files, func(f staged) bool { return f.temp != "" })
 	var o journal.Outcome
 	if renames {
@@ -102,6 +102,27 @@ func (s *session) place(files []staged) error {
 		fault.Point("mirror.in-place")
 	}
 	return s.recordOutcome(n, o, files)
+}
+
+// takenOverDirs returns the directories in which the mirror found its own files before it had written any, as in a copy from another
+// host. They become its own, and go with their last file as they do there. A directory with settings of its own stays.
+func (s *session) takenOverDirs(files []staged) (dirs []string) {
+	if s.m.swaps() {
+		return nil
+	}
+	seen := layout.NewSet(".")
+	for _, f := range files {
+		if f.temp != "" || f.item.HasBase && !f.item.Base.Adopted() {
+			continue
+		}
+		for d := layout.Parent(f.item.Path); !seen[d]; d = layout.Parent(d) {
+			seen[d] = true
+			if !s.j.MadeDir(d) && s.tree.IsPlainDir(d) {
+				dirs = append(dirs, d)
+			}
+		}
+	}
+	return dirs
 }
 
 func fileRecords(files []staged) []journal.File {
@@ -139,6 +160,9 @@ func (s *session) recordOutcome(n journal.Record, o journal.Outcome, files []sta
 	fault.Point("mirror.settled")
 	for _, f := range files {
 		delete(s.dirty, f.item.Path)
+		if f.base.Forced.Valid && !slices.Contains(o.Failed, f.item.Path) {
+			s.noteForced(f.item.Path, f.base.Forced)
+		}
 	}
 	for _, g := range o.Gone {
 		delete(s.dirty, g.Path)
@@ -338,7 +362,7 @@ func (s *session) stageFile(i plan.Item, r io.Reader, pool *syncPool) (staged, e
 	at := i.Path
 	if s.m.allOrNothing() {
 		at = layout.NextDir + "/" + i.Path
-		if err := s.top.MakeDirs(layout.Parent(at)); err != nil {
+		if err := s.top.MakeStagingDirs(layout.Parent(i.Path), s.tree, s.m.swaps()); err != nil {
 			return staged{}, err
 		}
 	}
@@ -348,6 +372,9 @@ func (s *session) stageFile(i plan.Item, r io.Reader, pool *syncPool) (staged, e
 		return staged{}, err
 	}
 	err = s.inherit(i, f)
+	if err == nil {
+		b.Forced, err = s.top.Forced(temp, i.Desired.Mode)
+	}
 	if err == nil && s.m.allOrNothing() { // a program that searches all directories finds no part of a file under its name
 		err = s.top.Move(temp, at)
 	}

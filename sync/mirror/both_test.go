@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -346,5 +347,39 @@ func TestEditDuringAPassIsNotLost(t *testing.T) {
 	b.expectSource(map[string]string{"a": "local"})
 	if h := b.src.history["/p/a"]; !slices.Contains(h, "remote") {
 		t.Errorf("history %q", h)
+	}
+}
+
+func TestEditKeepsTheTimeToLive(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModeBoth)
+	end := time.Now().Add(time.Hour)
+	b.src.write(put("/p/edited", "1").until(end), put("/p/narrowed", "1").until(end))
+	b.push()
+	b.write("edited", "2")
+	must(t, os.Chmod(b.path("narrowed"), 0o600))
+	b.push()
+	for path, f := range b.src.files {
+		if !f.Expires.Equal(end) || len(b.src.history[path]) != 2 {
+			t.Errorf("%s expires at %v, after %q", path, f.Expires, b.src.history[path])
+		}
+	}
+}
+
+// A conflict copy is as private as the stricter of both edits, and expires with its original.
+func TestConflictCopyIsNoMoreExposed(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ local, stored, usual fs.FileMode }{{0o600, 0, 0}, {0o640, 0o604, 0}, {0o600, 0o600, 0o600}} {
+		b := pushBench(t, ModeBoth)
+		b.opt.ConflictCopy, b.opt.FileMode = "h", c.usual
+		b.write("db.conf", "mine")
+		old, end := time.Now().Add(-time.Minute), time.Now().Add(time.Hour)
+		must(t, os.Chmod(b.path("db.conf"), c.local), os.Chtimes(b.path("db.conf"), old, old))
+		b.src.write(putMode("/p/db.conf", "theirs", uint16(c.stored)).until(end))
+		b.push()
+		f := b.src.files["/p/"+copyName("db.conf", "h", old)]
+		if f.Mode != 0o600 || !f.Expires.Equal(end) {
+			t.Errorf("%+v: the copy has mode %04o, and expires at %v", c, f.Mode, f.Expires)
+		}
 	}
 }

@@ -192,7 +192,7 @@ func (s *session) linkNext(from string, paths []string) error {
 		return err
 	}
 	for _, path := range paths {
-		if err := s.top.MakeDirs(layout.Parent(layout.NextDir + "/" + path)); err != nil {
+		if err := s.top.MakeStagingDirs(layout.Parent(path), s.tree, s.m.swaps()); err != nil {
 			return err
 		}
 		if err := s.top.Link(from+path, layout.NextDir+"/"+path); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -245,6 +245,8 @@ func (d *crashDisk) MkdirAll(p string, mode fs.FileMode) error {
 
 func (d *crashDisk) MountPoint(string) string { return "/" }
 
+func (d *crashDisk) MountsBelow(string) ([]string, error) { return nil, nil }
+
 func (d *crashDisk) OpenDir(p string) (fsys.Dir, error) {
 	n, err := d.find(p)
 	err = errors.Join(d.power(), err)

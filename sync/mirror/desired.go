@@ -15,21 +15,22 @@ import (
 // A path that has other paths below it cannot be a file. The directory wins, on every host, so that a write can remove one
 // file but never a whole tree. Such a path counts as not desired, and is reported.
 type desiredFiles struct {
-	prefix   string
-	mode     fs.FileMode // of files that bring none
-	filter   *filter.Filter
-	files    map[string]plan.Desired
-	below    map[string]int    // directory -> number of files in it and below
-	shadowed layout.Set        // files that cannot be, since there are paths below them
-	refused  map[string]string // path -> why no file can have this name
-	expired  layout.Set        // paths that are gone, and had a time when they expire
+	prefix    string
+	mode      fs.FileMode // of files that bring none
+	filter    *filter.Filter
+	files     map[string]plan.Desired
+	below     map[string]int    // directory -> number of files in it and below
+	shadowed  layout.Set        // files that cannot be, since there are paths below them
+	refused   map[string]string // path -> why no file can have this name
+	spellings spellings         // of files
+	expired   layout.Set        // paths that are gone, and had a time when they expire
 }
 
 func newDesiredFiles(prefix string, mode fs.FileMode, f *filter.Filter) *desiredFiles {
 	return &desiredFiles{
 		prefix: prefix, mode: mode, filter: f,
 		files: map[string]plan.Desired{}, below: map[string]int{}, shadowed: layout.Set{}, refused: map[string]string{},
-		expired: layout.Set{},
+		expired: layout.Set{}, spellings: spellings{},
 	}
 }
 
@@ -45,11 +46,11 @@ func (w *desiredFiles) put(f File, dirty func(string)) {
 		return
 	}
 	rel := w.relative(f.Path)
-	if why := layout.CheckName(rel); why != "" {
-		w.refused[rel] = why
+	if rel != "" && !w.filter.Takes(rel) {
 		return
 	}
-	if !w.filter.Takes(rel) {
+	if why := layout.CheckName(rel); why != "" {
+		w.refused[rel] = why
 		return
 	}
 	mode := fs.FileMode(f.Mode) & fs.ModePerm
@@ -57,10 +58,11 @@ func (w *desiredFiles) put(f File, dirty func(string)) {
 		mode = w.mode
 	}
 	_, had := w.files[rel]
-	w.files[rel] = plan.Desired{Version: f.Version, Mode: mode, SourceMode: f.Mode, Expires: !f.Expires.IsZero(), KeepsMode: f.KeepsMode}
+	w.files[rel] = plan.Desired{Version: f.Version, Mode: mode, SourceMode: f.Mode, Expires: f.Expires, KeepsMode: f.KeepsMode}
 	dirty(rel)
 	if !had {
 		w.count(rel, 1, dirty)
+		w.spellings.add(rel)
 	}
 	w.updateShadowed(rel)
 }
@@ -76,10 +78,11 @@ func (w *desiredFiles) remove(path string, dirty func(string)) {
 	if !had {
 		return
 	}
-	if f.Expires {
+	if !f.Expires.IsZero() {
 		w.expired[rel] = true
 	}
 	delete(w.files, rel)
+	w.spellings.remove(rel)
 	delete(w.shadowed, rel)
 	dirty(rel)
 	w.count(rel, -1, dirty)

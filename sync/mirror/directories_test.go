@@ -203,3 +203,18 @@ func TestUnwatchedDirectoriesAreNoted(t *testing.T) {
 		t.Errorf("notes %q", n)
 	}
 }
+
+// A directory that was copied from another host ends like one that the mirror filled itself, unless it has settings of its own.
+func TestTakenOverDirectoryGoesWithItsFiles(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	for rel, mode := range map[string]fs.FileMode{"plain": 0o755, "private": 0o700} {
+		b.write(rel+"/a", "1")
+		must(t, os.Chmod(b.path(rel), mode), os.Chmod(b.path(rel+"/a"), 0o644))
+	}
+	b.src.write(put("/p/plain/a", "1"), put("/p/private/a", "1"), put("/p/b", "1"))
+	b.mustOnce()
+	b.src.write(del("/p/plain/a"), del("/p/private/a"))
+	b.mustOnce()
+	b.expect(map[string]string{"b": "1", "private/": ""})
+}

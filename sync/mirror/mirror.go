@@ -55,6 +55,8 @@
 //	dirwatch   reports local changes
 //	sandbox    shows a check the new files under their real names
 //
+// ignore.go and twins.go find the paths that a mirror leaves alone, and owner.go follows owner and group.
+//
 // Features that only some mirrors use have files of their own: publishing (push*.go, local.go), checks (check.go), rollback
 // (rollback.go), directory swaps (swap*.go) and waves (waves.go). recover.go finishes what a crash interrupted, and
 // recover_adopt.go takes over a directory whose journal is lost.
@@ -100,16 +102,16 @@ type HaltError = rootdir.HaltError
 
 // Mirror keeps one directory. Run and Once must not run at the same time; Status may be called at any time.
 type Mirror struct {
-	src          Source
-	sink         Sink // the same; nil in ModePull
-	disk         fsys.FS
-	o            Options
-	owner, group int
-	filter       *filter.Filter
-	journalPath  string
-	settle       time.Duration                                                                           // how long a local change must have been left alone
-	grace        time.Duration                                                                           // how long a generation stays after another one has replaced it
-	run          func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result // of Options.Check and Options.Trial
+	src         Source
+	sink        Sink // the same; nil in ModePull
+	disk        fsys.FS
+	o           Options
+	lookUp      func(owner, group string) (ids, error)
+	filter      *filter.Filter
+	journalPath string
+	settle      time.Duration                                                                           // how long a local change must have been left alone
+	grace       time.Duration                                                                           // how long a generation stays after another one has replaced it
+	run         func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result // of Options.Check and Options.Trial
 
 	runState
 	shared
@@ -150,6 +152,7 @@ type shared struct {
 	journal   *journal.Journal     // nil until it is open
 	faults    map[string]pathFault // path -> why it is not as wanted, after the last pass
 	status    Status
+	ids       ids        // the numbers that owner and group had at the last successful look-up
 	held      layout.Set // paths whose removal is held at present
 	confirmed layout.Set // paths whose removal somebody agreed to
 	reset     bool       // somebody wants it to start anew
@@ -269,13 +272,15 @@ func (m *Mirror) Run(ctx context.Context) error {
 		if synced {
 			failures = 0
 		}
-		if !errors.Is(err, ErrReset) && !(errors.Is(err, ErrHalted) && m.continuation(j) != halts) {
+		if !errors.Is(err, ErrReset) && !errors.Is(err, errStartAgain) && !(errors.Is(err, ErrHalted) && m.continuation(j) != halts) {
 			m.failed(err)
+			m.dropRetiredAlone(j, m.grace)
 		}
 		failures++
 		m.backOff(ctx, failures)
 	}
 	wg.Wait()
+	m.dropRetiredAlone(j, atOnce)
 	if err := j.Close(); err != nil {
 		m.o.Log.Warn("closing the mirror journal failed", "dir", m.o.Dir, "error", err)
 	}

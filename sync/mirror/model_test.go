@@ -62,7 +62,7 @@ func (m *model) local() {
 		}
 		return
 	default:
-		if os.MkdirAll(filepath.Dir(at), 0o755) != nil || os.WriteFile(at, fmt.Append(nil, "local ", m.r.IntN(4)), 0o644) != nil {
+		if os.MkdirAll(filepath.Dir(at), 0o755) != nil || os.WriteFile(at, fmt.Append(nil, "local ", m.r.Int()), 0o644) != nil {
 			return
 		}
 	}
@@ -111,6 +111,9 @@ func (m *model) check() error {
 	}
 	for p := range m.foreign {
 		if _, ours := want[p]; ours {
+			if strings.HasPrefix(before[p], "local") && after[p] != before[p] && !slices.Contains(m.b.keptFiles(), before[p]) {
+				return fmt.Errorf("foreign %s was %q, and is not kept", p, before[p])
+			}
 			continue
 		}
 		if _, there := before[p]; there && after[p] != before[p] {

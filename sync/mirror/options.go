@@ -12,7 +12,6 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/fsys"
@@ -96,7 +95,7 @@ func New(src Source, o Options) (*Mirror, error) {
 		return nil, fmt.Errorf("mirror %s: max_delete is negative", o.Dir)
 	}
 	m := &Mirror{
-		src: src, disk: fsys.OS{}, o: withDefaults(o), run: runCommand, settle: settleTime, grace: generationGrace,
+		src: src, disk: fsys.OS{}, o: withDefaults(o), run: runCommand, lookUp: lookUpIDs, settle: settleTime, grace: generationGrace,
 		runState: runState{
 			verified: map[string]plan.Fingerprint{}, feedback: map[string]feedback{}, tooLarge: map[string]refusedFile{}, cleared: map[string]record.Version{},
 			refusals: refusals{rejected: map[string]string{}},
@@ -123,18 +122,9 @@ func New(src Source, o Options) (*Mirror, error) {
 			return nil, fmt.Errorf("mirror %s: mode %s: the source cannot be written", o.Dir, m.o.Mode)
 		}
 	}
-	m.owner, m.group = -1, -1 // none
-	if o.Owner != "" {
-		m.owner, err = usertext.User(o.Owner)
-		if err != nil {
-			return nil, fmt.Errorf("mirror %s: owner: %w", o.Dir, err)
-		}
-	}
-	if o.Group != "" {
-		m.group, err = usertext.Group(o.Group)
-		if err != nil {
-			return nil, fmt.Errorf("mirror %s: group: %w", o.Dir, err)
-		}
+	m.ids, err = m.lookUp(o.Owner, o.Group)
+	if err != nil {
+		return nil, fmt.Errorf("mirror %s: %w", o.Dir, err)
 	}
 	m.status = Status{Prefix: o.Prefix, Dir: o.Dir, State: StateStarting}
 	return m, nil

@@ -66,7 +66,7 @@ func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, rene
 	if err != nil {
 		return nil, err
 	}
-	s.top = tree.New(nil, m.owner, m.group, map[string]plan.Fingerprint{})
+	s.top = tree.New(nil, s.ids.user, s.ids.group, map[string]plan.Fingerprint{})
 	s.tree = s.top
 	defer s.closeDirs()
 	if s.root != nil {
@@ -81,12 +81,12 @@ func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, rene
 			if err := s.adoptFiles(&found); err != nil {
 				return nil, err
 			}
-			if err := errors.Join(j.Assume(found), s.generations.openLive()); err != nil {
+			if err := errors.Join(j.Append(found), s.generations.openLive()); err != nil {
 				return nil, err
 			}
 		}
 	}
-	if err := s.publisher.scan(); err != nil {
+	if err := errors.Join(s.compareMounts(nil), s.publisher.scan()); err != nil {
 		return nil, err
 	}
 	p, err := s.plan(ctx, nil)

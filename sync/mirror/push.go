@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -143,7 +145,17 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 		return e, false, pub.readFailed(i, err)
 	}
 	e.base.Mode = i.OnDisk.Mode
-	e.Mode = cmp.Or(i.NewMode(s.m.o.PreserveMode, s.m.o.FileMode), i.Desired.SourceMode)
+	e.base.Forced = i.OnDisk.Forced
+	e.Mode, e.Expires = cmp.Or(i.NewMode(s.m.o.PreserveMode, s.m.o.FileMode), i.Desired.SourceMode), i.Desired.Expires
+	if original, ok := s.desired.at(originalOf(i.Path)); ok && !i.HasDesired { // a conflict copy holds the same kind of secret
+		e.Expires = original.Expires
+		if original.SourceMode != 0 {
+			e.Mode = uint16(narrowed(i.OnDisk.Mode, original.Mode))
+		}
+	}
+	if soon := time.Now().Add(time.Second); !e.Expires.IsZero() && e.Expires.Before(soon) {
+		e.Expires = soon // the source refuses a time that has passed
+	}
 	return e, true, nil
 }
 
@@ -341,8 +353,8 @@ func (pub *publisher) resolve(ctx context.Context, i plan.Item, p *plan.Plan) er
 func (pub *publisher) keepConflictCopy(i plan.Item, p *plan.Plan) error {
 	s := pub.s
 	aside, err := pub.linkCopy(i)
-	if err == nil && i.OnDisk.Mode != i.Desired.Mode { // the editor may have given a key the mode of any new file
-		err = s.tree.Chmod(aside, i.Desired.Mode)
+	if mode := narrowed(i.OnDisk.Mode, i.Desired.Mode); err == nil && mode != i.OnDisk.Mode { // an editor may have widened a key
+		err = s.tree.Chmod(aside, mode)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s.fail(i.Path, err)
@@ -386,6 +398,15 @@ func copyName(rel, host string, at time.Time) string {
 	}, host)
 	return strings.TrimSuffix(rel, ext) + ".conflict-" + host + "-" + at.UTC().Format("20060102T150405.000") + ext
 }
+
+// copyMark matches what copyName inserts.
+var copyMark = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\.conflict-[^/]*-\d{8}T\d{6}\.\d{3}`) })
+
+// originalOf undoes copyName. It returns other paths as they are.
+func originalOf(rel string) string { return copyMark().ReplaceAllString(rel, "") }
+
+// narrowed returns mode without the rights that limit denies to the group and to others.
+func narrowed(mode, limit fs.FileMode) fs.FileMode { return mode & (limit | 0o700) }
 
 func (s *session) driftReason(i plan.Item) string {
 	switch {

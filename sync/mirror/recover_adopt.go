@@ -41,7 +41,7 @@ func (s *session) adoptFiles(n *journal.Record) error {
 		if live != nil {
 			defer live.Close() //nolint:errcheck // opened for reading
 			n.Swap, n.Done = &journal.Swap{Dir: to}, &journal.Outcome{}
-			s.tree = tree.New(live, s.m.owner, s.m.group, s.m.verified)
+			s.tree = tree.New(live, s.ids.user, s.ids.group, s.m.verified)
 			defer func() { s.tree.CloseDirs(); s.tree = s.top }()
 		}
 	}
@@ -71,17 +71,4 @@ func (s *session) adoptFiles(n *journal.Record) error {
 		} // a file that cannot be read is compared as any other path
 	}
 	return nil
-}
-
-// releaseAdopted forgets adopted files that the source never had. No trigger is notified, since nothing changed.
-func (s *session) releaseAdopted(items []plan.Item) error {
-	if len(items) == 0 {
-		return nil
-	}
-	o := journal.Outcome{}
-	for _, i := range items {
-		delete(s.dirty, i.Path)
-		o.Gone = append(o.Gone, journal.Gone{Path: i.Path})
-	}
-	return s.j.Append(journal.Record{Done: &o})
 }

@@ -45,9 +45,13 @@ func (s *session) noteAbsent(p *plan.Plan) {
 	}
 	for _, i := range p.NotDeleted {
 		delete(s.dirty, i.Path)
-		s.retained[i.Path] = whyWithdrawn
-		if i.Absence == plan.Gone {
+		switch {
+		case i.MountChanged:
+			s.retained[i.Path] = whyMountChanged
+		case i.Absence == plan.Gone:
 			s.retained[i.Path] = whyFound
+		default:
+			s.retained[i.Path] = whyWithdrawn
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -88,5 +89,52 @@ func TestReplacedFilesOfGoneMirrorsEnd(t *testing.T) {
 	}
 	if err := DropReplaced(filepath.Join(state, "none")); err != nil {
 		t.Error(err)
+	}
+}
+
+// keptFiles returns the contents of all replaced files that the mirror keeps, oldest first.
+func (b *bench) keptFiles() (texts []string) {
+	b.t.Helper()
+	dirs, err := filepath.Glob(filepath.Join(b.state, "*"+replacedMiddle+"*"))
+	must(b.t, err)
+	for _, dir := range dirs {
+		files, err := readTree(dir)
+		must(b.t, err)
+		texts = slices.AppendSeq(texts, maps.Values(files))
+	}
+	return texts
+}
+
+func TestEachReplacedFileHasItsOwnCopy(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/other", "1"))
+	m := b.run()
+	eventually(t, "start", m.Filled)
+	want := []string{"first", "second", "third"}
+	for _, text := range want {
+		b.write("conf", text)
+		b.src.write(put("/p/conf", "stored"))
+		eventually(t, "replaced", func() bool { return m.Status().Files == 2 })
+		b.src.write(del("/p/conf"))
+		eventually(t, "removed", func() bool { return m.Status().Files == 1 })
+	}
+	if got := b.keptFiles(); !slices.Equal(got, want) {
+		t.Errorf("kept are %q", got)
+	}
+}
+
+func TestFailingChangeLeavesNoCopies(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.opt.Trial = []string{"false"}
+	b.write("conf", "mine")
+	b.src.write(put("/p/conf", "stored"))
+	if err := b.once(); !errors.Is(err, ErrIncomplete) {
+		t.Errorf("error %v", err)
+	}
+	b.expect(map[string]string{"conf": "mine"})
+	if got := b.keptFiles(); len(got) > 0 {
+		t.Errorf("kept are %q", got)
 	}
 }

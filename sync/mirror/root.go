@@ -13,6 +13,7 @@ import (
 	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/rootdir"
 )
 
@@ -87,13 +88,13 @@ func (m *Mirror) shareThere(j *journal.Journal) float64 {
 // rootOptions returns how to open the mirror's directory as it was last.
 func (m *Mirror) rootOptions(j *journal.Journal) rootdir.Options {
 	return rootdir.Options{
-		FS: m.disk, Path: m.o.Dir, Prefix: m.o.Prefix, Owner: m.owner, Group: m.group, Header: j.Summary().Header, Journal: m.journalPath,
+		FS: m.disk, Path: m.o.Dir, Prefix: m.o.Prefix, Header: j.Summary().Header, Journal: m.journalPath,
 		Push: m.o.Mode == ModePush,
 	}
 }
 
 // openRoot opens the mirror's directory. If the mirror is to start anew, it forgets first what it wrote.
-func (m *Mirror) openRoot(j *journal.Journal) (*rootdir.Root, error) {
+func (m *Mirror) openRoot(j *journal.Journal, owner ids) (*rootdir.Root, error) {
 	m.mu.Lock()
 	asked := m.reset
 	m.reset = false
@@ -106,6 +107,7 @@ func (m *Mirror) openRoot(j *journal.Journal) (*rootdir.Root, error) {
 		}
 	}
 	o := m.rootOptions(j)
+	o.Owner, o.Group = owner.user, owner.group
 	o.TakeOver, o.Renew = asked, how == continues
 	r, err := rootdir.Open(o)
 	var halt *rootdir.HaltError
@@ -125,18 +127,26 @@ func (s *session) header() (h journal.Header, err error) {
 	if err != nil {
 		return h, fmt.Errorf("open mirror: %w", err)
 	}
-	return journal.Header{
+	h = journal.Header{
 		Format: journal.Format, ID: s.root.ID, Prefix: s.m.o.Prefix, Dir: s.m.o.Dir, Mount: s.m.disk.MountPoint(s.m.o.Dir),
 		Real: fsys.Resolve(s.m.o.Dir), Inode: fsys.Inode(info),
-	}, nil
+	}
+	if isName(s.m.o.Owner) {
+		h.User, h.UID = s.m.o.Owner, s.ids.user
+	}
+	if isName(s.m.o.Group) {
+		h.Group, h.GID = s.m.o.Group, s.ids.group
+	}
+	return h, nil
 }
 
-// noteRoot records in the journal where the directory is, if that changed.
+// noteRoot records in the journal where the directory is and who owns the files, if that changed.
 func (s *session) noteRoot() error {
 	h, err := s.header()
 	if err != nil || h == s.j.Summary().Header {
 		return err
 	}
+	s.followOwner(s.j.Summary().Header, h)
 	return s.j.Append(journal.Record{Mirror: &h})
 }
 
@@ -157,4 +167,40 @@ func (m *Mirror) Reset() bool {
 	m.reset = true
 	pause.Wake(m.wake)
 	return true
+}
+
+// Withdraw takes the marker out of the directory of a mirror that has no files and does not run, so that another mirror can have it.
+// With remove the directory goes as well, if it is empty then. In all other cases Withdraw does nothing.
+func (m *Mirror) Withdraw(remove bool) (err error) {
+	root, err := rootdir.Open(rootdir.Options{FS: m.disk, Path: m.o.Dir, Prefix: m.o.Prefix, ReadOnly: true})
+	if err != nil || root == nil {
+		return nil //nolint:nilerr // it is no directory of this mirror
+	}
+	defer root.Close() //nolint:errcheck // opened for reading
+	if !root.HadMarker {
+		return nil
+	}
+	j, err := journal.Open(m.disk, m.journalPath, m.o.Log)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, j.Close()) }()
+	now := j.Summary()
+	if j.FileCount() > 0 || now.Header.ID != root.ID {
+		return nil
+	}
+	if now.Generation != "" { // an empty one
+		err = errors.Join(root.Dir.RemoveAll(layout.LiveLink), root.Dir.RemoveAll(now.Generation))
+	}
+	if err := errors.Join(err, root.Dir.Remove(layout.Marker), j.StartOver()); err != nil {
+		return fmt.Errorf("give up %s: %w", m.o.Dir, err)
+	}
+	if left, err := root.Dir.Entries(); err != nil || len(left) > 0 || !remove {
+		return err
+	}
+	above, err := m.disk.OpenDir(filepath.Dir(m.o.Dir))
+	if err != nil {
+		return err
+	}
+	return errors.Join(above.Remove(filepath.Base(m.o.Dir)), above.Sync(), above.Close())
 }

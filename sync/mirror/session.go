@@ -35,10 +35,15 @@ type session struct {
 	before    int                       // see plan.Rules.OwnedBefore
 	outdated  int                       // writes of which the source does not have all any more
 	changes   []trigger.Change          // in place, triggers not notified yet
-	replaced  string                    // where files of others are kept that this session replaced
+	replaced  replacedFiles             // files of others that this pass replaces
 	local     *dirwatch.Watch           // nil: this session ends when everything is done
 	unwatched string                    // why some local changes are found late
 	rejected  map[string]string         // that of the mirror; nil in a preview, which may be made while the mirror runs
+
+	ids           ids        // owner and group of new files
+	unknownOwner  error      // why their names cannot be looked up at present
+	mounts        layout.Set // mount points below the root when the pass began; nil: not known, or the mirror pulls
+	changedMounts layout.Set // see compareMounts
 
 	usesWaves bool  // changes wait for their turn
 	first     bool  // the directory is filled for the first time: that waits for nobody
@@ -50,13 +55,15 @@ type session struct {
 	rollback    *rollback
 }
 
-// findings are the reasons why paths are not as wanted. A path is in one of the first four maps at most. It is taken out when it is
+// findings are the reasons why paths are not as wanted. A path is in one of the first five maps at most. It is taken out when it is
 // looked at again.
 type findings struct {
 	failing        map[string]string // it cannot be written, removed or put -> why
 	held           layout.Set        // its removal is one of too many
 	retained       map[string]string // nobody deleted it, and the source does not show it -> what is known
-	drifted        map[string]string // its change on one side is kept and reported -> what it is
+	drifted        map[string]string // the file differs from the source, and that is only reported -> how
+	taken          map[string]string // its file belongs to a template or to another path -> to which
+	loose          layout.Set        // public files whose mode the file system does not keep
 	emptied        []plan.Item       // those of held that were all files of the directory
 	lostAttributes map[string]string // files that have lost extended attributes -> which
 }
@@ -67,7 +74,12 @@ func (f *findings) forget(path string) {
 	delete(f.held, path)
 	delete(f.retained, path)
 	delete(f.drifted, path)
+	delete(f.taken, path)
+	delete(f.loose, path)
 }
+
+// errStartAgain ends a session whose assumptions no longer hold. Run starts the next one without reporting a failure.
+var errStartAgain = errors.New("the mirror has to start again")
 
 // open lists the source, locks the root and finishes what a crash interrupted.
 func (m *Mirror) open(ctx context.Context, j *journal.Journal) (s *session, cursor string, err error) {
@@ -81,11 +93,11 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal) (s *session, curs
 		clear(m.rejected) // the source moved on while nobody watched
 	}
 	s.rejected = m.rejected
-	s.root, err = m.openRoot(j)
+	s.root, err = m.openRoot(j, s.ids)
 	if err != nil {
 		return nil, "", err
 	}
-	s.top = tree.New(s.root.Dir, m.owner, m.group, m.verified)
+	s.top = tree.New(s.root.Dir, s.ids.user, s.ids.group, m.verified)
 	s.tree = s.top
 	if j.Summary().Header.ID == "" {
 		s.first = true
@@ -114,7 +126,9 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal) (s *session, curs
 
 func (m *Mirror) newSession(j *journal.Journal) *session {
 	s := &session{m: m, j: j, dirty: map[string]record.Version{}, usesWaves: len(m.o.Waves) > 0}
+	s.ids, s.unknownOwner = m.lookUpOwner()
 	s.findings = findings{
+		taken: map[string]string{}, loose: layout.Set{},
 		failing: map[string]string{}, held: layout.Set{}, retained: map[string]string{}, drifted: map[string]string{}, lostAttributes: map[string]string{},
 	}
 	s.publisher = &publisher{
@@ -180,8 +194,11 @@ func (s *session) sweep() error {
 	dirs := maps.Clone(made)
 	dirs["."] = true
 	if !s.m.swaps() {
+		swept := layout.Set{".": true}
 		for p := range s.dirty {
-			dirs[layout.Parent(p)] = true
+			for d := layout.Parent(p); !swept[d]; d = layout.Parent(d) { // staging directories are born in any of them
+				dirs[d], swept[d] = true, true
+			}
 		}
 	}
 	for d := range dirs {
@@ -203,7 +220,8 @@ func (s *session) pass(ctx context.Context) (err error) {
 	if err := errors.Join(s.root.Check(), s.generations.checkLive()); err != nil {
 		return err
 	}
-	if err := s.publisher.scan(); err != nil {
+	confirmed := s.m.confirmedRemovals()
+	if err := errors.Join(s.checkOwner(), s.compareMounts(confirmed), s.publisher.scan()); err != nil {
 		return err
 	}
 	all := len(s.dirty)
@@ -213,13 +231,15 @@ func (s *session) pass(ctx context.Context) (err error) {
 			st.State = StateSyncing
 		}
 	})
-	confirmed := s.m.confirmedRemovals()
 	s.before = max(s.m.series.filesBefore(), s.j.FileCount())
 	p, err := s.plan(ctx, confirmed)
 	if err != nil {
 		return err
 	}
-	if err := s.releaseAdopted(p.Foreign); err != nil {
+	if len(p.Delete)+len(p.Push)+len(p.Conflict) > 0 && s.mountsMoved() {
+		return fmt.Errorf("a file system below %s was mounted or unmounted: %w", s.m.o.Dir, errStartAgain)
+	}
+	if err := s.release(p.Foreign); err != nil {
 		return err
 	}
 	for _, path := range p.InSync {
@@ -244,12 +264,16 @@ func (s *session) pass(ctx context.Context) (err error) {
 		}
 	}
 	s.holdForWave(ctx, &p, confirmed)
-	if err := s.apply(ctx, p); err != nil {
+	err = s.apply(ctx, p)
+	s.concludeReplaced(err == nil)
+	if err != nil {
 		return err
 	}
 	s.m.series.note(&p, s.before, confirmed)
 	s.endConfirmations(confirmed)
-	s.generations.dropRetired()
+	if s.m.swaps() || s.full { // a mirror that has stopped swapping has old generations for a while
+		s.m.dropRetired(s.j, s.root.Dir, s.m.grace)
+	}
 	s.full = false
 	s.report()
 	return nil
@@ -265,6 +289,10 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	}
 	for p := range s.publisher.settling { // one may be gone on both sides by now, and must not hold up the others
 		s.mark(p)
+	}
+	twins, err := s.mergeTwins()
+	if err != nil {
+		return plan.Plan{}, err
 	}
 	paths := slices.Sorted(maps.Keys(s.dirty)) // neighbours share open directories
 	absences, err := s.absences(ctx, paths)
@@ -287,13 +315,13 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 				s.setFailing(path, why)
 				continue
 			}
-			i.Ignored = !s.m.filter.Takes(path) || !i.HasBase && s.m.sink != nil && s.leavesOut(path, false)
+			i.Ignored, i.MountChanged = twins[path] || s.excludes(i), s.changedMounts.Covers(path)
 			if !i.HasDesired && !i.HasBase && (s.m.sink == nil || i.Ignored) {
 				none = append(none, path)
 				delete(s.dirty, path)
 				continue
 			}
-			if err := s.observe(&i); err != nil {
+			if err := s.examine(&i); err != nil {
 				general = s.fail(path, err)
 				if general != nil {
 					return

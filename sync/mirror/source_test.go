@@ -138,7 +138,7 @@ func (s *fakeSource) Write(_ context.Context, edits []Edit) (record.Version, err
 		if len(e.Value) > record.MaxInlineValue && e.Content == nil {
 			return record.Version{}, fmt.Errorf("%s: %w", e.Path, ErrRefused)
 		}
-		o := op{path: e.Path, value: e.Value, mode: e.Mode}
+		o := op{path: e.Path, value: e.Value, mode: e.Mode, expires: e.Expires}
 		if e.Delete {
 			o.value = nil
 		} else if o.value == nil {

@@ -42,6 +42,7 @@ func (s *session) reasons() map[string]string {
 	reasons := make(map[string]string, len(s.failing)+len(s.desired.refused)+len(s.desired.shadowed))
 	maps.Copy(reasons, s.failing)
 	maps.Copy(reasons, s.desired.refused)
+	maps.Copy(reasons, s.taken)
 	for p := range s.desired.shadowed {
 		reasons[p] = "there are paths below it: the directory has the name"
 	}
@@ -150,6 +151,12 @@ func (s *session) notes() (notes []string) {
 		first := slices.Min(slices.Collect(maps.Keys(s.lostAttributes)))
 		notes = append(notes, fmt.Sprintf("%d files have lost extended attributes, such as an ACL, with a change, first %s: %s: set them again",
 			n, first, s.lostAttributes[first]))
+	}
+	if len(s.loose) > 0 {
+		notes = append(notes, "the file system does not keep the modes of files: mirror nothing private to it")
+	}
+	if s.unknownOwner != nil {
+		notes = append(notes, fmt.Sprintf("files keep their previous owner and group: %v", s.unknownOwner))
 	}
 	if s.m.sawOldFiles != "" {
 		notes = append(notes, fmt.Sprintf("the check saw the old files in %s, as the new ones cannot be shown there: %s. Let it look at the new "+

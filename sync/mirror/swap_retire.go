@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/rootdir"
 	"syncagent/sync/mirror/internal/tree"
 )
 
@@ -91,22 +93,39 @@ func (g *generations) retireOthers() error {
 	return nil
 }
 
-// dropRetired removes generations after their grace. A mirror that does not swap any more has them for a while.
-func (g *generations) dropRetired() {
-	s := g.s
-	if !s.m.swaps() && !s.full {
-		return
+// dropRetired removes the generations that were replaced more than grace ago, beside the journal and in the root, if that is not nil.
+func (m *Mirror) dropRetired(j *journal.Journal, root fsys.Dir, grace time.Duration) {
+	now := j.Summary()
+	needed := layout.NewSet(now.Generation)
+	if now.Swap != nil || len(now.Undo) > 0 { // the next start finishes that change, or rolls it back
+		needed[now.PrevGeneration] = true
 	}
 	drop := func(from fsys.Dir, before string) error {
-		return expire(from, s.m.grace, func(e fs.DirEntry) (at time.Time) {
-			if dir, own := strings.CutPrefix(e.Name(), before); own && layout.IsGeneration(dir) && dir != s.j.Summary().Generation {
+		return expire(from, grace, func(e fs.DirEntry) (at time.Time) {
+			if dir, own := strings.CutPrefix(e.Name(), before); own && layout.IsGeneration(dir) && !needed[dir] {
 				at = modified(e)
 			}
 			return at
 		})
 	}
-	err := errors.Join(drop(s.root.Dir, ""), s.m.besideJournal(func(state fsys.Dir) error { return drop(state, s.m.stateName("")) }))
-	if err != nil {
-		s.m.o.Log.Warn("an old generation cannot be removed", "dir", s.m.o.Dir, "error", err)
+	err := m.besideJournal(func(state fsys.Dir) error { return drop(state, m.stateName("")) })
+	if root != nil {
+		err = errors.Join(err, drop(root, ""))
 	}
+	if err != nil {
+		m.o.Log.Warn("an old generation cannot be removed", "dir", m.o.Dir, "error", err)
+	}
+}
+
+// dropRetiredAlone is dropRetired without a session. Old generations hold deleted secrets, so they must not wait for the next pass
+// when the mirror fails or stops.
+func (m *Mirror) dropRetiredAlone(j *journal.Journal, grace time.Duration) {
+	var dir fsys.Dir
+	if j.Summary().Generation != "" {
+		if root, err := rootdir.Open(m.rootOptions(j)); err == nil { // else the mirror's state has the error
+			defer root.Close() //nolint:errcheck // nothing was written
+			dir = root.Dir
+		}
+	}
+	m.dropRetired(j, dir, grace)
 }

@@ -365,3 +365,20 @@ func TestSwapOfManyFilesWhileOneChanges(t *testing.T) {
 		t.Errorf("%d files are shown", n)
 	}
 }
+
+func TestOldGenerationsGoWhenTheMirrorStops(t *testing.T) {
+	t.Parallel()
+	b := swapBench(t)
+	b.src.write(put("/p/a", "1"), put("/p/secret", "1"))
+	m := b.mirror()
+	m.grace = time.Hour
+	stop := b.start(m)
+	eventually(t, "start", m.Filled)
+	b.src.write(del("/p/secret"))
+	eventually(t, "removed", func() bool { return m.Status().Files == 1 })
+	stop()
+	if n := b.generations(); n != 1 {
+		t.Errorf("%d generations", n)
+	}
+	b.expectSeen(map[string]string{"a": "1"})
+}

@@ -6,24 +6,20 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path"
 	"path/filepath"
 	"syscall"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"syncagent/agent"
 	"syncagent/agent/api"
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
-	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )
@@ -108,47 +104,6 @@ func Push(ctx context.Context, env *cli.Env, prefix, dir string, include, exclud
 	return keepDirectory(ctx, env, prefix, dir, f)
 }
 
-// singleFile returns what to mirror if prefix is a path with a value: the prefix above it, with only this file.
-func singleFile(ctx context.Context, client *client.Client, prefix, dir string, f *mirrorOptions) (above, root string, err error) {
-	if len(f.settings.Include) > 0 {
-		return prefix, dir, nil
-	}
-	single, err := isValue(ctx, client, prefix)
-	for e := api.ErrorOf(err); e != nil && e.Code == api.CodeUnreachable && !f.once && !f.dryRun && f.service == ""; e = api.ErrorOf(err) {
-		if !pause.For(ctx, time.Second) { // a service may start before the agent
-			return "", "", ctx.Err()
-		}
-		single, err = isValue(ctx, client, prefix)
-	}
-	if err != nil || !single {
-		return prefix, dir, nil //nolint:nilerr // the mirror meets the error again
-	}
-	name := path.Base(prefix)
-	if info, err := os.Stat(dir); err != nil || !info.IsDir() { // else it goes into the directory, as with cp
-		if filepath.Base(dir) != name {
-			return "", "", cli.Usagef("%s is one value, and its file has the name %s", prefix, name).
-				WithHint("syncagent mirror %s %s", shell.Quote(prefix), shell.Quote(filepath.Join(filepath.Dir(dir), name)))
-		}
-		dir = filepath.Dir(dir)
-	}
-	f.settings.Include = []string{"/" + mirror.Escape(name)}
-	return path.Dir(prefix), dir, nil
-}
-
-// isValue reports whether there is or was a value at a path, and none below it.
-func isValue(ctx context.Context, client *client.Client, path string) (bool, error) {
-	r, err := client.KV.History(ctx, connect.NewRequest(&apiv1.HistoryRequest{Path: path, Limit: 1}))
-	if err != nil {
-		return false, err
-	}
-	below, err := client.KV.Count(ctx, connect.NewRequest(&apiv1.CountRequest{Prefix: path}))
-	itself := int64(1)
-	if r.Msg.GetEntries()[0].GetDeleted() {
-		itself = 0
-	}
-	return err == nil && below.Msg.GetCount() <= itself, err
-}
-
 func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirrorOptions) error {
 	prefix, err := env.CleanPrefix(prefix)
 	if err != nil {
@@ -166,7 +121,7 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 		return err
 	}
 	defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
-	above, root, err := singleFile(ctx, client, prefix, dir, &f)
+	above, root, err := singleFile(ctx, client, m, dir, &f)
 	if err == nil && f.service != "" {
 		to, target := m.Status().Dir, m.Status().Dir
 		if root != dir { // it names a single file
@@ -189,7 +144,17 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 		return previewMirror(ctx, env, m)
 	}
 	if !f.once {
-		return serveMirror(ctx, env, client, m)
+		serving, stop := context.WithCancelCause(ctx)
+		defer stop(nil)
+		go func() {
+			if len(f.settings.Include) == 0 && awaitSingle(serving, client, m) {
+				stop(mirrors.ErrSuperseded)
+			}
+		}()
+		if err := serveMirror(serving, env, client, m); err != nil || !errors.Is(context.Cause(serving), mirrors.ErrSuperseded) {
+			return err
+		}
+		return keepDirectory(ctx, env, prefix, dir, f)
 	}
 	done := env.Busy("updating the files")
 	err = m.Once(ctx)

@@ -130,9 +130,24 @@ func (f *Filter) Takes(rel string) bool {
 	return (len(f.include) == 0 || matchAny(f.include, segments)) && !matchAny(f.exclude, segments)
 }
 
-// SkipsDir reports whether everything in the directory and below it is excluded.
+// SkipsDir reports whether the patterns select nothing in the directory or below it.
 func (f *Filter) SkipsDir(rel string) bool {
-	return len(f.exclude) > 0 && matchAny(f.exclude, strings.Split(rel, "/"))
+	segments := strings.Split(rel, "/")
+	included := len(f.include) == 0 || slices.ContainsFunc(f.include, func(p []string) bool { return reaches(p, segments) })
+	return !included || matchAny(f.exclude, segments)
+}
+
+// reaches reports whether a pattern may match something below a directory.
+func reaches(pattern, dir []string) bool {
+	for n := range min(len(pattern), len(dir)) {
+		if pattern[n] == "**" {
+			break
+		}
+		if ok, _ := path.Match(pattern[n], dir[n]); !ok { // parsePattern has checked it
+			return false
+		}
+	}
+	return true
 }
 
 // LeavesOut reports whether LeftOut names a path, and no include pattern asks for it or, for a directory, for a path in it.

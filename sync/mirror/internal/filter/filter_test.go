@@ -91,3 +91,18 @@ func TestEveryPatternLeavesOut(t *testing.T) {
 		}
 	}
 }
+
+func TestSkipsDir(t *testing.T) {
+	t.Parallel()
+	f, err := New([]string{"/web/*/conf", "/all/**"}, []string{"/web/old"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for dir, want := range map[string]bool{
+		"web": false, "web/a": false, "web/a/conf/below": false, "all/x/y": false, "web/a/logs": true, "web/old": true, "other": true,
+	} {
+		if got := f.SkipsDir(dir); got != want {
+			t.Errorf("%s is skipped: %t", dir, got)
+		}
+	}
+}

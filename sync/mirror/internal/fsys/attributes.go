@@ -3,10 +3,12 @@ package fsys
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -115,4 +117,80 @@ func setModeByACL(dir *os.File, mode fs.FileMode) error {
 	}
 	setMode(acl, mode)
 	return unix.Fsetxattr(int(dir.Fd()), aclAttribute, acl, 0)
+}
+
+// Inheritance is what a directory passes on to new entries. It is comparable.
+type Inheritance struct {
+	group      int // -1: the directory has no setgid bit
+	acl, label string
+}
+
+// InheritanceOf returns what a directory passes on, as far as that can be read.
+func InheritanceOf(d Dir) Inheritance {
+	passed := Inheritance{group: -1}
+	if info, err := d.Stat(); err == nil && info.Mode()&fs.ModeSetgid != 0 {
+		passed.group = int(info.Sys().(*syscall.Stat_t).Gid)
+	}
+	f, err := d.Open(".", os.O_RDONLY, 0)
+	if err != nil {
+		return passed
+	}
+	defer f.Close() //nolint:errcheck // read only
+	if local, ok := f.(*os.File); ok {
+		acl, _ := getAttribute(local, "system.posix_acl_default") // none after an error
+		label, _ := getAttribute(local, "security.selinux")
+		passed.acl, passed.label = string(acl), string(label)
+	}
+	return passed
+}
+
+// CopyDirAttrs gives a directory the mode and extended attributes of another one, and its owner and group where these are -1.
+func CopyDirAttrs(from, to Dir, owner, group int) error {
+	was, err := from.Stat()
+	is, failed := to.Stat()
+	if err != nil || failed != nil {
+		return errors.Join(err, failed)
+	}
+	// Only differences are set: the process may have no right to set what the directory has inherited.
+	differing := func(configured int, was, is uint32) int {
+		if configured < 0 {
+			configured = int(was)
+		}
+		if configured == int(is) {
+			return -1
+		}
+		return configured
+	}
+	a, b := was.Sys().(*syscall.Stat_t), is.Sys().(*syscall.Stat_t)
+	owner, group = differing(owner, a.Uid, b.Uid), differing(group, a.Gid, b.Gid)
+	mode := was.Mode().Perm() | 0o700
+	if owner >= 0 || group >= 0 || mode != is.Mode().Perm() {
+		if err := to.SetAttrs(owner, group, mode); err != nil {
+			return fmt.Errorf("keep the owner and mode of the directory: %w", err)
+		}
+	}
+	if was.Mode()&fs.ModeSetgid != 0 && InheritanceOf(to).group < 0 {
+		return fmt.Errorf("keep the setgid bit of the directory: the mirror's user must be in the group %d", a.Gid)
+	}
+	return copyDirAttributes(from, to, mode)
+}
+
+func copyDirAttributes(from, to Dir, mode fs.FileMode) error {
+	old, err := from.Open(".", os.O_RDONLY, 0)
+	if err != nil {
+		return nil //nolint:nilerr // it has none that we can see
+	}
+	defer old.Close() //nolint:errcheck // read only
+	made, err := to.Open(".", os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer made.Close() //nolint:errcheck // read only
+	if listed, ok := ModeFromACL(old); ok {
+		mode = listed | 0o700
+	}
+	if lost := KeepAttributes(old, made, mode); slices.Contains(lost, aclAttribute) {
+		return errors.New("the ACL of the directory cannot be kept")
+	}
+	return nil
 }

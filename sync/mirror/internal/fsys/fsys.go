@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -26,8 +27,9 @@ import (
 type FS interface {
 	Lstat(path string) (fs.FileInfo, error)
 	MkdirAll(path string, mode fs.FileMode) error
-	OpenDir(path string) (Dir, error) // follows the links in the path that package safepath allows
-	MountPoint(path string) string    // where the file system of the path is mounted; empty: unknown
+	OpenDir(path string) (Dir, error)         // follows the links in the path that package safepath allows
+	MountPoint(path string) string            // where the file system of the path is mounted; empty: unknown
+	MountsBelow(dir string) ([]string, error) // relative to dir, parents first
 }
 
 // Dir is an open directory. A name is always one of its own entries. Only Open and OpenDir follow links, and only links that stay
@@ -79,6 +81,9 @@ func SharedOS(file string) OS {
 	sum := sha256.Sum256([]byte(file))
 	return OS{layout.OwnPrefix + "." + hex.EncodeToString(sum[:4])}
 }
+
+// MarkerOf returns the name of the marker that the mirror of one file keeps beside that file.
+func MarkerOf(file string) string { return SharedOS(file).NameOnDisk(layout.Marker) }
 
 // Shared reports whether the directory is shared with other mirrors.
 func (d OS) Shared() bool { return d.mark != "" }
@@ -256,6 +261,17 @@ func (d osDir) with(to Dir, fn func(a, b int) error) error {
 	})
 }
 
+// Locked reports whether a process has an entry open with OpenLocked. If that cannot be found out, it assumes so.
+func Locked(d Dir, name string) bool {
+	f, err := d.Open(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return true
+	}
+	defer f.Close() //nolint:errcheck // read only; this ends our lock
+	local, ok := f.(*os.File)
+	return !ok || unix.Flock(int(local.Fd()), unix.LOCK_SH|unix.LOCK_NB) != nil
+}
+
 // flock takes an exclusive lock that ends with the process. ErrBusy: another process has it. It tries for half a second: if a
 // process was killed while it started a command, the child may hold the lock until the command is loaded.
 func flock(f *os.File) error {
@@ -354,3 +370,24 @@ func Resolve(path string) string {
 
 // Inode returns the inode number of a file.
 func Inode(info fs.FileInfo) uint64 { return info.Sys().(*syscall.Stat_t).Ino }
+
+// MountsBelow implements FS.
+func (OS) MountsBelow(dir string) (mounts []string, err error) {
+	table, err := os.ReadFile("/proc/self/mountinfo")
+	if err != nil {
+		return nil, err
+	}
+	dir = Resolve(dir) + "/"
+	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+	for row := range strings.Lines(string(table)) {
+		fields := strings.SplitN(row, " ", 6)
+		if len(fields) < 6 {
+			continue
+		}
+		if below, ok := strings.CutPrefix(unescape.Replace(fields[4]), dir); ok {
+			mounts = append(mounts, below)
+		}
+	}
+	slices.Sort(mounts)
+	return slices.Compact(mounts), nil
+}

@@ -195,6 +195,9 @@ func (j *Journal) Append(n Record) error {
 }
 
 func (j *Journal) appendLocked(n Record) error {
+	if j.file == nil {
+		return j.state.apply(n)
+	}
 	if j.broken || j.size > 3*j.compact && j.size > j.compact+minGrowth {
 		if err := j.rewrite(); err != nil {
 			return err
@@ -345,17 +348,10 @@ func (j *Journal) StartOver() error {
 	return nil
 }
 
-// Empty returns a journal without records and without a file, for a preview.
+// Empty returns a journal without records and without a file, for a preview. Append changes only its memory.
 func Empty() *Journal { return &Journal{state: newState()} }
 
-// Assume applies a record without writing it, for a preview.
-func (j *Journal) Assume(n Record) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.state.apply(n)
-}
-
-// Peek reads a journal without its lock. The result is for reading and Assume only.
+// Peek reads a journal without its lock. Like Empty, the result has no file.
 func Peek(d fsys.FS, path string) (*Journal, error) {
 	j := Empty()
 	err := j.peek(d, path)

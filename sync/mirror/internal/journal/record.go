@@ -26,6 +26,7 @@ type Record struct {
 	Live    bool      `json:"live,omitempty"`   // all of it is in place
 	Back    bool      `json:"back,omitempty"`   // it has to be rolled back
 	Decided bool      `json:"tried,omitempty"`  // it stays, or its rollback is complete
+	Mounts  *[]string `json:"mounts,omitempty"` // all mount points below the root, when they change
 	Base    []File    `json:"base,omitempty"`   // rewritten journal: files
 	Due     []dueMark `json:"due,omitempty"`    // rewritten journal: changes that triggers have not seen
 }
@@ -39,16 +40,22 @@ type Header struct {
 	Mount  string `json:"mount,omitempty"` // where the file system of the directory was mounted
 	Real   string `json:"real,omitempty"`  // where the links in its path led
 	Inode  uint64 `json:"inode,omitempty"`
+	// The names of owner and group, if they are not given as numbers, and the numbers that the files have.
+	User  string `json:"user,omitempty"`
+	UID   int    `json:"uid,omitempty"`
+	Group string `json:"group,omitempty"`
+	GID   int    `json:"gid,omitempty"`
 }
 
 // File is a path with its base, as the journal stores them.
 type File struct {
-	Path    string `json:"path"`
-	Temp    string `json:"temp,omitempty"` // a name beside Path, or a path with a slash; empty: the file was found in place
-	Version string `json:"version"`
-	Hash    string `json:"hash"`
-	Size    int64  `json:"size"`
-	Mode    uint16 `json:"mode,omitempty"` // of the file, in a mirror that pushes
+	Path    string     `json:"path"`
+	Temp    string     `json:"temp,omitempty"` // a name beside Path, or a path with a slash; empty: the file was found in place
+	Version string     `json:"version"`
+	Hash    string     `json:"hash"`
+	Size    int64      `json:"size"`
+	Mode    uint16     `json:"mode,omitempty"`   // of the file, in a mirror that pushes
+	Forced  *[3]uint32 `json:"forced,omitempty"` // mode, owner and group, if the file system did not keep the desired ones
 }
 
 // Undo says how to roll back one path of a change.
@@ -96,7 +103,11 @@ type dueMark struct {
 // NewFile returns the record of a file that is staged at temp; "" if it is in place.
 func NewFile(path, temp string, b plan.Base) File {
 	temp = strings.TrimPrefix(temp, layout.Parent(path)+"/")
-	return File{path, temp, b.Version.String(), base64.RawURLEncoding.EncodeToString(b.Hash[:]), b.Size, uint16(b.Mode)}
+	f := File{path, temp, b.Version.String(), base64.RawURLEncoding.EncodeToString(b.Hash[:]), b.Size, uint16(b.Mode), nil}
+	if b.Forced.Valid {
+		f.Forced = &[3]uint32{uint32(b.Forced.Mode), b.Forced.UID, b.Forced.GID}
+	}
+	return f
 }
 
 // TempPath returns the path of the staged file; "" if it was found in place.
@@ -119,5 +130,8 @@ func (f File) Base() (b plan.Base, err error) {
 	}
 	copy(b.Hash[:], h)
 	b.Size, b.Mode = f.Size, fs.FileMode(f.Mode)
+	if f.Forced != nil {
+		b.Forced = plan.Attrs{Valid: true, Mode: fs.FileMode(f.Forced[0]), UID: f.Forced[1], GID: f.Forced[2]}
+	}
 	return b, nil
 }

@@ -20,13 +20,14 @@ type state struct {
 // Summary is the part of the state that concerns the mirror as a whole.
 type Summary struct {
 	Header         Header
-	Seq            uint64 // of the last outcome
-	Staged         []File // staged files whose outcome is not recorded yet
-	Undo           []Undo // the paths of a change that may have to be rolled back
-	UndoLive       bool   // that change is completely in place, so its trial may run
-	Generation     string // the live generation, if the mirror swaps
-	PrevGeneration string // the generation that was live before
-	Swap           *Swap  // a swap whose outcome is not recorded yet
+	Seq            uint64   // of the last outcome
+	Staged         []File   // staged files whose outcome is not recorded yet
+	Undo           []Undo   // the paths of a change that may have to be rolled back
+	UndoLive       bool     // that change is completely in place, so its trial may run
+	Generation     string   // the live generation, if the mirror swaps
+	PrevGeneration string   // the generation that was live before
+	Mounts         []string // mount points below the root of a mirror that publishes
+	Swap           *Swap    // a swap whose outcome is not recorded yet
 }
 
 // Mark is a change that a trigger has not seen.
@@ -59,6 +60,9 @@ func (l *state) apply(n Record) error {
 	}
 	if n.Mirror != nil {
 		l.Header = *n.Mirror
+	}
+	if n.Mounts != nil {
+		l.Mounts = append([]string(nil), *n.Mounts...)
 	}
 	for _, d := range n.Made {
 		l.dirs[d] = true
@@ -165,6 +169,9 @@ func writeLines(w io.Writer, l *state) (size int64, err error) {
 	}
 	if l.Header.ID != "" {
 		add(Record{Mirror: &l.Header})
+	}
+	if len(l.Mounts) > 0 {
+		add(Record{Mounts: &l.Mounts})
 	}
 	for d := range l.dirs {
 		add(Record{Made: []string{d}})

@@ -30,6 +30,15 @@ func CheckName(rel string) string {
 // Set holds paths.
 type Set map[string]bool
 
+// NewSet returns a set of paths.
+func NewSet(paths ...string) Set {
+	s := make(Set, len(paths))
+	for _, path := range paths {
+		s[path] = true
+	}
+	return s
+}
+
 // HasAncestorOf reports whether the set has a directory above the path.
 func (s Set) HasAncestorOf(path string) bool {
 	for d := Parent(path); d != "."; d = Parent(d) {
@@ -39,6 +48,9 @@ func (s Set) HasAncestorOf(path string) bool {
 	}
 	return false
 }
+
+// Covers reports whether the set has the path or a directory above it.
+func (s Set) Covers(path string) bool { return len(s) > 0 && (s[path] || s.HasAncestorOf(path)) }
 
 // Parent returns the directory of a relative path, "." for the root.
 func Parent(rel string) string {

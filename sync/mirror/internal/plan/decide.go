@@ -33,6 +33,20 @@ func (i *Item) decideAdopted(a action) action {
 }
 
 func (r *Rules) decide(i Item) action {
+	switch {
+	case i.Ignored && i.HasBase:
+		return release
+	case i.Ignored:
+		return nothing
+	}
+	a := r.decideByDirection(i)
+	if i.MountChanged && a != nothing {
+		return retain
+	}
+	return a
+}
+
+func (r *Rules) decideByDirection(i Item) action {
 	a := decidePull(i, r.RestoreDrift)
 	switch r.Direction {
 	case Push:
@@ -63,7 +77,7 @@ const (
 	drop            // the file is gone: delete the path in the source
 	conflict        // both sides have an edit
 	await           // it would go, but the source may only be behind
-	release         // it was adopted, but is not the mirror's
+	release         // it has a base, but is not the mirror's: only the base goes
 	retain          // it would go, but nobody deleted it: it stays until somebody agrees
 )
 
@@ -75,13 +89,13 @@ func decidePull(i Item, restore bool) action {
 	case i.HasDesired && !restore && i.Drifted():
 		return keep
 	case i.HasDesired:
-		if i.HasBase && i.Base.Version == i.Desired.Version && i.OnDisk.Kind == Regular && i.OnDisk.SameAsBase && i.OnDisk.AttrsOK {
+		if i.Unchanged() {
 			return nothing
 		}
 		return write
 	case !i.HasBase:
 		return nothing
-	case i.Ignored, i.OnDisk.Kind == Absent, i.OnDisk.Kind == Directory:
+	case i.OnDisk.Kind == Absent, i.OnDisk.Kind == Directory:
 		return forget
 	default:
 		return remove

@@ -42,7 +42,7 @@ func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
 	// A file that was written anew has a later time than the version, and its mode may be that of the umask.
 	chosen := i.chmodded() && !i.OnDisk.ModTime.After(time.UnixMilli(i.Base.Version.HLC.Milli()))
 	switch {
-	case i.OnDisk.Mode == old:
+	case i.OnDisk.Mode == old, i.OnDisk.Forced.Valid:
 		return 0
 	case preserve && chosen, !preserve && stricter(i.OnDisk.Mode, old):
 		return uint16(i.OnDisk.Mode)

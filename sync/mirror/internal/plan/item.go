@@ -21,8 +21,15 @@ type Desired struct {
 	Version    record.Version
 	Mode       fs.FileMode // permission bits for the file: SourceMode, or else the mirror's default
 	SourceMode uint16      // permission bits of the value; 0: it has none
-	Expires    bool
-	KeepsMode  bool // Mode is only a limit: a file that exists keeps its mode within it
+	Expires    time.Time   // zero: never
+	KeepsMode  bool        // Mode is only a limit: a file that exists keeps its mode within it
+}
+
+// Attrs are the permission bits, owner and group of a file. The zero value stands for none.
+type Attrs struct {
+	Valid    bool
+	Mode     fs.FileMode
+	UID, GID uint32
 }
 
 // Adopted reports whether the mirror found the file in its directory after it had lost its journal.
@@ -38,6 +45,7 @@ type Base struct {
 	Size    int64
 	Mode    fs.FileMode // of the file at that moment; 0: not known, or the mirror pulls
 	Held    bool        // the removal waits for a confirmation
+	Forced  Attrs       // what the file system gave the file, if it did not keep the desired attributes
 }
 
 // Absence says why the source does not show the version that a file has.
@@ -66,8 +74,9 @@ const (
 type OnDisk struct {
 	Kind        Kind
 	Size        int64
-	SameAsBase  bool // the content has the hash of the base
-	AttrsOK     bool // mode, owner and group are the desired ones
+	SameAsBase  bool  // the content has the hash of the base
+	AttrsOK     bool  // mode, owner and group are the desired ones, or as close as the file system allows
+	Forced      Attrs // set if they are not the desired ones, but still Base.Forced
 	Mode        fs.FileMode
 	ModTime     time.Time
 	Fingerprint Fingerprint
@@ -82,13 +91,19 @@ type Item struct {
 	Base       Base
 	HasBase    bool // the journal knows the path
 
-	Ignored          bool           // the mirror's patterns leave it out
+	Ignored          bool           // it is not the mirror's, whatever the source and the disk have
+	MountChanged     bool           // a file system above it came or went, so the disk does not show what happened to the file
 	Absence          Absence        // of the base's version, if the source does not show it any more
 	Confirmed        bool           // an operator agreed to the removal for all hosts
 	Expires          bool           // the value that is gone had a time to live
 	RecentlyModified bool           // the file has just changed or is still open, so it is not pushed yet
 	Waited           time.Duration  // how long the local change has been settling
 	ChangedBy        record.Version // the change of the source that marked the path; zero: unknown
+}
+
+// Unchanged reports whether the source, the file and the base agree.
+func (i *Item) Unchanged() bool {
+	return i.HasDesired && i.HasBase && i.Base.Version == i.Desired.Version && i.OnDisk.Kind == Regular && i.OnDisk.SameAsBase && i.OnDisk.AttrsOK
 }
 
 // Drifted reports whether the mirror's file was changed or removed locally, and no newer version is desired.

@@ -2,6 +2,7 @@
 // directory holds (OnDisk) and what both last agreed on (Base), and sorts the items into the lists of a Plan.
 //
 // The package is pure: it reads no disk, source or clock, and never blocks. Its guarantees:
+//   - An ignored path is never written, removed, published or deleted, in any direction.
 //   - A file is removed only if it has a base, that is, if the mirror wrote or published it.
 //   - Too many removals at once are held, and so is the removal of the last files.
 //   - The files of one write of the source stay together.
@@ -35,12 +36,12 @@ type Plan struct {
 	Held         []Item   // too many at once
 	Emptied      []Item   // no file would be left
 	SourceBehind []Item   // the source does not know the file's version yet; this also stops a step back to an earlier one
-	NotDeleted   []Item   // the source does not show the path, but nobody deleted it
+	NotDeleted   []Item   // gone from the source or the directory, although nobody deleted it
 	Freed        []string // held before, and no longer to be removed
 
 	// Paths that stay as they are.
 	Drifted   []Item // changed on one side, and the settings keep that
-	Foreign   []Item // adopted after the journal was lost, but the source never had them
+	Foreign   []Item // to lose their base: ignored, or adopted although the source never had them
 	InSync    []string
 	Unmanaged []string // neither desired nor written by the mirror; the caller fills this list
 }
@@ -96,6 +97,9 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 			}
 			if !i.HasBase && (a == write || a == push) {
 				r.Owned++ // so the share is the same before and after they are written
+			}
+			if a == release {
+				r.Owned--
 			}
 		}
 		if a == nothing {

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/internal/safepath"
+	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 )
 
@@ -178,7 +179,7 @@ func showStaged(path string, next, dir *os.Root) {
 // overlay mounts an overlay over the mirror's directory, and what was mounted below that over it again. The changed names are
 // kept in a file system in memory, over the staged files, which stay open.
 func (v *Spec) overlay(dir, next *os.Root) {
-	before, mounts := mustValue(os.Getwd()), mountsBelow(v.Dir)
+	before, mounts := mustValue(os.Getwd()), openMounts(dir)
 	// Everything is named by a descriptor: the owner of the directory could redirect a path, and a comma would end an option.
 	lower, staged := mustValue(dir.Open(".")), mustValue(next.Open("."))
 	attach("memory", "tmpfs", fdPath(staged), "tmpfs", 0, "mode=0700")
@@ -198,25 +199,18 @@ func (v *Spec) overlay(dir, next *os.Root) {
 	attach("overlay", "overlay", fdPath(lower), "overlay", 0, options)
 	must(errors.Join(lower.Close(), staged.Close(), upper.Close(), work.Close()))
 	for at, f := range mounts {
-		attach(at, fdPath(f), at, "", unix.MS_BIND|unix.MS_REC, "")
+		attach(at, fdPath(f), v.Dir+"/"+at, "", unix.MS_BIND|unix.MS_REC, "")
 	}
 	must(os.Chdir(before))
 }
 
-// mountsBelow opens what is mounted below a directory, without what is mounted below that.
-func mountsBelow(dir string) map[string]*os.File {
-	found := map[string]*os.File{}
-	for row := range strings.Lines(string(mustValue(os.ReadFile("/proc/self/mountinfo")))) {
-		at := mustValue(strconv.Unquote(`"` + strings.ReplaceAll(strings.Fields(row)[4], `"`, `\"`) + `"`)) // it has \040 for a space
-		if !strings.HasPrefix(at, dir+"/") {
-			continue
+// openMounts opens what is mounted below a directory, without what is mounted below that.
+func openMounts(dir *os.Root) map[string]*os.File {
+	found, seen := map[string]*os.File{}, layout.Set{}
+	for _, at := range mustValue(fsys.OS{}.MountsBelow(dir.Name())) {
+		if !seen.HasAncestorOf(at) {
+			found[at], seen[at] = mustValue(dir.OpenFile(at, unix.O_PATH, 0)), true
 		}
-		for up := range found {
-			if strings.HasPrefix(at, up+"/") {
-				at = up
-			}
-		}
-		found[at] = mustValue(os.OpenFile(at, unix.O_PATH, 0))
 	}
 	return found
 }

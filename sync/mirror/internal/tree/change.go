@@ -155,6 +155,28 @@ func (t *Tree) MakeDir(dir string) error {
 	return d.SetAttrs(t.owner, t.group, DirMode)
 }
 
+// IsPlainDir reports whether a directory has nothing that MakeDir would not give it again.
+func (t *Tree) IsPlainDir(dir string) bool {
+	up, err := t.Open(layout.Parent(dir))
+	if err != nil {
+		return false
+	}
+	inherited := fsys.InheritanceOf(up)
+	d, err := t.Open(dir)
+	if err != nil {
+		return false
+	}
+	info, err := d.Stat()
+	if err != nil {
+		return false
+	}
+	owner := t.owner
+	if owner < 0 {
+		owner = os.Geteuid()
+	}
+	return info.Mode().Perm() == DirMode && int(attrsOf(info).UID) == owner && fsys.InheritanceOf(d) == inherited
+}
+
 // MakeDirs makes a directory and its parents. The staging directories are private to this user.
 func (t *Tree) MakeDirs(dir string) error {
 	if dir == "." {
@@ -275,4 +297,30 @@ func (t *Tree) Sweep(dir string, made bool) error {
 		err = errors.Join(err, d.SetAttrs(t.owner, t.group, DirMode))
 	}
 	return err
+}
+
+// Renumber changes the owner and the group of a file or directory if the maps have their numbers.
+func (t *Tree) Renumber(path string, users, groups map[int]int) error {
+	f, err := t.OpenFile(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close() //nolint:errcheck // read only
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	st := info.Sys().(*syscall.Stat_t)
+	owner, newOwner := users[int(st.Uid)]
+	group, newGroup := groups[int(st.Gid)]
+	if !newOwner && !newGroup {
+		return nil
+	}
+	if !newOwner {
+		owner = -1
+	}
+	if !newGroup {
+		group = -1
+	}
+	return f.Chown(owner, group)
 }

@@ -3,6 +3,7 @@ package tree
 import (
 	"errors"
 	"io/fs"
+	"syscall"
 
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
@@ -21,6 +22,9 @@ func (t *Tree) ReplaceObserved(i plan.Item, temp string) error {
 		err = a.Link(layout.Name(temp), b, layout.Name(i.Path))
 		if errors.Is(err, fs.ErrExist) {
 			return ErrChanged
+		}
+		if errors.Is(err, syscall.EPERM) || errors.Is(err, errors.ErrUnsupported) { // no hard links; the kernel reports ErrExist first
+			return a.Rename(layout.Name(temp), b, layout.Name(i.Path))
 		}
 		return errors.Join(err, a.Remove(layout.Name(temp)))
 	}

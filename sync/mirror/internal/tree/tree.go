@@ -180,6 +180,9 @@ func (t *Tree) Observe(i *plan.Item) error {
 		Kind: plan.Regular, Size: info.Size(), AttrsOK: t.hasAttrs(i.Path, info, i.Desired.Mode), Mode: info.Mode().Perm(),
 		ModTime: info.ModTime(), Fingerprint: FingerprintOf(info),
 	}
+	if !i.OnDisk.AttrsOK && i.HasBase && i.Base.Forced == attrsOf(info) {
+		i.OnDisk.AttrsOK, i.OnDisk.Forced = true, i.Base.Forced
+	}
 	if i.HasBase && i.Base.Size == info.Size() {
 		i.OnDisk.SameAsBase, err = t.same(i.Path, i.OnDisk.Fingerprint, i.Base.Hash)
 	}
@@ -190,6 +193,20 @@ func (t *Tree) Observe(i *plan.Item) error {
 		return nil
 	}
 	return err
+}
+
+func attrsOf(info fs.FileInfo) plan.Attrs {
+	st := info.Sys().(*syscall.Stat_t)
+	return plan.Attrs{Valid: true, Mode: info.Mode().Perm(), UID: st.Uid, GID: st.Gid}
+}
+
+// Forced returns the attributes of a staged file if they are not the ones that it was given, as on exFAT and many network shares.
+func (t *Tree) Forced(temp string, mode fs.FileMode) (plan.Attrs, error) {
+	info, err := t.Lstat(temp)
+	if err != nil || t.hasAttrs(temp, info, mode) {
+		return plan.Attrs{}, err
+	}
+	return attrsOf(info), nil
 }
 
 // hasAttrs reports whether a file has the wanted mode, and the mirror's owner and group.

@@ -1,0 +1,70 @@
+package mirror
+
+import (
+	"fmt"
+
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// A path is ignored if the patterns exclude it, a template renders its file, or it is a second name of another path's file (see
+// twins.go). The plan neither writes, removes, publishes nor deletes such a path, and drops its base.
+
+// excludes reports whether the patterns leave an item out. In ModeBoth a temporary name that the mirror has written stays its own,
+// so that a delete in the source removes the file.
+func (s *session) excludes(i plan.Item) bool {
+	return !s.m.filter.Takes(i.Path) || (s.m.o.Mode == ModePush || s.m.o.Mode == ModeBoth && !i.HasBase) && s.leavesOut(i.Path, false)
+}
+
+// examine looks at the file of an item, unless the item is ignored. It ignores the item if a template renders the file.
+func (s *session) examine(i *plan.Item) error {
+	if i.Ignored {
+		if i.HasDesired {
+			s.taken[i.Path] = whyTwin // excluded paths are never desired
+		}
+		return nil
+	}
+	err := s.observe(i)
+	// A template makes its marker before its file. Looking in the other order cannot miss one that starts just now.
+	if !i.Unchanged() && s.isRendered(i.Path) {
+		i.Ignored = true
+		if i.HasDesired {
+			s.taken[i.Path] = fmt.Sprintf("a template renders this file: delete or exclude the path; if the template is gone, remove the file "+
+				"and %s beside it", fsys.MarkerOf(layout.Name(i.Path)))
+		}
+		return nil
+	}
+	s.noteForced(i.Path, i.OnDisk.Forced)
+	return err
+}
+
+// isRendered reports whether a file belongs to a mirror of that file alone, as a template is. A rendered secret outlives its template,
+// so a mirror that publishes goes by the marker. A mirror that pulls takes the name over once the template has stopped.
+func (s *session) isRendered(path string) bool {
+	if s.m.o.File != "" {
+		return false
+	}
+	dir, err := s.top.Open(layout.Parent(path))
+	if err != nil {
+		return false
+	}
+	marker := fsys.MarkerOf(layout.Name(path))
+	_, err = dir.Lstat(marker)
+	return err == nil && (s.m.sink != nil || fsys.Locked(dir, marker))
+}
+
+// release drops the bases of files that are not the mirror's. No trigger is notified, since no file changed.
+func (s *session) release(items []plan.Item) error {
+	if len(items) == 0 {
+		return nil
+	}
+	var o journal.Outcome
+	for _, i := range items {
+		delete(s.dirty, i.Path)
+		delete(s.m.verified, i.Path)
+		o.Gone = append(o.Gone, journal.Gone{Path: i.Path})
+	}
+	return s.j.Append(journal.Record{Done: &o})
+}
