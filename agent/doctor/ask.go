@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -37,6 +38,9 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 		case e.Code != api.CodeUnreachable || errors.Is(err, fs.ErrPermission):
 		case d.config.File == config.SystemFile:
 			e.Hint = "systemctl enable --now syncagent; if it does not start, journalctl -u syncagent says why"
+			if _, err := user.Lookup("syncagent"); err != nil { // the tar archive cannot create it
+				e.Hint = "the user syncagent does not exist: run systemd-sysusers syncagent.conf, then " + e.Hint
+			}
 		default:
 			e.Hint = "start it with syncagent agent --config " + shell.Quote(d.config.File)
 		}

@@ -124,15 +124,24 @@ func Open(name string) (File, error) {
 	if !w.at.info.Mode().IsRegular() {
 		return File{}, &fs.PathError{Op: "open", Path: name, Err: ErrNotRegular}
 	}
-	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
+	f, err := w.open(os.O_RDONLY | syscall.O_NONBLOCK)
 	if err != nil {
 		return File{}, err
 	}
-	if err := w.verify(f.Stat()); err != nil {
-		_ = f.Close() // nothing was read
-		return File{}, err
-	}
 	return File{File: f, Real: w.at.path, Exposed: w.exposure()}, nil
+}
+
+// OpenDevice opens a device or a pipe for writing. It blocks until a pipe has a reader.
+func OpenDevice(name string) (*os.File, error) {
+	w, err := walk(name, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer w.close() //nolint:errcheck // it only names a place
+	if w.at.info.Mode().IsRegular() {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: ErrReplaced}
+	}
+	return w.open(os.O_WRONLY)
 }
 
 // Exposed says how another user can change what is at a path, as File.Exposed does. For a directory that includes its list of names.

@@ -174,3 +174,17 @@ func TestRelativePathsAndDescriptors(t *testing.T) {
 	must(t, err)
 	must(t, again.Close())
 }
+
+func TestPipeBehindALinkOfAnotherUser(t *testing.T) {
+	top := host(t)
+	must(t, syscall.Mkfifo(top+"/etc/pipe", 0o600))
+	reader, err := os.OpenFile(top+"/etc/pipe", os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	must(t, err)
+	defer reader.Close()
+	pipe, err := OpenDevice(top + "/of-root/pipe")
+	must(t, err)
+	must(t, pipe.Close())
+	if _, err := OpenDevice(top + "/app/to-etc/pipe"); !errors.As(err, new(*LinkError)) {
+		t.Errorf("got %v", err)
+	}
+}

@@ -192,6 +192,19 @@ func absolute(dir, path string) string {
 	return filepath.Join(dir, path)
 }
 
+// open opens the file that the walk reached.
+func (w *walker) open(flag int) (*os.File, error) {
+	f, err := os.OpenFile(w.name, flag|syscall.O_NOCTTY, 0)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.verify(f.Stat()); err != nil {
+		_ = f.Close() // nothing was read or written
+		return nil, err
+	}
+	return f, nil
+}
+
 // verify returns an error unless what was opened by its path is the place that the walk reached.
 func (w *walker) verify(opened fs.FileInfo, err error) error {
 	if err == nil && !os.SameFile(w.at.info, opened) {

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"syncagent/agent/config"
+	"syncagent/internal/logpipe"
 	"syncagent/internal/printable"
 )
 
@@ -28,7 +29,7 @@ func NewLogger(w io.Writer, c config.LogConfig) (*slog.Logger, *Levels, error) {
 	}
 	options := &slog.HandlerOptions{Level: slog.LevelDebug} // levelled chooses
 	text := c.Format == "text"
-	if f, ok := w.(*os.File); ok && c.Format == "auto" {
+	if f, ok := fileBehind(w); ok && c.Format == "auto" {
 		text = term.IsTerminal(int(f.Fd()))
 	}
 	h := levelled{levels: levels}
@@ -42,6 +43,15 @@ func NewLogger(w io.Writer, c config.LogConfig) (*slog.Logger, *Levels, error) {
 		h.Handler = slog.NewTextHandler(w, options)
 	}
 	return slog.New(h), levels, nil
+}
+
+// fileBehind returns the file that a log goes to, if it is one.
+func fileBehind(w io.Writer) (*os.File, bool) {
+	if pipe, ok := w.(*logpipe.Writer); ok {
+		w = pipe.Unwrap()
+	}
+	f, ok := w.(*os.File)
+	return f, ok
 }
 
 var bridge sync.Once
@@ -183,7 +193,7 @@ func (h levelled) WithGroup(name string) slog.Handler {
 // toJournal reports whether a file is what systemd gave this process for its journal, as systemd.exec(5) says under
 // JOURNAL_STREAM.
 func toJournal(w io.Writer) bool {
-	f, ok := w.(*os.File)
+	f, ok := fileBehind(w)
 	if !ok {
 		return false
 	}

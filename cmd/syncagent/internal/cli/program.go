@@ -35,6 +35,7 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 
 	env := NewEnv(ctx, stdin, stdout, stderr)
 	env.Program = p
+	defer env.flushLog()
 	root := env.newRoot()
 	root.SetArgs(args)
 	root.SetIn(env.Stdin)
@@ -55,7 +56,7 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 	const eitherStart = "syncagent agent (systemctl start syncagent)"
 	switch file := env.ConfigFile; {
 	case systemd.Agent.Reads(config.Find(file)):
-		e.Hint = strings.Replace(e.Hint, eitherStart, "systemctl start syncagent", 1)
+		e.Hint = strings.Replace(e.Hint, eitherStart, systemd.Agent.Prepare()+"systemctl start syncagent", 1)
 	case file != "" && env.Socket == "" && env.Server.Address == "":
 		e.Hint = strings.Replace(e.Hint, eitherStart, "syncagent agent --config "+shell.Quote(file), 1)
 	}

@@ -39,6 +39,7 @@ syncagent: the service could not open the files afterwards.`,
 }
 
 func runAgent(ctx context.Context, env *cli.Env, _ []string, o agentOptions) error {
+	env.BecomeDaemon(ctx)
 	load := func() (agent.Config, error) {
 		cfg, err := env.LoadConfig(env.ConfigOverrides())
 		return agent.ConfigOf(cfg), err

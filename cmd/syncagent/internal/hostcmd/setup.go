@@ -127,7 +127,7 @@ func (l layout) quotedFlag() string {
 // open the files of an agent that root ran by hand.
 func StartCommand(file, quotedFlag string) string {
 	if systemd.Agent.Reads(file) {
-		return "systemctl enable --now syncagent"
+		return systemd.Agent.Prepare() + "systemctl enable --now syncagent"
 	}
 	return "syncagent agent" + quotedFlag
 }

@@ -93,6 +93,9 @@ func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions
 	if err := cli.CheckOrder("mirror", args[0], args[1]); err != nil {
 		return err
 	}
+	if !f.once && !f.dryRun && f.service == "" {
+		env.BecomeDaemon(ctx)
+	}
 	return keepDirectory(ctx, env, args[0], args[1], f)
 }
 

@@ -19,7 +19,8 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/internal/safepath"
 	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
@@ -86,6 +87,9 @@ func runRender(ctx context.Context, env *cli.Env, args []string, f renderOptions
 	if len(args) == 1 {
 		return renderInto(ctx, env, args[0], "", f)
 	}
+	if f.follow && f.service == "" {
+		env.BecomeDaemon(ctx)
+	}
 	return render(ctx, env, args[0], args[1], f)
 }
 
@@ -151,7 +155,15 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 		_, err = env.Stdout.Write(text)
 		return err
 	}
-	return userfile.Write(file, text, 0o644)
+	device, err := safepath.OpenDevice(file)
+	if err == nil {
+		_, err = device.Write(text)
+		err = errors.Join(err, device.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", file, convert.Reason(err))
+	}
+	return nil
 }
 
 func render(ctx context.Context, env *cli.Env, from, file string, f renderOptions) error {

@@ -39,6 +39,15 @@ func (s Service) Reads(file string) bool {
 	return file == s.Config && len(userfile.Existing(s.Unit)) > 0
 }
 
+// Prepare returns the start of a command line that creates the service's user, or nothing if the user exists. A package creates it,
+// the tar archive cannot.
+func (s Service) Prepare() string {
+	if _, err := user.Lookup(s.User); err == nil {
+		return ""
+	}
+	return "systemd-sysusers syncagent.conf && "
+}
+
 // owner returns the service's user if the caller is root and dataDir belongs to that user; otherwise nil.
 func (s Service) owner(dataDir string) *user.User {
 	u := s.otherUser()

@@ -1,0 +1,31 @@
+package cli
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"syncagent/internal/children"
+	"syncagent/internal/logpipe"
+	"syncagent/internal/printable"
+)
+
+// BecomeDaemon prepares a command that runs until it is stopped. Call it before making a logger. Afterwards the reader of standard
+// error can neither end the process nor block it, and process 1 reaps orphans until ctx ends.
+func (env *Env) BecomeDaemon(ctx context.Context) {
+	go children.ReapOrphans(ctx)
+	if _, isFile := env.RawStderr.(*os.File); !isFile {
+		return
+	}
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // not signal.Ignore, which commands would inherit
+	log := logpipe.New(env.RawStderr)
+	env.RawStderr, env.Stderr = log, printable.Writer{To: log}
+}
+
+// flushLog waits briefly for the last lines of a daemon.
+func (env *Env) flushLog() {
+	if log, ok := env.RawStderr.(*logpipe.Writer); ok {
+		log.Flush()
+	}
+}
