@@ -168,7 +168,7 @@ func (r *running) open() error {
 	var err error
 	r.mirrors, err = mirrors.NewSet(c, mirrors.Options{
 		Store: r.ownStore(), CatchUp: r.caughtUp, Alarms: a.alarms, Log: a.log.With("part", "mirrors"),
-		Network: a.network, Peers: r.node.Peers, Follow: r.node.Follow, Report: r.node.Report,
+		Network: a.network, Peers: r.node.Peers, Follow: r.node.Follow, Report: r.node.Report, Ask: r.node.Ask, Paused: r.node.Paused,
 	})
 	if err != nil {
 		return err
@@ -235,6 +235,7 @@ func (r *running) openNode() error {
 			return r.responder().Progress(asker, of, want)
 		},
 		Report: func(asker record.PublicKey) []byte { return r.responder().Report(asker) },
+		Answer: func(asker record.PublicKey, question []byte) []byte { return r.mirrors.Answer(asker, question) },
 		Listing: func(reader record.PublicKey, fn func(progress.PathVersion) error) (int64, error) {
 			return r.responder().Listing(reader, fn)
 		},

@@ -255,6 +255,8 @@ type MirrorConfig struct {
 	Waves []string `yaml:"waves" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
 	// how long these hosts must be free of errors before others follow
 	Hold Duration `yaml:"hold" example:"10s" flag:"<D> for which these hosts must be free of errors before others follow (default 10s)"`
+	// with waves: hosts that hold a change back may show what the command printed that refused it here, which may be secret
+	ShareOutput bool `yaml:"share_output" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
 	// JSON files {"path", "command"}: what to run after a change
 	TriggersDir string `yaml:"triggers_dir" path:"true" example:"/etc/syncagent/triggers.d" flag:"<DIR> of JSON files with commands to run after a change"`
 	// change nothing and run no command; to continue, remove this and run `syncagent reload`
@@ -336,8 +338,10 @@ type TemplateConfig struct {
 	// a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
 	Waves []string `yaml:"waves" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
 	// how long these hosts must be free of errors before others follow
-	Hold   Duration `yaml:"hold" example:"10s" flag:"<D> for which these hosts must be free of errors before others follow (default 10s)"`
-	Paused bool     `yaml:"paused" example:"true"`
+	Hold Duration `yaml:"hold" example:"10s" flag:"<D> for which these hosts must be free of errors before others follow (default 10s)"`
+	// with waves: hosts that hold a change back may show what the command printed that refused it here, which may be secret
+	ShareOutput bool `yaml:"share_output" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
+	Paused      bool `yaml:"paused" example:"true"`
 }
 
 // Duration is a time.Duration that is written as in Go ("1h30m") or in whole days ("7d").

@@ -18,12 +18,13 @@ import (
 
 // testAgent is a host of package agenttest with a client. Its methods end the test if they fail.
 type testAgent struct {
-	t      *testing.T
-	config agent.Config
-	key    record.PublicKey
-	agent  *agent.Agent
-	client *agent.Client
-	stop   func() time.Duration // ends Run, checks that it was clean, and gives the time it took
+	t       *testing.T
+	config  agent.Config
+	key     record.PublicKey
+	agent   *agent.Agent
+	client  *agent.Client
+	network agenttest.Network
+	stop    func() time.Duration // ends Run, checks that it was clean, and gives the time it took
 }
 
 func newTestAgent(t *testing.T, n agenttest.Network) *testAgent {
@@ -38,7 +39,7 @@ func newTestAgent(t *testing.T, n agenttest.Network) *testAgent {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	return &testAgent{t: t, config: c, key: key, client: client}
+	return &testAgent{t: t, network: n, config: c, key: key, client: client}
 }
 
 // newMember returns an agent that is alone in its network, where it may write everything. It does not run yet.

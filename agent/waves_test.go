@@ -3,6 +3,7 @@ package agent_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,16 +18,20 @@ import (
 	"syncagent/agent"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/mirrors"
+	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 )
 
 // wavesFleet starts agents with a mirror of /certs in waves, whose check refuses the word bad and whose command notes the paths.
-func wavesFleet(t *testing.T, count int) []*testAgent {
+func wavesFleet(t *testing.T, count int, change func(i int, m *agent.MirrorConfig)) []*testAgent {
 	t.Helper()
-	agents := newFleet(t, count, nil, func(_ int, c *agent.Config) {
+	agents := newFleet(t, count, nil, func(i int, c *agent.Config) {
 		mirrorTo(c, "cat >>"+filepath.Join(filepath.Dir(c.File), "runs"))
 		c.Mirrors[0].Check = []string{"/bin/sh", "-c", `! grep -r bad "$SYNCAGENT_STAGED"`}
 		c.Mirrors[0].Waves, c.Mirrors[0].Hold = []string{"1", "all"}, agent.Duration(time.Second)
+		if change != nil {
+			change(i, &c.Mirrors[0])
+		}
 	})
 	for _, a := range agents {
 		eventually(t, "the first fill", func() bool { return a.status().GetMirrors()[0].GetState() == "ok" })
@@ -38,7 +43,7 @@ func wavesFleet(t *testing.T, count int) []*testAgent {
 // that the better one gets everywhere.
 func TestG14_PlainPutReachesOneHostFirst(t *testing.T) {
 	t.Parallel()
-	agents := wavesFleet(t, 4)
+	agents := wavesFleet(t, 4, nil)
 	if err := agents[1].put("/certs/a", "bad"); err != nil {
 		t.Fatal(err)
 	}
@@ -79,6 +84,105 @@ func TestG14_PlainPutReachesOneHostFirst(t *testing.T) {
 	}
 	for _, a := range agents {
 		eventually(t, "the good file is there", func() bool { return a.file("certs/a") == "good" && a.runs("/certs/a") == 1 })
+	}
+}
+
+// stoppedAtOneHost waits until one of the hosts has refused a change and the others hold it back. It returns both.
+func stoppedAtOneHost(t *testing.T, agents []*testAgent) (first *testAgent, others []*testAgent) {
+	t.Helper()
+	eventually(t, "one host refuses the change, and the others hold it back", func() bool {
+		first, others = nil, nil
+		for _, a := range agents {
+			switch a.status().GetMirrors()[0].GetState() {
+			case "incomplete":
+				first = a
+			case "held":
+				others = append(others, a)
+			}
+		}
+		return first != nil && len(others) == len(agents)-1
+	})
+	return first, others
+}
+
+// A host that has the file without having run anything for it is not the first host.
+func TestG14_HostThatTriedNothingCountsForNothing(t *testing.T) {
+	t.Parallel()
+	agents := wavesFleet(t, 5, func(i int, m *agent.MirrorConfig) {
+		switch i {
+		case 0: // the file is edited here
+			m.Mode = "both"
+		case 1:
+			m.Check, m.OnChange = nil, nil
+		case 2:
+			m.Check, m.OnChange, m.Waves, m.Hold = nil, nil, nil, 0
+		}
+	})
+	if err := os.WriteFile(filepath.Join(agents[0].config.Mirrors[0].Dir, "a"), []byte("bad"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	stoppedAtOneHost(t, agents[3:])
+}
+
+// The hosts that hold a change back say which file, host and step stopped it, and what the check printed only if they may. They keep
+// holding it when that host is off and they start again, and do not wait for it with the repair.
+func TestG14_StoppedChangeOutlivesItsHost(t *testing.T) {
+	t.Parallel()
+	for name, share := range map[string]bool{"output stays": false, "output is shared": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			agents := wavesFleet(t, 2, func(_ int, m *agent.MirrorConfig) { m.ShareOutput = share })
+			agents[0].mustPut("/certs/a", "bad secret")
+			first, others := stoppedAtOneHost(t, agents)
+			other := others[0]
+			why := other.status().GetMirrors()[0].GetLastError()
+			if !strings.Contains(why, first.config.Name+" stopped it: ") || !strings.Contains(why, "(step 1 of 2, /certs/a)") ||
+				strings.Contains(why, "bad secret") != share {
+				t.Errorf("%s", why)
+			}
+			first.stop()
+			if share {
+				other.stop()
+				other.start()
+				eventually(t, "it is still held", func() bool { return other.status().GetMirrors()[0].GetState() == "held" })
+			}
+			other.mustPut("/certs/a", "good")
+			eventually(t, "the repair is there", func() bool { return other.file("certs/a") == "good" })
+		})
+	}
+}
+
+// A member that may read one file learns that it is held back, and not because of which other one.
+func TestG7_HeldChangeNamesNoOtherPath(t *testing.T) {
+	t.Parallel()
+	agents := wavesFleet(t, 3, func(i int, m *agent.MirrorConfig) {
+		if i == 2 {
+			m.Prefix, m.Waves, m.Hold = "/certs/open", nil, 0
+		}
+	})
+	narrow := agents[0].network.Policy(2, map[string]record.PublicKey{"web0": agents[0].key, "web1": agents[1].key},
+		"identity web2 "+agents[2].key.String(), "web2 peer", "web2 /certs/open rw")
+	for _, a := range agents {
+		a.apply(narrow)
+	}
+	batch := &apiv1.BatchRequest{}
+	for _, path := range []string{"/certs/hidden", "/certs/open/a"} {
+		batch.Ops = append(batch.Ops, &apiv1.Op{Op: &apiv1.Op_Put{Put: &apiv1.PutRequest{Path: path, Value: []byte("bad")}}})
+	}
+	if _, err := agents[0].client.KV.Batch(t.Context(), connect.NewRequest(batch)); err != nil {
+		t.Fatal(err)
+	}
+	first, _ := stoppedAtOneHost(t, agents[:2])
+	for asker, mayRead := range map[*testAgent]bool{first: true, agents[2]: false} {
+		said := ""
+		eventually(t, "another host says that it holds the change", func() bool {
+			r, err := asker.client.KV.Rollout(t.Context(), connect.NewRequest(&apiv1.RolloutRequest{Path: "/certs/open/a"}))
+			said = fmt.Sprint(r, err)
+			return strings.Contains(said, "stopped it")
+		})
+		if strings.Contains(said, "/certs/hidden") != mayRead {
+			t.Errorf("%s hears %s", asker.config.Name, said)
+		}
 	}
 }
 

@@ -333,9 +333,9 @@ func (d *dialer) need(peer record.PublicKey) (release func()) {
 func (d *dialer) unreachableError(peer record.PublicKey) error {
 	cause := d.failure(peer)
 	if cause == "" {
-		return errNotConnected
+		return ErrNotConnected
 	}
-	return fmt.Errorf("%w: %s", errNotConnected, cause)
+	return fmt.Errorf("%w: %s", ErrNotConnected, cause)
 }
 
 // failure returns why the last attempt to dial a peer failed, or "" if it did not.

@@ -70,6 +70,8 @@ type Options struct {
 	// Report returns what a member may know of the state of this agent, at most 256 KiB, in a form that p2p does not know; nil
 	// reports nothing. It must not wait.
 	Report func(asker record.PublicKey) []byte
+	// Answer is Report for a question of Node.Ask; nil ignores questions. It may wait for a quarter of a second.
+	Answer func(asker record.PublicKey, question []byte) []byte
 	// QUIC are more options for its sockets, for tests that put a network in memory below the host.
 	QUIC []quicreuse.Option
 }

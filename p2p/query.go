@@ -16,8 +16,8 @@ import (
 )
 
 var (
-	// errNotConnected is wrapped by the errors for members that cannot be reached, over others neither.
-	errNotConnected = errors.New("not connected")
+	// ErrNotConnected is wrapped by the errors for members that cannot be reached, over others neither.
+	ErrNotConnected = errors.New("not connected")
 	errUnknown      = errors.New("its version does not know this question")
 	// errNoAnswer does not say that the peer is down: an older agent may not know the question.
 	errNoAnswer = errors.New("no answer in time")

@@ -75,7 +75,7 @@ func TestAwayIsAway(t *testing.T) {
 	hs := chain(t, 3)
 	hs[2].stop()
 	eventually(t, func() bool { return connectedPeers(hs[1]) == 1 }, "its neighbour notices")
-	if got, err := hs[0].node.Report(t.Context(), hs[2].self); !errors.Is(err, errNotConnected) {
+	if got, err := hs[0].node.Report(t.Context(), hs[2].self); !errors.Is(err, ErrNotConnected) {
 		t.Errorf("%q, %v", got, err)
 	}
 	start(t, "again", hs[2].fakeReplica, hs[2].o)

@@ -13,20 +13,31 @@ var ErrNoReport = errors.New("its version does not report its state")
 
 // Report asks a member for its Options.Report.
 func (n *Node) Report(ctx context.Context, member record.PublicKey) (report []byte, err error) {
+	return n.Ask(ctx, member, nil)
+}
+
+// Ask sends a question to a member's Options.Answer, through relays if it is not connected. An agent of an earlier release ignores
+// the question, and sends its report. The error is ErrNotConnected only if no way leads to the member.
+func (n *Node) Ask(ctx context.Context, member record.PublicKey, question []byte) (report []byte, err error) {
 	s, err := n.querier.reach(ctx, member)
 	if err != nil {
 		return nil, err
 	}
-	report, err = n.querier.ask(ctx, s, protoSync, codec.FrameReport, nil)
+	report, err = n.querier.ask(ctx, s, protoSync, codec.FrameReport, question)
 	if errors.Is(err, errUnknown) {
 		return nil, ErrNoReport
 	}
 	return report, err
 }
 
-// serveReport answers Report.
-func (q *querier) serveReport(ctx context.Context, s *session, f *codec.Conn) error {
-	report := q.n.o.Report(s.key)
+// serveReport answers Report and Ask.
+func (q *querier) serveReport(ctx context.Context, s *session, f *codec.Conn, question []byte) error {
+	var report []byte
+	if len(question) > 0 && q.n.o.Answer != nil {
+		report = q.n.o.Answer(s.key, question)
+	} else {
+		report = q.n.o.Report(s.key)
+	}
 	q.n.throttle(ctx, s, len(report))
 	return f.Write(codec.FrameReport, report)
 }

@@ -74,6 +74,8 @@ type ChangeConfig struct {
 	Waves []string `yaml:"waves" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
 	// how long these hosts must be free of errors before others follow
 	Hold Duration `yaml:"hold" example:"10s" flag:"<D> for which these hosts must be free of errors before others follow (default 10s)"`
+	// with waves: hosts that hold a change back may show what the command printed that refused it here, which may be secret
+	ShareOutput bool `yaml:"share_output" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
 }
 
 // DebounceConfig delays commands: they start when nothing changed for Min, but at the latest Max after the first change.

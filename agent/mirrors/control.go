@@ -65,6 +65,9 @@ func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path stri
 	}
 	done, err := one.do(ctx, &apiv1.MirrorCommand{Confirm: true})
 	r.Removals, r.Changes = done.GetRemovals(), done.GetChanges()
+	if gate := one.waveGate(); gate != nil && r.GetChanges() > 0 {
+		gate.memory.overruled(gate.dir)
+	}
 	if err == nil && r.GetRemovals()+r.GetChanges() == 0 {
 		err = &api.Error{Code: api.CodePrecondition, Message: "mirror " + title + " holds no removals, and no change waits there"}
 	}
@@ -220,7 +223,10 @@ func (one *Mirror) addAlarms(now, before alarmTexts) {
 type controlled interface {
 	do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error)
 	waiting() []mirror.Planned // for other hosts
+	waveGate() *waveGate       // nil: it has no waves
 }
+
+func (one *Mirror) waveGate() *waveGate { return one.gate }
 
 func (one *Mirror) waiting() []mirror.Planned {
 	if values := one.values.Load(); values != nil {

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -107,7 +106,7 @@ func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
 		return nil, err
 	}
 	one.closed, one.rollouts = closed, store.Listed
-	one.gate = s.hosts.newWaveGate(mc.Waves, time.Duration(mc.Hold))
+	one.gate = s.waves.newGate(mc.Dir, one.waveSettings())
 	return one, nil
 }
 
@@ -129,7 +128,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 	if err != nil {
 		return nil, err
 	}
-	one.closed, one.gate = closed, s.hosts.newWaveGate(tc.Waves, time.Duration(tc.Hold))
+	one.closed, one.gate = closed, s.waves.newGate(tc.Destination, one.waveSettings())
 	return one, nil
 }
 

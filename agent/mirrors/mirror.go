@@ -30,9 +30,11 @@ type Mirror struct {
 	rollouts    func() []string        // returns the prefixes whose rollout its files show; nil: not known
 	log         *slog.Logger
 
-	gate   *waveGate                        // nil: the agent does not decide about its changes
-	madeOf map[string]record.Version        // values in the file of the template, see valuesOf
-	values atomic.Pointer[[]mirror.Planned] // that wait for other hosts
+	commands    uint32 // that test a change, see commandsOf
+	shareOutput bool
+	gate        *waveGate                        // nil: the agent does not decide about its changes
+	madeOf      map[string]record.Version        // values in the file of the template, see valuesOf
+	values      atomic.Pointer[[]mirror.Planned] // that wait for other hosts
 }
 
 // Setup is what a mirror needs besides its settings.
@@ -91,7 +93,15 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 		return nil, o, err
 	}
 	o.Triggers = trigger.New(commands)
-	return &Mirror{title: mc.Title(), mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log}, o, nil
+	return &Mirror{
+		title: mc.Title(), mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
+		commands: commandsOf(&o), shareOutput: mc.ShareOutput,
+	}, o, nil
+}
+
+func (one *Mirror) waveSettings() waveSettings {
+	steps, hold := one.Waves()
+	return waveSettings{Steps: steps, Hold: hold, Tests: kindOf(one.mode) | one.commands, ShareOutput: one.shareOutput}
 }
 
 // Template returns the text of a template; nil for other mirrors.

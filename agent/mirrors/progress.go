@@ -1,10 +1,10 @@
 package mirrors
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/rollout"
@@ -52,7 +52,21 @@ func slowest(a, b fleet.MirrorProgress) fleet.MirrorProgress {
 	case !b.Mirrored:
 		return a
 	}
-	return fleet.MirrorProgress{Mirrored: true, Stage: min(a.Stage, b.Stage), Fault: cmp.Or(a.Fault, b.Fault)}
+	stage := min(a.Stage, b.Stage)
+	if a.Fault == "" {
+		a = b
+	}
+	a.Stage = stage
+	return a
+}
+
+// withDetail takes the files and the output that waveGate.reason has added out of a fault. They are only for hosts that may read all
+// paths of the mirror, which lie below scope.
+func withDetail(p fleet.MirrorProgress, scope string) fleet.MirrorProgress {
+	if brief, _, more := strings.Cut(p.Fault, stepMark); more {
+		p.Fault, p.Detail, p.DetailOf = brief, p.Fault, scope
+	}
+	return p
 }
 
 func (one *Mirror) progress(q question) (none fleet.MirrorProgress) {
@@ -66,7 +80,7 @@ func (one *Mirror) progress(q question) (none fleet.MirrorProgress) {
 	case !runs:
 		return fleet.MirrorProgress{Mirrored: true, Fault: "mirror " + one.title + notRunning + one.closed}
 	}
-	return stageOf(one.title, s, failed, q)
+	return withDetail(stageOf(one.title, s, failed, q), scopeOf(one.mode, one.Mirror.Status().Prefix))
 }
 
 // file returns how far the file of a path is, and why the command after this version failed; false if there is none. The file of a
@@ -84,7 +98,7 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (s mirror.P
 		switch {
 		case !s.FaultOf.IsZero() && (s.FaultOf != text || visible && used.Compare(v) < 0): // of an earlier text
 			s.Fault = ""
-		case s.Fault != "": // it may name values that the asking host may not read
+		case s.Fault != "" && !strings.HasPrefix(s.Fault, mirror.HeldBack): // it may name values that the asking host may not read
 			s.Fault = "its file is not up to date; syncagent status there says why"
 		}
 		s.Version, s.FaultOf = used, record.Version{}

@@ -1,9 +1,11 @@
 package mirrors
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
+	"log/slog"
 	"os"
 	"strings"
 	"sync"
@@ -37,7 +39,7 @@ func ReportTemplate(ctx context.Context, c *client.Client, m *mirror.Mirror, sou
 // Serve keeps the files until ctx ends, and reports to the agent of this host. Without one nothing waits for other hosts.
 func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 	if c == nil {
-		one.WaitNoMore()
+		one.withoutWaves("they need the agent of this host, and --server names another")
 		return one.Run(ctx)
 	}
 	var reporting sync.WaitGroup
@@ -48,6 +50,14 @@ func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 		}
 	})
 	return one.Run(ctx)
+}
+
+// withoutWaves lets changes go live at once from now on, and says so if the mirror has waves.
+func (one *Mirror) withoutWaves(why string) {
+	one.WaitNoMore()
+	if steps, _ := one.Waves(); len(steps) > 0 {
+		cmp.Or(one.log, slog.Default()).Warn("waves do not work for this mirror: it takes every change at once", "reason", why)
+	}
 }
 
 // reconnectTime is how long after an outage of the agent a failing mirror is reported as starting, and retried with every report. The
@@ -72,12 +82,14 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 			r.Uses = one.template.UsedPaths()
 		}
 		change := one.Waiting()
-		r.Waiting = nil
-		for _, p := range one.valuesOf(change) {
-			r.Waiting = append(r.Waiting, &apiv1.WaitingValue{Path: p.Path, Version: versionText(p.Version), Had: versionText(p.Had)})
-		}
+		r.Waiting = waitingValues(one.valuesOf(change))
 		answer, err := c.Mirrors.ReportMirror(ctx, connect.NewRequest(r))
 		r.Answers, r.Result = nil, nil
+		newer := r.Tests != 0
+		r.Tests, r.ShareOutput = 0, false
+		if answer != nil && answer.Msg.GetRevision() >= 1 {
+			r.Tests, r.ShareOutput = one.waveSettings().Tests, one.shareOutput
+		}
 		switch e := kv.ErrorOf(err); {
 		case e == nil:
 		case ctx.Err() != nil:
@@ -86,8 +98,11 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 			away = time.Now()
 			pause.For(ctx, time.Second)
 			continue
+		case e.Code == api.CodeBusy, e.Code == api.CodeTimeout, e.Code == api.CodePrecondition, newer: // the last: an earlier release may run again
+			pause.For(ctx, time.Second) // changes wait meanwhile
+			continue
 		default:
-			one.WaitNoMore()
+			one.withoutWaves("the agent takes no reports of this mirror")
 			return err
 		}
 		one.Decide(change, turnOf(answer.Msg.GetTurn()))

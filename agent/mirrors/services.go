@@ -27,13 +27,14 @@ import (
 )
 
 const (
-	reportHeld   = time.Second      // how long a report waits for questions
-	reportKept   = 15 * time.Second // how long a process counts that does not report
-	restartTime  = 30 * time.Second // how long a service may be away before that is an alarm
-	answerWait   = 250 * time.Millisecond
-	commandWait  = 15 * time.Second // how long a process may take for a command
-	maxServices  = 200
-	maxQuestions = 10_000 // for one of them
+	reportHeld     = time.Second      // how long a report waits for questions
+	reportKept     = 15 * time.Second // how long a process counts that does not report
+	restartTime    = 30 * time.Second // how long a service may be away before that is an alarm
+	answerWait     = 250 * time.Millisecond
+	commandWait    = 15 * time.Second // how long a process may take for a command
+	reportRevision = 1                // see apiv1.ReportMirrorResponse
+	maxServices    = 200
+	maxQuestions   = 10_000 // for one of them
 
 	// stateGone is the state of a mirror whose service does not run.
 	stateGone = "gone"
@@ -43,9 +44,9 @@ const (
 // agent, which asks them how far they are with paths that somebody waits for. Those that ended, but not on purpose, stay known, also
 // after a restart: a host that has lost one does not count as up to date. It is safe for concurrent use.
 type services struct {
-	others *otherHosts
-	file   string // empty: nothing is kept
-	log    *slog.Logger
+	waves *waves
+	file  string // empty: nothing is kept
+	log   *slog.Logger
 
 	mu       sync.Mutex
 	list     map[string]*service    // by the ID of the process
@@ -62,6 +63,8 @@ type serviceInfo struct {
 	Include  []string `json:"include,omitempty"`
 	Exclude  []string `json:"exclude,omitempty"`
 	Uses     []string `json:"uses,omitempty"` // of a template
+
+	Waves waveSettings `json:"waves,omitzero"`
 }
 
 // service is one of them, as its last report described it.
@@ -86,8 +89,8 @@ type mirrorAnswer struct {
 }
 
 // newServices reads the file. After an error none are known. All count as gone until they report.
-func newServices(others *otherHosts, file string, log *slog.Logger) (*services, error) {
-	s := &services{others: others, file: file, log: log, list: map[string]*service{}, answered: make(chan struct{})}
+func newServices(waves *waves, file string, log *slog.Logger) (*services, error) {
+	s := &services{waves: waves, file: file, log: log, list: map[string]*service{}, answered: make(chan struct{})}
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
@@ -99,7 +102,7 @@ func newServices(others *otherHosts, file string, log *slog.Logger) (*services, 
 		s.kept = nil
 	}
 	for dir, known := range s.kept {
-		s.list[dir] = &service{serviceInfo: known, status: &apiv1.Mirror{Dir: dir}}
+		s.list[dir] = &service{serviceInfo: known, status: &apiv1.Mirror{Dir: dir}, gate: waves.newGate(dir, known.Waves)}
 		s.ended(dir)
 	}
 	return s, err
@@ -178,11 +181,14 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	if one == nil {
 		return &apiv1.ReportMirrorResponse{}, err
 	}
-	held, turn := reportHeld, one.decide(ctx, waiting)
+	held := reportHeld
+	turn, looked := s.decide(one, waiting)
 	if turn.GetTake() {
 		held = 0
 	}
 	select {
+	case <-looked:
+		turn, _ = s.decide(one, waiting)
 	case <-one.wake:
 	case <-time.After(held):
 	case <-ctx.Done(): // the mirror has ended
@@ -193,7 +199,7 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next := &apiv1.ReportMirrorResponse{Questions: slices.Collect(maps.Values(one.questions)), Turn: turn}
+	next := &apiv1.ReportMirrorResponse{Questions: slices.Collect(maps.Values(one.questions)), Turn: turn, Revision: reportRevision}
 	clear(one.questions)
 	if one.command != nil && !one.command.sent {
 		one.command.sent = true
@@ -218,13 +224,17 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting []mirror.Planned) 
 			return nil, &api.Error{Code: api.CodePrecondition, Message: "too many mirrors report already"}
 		}
 		one = &service{questions: map[string]*apiv1.MirrorQuestion{}, answers: map[string]mirrorAnswer{}, wake: make(chan struct{}, 1)}
-		one.gate = s.others.newWaveGate(r.GetWaves(), time.Duration(r.GetHoldMs())*time.Millisecond)
 		s.list[r.GetId()] = one
 	}
-	one.serviceInfo = serviceInfo{m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses()}
+	settings := waveSettingsOf(r)
+	if !reflect.DeepEqual(settings, one.Waves) {
+		one.gate = s.waves.newGate(m.GetDir(), settings)
+	}
+	one.serviceInfo = serviceInfo{m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses(), settings}
 	one.status, one.triggers, one.seen, one.gone, one.waiting = m, r.GetTriggers(), time.Now(), time.Time{}, waiting
 	if one.gate != nil {
 		m.WavesMs = one.gate.duration().Milliseconds()
+		one.gate.noteStatus(m, one.triggers)
 	}
 	s.forget(m.GetDir()) // it is back
 	maps.DeleteFunc(one.answers, func(_ string, a mirrorAnswer) bool { return one.seen.Sub(a.at) > reportKept })
@@ -242,16 +252,34 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting []mirror.Planned) 
 	return one, nil
 }
 
-// decide says whether the change that waits may go live; nil if none does.
-func (one *service) decide(ctx context.Context, waiting []mirror.Planned) *apiv1.MirrorTurn {
-	if one.gate == nil {
-		return nil
+// waveSettingsOf returns the waves of a service; the zero value if it has none.
+func waveSettingsOf(r *apiv1.ReportMirrorRequest) waveSettings {
+	if len(r.GetWaves()) == 0 {
+		return waveSettings{}
 	}
-	v := one.gate.look(ctx, waiting)
+	s := waveSettings{Steps: r.GetWaves(), Hold: time.Duration(r.GetHoldMs()) * time.Millisecond, Tests: r.GetTests(), ShareOutput: r.GetShareOutput()}
+	if s.Tests == 0 { // an earlier release names only its triggers
+		s.Tests = kindOf(r.GetMirror().GetMode())
+		if len(r.GetTriggers()) > 0 {
+			s.Tests |= testsCommand
+		}
+	}
+	return s
+}
+
+// decide says whether the change that waits in a service may go live; nil if none does. See waveGate.decide for looked.
+func (s *services) decide(one *service, waiting []mirror.Planned) (turn *apiv1.MirrorTurn, looked <-chan struct{}) {
+	s.mu.Lock()
+	gate := one.gate
+	s.mu.Unlock()
+	if gate == nil {
+		return nil, nil
+	}
+	d, looked := gate.decide(waiting)
 	if len(waiting) == 0 {
-		return nil
+		return nil, nil
 	}
-	return &apiv1.MirrorTurn{Take: v.Take, Held: v.Held, Why: v.Why}
+	return &apiv1.MirrorTurn{Take: d.Take, Held: d.Held, Why: d.Why}, looked
 }
 
 func waitingOf(list []*apiv1.WaitingValue) (waiting []mirror.Planned, err error) {
@@ -358,6 +386,32 @@ func (one *service) takes(path string) bool {
 	return record.Covers(one.Prefix, path) && (err != nil || f.Takes(record.Relative(one.Prefix, path)))
 }
 
+// mayShow reports whether the service has to be asked about a path. A template in the store may lie outside its prefix.
+func (one *service) mayShow(path string) bool {
+	return record.Covers(one.Prefix, path) || below(one.Uses, path)
+}
+
+// witnesses returns the services with waves, by their last answers about some versions.
+func (s *services) witnesses(of []progress.PathVersion) (all []witness) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, one := range s.list {
+		if one.gate == nil {
+			continue
+		}
+		w := witness{gate: one.gate, status: one.status, triggers: one.triggers}
+		for _, p := range of {
+			f, a := fileState{Progress: mirror.Progress{Missing: true}, mirrored: one.takes(p.Path)}, one.answers[p.Path]
+			if one.gone.IsZero() && a.GetVersion() == p.Version.String() {
+				f = fileState{progressOf(a.MirrorAnswer), a.GetTriggerFault(), !a.GetLeftOut()}
+			}
+			w.files = append(w.files, f)
+		}
+		all = append(all, w)
+	}
+	return all
+}
+
 // ask has the mirrors say how far they are with versions of paths, and returns when they have. A mirror that is slower has
 // answered when it is asked again.
 func (s *services) ask(list []progress.PathVersion) {
@@ -365,7 +419,7 @@ func (s *services) ask(list []progress.PathVersion) {
 	s.mu.Lock()
 	for _, one := range s.list {
 		for _, p := range list {
-			if one.gone.IsZero() && record.Covers(one.Prefix, p.Path) && len(one.questions) < maxQuestions {
+			if one.gone.IsZero() && one.mayShow(p.Path) && len(one.questions) < maxQuestions {
 				one.questions[p.Path] = &apiv1.MirrorQuestion{Path: p.Path, Version: p.Version.String()}
 				asked = true
 				pause.Wake(one.wake)
@@ -393,7 +447,7 @@ func (s *services) ask(list []progress.PathVersion) {
 func (s *services) allAnswered(list []progress.PathVersion, since time.Time) bool {
 	for _, one := range s.list {
 		for _, p := range list {
-			if one.gone.IsZero() && record.Covers(one.Prefix, p.Path) && one.answers[p.Path].at.Before(since) {
+			if one.gone.IsZero() && one.mayShow(p.Path) && one.answers[p.Path].at.Before(since) {
 				return false
 			}
 		}
@@ -407,12 +461,12 @@ func (s *services) progress(q question) (all fleet.MirrorProgress) {
 	defer s.mu.Unlock()
 	for _, one := range s.list {
 		a, name, at := one.answers[q.Path], one.status.GetName(), fleet.MirrorProgress{Mirrored: true}
-		holds := record.Covers(one.Prefix, q.Path) && !a.GetLeftOut()
+		holds := one.mayShow(q.Path) && !a.GetLeftOut()
 		if !one.gone.IsZero() {
 			holds = one.takes(q.Path)
 			at.Fault = "mirror " + name + ": " + one.status.GetLastError()
 		} else if a.MirrorAnswer != nil && a.GetVersion() == q.Version.String() {
-			at = stageOf(name, progressOf(a.MirrorAnswer), a.GetTriggerFault(), q)
+			at = withDetail(stageOf(name, progressOf(a.MirrorAnswer), a.GetTriggerFault(), q), scopeOf(one.Mode, one.Prefix))
 		}
 		if holds && (!q.rollouts || one.Rollouts) {
 			all = slowest(all, at)
@@ -448,6 +502,12 @@ func (r runningService) waiting() []mirror.Planned {
 	r.of.mu.Lock()
 	defer r.of.mu.Unlock()
 	return r.service.waiting
+}
+
+func (r runningService) waveGate() *waveGate {
+	r.of.mu.Lock()
+	defer r.of.mu.Unlock()
+	return r.gate
 }
 
 // do passes a command on with the answer to the mirror's report, and waits for the result in its next one.

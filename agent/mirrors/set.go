@@ -48,13 +48,15 @@ type Options struct {
 	Peers   func() []p2p.PeerStatus
 	Follow  func(ctx context.Context, peer record.PublicKey, of []progress.PathVersion, want progress.Stage) (progress.Progress, error)
 	Report  func(ctx context.Context, peer record.PublicKey) ([]byte, error)
+	Ask     func(ctx context.Context, peer record.PublicKey, question []byte) ([]byte, error) // nil: Report
+	Paused  func() bool                                                                       // reports whether all connections are closed on purpose; may be nil
 }
 
 // Set has all mirrors of a host: those of the present configuration, which it runs, and those that report from processes of their own.
 // It replaces the first after a reload, and when the host has got something that some of them lacked. It implements fleet.Mirrors.
 type Set struct {
 	o        Options
-	hosts    *otherHosts
+	waves    *waves
 	services *services
 	stateDir string
 	raised   alarmTexts // at the last look
@@ -69,9 +71,13 @@ type Set struct {
 
 // NewSet makes the mirrors of a configuration, which start with Run.
 func NewSet(c *config.Config, o Options) (*Set, error) {
-	s := &Set{o: o, hosts: &otherHosts{o}, stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
+	if o.Ask == nil {
+		o.Ask = func(ctx context.Context, peer record.PublicKey, _ []byte) ([]byte, error) { return o.Report(ctx, peer) }
+	}
+	s := &Set{o: o, stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
+	s.waves = &waves{Options: o, memory: openWaveMemory(filepath.Join(c.DataDir, "waves.json"), o.Log)}
 	var err error
-	s.services, err = newServices(s.hosts, filepath.Join(c.DataDir, "services.json"), o.Log)
+	s.services, err = newServices(s.waves, filepath.Join(c.DataDir, "services.json"), o.Log)
 	if err != nil {
 		o.Log.Warn("the services that kept files of this host are not known any more", "error", err)
 	}
@@ -144,6 +150,7 @@ func (s *Set) current() *group {
 func (s *Set) Run(ctx context.Context) error {
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return s.runGroups(ctx) })
+	all.Go(func() error { s.waves.run(ctx); return nil })
 	s.dropReplaced()
 	for _, look := range []struct {
 		every time.Duration

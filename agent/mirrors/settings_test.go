@@ -63,6 +63,7 @@ type madeOfSettings struct {
 	template template.Options
 	title    string
 	paused   bool
+	share    bool
 }
 
 func makeOfSettings(t *testing.T, mc *config.MirrorConfig, s Setup) madeOfSettings {
@@ -75,7 +76,7 @@ func makeOfSettings(t *testing.T, mc *config.MirrorConfig, s Setup) madeOfSettin
 	if err != nil {
 		t.Fatal(err)
 	}
-	return madeOfSettings{mirror: o, commands: commands, title: one.title, paused: one.paused}
+	return madeOfSettings{mirror: o, commands: commands, title: one.title, paused: one.paused, share: one.shareOutput}
 }
 
 func TestEverySettingReachesItsMirror(t *testing.T) {

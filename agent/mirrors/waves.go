@@ -4,16 +4,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
-	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
@@ -22,57 +20,123 @@ import (
 	"syncagent/sync/wave"
 )
 
+// A waveGate holds the changes of one mirror until package wave lets them through. waves_ask.go puts its question to other hosts, and
+// waves_answer.go answers it there, from the files and from what waves_memory.go has recorded.
+
 const (
-	defaultHold   = 10 * time.Second
-	wavesAsked    = 2 * time.Second // how long hosts have to answer
-	wavesIdle     = 5 * time.Second // how often connected hosts are noted while nothing waits
-	wavesMargin   = 5 * time.Second // for commands and questions, in each round
-	wavesPaths    = 256             // in one question to a host; if more wait, the newest count
-	failingBefore = time.Hour       // a host that has failed for so long before a change says nothing about it
+	defaultHold = 10 * time.Second
+	wavesAsked  = 3 * time.Second // how long hosts have to answer
+	wavesIdle   = 5 * time.Second // how often connected hosts are noted while nothing waits
+	wavesMargin = 5 * time.Second // for commands and questions, in each round
+	wavesPaths  = 256             // in one question to a host; if more wait, the newest count
+	wavesAtOnce = 32              // hosts that a gate asks at the same time
+	maxWaveText = 300             // bytes of a reason or of output from another host
+
+	// stepMark begins the part of a reason that names files. See withDetail.
+	stepMark = " (step "
 )
 
-// otherHosts are the other hosts of the network. A waveGate asks them what `put --wait` does.
-type otherHosts struct{ Options }
-
-// waveGate holds the changes of one mirror until enough other hosts have had them; see package wave.
-type waveGate struct {
-	*otherHosts
-	steps wave.Steps
-	hold  time.Duration
+// waves is what the gates of a host share.
+type waves struct {
+	Options
+	memory *waveMemory
 
 	mu    sync.Mutex
-	wave  *wave.Turn
-	hosts map[wave.ID]p2p.PeerStatus // that were connected at the last look
-	asked string                     // what that was about
-	last  wave.Verdict
-	until time.Time // when it is to be looked at again
+	ctx   context.Context //nolint:containedctx // ends all looks when the set stops; nil: it does not run
+	looks sync.WaitGroup
 }
 
-// newWaveGate returns nil if the changes of a mirror wait for nobody.
-func (o *otherHosts) newWaveGate(steps []string, hold time.Duration) *waveGate {
-	if len(steps) == 0 {
-		return nil
+// run lets gates look until ctx ends, and waits for the last look.
+func (w *waves) run(ctx context.Context) {
+	w.mu.Lock()
+	w.ctx = ctx
+	w.mu.Unlock()
+	<-ctx.Done()
+	w.mu.Lock()
+	w.ctx = nil
+	w.mu.Unlock()
+	w.looks.Wait()
+}
+
+// start runs a look in the background; false if the set does not run.
+func (w *waves) start(look func(context.Context)) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	ctx := w.ctx
+	if ctx != nil {
+		w.looks.Go(func() { look(ctx) })
 	}
-	hold = cmp.Or(hold, defaultHold)
-	return &waveGate{otherHosts: o, steps: steps, hold: hold, wave: wave.NewTurn(steps, hold, o.place(o.Store.Self()))}
+	return ctx != nil
 }
 
 // place is the place of a host in the order of all.
-func (o *otherHosts) place(host record.PublicKey) wave.ID {
-	return sha256.Sum256(slices.Concat(o.Network[:], host[:]))
+func (w *waves) place(host record.PublicKey) wave.ID {
+	return sha256.Sum256(slices.Concat(w.Network[:], host[:]))
 }
 
-// run decides about the changes of a mirror until ctx ends.
+// waveSettings are the settings of a mirror that concern its waves.
+type waveSettings struct {
+	Steps       wave.Steps    `json:"steps"`
+	Hold        time.Duration `json:"hold"`
+	Tests       uint32        `json:"tests"` // see apiv1.WaveQuestion
+	ShareOutput bool          `json:"share_output,omitempty"`
+}
+
+// waveGate holds the changes of one mirror until enough other hosts have run them. It is the same for a mirror in the agent and for a
+// service. It asks in the background, so that its methods never wait for another host. It is safe for concurrent use.
+type waveGate struct {
+	*waves
+	waveSettings
+	dir string // of the mirror: its name in the memory
+
+	// Only the look that runs uses these.
+	turn    *wave.Turn
+	before  []mirror.Planned // the change of the last look
+	outputs sync.Map         // wave.ID -> what that host's command printed
+
+	mu      sync.Mutex
+	pending []mirror.Planned          // all that the mirror holds back
+	refused []mirror.Planned          // see setRefused
+	change  string                    // names what of it waits for other hosts
+	queued  map[string]record.Version // the same by path; empty once it may go live
+	last    decision                  // about that change
+	looked  chan struct{}             // closed when the look that runs has ended; nil: none runs
+}
+
+// decision is the result of a look.
+type decision struct {
+	mirror.Turn
+	obstacle  wave.Obstacle
+	at, until time.Time // when it was made, and when to look again
+}
+
+// newGate returns nil if the changes of a mirror wait for nobody.
+func (w *waves) newGate(dir string, s waveSettings) *waveGate {
+	if len(s.Steps) == 0 {
+		return nil
+	}
+	return &waveGate{waves: w, waveSettings: s, dir: dir}
+}
+
+func (g *waveGate) hold() time.Duration { return cmp.Or(g.Hold, defaultHold) }
+
+// run decides about the changes of a mirror in this process until ctx ends.
 func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	for ctx.Err() == nil {
 		change := one.Waiting()
 		values := one.valuesOf(change)
 		one.values.Store(&values)
-		v := g.look(ctx, values)
-		one.Decide(change, mirror.Turn{Take: v.Take, Held: v.Held, Why: v.Why})
+		g.noteStatus(mirrorStatus(one.title, one.mode, one.Status()), triggerStatus(one.triggers))
+		d, looked := g.decide(values)
+		one.Decide(change, d.Turn)
+		var again <-chan time.Time
+		if looked == nil {
+			again = time.After(time.Until(d.until))
+		}
 		select {
 		case <-one.Waits():
-		case <-time.After(v.Again):
+		case <-looked:
+		case <-again:
 		case <-ctx.Done():
 		}
 	}
@@ -107,54 +171,178 @@ func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
 
 // duration returns how long a good change takes until it is on all hosts.
 func (g *waveGate) duration() time.Duration {
-	rights := g.Store.Policy()
-	if rights == nil {
-		return 0
+	return time.Duration(g.Steps.Rounds(len(g.Store.Policy().Members()))) * (g.hold() + wavesMargin)
+}
+
+// decide returns what is known about the change that the mirror holds back, which may be none. It starts a look if one is due. While
+// one runs, looked is not nil, and is closed when decide knows more.
+func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan struct{}) {
+	now := time.Now()
+	awaited, err := g.awaited(pending)
+	if err != nil { // the agent stops
+		return decision{Turn: mirror.Turn{Why: err.Error()}, until: now.Add(wavesIdle)}, nil
 	}
-	return time.Duration(g.steps.Rounds(len(rights.Members()))) * (g.hold + wavesMargin)
+	change := nameOfChange(awaited)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.pending = pending
+	if change != g.change || g.last.at.IsZero() {
+		g.change, g.queued = change, versionsOf(awaited)
+		g.last = decision{Turn: mirror.Turn{Why: "it has just come"}, at: now}
+		if change == "" {
+			g.last.Turn = mirror.Turn{Take: true}
+		}
+	}
+	if g.looked == nil && !now.Before(g.last.until) {
+		g.startLook(change, awaited)
+	}
+	return g.last, g.looked
+}
+
+// startLook begins to decide about a change. The caller holds mu.
+func (g *waveGate) startLook(change string, awaited []mirror.Planned) {
+	looked := make(chan struct{})
+	started := g.start(func(ctx context.Context) {
+		d := g.look(ctx, change, awaited)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if change == g.change && ctx.Err() == nil {
+			g.last, g.queued = d, versionsOf(awaited)
+			if d.Take {
+				g.queued = nil
+			}
+		}
+		g.looked = nil
+		close(looked)
+	})
+	if started {
+		g.looked = looked
+	} else {
+		g.last.until = time.Now().Add(time.Second)
+	}
+}
+
+// nameOfChange returns a text that names exactly these versions; empty for none.
+func nameOfChange(change []mirror.Planned) string {
+	if len(change) == 0 {
+		return ""
+	}
+	sum := sha256.New()
+	for _, p := range change {
+		fmt.Fprintln(sum, strconv.Quote(p.Path), p.Version)
+	}
+	return hex.EncodeToString(sum.Sum(nil))
+}
+
+func versionsOf(change []mirror.Planned) map[string]record.Version {
+	versions := make(map[string]record.Version, len(change))
+	for _, p := range change {
+		versions[p.Path] = p.Version
+	}
+	return versions
+}
+
+func pathVersions(change []mirror.Planned) []progress.PathVersion {
+	of := make([]progress.PathVersion, len(change))
+	for i, p := range change {
+		of[i] = progress.PathVersion{Path: p.Path, Version: p.Version}
+	}
+	return of
 }
 
 // look decides about a change. With none it only notes who is connected.
-func (g *waveGate) look(ctx context.Context, change []mirror.Planned) wave.Verdict {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	of, err := g.awaited(change)
-	if err != nil { // the agent stops
-		return wave.Verdict{Again: wavesIdle, Why: err.Error()}
+func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Planned) decision {
+	if g.turn == nil {
+		g.turn = wave.NewTurn(g.Steps, g.hold(), g.place(g.Store.Self()))
 	}
-	now, asked := time.Now(), fmt.Sprint(of)
-	if asked == g.asked && now.Before(g.until) {
-		return g.last
-	}
-	g.hosts = map[wave.ID]p2p.PeerStatus{}
+	now, hosts := time.Now(), map[wave.ID]p2p.PeerStatus{}
+	var members, connected []wave.ID
+	asked, rights := awaited[:min(len(awaited), wavesPaths)], g.Store.Policy()
 	for _, p := range g.Peers() {
+		id := g.place(p.Peer)
+		hosts[id] = p
 		if p.Member && p.Connected {
-			g.hosts[g.place(p.Peer)] = p
+			connected = append(connected, id)
+		}
+		if p.Member && slices.ContainsFunc(asked, func(a mirror.Planned) bool { return rights.MayReadPath(p.Peer, a.Path) }) {
+			members = append(members, id)
 		}
 	}
-	connected := slices.Collect(maps.Keys(g.hosts))
-	if len(of) == 0 {
-		g.wave.Idle()
-		g.wave.See(now, connected)
-		g.last = wave.Verdict{Take: true, Again: wavesIdle}
-	} else {
-		g.last = g.wave.Look(now, asked, connected, func(ids []wave.ID) map[wave.ID]wave.Answer { return g.ask(ctx, ids, of) })
-		if who, named := g.hosts[g.last.Who]; named {
-			g.last.Why = nameOf(who) + " " + g.last.Why
-		} else if g.last.Who != (wave.ID{}) {
-			g.last.Why = "a host that is not connected any more " + g.last.Why
-		}
+	if change == "" {
+		g.before = nil
+		g.turn.Idle()
+		g.turn.See(now, connected)
+		return decision{Turn: mirror.Turn{Take: true}, at: now, until: now.Add(wavesIdle)}
 	}
-	g.asked, g.until = asked, time.Now().Add(g.last.Again)
-	return g.last
+	if why := g.cannotAsk(); why != "" {
+		return decision{Turn: mirror.Turn{Why: why}, at: now, until: now.Add(time.Second)}
+	}
+	if !slices.Equal(g.before, awaited) {
+		g.begin(change, awaited)
+	}
+	g.turn.Members(members)
+	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer { return g.askAll(ctx, ids, hosts, asked) })
+	if ctx.Err() != nil || g.cannotAsk() != "" { // the others did not answer because of this host
+		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
+	}
+	if v.Take {
+		g.memory.took(g.dir, awaited, v.Hosts)
+		return decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
+	}
+	g.memory.waits(g.dir, change, v.Obstacle)
+	return decision{Turn: mirror.Turn{Held: v.Held, Why: g.reason(v, hosts, awaited)}, obstacle: v.Obstacle, at: now, until: time.Now().Add(v.Again)}
 }
 
-func nameOf(p p2p.PeerStatus) string { return cmp.Or(p.Alias, p.Name, p.Peer.String()) }
+// cannotAsk returns why the silence of other hosts means nothing at present; empty: they can be asked.
+func (w *waves) cannotAsk() string {
+	select {
+	case <-w.CatchUp.done:
+	default:
+		return "this host has just started, and looks for the others"
+	}
+	if w.Paused != nil && w.Paused() {
+		return "this host asks nobody until syncagent peers resume"
+	}
+	return ""
+}
+
+// begin tells the turn how a change relates to the one before it, or to the one before a restart.
+func (g *waveGate) begin(change string, awaited []mirror.Planned) {
+	versions := versionsOf(awaited)
+	if slices.ContainsFunc(g.before, func(p mirror.Planned) bool { return versions[p.Path] != p.Version }) {
+		g.turn.Replaced()
+	}
+	g.turn.Recall(g.memory.obstacle(g.dir, change))
+	g.before = awaited
+	g.outputs.Clear()
+}
+
+// reason says why a change waits: for which host, in which step, and because of which file.
+func (g *waveGate) reason(v wave.Verdict, hosts map[wave.ID]p2p.PeerStatus, awaited []mirror.Planned) string {
+	why := v.Why
+	if who, named := hosts[v.Who]; named {
+		why = cmp.Or(who.Alias, who.Name, who.Peer.String()) + " " + why
+	} else if v.Who != (wave.ID{}) {
+		why = "a host that is no longer a member " + why
+	}
+	if v.Step == 0 {
+		return why
+	}
+	files := cmp.Or(v.Obstacle.Path, awaited[len(awaited)-1].Path)
+	if len(awaited) > 1 {
+		files += fmt.Sprintf(" in a change of %d paths", len(awaited))
+	}
+	why += fmt.Sprintf("%s%d of %d, %s)", stepMark, v.Step, g.Steps.Len(), files)
+	if output, ok := g.outputs.Load(v.Who); ok && v.Held {
+		why += fmt.Sprint(": ", output)
+	}
+	return why
+}
 
 // awaited returns those versions of a change in which other hosts can go first, the newest first. The others go live at once: what a
 // rollout shows or ends, for somebody looks after it; a return to an earlier version, since its author lost the right to write or a
 // rollout was taken back; and what somebody confirmed for all hosts.
-func (g *waveGate) awaited(change []mirror.Planned) (of []progress.PathVersion, err error) {
+func (g *waveGate) awaited(change []mirror.Planned) (of []mirror.Planned, err error) {
 	if len(change) == 0 {
 		return nil, nil
 	}
@@ -181,96 +369,11 @@ func (g *waveGate) awaited(change []mirror.Planned) (of []progress.PathVersion, 
 			return nil, err
 		}
 		if !byRollout && p.Version.Compare(p.Had) > 0 && confirmed.IsZero() {
-			of = append(of, progress.PathVersion{Path: p.Path, Version: p.Version})
+			of = append(of, p)
 		}
 	}
-	slices.SortFunc(of, func(a, b progress.PathVersion) int {
+	slices.SortFunc(of, func(a, b mirror.Planned) int {
 		return cmp.Or(b.Version.Compare(a.Version), strings.Compare(a.Path, b.Path))
 	})
-	return of[:min(len(of), wavesPaths)], nil
-}
-
-// ask asks hosts how far they are with these versions, all at the same time.
-func (g *waveGate) ask(ctx context.Context, ids []wave.ID, of []progress.PathVersion) map[wave.ID]wave.Answer {
-	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
-	defer cancel()
-	rights, answers := g.Store.Policy(), map[wave.ID]wave.Answer{}
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	for _, id := range ids {
-		host := g.hosts[id].Peer
-		readable := slices.DeleteFunc(slices.Clone(of), func(p progress.PathVersion) bool { return !rights.MayReadPath(host, p.Path) })
-		all.Go(func() {
-			answer := wave.Answer{Kind: wave.Apart}
-			if len(readable) > 0 {
-				p, err := g.Follow(ctx, host, readable, progress.StageNone)
-				if err != nil {
-					return
-				}
-				answer = answerOf(p, readable)
-				if answer.Kind == wave.Refused && g.wasFailing(ctx, host, readable[0].Version) {
-					answer.Kind = wave.Apart
-				}
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			answers[id] = answer
-		})
-	}
-	all.Wait()
-	return answers
-}
-
-// wasFailing reports whether the files or commands of a host have been failing since long before a version.
-func (g *waveGate) wasFailing(ctx context.Context, host record.PublicKey, v record.Version) bool {
-	answer, err := g.Report(ctx, host)
-	report := &apiv1.HostReport{}
-	if err != nil || proto.Unmarshal(answer, report) != nil {
-		return false
-	}
-	return slices.ContainsFunc(report.GetAlarms(), func(a *apiv1.Alarm) bool {
-		ofFiles := strings.HasPrefix(a.GetCode(), "mirror-") || a.GetCode() == "trigger-failed"
-		return ofFiles && v.HLC.Time().Sub(a.GetSince().AsTime()) > failingBefore
-	})
-}
-
-// idleFaults are parts of the faults of hosts whose files do not follow at present, so that they say nothing about a change. Hosts of
-// earlier versions send them, too. waves_test.go keeps them.
-var idleFaults = []string{": it is paused", ": the mirror is halted", ": the mirror is failing", ": the directory of the mirror is gone",
-	notRunning, "its policy does not let it read all of this"}
-
-// answerOf returns what an answer to the question of `put --wait` says about exactly the versions that were asked about.
-func answerOf(p progress.Progress, of []progress.PathVersion) wave.Answer {
-	switch {
-	case strings.Contains(p.Fault, ": "+mirror.HeldBack):
-		return wave.Answer{Kind: wave.Waits}
-	case slices.ContainsFunc(idleFaults, func(part string) bool { return strings.Contains(p.Fault, part) }):
-		return wave.Answer{Kind: wave.Apart}
-	case p.Fault != "":
-		why := p.Fault
-		if _, rest, ofMirror := strings.Cut(why, ": "); ofMirror && strings.HasPrefix(why, "mirror ") {
-			why = rest // its name there says nothing here
-		}
-		return wave.Answer{Kind: wave.Refused, Fault: why}
-	}
-	lowest, mirrored := progress.StageTriggered, false
-	for i, r := range p.Of {
-		if r.Unmirrored && r.Stage >= progress.StageStored {
-			continue
-		}
-		mirrored = true
-		if r.Shown != of[i].Version {
-			return wave.Answer{Kind: wave.Waits}
-		}
-		lowest = min(lowest, r.Stage)
-	}
-	switch {
-	case !mirrored:
-		return wave.Answer{Kind: wave.Apart}
-	case lowest == progress.StageTriggered:
-		return wave.Answer{Kind: wave.Well}
-	case lowest == progress.StageMirrored:
-		return wave.Answer{Kind: wave.Tries}
-	}
-	return wave.Answer{Kind: wave.Waits}
+	return of, nil
 }

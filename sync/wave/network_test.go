@@ -1,6 +1,7 @@
 package wave
 
 import (
+	"cmp"
 	"encoding/binary"
 	"flag"
 	"fmt"
@@ -45,9 +46,15 @@ type scenario struct {
 	lossy    bool          // one answer in ten is lost
 	cut      time.Duration // two halves for so long, from a moment within half a minute after the write
 	cutFirst bool          // the cut comes before the write
-	older    bool          // a third of the hosts takes everything at once
 	away     bool          // the first host is off, and comes back after ten minutes
 	passive  bool          // the first host has a mirror that never follows the store
+	size     int           // hosts, of which each is connected to a fifth; 0: 5 to 64, all connected
+	apart    int           // of ten hosts, so many have no such mirror
+	partial  bool          // the first three hosts run no commands
+	off      time.Duration // then the first host is switched off for good
+	blackout time.Duration // then all hosts lose power, and start one after the other, the last one first
+	watched  time.Duration // after the last event; 0: until the others would give up on a host
+	asks     int           // questions that the average host may ask; 0: any number
 	reached  int           // hosts that a bad version may reach
 	within   time.Duration // from the last write until every host that is up has it; 0: never
 }
@@ -60,7 +67,11 @@ type place struct {
 	half       int
 	slow       time.Duration // how long its commands take
 	ill        time.Duration // since when its command fails whatever the version; 0: it does not
-	old        bool
+	apart      bool
+	partial    bool
+	hosts      int // that it counted when it took the version
+	looked     int // version that verdict is about; it is on disk, with the obstacle
+	lookedAt   time.Duration
 	has, next  int // newest version in its store, and one on its way
 	nextAt     time.Duration
 	done       int // version that kind is about
@@ -95,11 +106,14 @@ func newNetwork(s scenario, seed uint64) *network {
 		n.steps = Steps{"1", "10%", "all"}
 	}
 	n.hosts = make([]place, int(5*math.Exp(r.Float64()*math.Log(64.0/5)))) // small ones as often as large ones
+	if s.size > 0 {
+		n.hosts = make([]place, s.size)
+	}
 	for i := range n.hosts {
 		h := &n.hosts[i]
-		*h = place{up: true, half: r.IntN(2), kind: Well, slow: time.Duration(100+r.IntN(2900)) * time.Millisecond, old: s.older && r.IntN(3) == 0}
+		*h = place{up: true, half: r.IntN(2), kind: Well, slow: time.Duration(100+r.IntN(2900)) * time.Millisecond}
+		h.apart, h.partial = s.apart > 0 && r.IntN(10) < s.apart, s.partial && i < 3
 		binary.BigEndian.PutUint64(h.id[:], uint64(i+1))
-		h.turn = NewTurn(n.steps, holdFor, h.id)
 		if s.faults {
 			h.restart = tick + time.Duration(r.Int64N(int64(2*time.Hour))) // far more often than in life
 			if r.IntN(50) == 0 {
@@ -109,6 +123,9 @@ func newNetwork(s scenario, seed uint64) *network {
 				h.slow = time.Duration(5+r.IntN(55)) * time.Second
 			}
 		}
+	}
+	for i := range n.hosts {
+		n.start(&n.hosts[i])
 	}
 	if s.cut > 0 {
 		n.cutAt = s.writes[0].at + time.Duration(r.IntN(25000))*time.Millisecond
@@ -123,8 +140,21 @@ func newNetwork(s scenario, seed uint64) *network {
 	return n
 }
 
+// start gives a host the memory that it has after a start.
+func (n *network) start(h *place) {
+	h.turn, h.look = NewTurn(n.steps, holdFor, h.id), 0
+	var members []ID
+	for i := range n.hosts {
+		if o := &n.hosts[i]; o != h {
+			members = append(members, o.id)
+		}
+	}
+	h.turn.Members(members)
+}
+
 func (n *network) cutNow() bool { return n.cutAt > 0 && n.now >= n.cutAt && n.now < n.mend }
 
+// connected reports whether two hosts reach each other, directly or through others.
 func (n *network) connected(a, b *place) bool {
 	return a.up && b.up && !(n.cutNow() && a.half != b.half)
 }
@@ -135,6 +165,14 @@ func (n *network) run() {
 		for written < len(n.writes) && n.now >= n.writes[written].at {
 			written++
 			n.hosts[n.anyUp()].has = written
+		}
+		if n.now == n.off {
+			n.hosts[0].up = false
+		}
+		for i := range n.hosts {
+			if h := &n.hosts[i]; n.now == n.blackout {
+				h.up, h.back = false, n.now+time.Duration(len(n.hosts)-i)*10*time.Second
+			}
 		}
 		n.spread()
 		quiet, everywhere := true, written == len(n.writes)
@@ -155,7 +193,7 @@ func (n *network) run() {
 		if !quiet || n.now < n.mend {
 			moved = n.now
 		}
-		if written == len(n.writes) && (everywhere && n.now-moved > 2*holdFor || n.now-moved > giveUpAfter+2*time.Minute) {
+		if written == len(n.writes) && (everywhere && n.now-moved > 2*holdFor || n.now-moved > cmp.Or(n.watched, giveUpAfter+2*time.Minute)) {
 			return
 		}
 	}
@@ -207,7 +245,11 @@ func (n *network) step(i int) {
 	switch {
 	case !h.up:
 		if h.back > 0 && n.now >= h.back {
-			h.up, h.back, h.turn, h.look, h.verdict = true, 0, NewTurn(n.steps, holdFor, h.id), 0, Verdict{}
+			h.up, h.back = true, 0
+			n.start(h)
+			if h.looked == h.has && h.done != h.has {
+				h.turn.Recall(h.verdict.Obstacle)
+			}
 			if h.kind == Tries {
 				h.end = n.now + h.slow
 			}
@@ -231,9 +273,13 @@ func (n *network) step(i int) {
 	case h.kind == Tries && n.now >= h.end:
 		h.conclude(n)
 	}
+	if h.apart {
+		h.done = h.has
+		return
+	}
 	if h.done == h.has {
 		h.turn.Idle()
-		if n.now%(2*time.Second) == 0 {
+		if n.now%(2*time.Second) == 0 && h.done < len(n.writes) {
 			h.turn.See(n.clock(), n.others(h))
 		}
 		return
@@ -241,23 +287,24 @@ func (n *network) step(i int) {
 	if h.kind == Tries || n.now < h.look || n.passive && i == 0 {
 		return
 	}
-	if !h.old {
-		h.verdict = h.turn.Look(n.clock(), strconv.Itoa(h.has), n.others(h), func(ids []ID) map[ID]Answer { return n.ask(h, ids) })
-		h.look = n.now + h.verdict.Again
-		if !h.verdict.Take {
-			return
-		}
-		n.judge(i)
+	if h.looked != h.has {
+		h.turn.Replaced()
 	}
+	h.verdict = h.turn.Look(n.clock(), strconv.Itoa(h.has), n.others(h), func(ids []ID) map[ID]Answer { return n.ask(h, ids) })
+	h.look, h.looked, h.lookedAt = n.now+h.verdict.Again, h.has, n.now
+	if !h.verdict.Take {
+		return
+	}
+	n.judge(i)
 	h.take(n)
-	if n.writes[h.done-1].effect != good {
+	if n.writes[h.done-1].effect != good && !h.partial {
 		n.bad[i] = true
 	}
 }
 
 // take puts the newest version into the files and starts the commands.
 func (h *place) take(n *network) {
-	h.done, h.kind, h.end, h.fails = h.has, Tries, n.now+h.slow, 0
+	h.done, h.kind, h.end, h.fails, h.hosts = h.has, Tries, n.now+h.slow, 0, h.verdict.Hosts
 	if e := n.writes[h.done-1].effect; e == kills || e == takeSite {
 		h.die = n.now + tick + time.Duration(n.r.IntN(3000))*time.Millisecond
 	}
@@ -267,6 +314,9 @@ func (h *place) take(n *network) {
 func (h *place) conclude(n *network) {
 	e := n.writes[h.done-1].effect
 	h.kind, h.wellSince = Well, n.now
+	if h.partial {
+		return
+	}
 	if e == refuse || e == some && n.r.IntN(10) < 3 || h.ill > 0 {
 		h.kind = Refused
 	} else if e == late {
@@ -276,9 +326,10 @@ func (h *place) conclude(n *network) {
 
 func (n *network) clock() time.Time { return time.Unix(1e9, 0).Add(n.now) }
 
+// others returns the hosts that are connected directly.
 func (n *network) others(h *place) (ids []ID) {
 	for i := range n.hosts {
-		if o := &n.hosts[i]; o != h && n.connected(h, o) {
+		if o := &n.hosts[i]; o != h && n.connected(h, o) && (n.size == 0 || (h.id[7]+o.id[7])%5 == 0) {
 			ids = append(ids, o.id)
 		}
 	}
@@ -290,14 +341,24 @@ func (n *network) ask(h *place, ids []ID) map[ID]Answer {
 	for _, id := range ids {
 		o := &n.hosts[binary.BigEndian.Uint64(id[:])-1]
 		n.questions++
+		partial := o.partial && !h.partial
 		switch {
+		case !n.connected(h, o):
+			answers[id] = Answer{Kind: Away}
 		case n.lossy && n.r.IntN(10) == 0:
-		case o.ill > 0:
+		case o.ill > 0, o.apart:
 			answers[id] = Answer{Kind: Apart}
 		case o.done == h.has: // a later version says nothing about this one
-			answers[id] = Answer{Kind: o.kind}
+			answers[id] = Answer{Kind: o.kind, Partial: partial, For: n.now - o.wellSince, Hosts: o.hosts}
+			if o.kind != Well {
+				answers[id] = Answer{Kind: o.kind, Partial: partial}
+			}
+		case o.looked == h.has && o.has == h.has:
+			obstacle := o.verdict.Obstacle
+			obstacle.Silent += n.now - o.lookedAt
+			answers[id] = Answer{Kind: Waits, Partial: partial, Queued: true, Obstacle: obstacle}
 		default:
-			answers[id] = Answer{Kind: Waits}
+			answers[id] = Answer{Kind: Waits, Partial: partial}
 		}
 	}
 	return answers
@@ -310,7 +371,7 @@ func (n *network) judge(i int) {
 	have, well, all := 0, 0, 1
 	for j := range n.hosts {
 		o := &n.hosts[j]
-		if j == i || o.ill > 0 || !n.connected(h, o) {
+		if j == i || o.ill > 0 || o.apart || o.partial && !h.partial || !n.connected(h, o) {
 			continue
 		}
 		all++
@@ -321,7 +382,19 @@ func (n *network) judge(i int) {
 			}
 		}
 	}
-	if may := n.steps.allowed(well, all); have >= may && h.ill == 0 {
+	may := 0
+	for _, counted := range []int{all, all - all/10, all + all/10 + 1} { // hosts come and go after the first step has counted them
+		_, allowed := n.steps.current(well, counted)
+		may = max(may, allowed)
+		if !n.faults {
+			break
+		}
+	}
+	if n.cutNow() { // the first step may have counted both halves
+		_, allowed := n.steps.current(well, len(n.hosts))
+		may = max(may, allowed)
+	}
+	if have >= may && h.ill == 0 {
 		n.early = append(n.early, fmt.Sprintf("after %s host %d takes version %d: of %d hosts %d have it, %d are well, %d may", n.now, i, h.has, all, have, well, may))
 	}
 }
@@ -354,6 +427,18 @@ var scenarios = []scenario{
 	{name: "the host vanishes", writes: writes(1, 0, kills, kills), reached: 2},
 	{name: "it takes others along", writes: writes(1, 0, takeSite, takeSite), reached: 6},
 	{name: "bad on three of ten", writes: writes(1, 0, some, some), steps: Steps{"1", "+10%"}, reached: 14},
+	{name: "good, the first hosts run no commands", writes: writes(1, 0, good, good), partial: true, within: 2 * time.Minute},
+	{name: "bad, the first hosts run no commands", writes: writes(1, 0, refuse, refuse), partial: true, reached: 1},
+	{name: "bad, the first host is switched off", writes: writes(1, 0, refuse, refuse), off: 30 * time.Second, reached: 1},
+	{name: "bad, all hosts lose power", writes: writes(1, 0, refuse, refuse), blackout: 30 * time.Second, reached: 1},
+	{name: "bad, repaired when the first host has just been switched off", writes: writes(2, 30*time.Second, refuse, good), off: 30 * time.Second,
+		reached: 1, within: time.Minute},
+	{name: "the host vanishes, repaired", writes: writes(2, 25*time.Second, kills, good), reached: 1, within: time.Minute},
+	{name: "300 hosts, good", size: 300, writes: writes(1, 0, good, good), within: time.Minute, asks: 150},
+	{name: "300 hosts, good, a tenth has the mirror", size: 300, apart: 9, writes: writes(1, 0, good, good), within: time.Minute, asks: 50},
+	{name: "300 hosts, good, faults", size: 300, writes: writes(1, 0, good, good), faults: true, within: 7 * time.Minute},
+	{name: "300 hosts, bad", size: 300, writes: writes(1, 0, refuse, refuse), reached: 1, asks: 40, watched: time.Minute},
+	{name: "300 hosts, the host vanishes", size: 300, writes: writes(1, 0, kills, kills), reached: 1, watched: time.Minute},
 }
 
 // TestG14_Networks holds G14 in random networks, and how far a bad version gets.
@@ -364,7 +449,11 @@ func TestG14_Networks(t *testing.T) {
 			t.Parallel()
 			var reached, times, questions []int
 			never := 0
-			for seed := range uint64(*networks) {
+			seeds := uint64(*networks)
+			if s.size > 0 {
+				seeds = (seeds + 4) / 5
+			}
+			for seed := range seeds {
 				n := newNetwork(s, seed)
 				n.run()
 				reached, questions = append(reached, len(n.bad)), append(questions, n.questions/len(n.hosts))
@@ -378,6 +467,8 @@ func TestG14_Networks(t *testing.T) {
 					t.Errorf("seed %d, %d hosts: %s", seed, len(n.hosts), n.early[0])
 				case len(n.bad) > s.reached:
 					t.Errorf("seed %d, %d hosts: the bad version reached %d", seed, len(n.hosts), len(n.bad))
+				case s.asks > 0 && n.questions/len(n.hosts) > s.asks:
+					t.Errorf("seed %d, %d hosts: each asks %d questions", seed, len(n.hosts), n.questions/len(n.hosts))
 				case s.within > 0 && (n.everywhere == 0 || n.everywhere > s.within):
 					t.Errorf("seed %d, %d hosts: everywhere after %s", seed, len(n.hosts), n.everywhere)
 				}

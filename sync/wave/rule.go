@@ -1,33 +1,9 @@
-// Package wave decides when a host may take a change, so that a bad one stops at the first host.
-//
-// Every host decides for itself. It asks the others how far they are with exactly the versions that wait here, and takes them once
-// enough hosts have been well with them. Nobody drives this and nothing is stored: the order of the hosts never changes, so they
-// agree on who is next. The guarantee is G14 of ARCHITECTURE.md; network_test.go holds it in simulated networks.
-//
-// Nothing here reads a clock or the network, so nothing blocks but the question that the caller passes on.
 package wave
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"time"
-)
-
-// ID gives a host its place in the order of all hosts, which must be the same everywhere.
-type ID [32]byte
-
-// Kind is how far a host is with exactly the versions that wait on the asking host.
-type Kind uint8
-
-// The kinds of answers.
-const (
-	Waits   Kind = iota // it has its old files, or others
-	Tries               // the files are live, and its commands have not ended
-	Well                // they are live, and all commands succeeded
-	Refused             // its check or its command refused this change
-	Apart               // it has nothing to do with these paths, or was failing before
-	gone                // it was connected when the change came, and is not any more
 )
 
 const (
@@ -35,84 +11,129 @@ const (
 	giveUpAfter = 5 * time.Minute // how long a host may be gone, or be at it, before the others continue without it
 	idle        = time.Minute     // how long a host may leave its turn unused: its files may not follow the store
 	many        = 20              // one refusal among so many hosts that are well stops nobody who comes later
+	lookBeyond  = 2               // so many waiting hosts mark the end of those that have the change
 )
-
-// Verdict is what to do about a change.
-type Verdict struct {
-	Take  bool
-	Held  bool          // nothing changes by waiting alone
-	Again time.Duration // after which to look again
-	Who   ID            // whom it waits for, or who stopped it; zero: nobody in particular
-	Why   string        // continues the name of that host, if there is one; empty with Take
-}
 
 // state is another host that takes part, as the asking one sees it.
 type state struct {
-	id    ID
-	kind  Kind
-	since time.Duration // from the first answer that said so to the last: the age of the last one never counts. Of gone: how long it is
-	idle  bool          // it waits, though its turn has come long ago
-	fault string
+	id      ID
+	kind    Kind          // Away: it may have the change
+	since   time.Duration // for how long it is known to be of that kind
+	partial bool          // see Answer
+	idle    bool          // it waits, but not for its turn
+	hosts   int           // see Answer
+	fault   string
 }
 
-// decide says whether a host may take what has waited there for a time. Others are all that take part, in their order.
-func decide(steps Steps, hold time.Duration, self ID, others []state, waited time.Duration) Verdict {
-	if waited < settle {
-		return Verdict{Again: settle - waited, Why: "it has just come"}
+// tally sums up the hosts that were asked.
+type tally struct {
+	all     int // take part, with the asking host
+	census  int // take part, as a host that has the change counted them; 0: none did
+	healthy int // have been well with the change for long enough
+	have    int // have it or may have it, with the healthy ones
+	ahead   int // wait, and come before the asking host
+	behind  int // wait, and come after it and after all that have the change
+	refused int
+	lost    int // will say nothing about the change
+
+	trying, absent, next, refusal *state // the host to name for each reason to wait
+}
+
+// count tallies hosts, which are in their order.
+func count(hold time.Duration, self ID, others []state) tally {
+	t := tally{all: 1}
+	passed := func(h *state) bool { return h.kind == Well && h.since >= hold }
+	for i := range others {
+		if h := &others[i]; passed(h) && !h.partial {
+			t.healthy++
+		}
 	}
-	all, have, healthy, ahead := 1, 0, 0, 0 // hosts; those with the change; those well with it for long enough; those before this one that wait
-	refused, lost := 0, 0
-	var trying, absent, next, firstRefusal *state
 	for i := range others {
 		h := &others[i]
-		before := bytes.Compare(h.id[:], self[:]) < 0
+		earlier := compare(h.id, self) < 0
 		switch {
-		case h.kind == gone && !before: // it cannot have had its turn
+		case h.kind == Away && !earlier: // it cannot have had its turn
 			continue
-		case (h.kind == gone || h.kind == Tries) && h.since >= giveUpAfter: // it will say nothing about this change
-			lost++
+		case (h.kind == Away || h.kind == Tries) && h.since >= giveUpAfter:
+			t.lost++
+			continue
+		case !h.partial:
+			t.all++
+		case h.kind != Refused && (passed(h) || t.healthy > 0): // it only keeps a second host from being first at the same time
 			continue
 		}
-		all++
 		switch h.kind {
 		case Waits:
-			if before && !h.idle {
-				ahead++
-				next = cmp.Or(next, h)
+			switch {
+			case h.idle:
+			case earlier:
+				t.ahead++
+				t.next = cmp.Or(t.next, h)
+			default:
+				t.behind++
 			}
 			continue
 		case Refused:
-			refused, firstRefusal = refused+1, cmp.Or(firstRefusal, h)
+			t.refused++
+			t.refusal = cmp.Or(t.refusal, h)
 			continue
-		case gone:
-			absent = h
+		case Away:
+			t.absent = h
 		case Tries:
-			trying = h
+			t.trying = h
 		case Well:
-			if h.since >= hold {
-				healthy++
-			} else {
-				trying = cmp.Or(trying, h)
+			if !h.partial {
+				t.census = max(t.census, h.hosts)
+			}
+			if !passed(h) && (t.trying == nil || t.trying.kind == Well && h.since < t.trying.since) { // the last one to pass
+				t.trying = h
 			}
 		}
-		have++
+		t.have++
+		t.behind = 0
 	}
-	free := have+ahead < steps.allowed(healthy, all)
+	return t
+}
+
+// decide says whether the asking host may take a change.
+func (t *tally) decide(steps Steps, hold time.Duration) Verdict {
+	hosts := max(t.all, t.census)
+	step, allowed := steps.current(t.healthy, hosts)
+	v := t.verdict(t.have+t.ahead < allowed, hold)
+	v.Step, v.Hosts = step+1, hosts
+	return v
+}
+
+// verdict is decide for a step that has room for the asking host, or has none.
+func (t *tally) verdict(room bool, hold time.Duration) Verdict {
 	switch {
-	case refused*many > healthy:
-		return Verdict{Held: true, Again: 15 * time.Second, Who: firstRefusal.id, Why: "stopped it: " + firstRefusal.fault}
-	case free && lost > max(1, healthy):
-		return Verdict{Held: true, Again: 15 * time.Second, Why: fmt.Sprintf("%d hosts that may have it do not answer", lost)}
-	case free:
+	case t.refused*many > t.healthy:
+		return Verdict{Held: true, Again: 15 * time.Second, Who: t.refusal.id, Why: "stopped it: " + t.refusal.fault}
+	case room && t.lost > max(1, t.healthy):
+		return Verdict{Held: true, Again: 15 * time.Second, Why: fmt.Sprintf("%d hosts that may have it do not answer", t.lost)}
+	case room:
 		return Verdict{Take: true}
-	case trying != nil && trying.kind == Tries:
-		return Verdict{Again: time.Second, Who: trying.id, Why: "is trying it"}
-	case trying != nil:
-		return Verdict{Again: 2 * time.Second, Who: trying.id, Why: "has had it for a moment only"}
-	case absent != nil:
-		return Verdict{Again: 5 * time.Second, Who: absent.id, Why: "may have it, and does not answer"}
-	case next != nil:
-		return Verdict{Again: 2 * time.Second, Who: next.id, Why: "is to take it before"}
+	case t.trying != nil && t.trying.kind == Tries:
+		return Verdict{Again: min(max(t.trying.since/4, time.Second), 5*time.Second), Who: t.trying.id, Why: "is trying it"}
+	case t.trying != nil:
+		return Verdict{Again: min(max(hold-t.trying.since, time.Second/4), askAll), Who: t.trying.id, Why: "has had it for a moment only"}
+	case t.absent != nil:
+		return Verdict{Again: 5 * time.Second, Who: t.absent.id, Why: "may have it, and does not answer"}
+	case t.next != nil:
+		return Verdict{Again: 2 * time.Second, Who: t.next.id, Why: "is to take it before"}
 	}
 	return Verdict{Again: 5 * time.Second, Why: "others are to take it before"}
+}
+
+// settles reports whether a verdict stands without the hosts that come after the tallied ones.
+func (t *tally) settles(steps Steps, v Verdict) bool {
+	switch {
+	case t.healthy > 0 && t.census == 0 && steps.relative(): // the size of the step is not known
+		return false
+	case !v.Take:
+		return t.ahead+t.behind >= lookBeyond
+	case t.healthy == 0: // any host may have gone first while this one was away
+		return false
+	}
+	return steps.open(v.Step-1) || t.behind >= lookBeyond
 }

@@ -29,25 +29,43 @@ func (s Steps) Check() error {
 	return nil
 }
 
-// allowed returns how many of n hosts may have a change once so many are well with it. After the last step all may.
-func (s Steps) allowed(healthy, n int) int {
-	for _, step := range s {
+// current returns the index of the step that a change is in once so many of n hosts are well with it, and how many may have it then.
+// After the last step all may.
+func (s Steps) current(healthy, n int) (index, allowed int) {
+	for i, step := range s {
 		more, plus := strings.CutPrefix(step, "+")
 		k, _, _ := Size(more, n) // Check has looked at it
 		if plus {
-			return healthy + k
+			return i, healthy + k
 		}
 		if healthy < k {
-			return k
+			return i, k
 		}
 	}
-	return n
+	return s.Len() - 1, n
+}
+
+// Len returns the number of steps, with the last one for all hosts even if it is not written.
+func (s Steps) Len() int {
+	if len(s) > 0 && (s[len(s)-1] == "all" || strings.HasPrefix(s[len(s)-1], "+")) {
+		return len(s)
+	}
+	return len(s) + 1
+}
+
+// open reports whether the step with an index lets all hosts take a change.
+func (s Steps) open(index int) bool { return index >= len(s) || s[index] == "all" }
+
+// relative reports whether the size of a step depends on the number of hosts.
+func (s Steps) relative() bool {
+	return slices.ContainsFunc(s, func(step string) bool { return strings.HasSuffix(step, "%") })
 }
 
 // Rounds returns how often hosts wait for others until a good change is on all n.
 func (s Steps) Rounds(n int) (rounds int) {
 	for healthy := 0; healthy < n; rounds++ {
-		healthy = max(healthy+1, s.allowed(healthy, n))
+		_, allowed := s.current(healthy, n)
+		healthy = max(healthy+1, allowed)
 	}
 	return rounds
 }

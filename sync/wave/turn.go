@@ -1,21 +1,18 @@
 package wave
 
 import (
-	"bytes"
+	"maps"
 	"slices"
 	"time"
 )
 
 const (
-	askAll = 10 * time.Second // how often a host is asked that is not in the way
-	before = 15 * time.Second // a host may have got a change so much earlier than this one
+	askAll     = 10 * time.Second // how often a host is asked that is not in the way
+	askAway    = time.Minute      // the same if it was away: looking for a route costs the whole network
+	before     = 15 * time.Second // a host may have got a change so much earlier than this one
+	mute       = time.Minute      // a host that is reached but has not answered for so long counts as away
+	firstBatch = 4                // hosts that are asked together at first; later batches grow by half
 )
-
-// Answer is what a host says about the versions that wait here.
-type Answer struct {
-	Kind  Kind
-	Fault string // why it refused them
-}
 
 // Turn finds out when one mirror may take what waits there. It remembers what the others said for as long as that waits. One
 // goroutine at a time may use it.
@@ -24,20 +21,39 @@ type Turn struct {
 	hold  time.Duration
 	self  ID
 
+	hosts    map[ID]*host
+	order    []*host  // the same, in their order; nil: to be sorted again
+	refusers []*host  // have refused the change that waits, and may have succeeded since
+	replaced bool     // see Replaced; until the next Look
+	recalled Obstacle // see Recall; the same
+
 	change string    // what waits; empty: nothing
 	since  time.Time // something has waited from then on without a break
+	lately time.Time // a host that was seen after this may have the change
 	last   Verdict
 	unused time.Time // since when the same host has left its turn unused
-	hosts  map[ID]*host
 }
 
-// host is what is known of another host. The answers are about the change that waits.
+// host is what is known of another host.
 type host struct {
-	seen    time.Time // it was connected
+	id        ID
+	member    bool      // see Members
+	connected time.Time // the last time that it was
+	seen      time.Time // it was connected, answered, or was heard of
+	apart     bool      // by its last answer about any change; it is likely to be the same with the next one
+	about
+}
+
+// about is what is known of a host and the change that waits.
+type about struct {
+	asked   time.Time // zero: not yet
+	away    bool      // it could not be reached then
 	answer  Answer
-	first   time.Time // answer that said so
+	first   time.Time // answer of that kind
 	at      time.Time // last answer; zero: none yet
+	told    bool      // another host waits for it, so it may have the change
 	passive bool      // it left its turn unused
+	refusal Obstacle  // it refused the change, and has not been well since
 }
 
 // NewTurn returns the Turn of the host self.
@@ -45,98 +61,155 @@ func NewTurn(steps Steps, hold time.Duration, self ID) *Turn {
 	return &Turn{steps: steps, hold: hold, self: self, hosts: map[ID]*host{}}
 }
 
+func (t *Turn) host(id ID) *host {
+	if t.hosts[id] == nil {
+		t.hosts[id], t.order = &host{id: id}, nil
+	}
+	return t.hosts[id]
+}
+
+// Members names the hosts that Look asks even if they are not connected.
+func (t *Turn) Members(ids []ID) {
+	for _, h := range t.hosts {
+		h.member = false
+	}
+	for _, id := range ids {
+		t.host(id).member = true
+	}
+}
+
 // See notes which hosts are connected. Call it every few seconds, also while nothing waits: a host that vanishes just before a change
 // comes may have got it earlier.
 func (t *Turn) See(now time.Time, connected []ID) {
 	for _, id := range connected {
-		if t.hosts[id] == nil {
-			t.hosts[id] = &host{}
-		}
-		t.hosts[id].seen = now
-	}
-	for id, h := range t.hosts {
-		if t.change == "" && now.Sub(h.seen) > before { // else it may have what waits
-			delete(t.hosts, id)
-		}
+		h := t.host(id)
+		h.seen, h.connected = now, now
 	}
 }
 
 // Idle says that nothing waits.
 func (t *Turn) Idle() { t.change = "" }
 
+// Replaced says that the next change replaces a version of the one that waits, and does not only add to it. So a host that vanished
+// with the old one is not waited for any more.
+func (t *Turn) Replaced() { t.replaced = true }
+
+// Recall gives the next Look the obstacle that its change had before a restart.
+func (t *Turn) Recall(o Obstacle) { t.recalled = o }
+
 // Look decides about a change, which is any text that names exactly the versions. Ask returns what hosts say; those that do not
-// answer are missing. It is called with connected hosts only, and may block.
+// answer in time are missing. It is called with connected hosts and members only, and may block.
 func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID) map[ID]Answer) Verdict {
-	t.See(now, connected)
-	if t.change == "" {
-		t.since = now
-	}
 	if t.change != change {
-		t.change, t.last = change, Verdict{}
-		for _, h := range t.hosts { // whether it takes part is likely to be the same
-			h.at, h.passive = time.Time{}, false
-		}
+		t.begin(now, change)
 	}
-	changed := t.collect(now, ask, func(id ID, h *host) bool { return id == t.last.Who || now.Sub(h.at) >= askAll })
-	v := t.decide(now)
-	if changed || v.Take || v.Who != t.last.Who { // others may have got further, too
-		t.collect(now, ask, func(_ ID, h *host) bool { return !h.at.Equal(now) && !h.passed(t.hold) })
-		v = t.decide(now)
+	t.See(now, connected)
+	t.hear(now, t.recalled)
+	t.replaced, t.recalled = false, Obstacle{}
+
+	w := walk{t, now, ask}
+	v := w.run(false)
+	if v.Take || t.last.Who != (ID{}) && v.Who != t.last.Who { // others may have got further, too
+		v = w.run(true)
+	}
+	if waited := now.Sub(t.since); v.Take && waited < settle {
+		v = Verdict{Again: settle - waited, Why: "it has just come"}
 	}
 	if v.Who != t.last.Who || v.Why != t.last.Why {
 		t.unused = now
 	}
-	if h := t.hosts[v.Who]; h != nil && h.answer.Kind == Waits && !v.Held && now.Sub(t.unused) >= idle {
-		h.passive = true
+	if h := t.hosts[v.Who]; h != nil {
+		h.passive = h.passive || !v.Held && now.Sub(t.unused) >= idle
+		v.Obstacle = h.refusal
+		if v.Obstacle.Refused || h.seen.After(t.lately) {
+			v.Obstacle.Host, v.Obstacle.Silent = v.Who, min(now.Sub(h.seen), giveUpAfter)
+		}
 	}
 	t.last = v
 	return v
 }
 
-// passed reports whether a host has been well for so long that it need not say so often.
-func (h *host) passed(hold time.Duration) bool {
-	return h.answer.Kind == Well && h.at.Sub(h.first) >= hold
+// begin starts over with another change.
+func (t *Turn) begin(now time.Time, change string) {
+	obstacle := t.hosts[t.last.Who]
+	switch {
+	case t.change == "":
+		t.since, t.lately, t.order = now, now.Add(-before), nil
+		maps.DeleteFunc(t.hosts, func(_ ID, h *host) bool { return !h.member && h.seen.Before(t.lately) })
+	case t.last.Held && t.last.Obstacle.Refused, t.replaced && (t.last.Held || obstacle != nil && obstacle.away):
+		// A repair waits for no host that is off. The others may not have it yet, so it settles again.
+		t.since, t.lately = now, now.Add(-time.Nanosecond)
+	}
+	t.change, t.last, t.refusers = change, Verdict{}, nil
+	for _, h := range t.hosts {
+		h.about = about{}
+	}
 }
 
-// collect asks those of the connected hosts for which due returns true, and reports whether one of them says something else than before.
-func (t *Turn) collect(now time.Time, ask func([]ID) map[ID]Answer, due func(ID, *host) bool) (changed bool) {
-	var ids []ID
-	for id, h := range t.hosts {
-		if h.seen.Equal(now) && due(id, h) {
-			ids = append(ids, id)
-		}
+// hear takes in what another host, or this one before a restart, knew of an obstacle. A host's own word weighs more.
+func (t *Turn) hear(now time.Time, o Obstacle) {
+	if o.Host == (ID{}) || o.Host == t.self {
+		return
 	}
-	if len(ids) == 0 {
-		return false
+	h := t.host(o.Host)
+	if seen := now.Add(-o.Silent); seen.After(h.seen) {
+		h.seen = seen
 	}
-	slices.SortFunc(ids, func(a, b ID) int { return bytes.Compare(a[:], b[:]) })
-	for id, a := range ask(ids) {
-		h := t.hosts[id]
-		if h.at.IsZero() || h.answer.Kind != a.Kind {
-			h.first, h.passive, changed = now, false, true
-		}
-		h.answer, h.at = a, now
+	h.told = true
+	if o.Refused && h.answer.Kind != Well {
+		t.noteRefusal(h, o)
 	}
-	return changed
 }
 
-func (t *Turn) decide(now time.Time) Verdict {
-	var others []state
-	for id, h := range t.hosts {
-		s := state{id: id, kind: h.answer.Kind, since: h.at.Sub(h.first), idle: h.passive, fault: h.answer.Fault}
-		switch {
-		case s.kind == Apart:
-			continue
-		case !h.seen.Equal(now):
-			if h.seen.Before(t.since.Add(-before)) {
-				continue
-			}
-			s.kind, s.since = gone, now.Sub(h.seen)
-		case h.at.IsZero(): // it has not answered yet
-			s.kind, s.since = Waits, 0
-		}
-		others = append(others, s)
+func (t *Turn) noteRefusal(h *host, o Obstacle) {
+	h.refusal = o
+	if !slices.Contains(t.refusers, h) {
+		t.refusers = append(t.refusers, h)
 	}
-	slices.SortFunc(others, func(a, b state) int { return bytes.Compare(a.id[:], b.id[:]) })
-	return decide(t.steps, t.hold, t.self, others, now.Sub(t.since))
+}
+
+// note takes in what a host says of itself.
+func (t *Turn) note(now time.Time, h *host, a Answer) {
+	h.away = a.Kind == Away
+	if h.away {
+		return
+	}
+	if h.at.IsZero() || h.answer.Kind != a.Kind {
+		h.first, h.passive = now, false
+	}
+	h.answer, h.at, h.seen, h.apart = a, now, now, a.Kind == Apart
+	switch a.Kind {
+	case Refused:
+		t.noteRefusal(h, Obstacle{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path})
+	case Well:
+		h.refusal = Obstacle{}
+	}
+}
+
+// held returns for how long the host is known to have given its answer. The age of the last answer never counts.
+func (h *host) held() time.Duration {
+	if h.answer.For > 0 {
+		return h.answer.For
+	}
+	return h.at.Sub(h.first)
+}
+
+// stateOf returns a host as the rule sees it; false if it takes no part.
+func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
+	s := state{id: h.id, kind: h.answer.Kind, since: h.held(), partial: h.answer.Partial, hosts: h.answer.Hosts}
+	switch {
+	case h.refusal.Refused:
+		s.kind, s.fault = Refused, h.refusal.Fault
+	case h.apart:
+		return s, false
+	case h.away:
+		s.kind, s.since = Away, now.Sub(h.seen)
+		return s, h.told || h.seen.After(t.lately)
+	case !h.at.IsZero() && h.asked.Sub(h.at) > mute: // it is connected, but has stopped answering
+		s.kind, s.since = Away, now.Sub(h.at)
+	case s.kind == Waits: // also if it has not answered yet
+		o := h.answer.Obstacle
+		s.idle = h.passive && !h.answer.Queued || o.Refused && o.Host == t.self // then this host is the one to try again
+	}
+	return s, true
 }

@@ -323,6 +323,62 @@ func (HostState) EnumDescriptor() ([]byte, []int) {
 	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{4}
 }
 
+type WaveTest int32
+
+const (
+	WaveTest_WAVE_TEST_UNSPECIFIED WaveTest = 0
+	WaveTest_WAVE_TEST_MIRROR      WaveTest = 1
+	WaveTest_WAVE_TEST_TEMPLATE    WaveTest = 2
+	WaveTest_WAVE_TEST_CHECK       WaveTest = 4
+	// on_change or a trigger.
+	WaveTest_WAVE_TEST_COMMAND WaveTest = 8
+)
+
+// Enum value maps for WaveTest.
+var (
+	WaveTest_name = map[int32]string{
+		0: "WAVE_TEST_UNSPECIFIED",
+		1: "WAVE_TEST_MIRROR",
+		2: "WAVE_TEST_TEMPLATE",
+		4: "WAVE_TEST_CHECK",
+		8: "WAVE_TEST_COMMAND",
+	}
+	WaveTest_value = map[string]int32{
+		"WAVE_TEST_UNSPECIFIED": 0,
+		"WAVE_TEST_MIRROR":      1,
+		"WAVE_TEST_TEMPLATE":    2,
+		"WAVE_TEST_CHECK":       4,
+		"WAVE_TEST_COMMAND":     8,
+	}
+)
+
+func (x WaveTest) Enum() *WaveTest {
+	p := new(WaveTest)
+	*p = x
+	return p
+}
+
+func (x WaveTest) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (WaveTest) Descriptor() protoreflect.EnumDescriptor {
+	return file_agent_api_v1_syncagent_proto_enumTypes[5].Descriptor()
+}
+
+func (WaveTest) Type() protoreflect.EnumType {
+	return &file_agent_api_v1_syncagent_proto_enumTypes[5]
+}
+
+func (x WaveTest) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use WaveTest.Descriptor instead.
+func (WaveTest) EnumDescriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{5}
+}
+
 type Rule_By int32
 
 const (
@@ -362,11 +418,11 @@ func (x Rule_By) String() string {
 }
 
 func (Rule_By) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[5].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[6].Descriptor()
 }
 
 func (Rule_By) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[5]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[6]
 }
 
 func (x Rule_By) Number() protoreflect.EnumNumber {
@@ -376,6 +432,65 @@ func (x Rule_By) Number() protoreflect.EnumNumber {
 // Deprecated: Use Rule_By.Descriptor instead.
 func (Rule_By) EnumDescriptor() ([]byte, []int) {
 	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{0, 0}
+}
+
+type WaveAnswer_Kind int32
+
+const (
+	// An unknown kind counts as this one.
+	WaveAnswer_KIND_UNSPECIFIED WaveAnswer_Kind = 0
+	WaveAnswer_KIND_WAITS       WaveAnswer_Kind = 1
+	WaveAnswer_KIND_TRIES       WaveAnswer_Kind = 2
+	WaveAnswer_KIND_WELL        WaveAnswer_Kind = 3
+	WaveAnswer_KIND_REFUSED     WaveAnswer_Kind = 4
+	WaveAnswer_KIND_APART       WaveAnswer_Kind = 5
+)
+
+// Enum value maps for WaveAnswer_Kind.
+var (
+	WaveAnswer_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "KIND_WAITS",
+		2: "KIND_TRIES",
+		3: "KIND_WELL",
+		4: "KIND_REFUSED",
+		5: "KIND_APART",
+	}
+	WaveAnswer_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED": 0,
+		"KIND_WAITS":       1,
+		"KIND_TRIES":       2,
+		"KIND_WELL":        3,
+		"KIND_REFUSED":     4,
+		"KIND_APART":       5,
+	}
+)
+
+func (x WaveAnswer_Kind) Enum() *WaveAnswer_Kind {
+	p := new(WaveAnswer_Kind)
+	*p = x
+	return p
+}
+
+func (x WaveAnswer_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (WaveAnswer_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_agent_api_v1_syncagent_proto_enumTypes[7].Descriptor()
+}
+
+func (WaveAnswer_Kind) Type() protoreflect.EnumType {
+	return &file_agent_api_v1_syncagent_proto_enumTypes[7]
+}
+
+func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use WaveAnswer_Kind.Descriptor instead.
+func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -6321,7 +6436,9 @@ type HostReport struct {
 	// The longest splay of its triggers.
 	SplayMs int64 `protobuf:"varint,10,opt,name=splay_ms,json=splayMs,proto3" json:"splay_ms,omitempty"`
 	// Where it serves the API by TLS, as https://HOST:PORT. Empty: it does not, or its certificate names no host.
-	Api           string `protobuf:"bytes,11,opt,name=api,proto3" json:"api,omitempty"`
+	Api string `protobuf:"bytes,11,opt,name=api,proto3" json:"api,omitempty"`
+	// The answer to a WaveQuestion, in place of all other fields. Earlier releases ignore the question, and send those.
+	Wave          *WaveAnswer `protobuf:"bytes,12,opt,name=wave,proto3" json:"wave,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6433,6 +6550,282 @@ func (x *HostReport) GetApi() string {
 	return ""
 }
 
+func (x *HostReport) GetWave() *WaveAnswer {
+	if x != nil {
+		return x.Wave
+	}
+	return nil
+}
+
+// WaveQuestion asks a member whether its mirrors have run a change. Only between members.
+type WaveQuestion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only mirrors with the same steps answer.
+	Waves []string `protobuf:"bytes,1,rep,name=waves,proto3" json:"waves,omitempty"`
+	// The change, the newest version first; at most 256. The version is never empty: a delete has one, too.
+	Change []*WaitingValue `protobuf:"bytes,2,rep,name=change,proto3" json:"change,omitempty"`
+	// What the asking mirror is and tests a change with, as a sum of WaveTest. The success of a mirror with less does not count.
+	Tests uint32 `protobuf:"varint,3,opt,name=tests,proto3" json:"tests,omitempty"`
+	// In place of a change: where do the files below these prefixes differ from the store? A new mirror asks this.
+	Prefixes      []string `protobuf:"bytes,4,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaveQuestion) Reset() {
+	*x = WaveQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaveQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaveQuestion) ProtoMessage() {}
+
+func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
+func (*WaveQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *WaveQuestion) GetWaves() []string {
+	if x != nil {
+		return x.Waves
+	}
+	return nil
+}
+
+func (x *WaveQuestion) GetChange() []*WaitingValue {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *WaveQuestion) GetTests() uint32 {
+	if x != nil {
+		return x.Tests
+	}
+	return 0
+}
+
+func (x *WaveQuestion) GetPrefixes() []string {
+	if x != nil {
+		return x.Prefixes
+	}
+	return nil
+}
+
+// WaveAnswer is wave.Answer, whose comments say what the fields mean.
+type WaveAnswer struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Kind     WaveAnswer_Kind        `protobuf:"varint,1,opt,name=kind,proto3,enum=syncagent.v1.WaveAnswer_Kind" json:"kind,omitempty"`
+	Partial  bool                   `protobuf:"varint,2,opt,name=partial,proto3" json:"partial,omitempty"`
+	Fault    string                 `protobuf:"bytes,3,opt,name=fault,proto3" json:"fault,omitempty"`
+	Path     string                 `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
+	ForMs    int64                  `protobuf:"varint,5,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
+	Hosts    uint32                 `protobuf:"varint,6,opt,name=hosts,proto3" json:"hosts,omitempty"`
+	Queued   bool                   `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"`
+	Obstacle *WaveObstacle          `protobuf:"bytes,8,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	// The end of what the command printed that refused the change, if share_output allows that.
+	Output string `protobuf:"bytes,9,opt,name=output,proto3" json:"output,omitempty"`
+	// To a question with prefixes, with the kind WELL: the values whose files stay at the version in had.
+	Behind        []*WaitingValue `protobuf:"bytes,10,rep,name=behind,proto3" json:"behind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaveAnswer) Reset() {
+	*x = WaveAnswer{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaveAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaveAnswer) ProtoMessage() {}
+
+func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
+func (*WaveAnswer) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+}
+
+func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return WaveAnswer_KIND_UNSPECIFIED
+}
+
+func (x *WaveAnswer) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+func (x *WaveAnswer) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+func (x *WaveAnswer) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *WaveAnswer) GetForMs() int64 {
+	if x != nil {
+		return x.ForMs
+	}
+	return 0
+}
+
+func (x *WaveAnswer) GetHosts() uint32 {
+	if x != nil {
+		return x.Hosts
+	}
+	return 0
+}
+
+func (x *WaveAnswer) GetQueued() bool {
+	if x != nil {
+		return x.Queued
+	}
+	return false
+}
+
+func (x *WaveAnswer) GetObstacle() *WaveObstacle {
+	if x != nil {
+		return x.Obstacle
+	}
+	return nil
+}
+
+func (x *WaveAnswer) GetOutput() string {
+	if x != nil {
+		return x.Output
+	}
+	return ""
+}
+
+func (x *WaveAnswer) GetBehind() []*WaitingValue {
+	if x != nil {
+		return x.Behind
+	}
+	return nil
+}
+
+// WaveObstacle is wave.Obstacle.
+type WaveObstacle struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Host          []byte                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	SilentMs      int64                  `protobuf:"varint,2,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
+	Refused       bool                   `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`
+	Fault         string                 `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
+	Path          string                 `protobuf:"bytes,5,opt,name=path,proto3" json:"path,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaveObstacle) Reset() {
+	*x = WaveObstacle{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaveObstacle) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaveObstacle) ProtoMessage() {}
+
+func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
+func (*WaveObstacle) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+}
+
+func (x *WaveObstacle) GetHost() []byte {
+	if x != nil {
+		return x.Host
+	}
+	return nil
+}
+
+func (x *WaveObstacle) GetSilentMs() int64 {
+	if x != nil {
+		return x.SilentMs
+	}
+	return 0
+}
+
+func (x *WaveObstacle) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
+func (x *WaveObstacle) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+func (x *WaveObstacle) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
 type ReportMirrorRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Chosen by the mirror, at random: the same in all its calls.
@@ -6455,14 +6848,18 @@ type ReportMirrorRequest struct {
 	// How long hosts must have been well with it before others follow; 0 means 10 s.
 	HoldMs int64 `protobuf:"varint,11,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`
 	// The change that waits.
-	Waiting       []*WaitingValue `protobuf:"bytes,12,rep,name=waiting,proto3" json:"waiting,omitempty"`
+	Waiting []*WaitingValue `protobuf:"bytes,12,rep,name=waiting,proto3" json:"waiting,omitempty"`
+	// Revision 1: what the mirror tests a change with, as in WaveQuestion.
+	Tests uint32 `protobuf:"varint,13,opt,name=tests,proto3" json:"tests,omitempty"`
+	// Revision 1: other hosts may learn what a command printed that refused a change.
+	ShareOutput   bool `protobuf:"varint,14,opt,name=share_output,json=shareOutput,proto3" json:"share_output,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6474,7 +6871,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6487,7 +6884,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -6574,6 +6971,20 @@ func (x *ReportMirrorRequest) GetWaiting() []*WaitingValue {
 	return nil
 }
 
+func (x *ReportMirrorRequest) GetTests() uint32 {
+	if x != nil {
+		return x.Tests
+	}
+	return 0
+}
+
+func (x *ReportMirrorRequest) GetShareOutput() bool {
+	if x != nil {
+		return x.ShareOutput
+	}
+	return false
+}
+
 // WaitingValue is a value that waits before it may go into a file.
 type WaitingValue struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6588,7 +6999,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6600,7 +7011,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6613,7 +7024,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -6650,7 +7061,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6662,7 +7073,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6675,7 +7086,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -6704,14 +7115,17 @@ type ReportMirrorResponse struct {
 	Questions []*MirrorQuestion      `protobuf:"bytes,1,rep,name=questions,proto3" json:"questions,omitempty"`
 	Command   *MirrorCommand         `protobuf:"bytes,2,opt,name=command,proto3" json:"command,omitempty"`
 	// Absent if nothing waits, and from agents that do not know waves.
-	Turn          *MirrorTurn `protobuf:"bytes,3,opt,name=turn,proto3" json:"turn,omitempty"`
+	Turn *MirrorTurn `protobuf:"bytes,3,opt,name=turn,proto3" json:"turn,omitempty"`
+	// Of the requests that this agent understands. An agent refuses fields that it does not know, so a mirror sends those of a revision
+	// only after it has seen that number.
+	Revision      uint32 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6723,7 +7137,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6736,7 +7150,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -6760,6 +7174,13 @@ func (x *ReportMirrorResponse) GetTurn() *MirrorTurn {
 	return nil
 }
 
+func (x *ReportMirrorResponse) GetRevision() uint32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 // MirrorCommand is what somebody wants of a mirror that runs in a process of its own: one of the fields after the ID.
 type MirrorCommand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6775,7 +7196,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6787,7 +7208,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6800,7 +7221,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -6846,7 +7267,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6858,7 +7279,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6871,7 +7292,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -6927,7 +7348,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6939,7 +7360,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6952,7 +7373,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -6995,7 +7416,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7007,7 +7428,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7020,7 +7441,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -7101,7 +7522,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7113,7 +7534,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7126,7 +7547,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 type WaitingResponse struct {
@@ -7139,7 +7560,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7151,7 +7572,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7164,7 +7585,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -7189,7 +7610,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7201,7 +7622,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7214,7 +7635,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -7255,7 +7676,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7267,7 +7688,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7316,7 +7737,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7328,7 +7749,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7857,7 +8278,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x12\x16\n" +
 	"\x06behind\x18\x06 \x01(\x03R\x06behind\x120\n" +
 	"\x06report\x18\a \x01(\v2\x18.syncagent.v1.HostReportR\x06report\x12 \n" +
-	"\vinvitations\x18\b \x03(\tR\vinvitations\"\xec\x02\n" +
+	"\vinvitations\x18\b \x03(\tR\vinvitations\"\x9a\x03\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -7872,7 +8293,42 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\awaiting\x18\t \x03(\v2\x19.syncagent.v1.WaitingHostR\awaiting\x12\x19\n" +
 	"\bsplay_ms\x18\n" +
 	" \x01(\x03R\asplayMs\x12\x10\n" +
-	"\x03api\x18\v \x01(\tR\x03api\"\xb3\x03\n" +
+	"\x03api\x18\v \x01(\tR\x03api\x12,\n" +
+	"\x04wave\x18\f \x01(\v2\x18.syncagent.v1.WaveAnswerR\x04wave\"\x8a\x01\n" +
+	"\fWaveQuestion\x12\x14\n" +
+	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
+	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
+	"\x05tests\x18\x03 \x01(\rR\x05tests\x12\x1a\n" +
+	"\bprefixes\x18\x04 \x03(\tR\bprefixes\"\xbb\x03\n" +
+	"\n" +
+	"WaveAnswer\x121\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
+	"\apartial\x18\x02 \x01(\bR\apartial\x12\x14\n" +
+	"\x05fault\x18\x03 \x01(\tR\x05fault\x12\x12\n" +
+	"\x04path\x18\x04 \x01(\tR\x04path\x12\x15\n" +
+	"\x06for_ms\x18\x05 \x01(\x03R\x05forMs\x12\x14\n" +
+	"\x05hosts\x18\x06 \x01(\rR\x05hosts\x12\x16\n" +
+	"\x06queued\x18\a \x01(\bR\x06queued\x126\n" +
+	"\bobstacle\x18\b \x01(\v2\x1a.syncagent.v1.WaveObstacleR\bobstacle\x12\x16\n" +
+	"\x06output\x18\t \x01(\tR\x06output\x122\n" +
+	"\x06behind\x18\n" +
+	" \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\"m\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
+	"\n" +
+	"KIND_WAITS\x10\x01\x12\x0e\n" +
+	"\n" +
+	"KIND_TRIES\x10\x02\x12\r\n" +
+	"\tKIND_WELL\x10\x03\x12\x10\n" +
+	"\fKIND_REFUSED\x10\x04\x12\x0e\n" +
+	"\n" +
+	"KIND_APART\x10\x05\"\x83\x01\n" +
+	"\fWaveObstacle\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\fR\x04host\x12\x1b\n" +
+	"\tsilent_ms\x18\x02 \x01(\x03R\bsilentMs\x12\x18\n" +
+	"\arefused\x18\x03 \x01(\bR\arefused\x12\x14\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05fault\x12\x12\n" +
+	"\x04path\x18\x05 \x01(\tR\x04path\"\xec\x03\n" +
 	"\x13ReportMirrorRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06mirror\x18\x02 \x01(\v2\x14.syncagent.v1.MirrorR\x06mirror\x121\n" +
@@ -7886,7 +8342,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05waves\x18\n" +
 	" \x03(\tR\x05waves\x12\x17\n" +
 	"\ahold_ms\x18\v \x01(\x03R\x06holdMs\x124\n" +
-	"\awaiting\x18\f \x03(\v2\x1a.syncagent.v1.WaitingValueR\awaiting\"N\n" +
+	"\awaiting\x18\f \x03(\v2\x1a.syncagent.v1.WaitingValueR\awaiting\x12\x14\n" +
+	"\x05tests\x18\r \x01(\rR\x05tests\x12!\n" +
+	"\fshare_output\x18\x0e \x01(\bR\vshareOutput\"N\n" +
 	"\fWaitingValue\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
@@ -7895,11 +8353,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"MirrorTurn\x12\x12\n" +
 	"\x04take\x18\x01 \x01(\bR\x04take\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\bR\x04held\x12\x10\n" +
-	"\x03why\x18\x03 \x01(\tR\x03why\"\xb7\x01\n" +
+	"\x03why\x18\x03 \x01(\tR\x03why\"\xd3\x01\n" +
 	"\x14ReportMirrorResponse\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.syncagent.v1.MirrorQuestionR\tquestions\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.syncagent.v1.MirrorCommandR\acommand\x12,\n" +
-	"\x04turn\x18\x03 \x01(\v2\x18.syncagent.v1.MirrorTurnR\x04turn\"\x97\x01\n" +
+	"\x04turn\x18\x03 \x01(\v2\x18.syncagent.v1.MirrorTurnR\x04turn\x12\x1a\n" +
+	"\brevision\x18\x04 \x01(\rR\brevision\"\x97\x01\n" +
 	"\rMirrorCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tlist_held\x18\x02 \x01(\bR\blistHeld\x12\x18\n" +
@@ -7966,7 +8425,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x11HOST_STATE_SILENT\x10\x02\x12\x14\n" +
 	"\x10HOST_STATE_ALARM\x10\x03\x12\x15\n" +
 	"\x11HOST_STATE_BEHIND\x10\x04\x12\x11\n" +
-	"\rHOST_STATE_OK\x10\x052\xcf\t\n" +
+	"\rHOST_STATE_OK\x10\x05*\x7f\n" +
+	"\bWaveTest\x12\x19\n" +
+	"\x15WAVE_TEST_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10WAVE_TEST_MIRROR\x10\x01\x12\x16\n" +
+	"\x12WAVE_TEST_TEMPLATE\x10\x02\x12\x13\n" +
+	"\x0fWAVE_TEST_CHECK\x10\x04\x12\x15\n" +
+	"\x11WAVE_TEST_COMMAND\x10\b2\xcf\t\n" +
 	"\x02KV\x12D\n" +
 	"\x03Put\x12\x18.syncagent.v1.PutRequest\x1a\x1b.syncagent.v1.WriteResponse\"\x06\xa2\xbb\x18\x02\b\x01\x12D\n" +
 	"\x03Get\x12\x18.syncagent.v1.GetRequest\x1a\x19.syncagent.v1.GetResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x01\x12I\n" +
@@ -8030,285 +8495,295 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 	return file_agent_api_v1_syncagent_proto_rawDescData
 }
 
-var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 105)
+var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 108)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(EventType)(0),                     // 1: syncagent.v1.EventType
 	(DifferenceKind)(0),                // 2: syncagent.v1.DifferenceKind
 	(DifferenceReason)(0),              // 3: syncagent.v1.DifferenceReason
 	(HostState)(0),                     // 4: syncagent.v1.HostState
-	(Rule_By)(0),                       // 5: syncagent.v1.Rule.By
-	(*Rule)(nil),                       // 6: syncagent.v1.Rule
-	(*Entry)(nil),                      // 7: syncagent.v1.Entry
-	(*PutRequest)(nil),                 // 8: syncagent.v1.PutRequest
-	(*DeleteRequest)(nil),              // 9: syncagent.v1.DeleteRequest
-	(*Op)(nil),                         // 10: syncagent.v1.Op
-	(*BatchRequest)(nil),               // 11: syncagent.v1.BatchRequest
-	(*WriteResponse)(nil),              // 12: syncagent.v1.WriteResponse
-	(*ManyRequest)(nil),                // 13: syncagent.v1.ManyRequest
-	(*ManyResponse)(nil),               // 14: syncagent.v1.ManyResponse
-	(*WriteResult)(nil),                // 15: syncagent.v1.WriteResult
-	(*HistoryRequest)(nil),             // 16: syncagent.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 17: syncagent.v1.HistoryResponse
-	(*KnownRequest)(nil),               // 18: syncagent.v1.KnownRequest
-	(*KnownResponse)(nil),              // 19: syncagent.v1.KnownResponse
-	(*WaitRequest)(nil),                // 20: syncagent.v1.WaitRequest
-	(*WaitResponse)(nil),               // 21: syncagent.v1.WaitResponse
-	(*HostProgress)(nil),               // 22: syncagent.v1.HostProgress
-	(*RolloutRequest)(nil),             // 23: syncagent.v1.RolloutRequest
-	(*RolloutResponse)(nil),            // 24: syncagent.v1.RolloutResponse
-	(*RestoreRequest)(nil),             // 25: syncagent.v1.RestoreRequest
-	(*ClockRequest)(nil),               // 26: syncagent.v1.ClockRequest
-	(*ClockResponse)(nil),              // 27: syncagent.v1.ClockResponse
-	(*RelayRequest)(nil),               // 28: syncagent.v1.RelayRequest
-	(*Condition)(nil),                  // 29: syncagent.v1.Condition
-	(*GetRequest)(nil),                 // 30: syncagent.v1.GetRequest
-	(*GetResponse)(nil),                // 31: syncagent.v1.GetResponse
-	(*ListRequest)(nil),                // 32: syncagent.v1.ListRequest
-	(*ListResponse)(nil),               // 33: syncagent.v1.ListResponse
-	(*CountRequest)(nil),               // 34: syncagent.v1.CountRequest
-	(*CountResponse)(nil),              // 35: syncagent.v1.CountResponse
-	(*WatchRequest)(nil),               // 36: syncagent.v1.WatchRequest
-	(*WatchResponse)(nil),              // 37: syncagent.v1.WatchResponse
-	(*Event)(nil),                      // 38: syncagent.v1.Event
-	(*StatusRequest)(nil),              // 39: syncagent.v1.StatusRequest
-	(*StatusResponse)(nil),             // 40: syncagent.v1.StatusResponse
-	(*OwnHistory)(nil),                 // 41: syncagent.v1.OwnHistory
-	(*CompactRequest)(nil),             // 42: syncagent.v1.CompactRequest
-	(*CompactResponse)(nil),            // 43: syncagent.v1.CompactResponse
-	(*ProgressRequest)(nil),            // 44: syncagent.v1.ProgressRequest
-	(*ProgressResponse)(nil),           // 45: syncagent.v1.ProgressResponse
-	(*Index)(nil),                      // 46: syncagent.v1.Index
-	(*Alarm)(nil),                      // 47: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 48: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 49: syncagent.v1.Mirror
-	(*Trigger)(nil),                    // 50: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 51: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 52: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 53: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 54: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 55: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 56: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 57: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 58: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 59: syncagent.v1.ConfirmMirrorRequest
-	(*ConfirmMirrorResponse)(nil),      // 60: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 61: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 62: syncagent.v1.IDResponse
-	(*ReloadRequest)(nil),              // 63: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 64: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 65: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 66: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 67: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 68: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 69: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 70: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 71: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 72: syncagent.v1.ShowResponse
-	(*ApplyRequest)(nil),               // 73: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 74: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 75: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 76: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 77: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 78: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 79: syncagent.v1.PreviewResponse
-	(*LivePaths)(nil),                  // 80: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 81: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 82: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 83: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 84: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 85: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 86: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 87: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 88: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 89: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 90: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 91: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 92: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 93: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 94: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 95: syncagent.v1.Host
-	(*HostReport)(nil),                 // 96: syncagent.v1.HostReport
-	(*ReportMirrorRequest)(nil),        // 97: syncagent.v1.ReportMirrorRequest
-	(*WaitingValue)(nil),               // 98: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 99: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 100: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 101: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 102: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 103: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 104: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 105: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 106: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 107: syncagent.v1.WaitingHost
-	nil,                                // 108: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 109: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 110: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 111: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 112: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 113: google.protobuf.MethodOptions
+	(WaveTest)(0),                      // 5: syncagent.v1.WaveTest
+	(Rule_By)(0),                       // 6: syncagent.v1.Rule.By
+	(WaveAnswer_Kind)(0),               // 7: syncagent.v1.WaveAnswer.Kind
+	(*Rule)(nil),                       // 8: syncagent.v1.Rule
+	(*Entry)(nil),                      // 9: syncagent.v1.Entry
+	(*PutRequest)(nil),                 // 10: syncagent.v1.PutRequest
+	(*DeleteRequest)(nil),              // 11: syncagent.v1.DeleteRequest
+	(*Op)(nil),                         // 12: syncagent.v1.Op
+	(*BatchRequest)(nil),               // 13: syncagent.v1.BatchRequest
+	(*WriteResponse)(nil),              // 14: syncagent.v1.WriteResponse
+	(*ManyRequest)(nil),                // 15: syncagent.v1.ManyRequest
+	(*ManyResponse)(nil),               // 16: syncagent.v1.ManyResponse
+	(*WriteResult)(nil),                // 17: syncagent.v1.WriteResult
+	(*HistoryRequest)(nil),             // 18: syncagent.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 19: syncagent.v1.HistoryResponse
+	(*KnownRequest)(nil),               // 20: syncagent.v1.KnownRequest
+	(*KnownResponse)(nil),              // 21: syncagent.v1.KnownResponse
+	(*WaitRequest)(nil),                // 22: syncagent.v1.WaitRequest
+	(*WaitResponse)(nil),               // 23: syncagent.v1.WaitResponse
+	(*HostProgress)(nil),               // 24: syncagent.v1.HostProgress
+	(*RolloutRequest)(nil),             // 25: syncagent.v1.RolloutRequest
+	(*RolloutResponse)(nil),            // 26: syncagent.v1.RolloutResponse
+	(*RestoreRequest)(nil),             // 27: syncagent.v1.RestoreRequest
+	(*ClockRequest)(nil),               // 28: syncagent.v1.ClockRequest
+	(*ClockResponse)(nil),              // 29: syncagent.v1.ClockResponse
+	(*RelayRequest)(nil),               // 30: syncagent.v1.RelayRequest
+	(*Condition)(nil),                  // 31: syncagent.v1.Condition
+	(*GetRequest)(nil),                 // 32: syncagent.v1.GetRequest
+	(*GetResponse)(nil),                // 33: syncagent.v1.GetResponse
+	(*ListRequest)(nil),                // 34: syncagent.v1.ListRequest
+	(*ListResponse)(nil),               // 35: syncagent.v1.ListResponse
+	(*CountRequest)(nil),               // 36: syncagent.v1.CountRequest
+	(*CountResponse)(nil),              // 37: syncagent.v1.CountResponse
+	(*WatchRequest)(nil),               // 38: syncagent.v1.WatchRequest
+	(*WatchResponse)(nil),              // 39: syncagent.v1.WatchResponse
+	(*Event)(nil),                      // 40: syncagent.v1.Event
+	(*StatusRequest)(nil),              // 41: syncagent.v1.StatusRequest
+	(*StatusResponse)(nil),             // 42: syncagent.v1.StatusResponse
+	(*OwnHistory)(nil),                 // 43: syncagent.v1.OwnHistory
+	(*CompactRequest)(nil),             // 44: syncagent.v1.CompactRequest
+	(*CompactResponse)(nil),            // 45: syncagent.v1.CompactResponse
+	(*ProgressRequest)(nil),            // 46: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 47: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 48: syncagent.v1.Index
+	(*Alarm)(nil),                      // 49: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 50: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 51: syncagent.v1.Mirror
+	(*Trigger)(nil),                    // 52: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 53: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 54: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 55: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 56: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 57: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 58: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 59: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 60: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 61: syncagent.v1.ConfirmMirrorRequest
+	(*ConfirmMirrorResponse)(nil),      // 62: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 63: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 64: syncagent.v1.IDResponse
+	(*ReloadRequest)(nil),              // 65: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 66: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 67: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 68: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 69: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 70: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 71: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 72: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 73: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 74: syncagent.v1.ShowResponse
+	(*ApplyRequest)(nil),               // 75: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 76: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 77: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 78: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 79: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 80: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 81: syncagent.v1.PreviewResponse
+	(*LivePaths)(nil),                  // 82: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 83: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 84: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 85: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 86: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 87: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 88: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 89: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 90: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 91: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 92: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 93: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 94: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 95: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 96: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 97: syncagent.v1.Host
+	(*HostReport)(nil),                 // 98: syncagent.v1.HostReport
+	(*WaveQuestion)(nil),               // 99: syncagent.v1.WaveQuestion
+	(*WaveAnswer)(nil),                 // 100: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 101: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 102: syncagent.v1.ReportMirrorRequest
+	(*WaitingValue)(nil),               // 103: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 104: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 105: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 106: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 107: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 108: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 109: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 110: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 111: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 112: syncagent.v1.WaitingHost
+	nil,                                // 113: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 114: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 115: syncagent.v1.KnownResponse.Answer
+	(*timestamppb.Timestamp)(nil),      // 116: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 117: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 118: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
-	5,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	111, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	111, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	112, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	8,   // 4: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
-	9,   // 5: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
-	10,  // 6: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
-	11,  // 7: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
-	15,  // 8: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
-	12,  // 9: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	85,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
-	7,   // 11: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	108, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	109, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	110, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	112, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	6,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
+	116, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	116, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	117, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	10,  // 4: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
+	11,  // 5: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
+	12,  // 6: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
+	13,  // 7: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
+	17,  // 8: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
+	14,  // 9: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
+	87,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	9,   // 11: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
+	113, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	114, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	115, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	117, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 16: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
-	22,  // 17: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
+	24,  // 17: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 18: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	112, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	22,  // 20: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	90,  // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	29,  // 22: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	7,   // 23: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
-	7,   // 24: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	38,  // 25: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	117, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	24,  // 20: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	92,  // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	31,  // 22: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	9,   // 23: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	9,   // 24: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	40,  // 25: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
 	1,   // 26: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	7,   // 27: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	47,  // 28: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	48,  // 29: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	49,  // 30: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	50,  // 31: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	46,  // 32: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	41,  // 33: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	111, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	41,  // 35: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	111, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	48,  // 37: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	111, // 38: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	77,  // 39: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	111, // 40: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	81,  // 41: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	80,  // 42: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	7,   // 43: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	7,   // 44: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	111, // 45: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	84,  // 46: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	7,   // 47: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	88,  // 48: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	9,   // 27: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	49,  // 28: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	50,  // 29: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	51,  // 30: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	52,  // 31: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	48,  // 32: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	43,  // 33: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	116, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	43,  // 35: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	116, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	50,  // 37: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	116, // 38: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	79,  // 39: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	116, // 40: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	83,  // 41: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	82,  // 42: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	9,   // 43: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	9,   // 44: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	116, // 45: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	86,  // 46: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	9,   // 47: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	90,  // 48: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
 	2,   // 49: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
 	3,   // 50: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	8,   // 51: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	28,  // 52: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	90,  // 53: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	7,   // 54: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	112, // 55: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	95,  // 56: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	10,  // 51: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	30,  // 52: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	92,  // 53: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	9,   // 54: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	117, // 55: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	97,  // 56: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	4,   // 57: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	96,  // 58: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	47,  // 59: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	107, // 60: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	49,  // 61: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	50,  // 62: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	104, // 63: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	102, // 64: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	98,  // 65: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	103, // 66: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	101, // 67: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	99,  // 68: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	57,  // 69: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	58,  // 70: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	85,  // 71: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	107, // 72: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	111, // 73: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	7,   // 74: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	113, // 75: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	6,   // 76: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	8,   // 77: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	30,  // 78: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	32,  // 79: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	34,  // 80: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	9,   // 81: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	11,  // 82: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	36,  // 83: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	16,  // 84: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	20,  // 85: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	25,  // 86: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	26,  // 87: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	28,  // 88: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	89,  // 89: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	91,  // 90: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	23,  // 91: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	18,  // 92: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	39,  // 93: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	51,  // 94: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	53,  // 95: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	55,  // 96: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	61,  // 97: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	63,  // 98: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	59,  // 99: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	86,  // 100: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	65,  // 101: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	67,  // 102: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	69,  // 103: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	57,  // 104: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	97,  // 105: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	13,  // 106: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	42,  // 107: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	44,  // 108: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	93,  // 109: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	105, // 110: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	71,  // 111: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	73,  // 112: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	75,  // 113: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	78,  // 114: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	82,  // 115: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	12,  // 116: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	31,  // 117: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	33,  // 118: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	35,  // 119: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	12,  // 120: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	12,  // 121: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	37,  // 122: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	17,  // 123: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	21,  // 124: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	12,  // 125: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	27,  // 126: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	12,  // 127: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	12,  // 128: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	92,  // 129: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	24,  // 130: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	19,  // 131: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	40,  // 132: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	52,  // 133: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	54,  // 134: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	56,  // 135: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	62,  // 136: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	64,  // 137: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	60,  // 138: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	87,  // 139: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	66,  // 140: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	68,  // 141: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	70,  // 142: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	58,  // 143: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	100, // 144: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	14,  // 145: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	43,  // 146: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	45,  // 147: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	94,  // 148: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	106, // 149: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	72,  // 150: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	74,  // 151: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	76,  // 152: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	79,  // 153: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	83,  // 154: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	116, // [116:155] is the sub-list for method output_type
-	77,  // [77:116] is the sub-list for method input_type
-	76,  // [76:77] is the sub-list for extension type_name
-	75,  // [75:76] is the sub-list for extension extendee
-	0,   // [0:75] is the sub-list for field type_name
+	98,  // 58: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	49,  // 59: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	112, // 60: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	100, // 61: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	103, // 62: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	7,   // 63: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	101, // 64: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	103, // 65: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	51,  // 66: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	52,  // 67: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	109, // 68: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	107, // 69: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	103, // 70: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	108, // 71: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	106, // 72: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	104, // 73: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	59,  // 74: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	60,  // 75: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	87,  // 76: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	112, // 77: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	116, // 78: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	9,   // 79: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	118, // 80: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	8,   // 81: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	10,  // 82: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	32,  // 83: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	34,  // 84: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	36,  // 85: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	11,  // 86: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	13,  // 87: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	38,  // 88: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	18,  // 89: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	22,  // 90: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	27,  // 91: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	28,  // 92: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	30,  // 93: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	91,  // 94: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	93,  // 95: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	25,  // 96: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	20,  // 97: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	41,  // 98: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	53,  // 99: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	55,  // 100: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	57,  // 101: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	63,  // 102: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	65,  // 103: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	61,  // 104: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	88,  // 105: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	67,  // 106: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	69,  // 107: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	71,  // 108: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	59,  // 109: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	102, // 110: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	15,  // 111: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	44,  // 112: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	46,  // 113: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	95,  // 114: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	110, // 115: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	73,  // 116: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	75,  // 117: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	77,  // 118: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	80,  // 119: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	84,  // 120: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	14,  // 121: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	33,  // 122: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	35,  // 123: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	37,  // 124: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	14,  // 125: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	14,  // 126: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	39,  // 127: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	19,  // 128: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	23,  // 129: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	14,  // 130: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	29,  // 131: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	14,  // 132: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	14,  // 133: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	94,  // 134: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	26,  // 135: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	21,  // 136: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	42,  // 137: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	54,  // 138: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	56,  // 139: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	58,  // 140: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	64,  // 141: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	66,  // 142: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	62,  // 143: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	89,  // 144: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	68,  // 145: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	70,  // 146: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	72,  // 147: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	60,  // 148: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	105, // 149: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	16,  // 150: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	45,  // 151: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	47,  // 152: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	96,  // 153: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	111, // 154: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	74,  // 155: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	76,  // 156: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	78,  // 157: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	81,  // 158: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	85,  // 159: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	121, // [121:160] is the sub-list for method output_type
+	82,  // [82:121] is the sub-list for method input_type
+	81,  // [81:82] is the sub-list for extension type_name
+	80,  // [80:81] is the sub-list for extension extendee
+	0,   // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -8336,8 +8811,8 @@ func file_agent_api_v1_syncagent_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   105,
+			NumEnums:      8,
+			NumMessages:   108,
 			NumExtensions: 1,
 			NumServices:   8,
 		},

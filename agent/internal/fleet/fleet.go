@@ -62,6 +62,9 @@ type MirrorProgress struct {
 	Mirrored bool // at least one holds the path
 	Stage    progress.Stage
 	Fault    string // what holds one of them up; may be empty
+
+	// Detail is Fault with the names of other paths. It is only for hosts that may read DetailOf; empty: there is no more to say.
+	Detail, DetailOf string
 }
 
 // MirrorPaused is the state of a mirror that the configuration keeps from running.

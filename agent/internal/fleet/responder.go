@@ -45,7 +45,7 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 			out.Fault = cmp.Or(out.Fault, "its policy does not let it read all of this")
 			continue
 		}
-		reached, fault, err := o.one(snap, placed, want)
+		reached, fault, err := o.one(snap, placed, want, func(prefix string) bool { return asker == o.Self || rights.MayReadPath(asker, prefix) })
 		if err != nil {
 			fault = "its store cannot be read" // it has an alarm
 		}
@@ -55,7 +55,7 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 }
 
 // one returns how far the agent is with one path, and what holds it up on the way to want.
-func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progress.Stage) (r progress.Reached, fault string, err error) {
+func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progress.Stage, mayRead func(prefix string) bool) (r progress.Reached, fault string, err error) {
 	shown, visible, err := snap.Shown(placed.Path)
 	if err != nil {
 		return r, "", err
@@ -69,6 +69,9 @@ func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progr
 	r.Stage, r.Unmirrored = max(state.Stage, progress.StageStored), !state.Mirrored
 	if r.Stage < want || want == progress.StageNone {
 		fault = state.Fault
+		if state.Detail != "" && mayRead(state.DetailOf) {
+			fault = state.Detail
+		}
 	}
 	return r, fault, nil
 }

@@ -8,7 +8,7 @@ import (
 	"syncagent/sync/wave"
 )
 
-// TestAnswersOfOtherHosts holds which answers to the question of `put --wait` count as what. Hosts of earlier versions give them, too.
+// TestAnswersOfOtherHosts holds which answers to the question of `put --wait` count as what. Hosts of earlier releases give them.
 func TestAnswersOfOtherHosts(t *testing.T) {
 	t.Parallel()
 	asked := []progress.PathVersion{{Path: "/a", Version: record.Version{HLC: 2}}, {Path: "/b", Version: record.Version{HLC: 1}}}
@@ -29,6 +29,7 @@ func TestAnswersOfOtherHosts(t *testing.T) {
 		{"mirror web: held back: web1 stopped it: exit status 1", at(progress.StageStored), wave.Waits},
 		{"mirror web: the check refused it: run command: exit status 1", at(progress.StageStored), wave.Refused},
 		{`trigger "mirror/on_change": run command: exit status 1`, at(progress.StageMirrored), wave.Refused},
+		{"mirror web: its service does not run: the files stay as they are", at(progress.StageStored), wave.Apart},
 		{"mirror web: it is paused", at(progress.StageStored), wave.Apart},
 		{"mirror web: the mirror is halted", at(progress.StageStored), wave.Apart},
 		{"mirror web: the directory of the mirror is gone, or was emptied or replaced", at(progress.StageStored), wave.Apart},

@@ -1,0 +1,331 @@
+package mirrors
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
+)
+
+// Bits of waveSettings.Tests.
+const (
+	testsMirror   = uint32(apiv1.WaveTest_WAVE_TEST_MIRROR)
+	testsTemplate = uint32(apiv1.WaveTest_WAVE_TEST_TEMPLATE)
+	testsCheck    = uint32(apiv1.WaveTest_WAVE_TEST_CHECK)
+	testsCommand  = uint32(apiv1.WaveTest_WAVE_TEST_COMMAND)
+)
+
+// commandsOf returns the commands that a mirror tests a change with.
+func commandsOf(o *mirror.Options) (tests uint32) {
+	if len(o.Check) > 0 {
+		tests |= testsCheck
+	}
+	if len(o.Trial) > 0 || !o.Triggers.Empty() {
+		tests |= testsCommand
+	}
+	return tests
+}
+
+// kindOf returns the bit of Tests for a mode. A template and a mirror of the same value feed different programs.
+func kindOf(mode string) uint32 {
+	if mode == api.ModeTemplate {
+		return testsTemplate
+	}
+	return testsMirror
+}
+
+// witness is a mirror with waves, in the agent or in a service, at the moment of a question.
+type witness struct {
+	gate     *waveGate
+	status   *apiv1.Mirror
+	triggers []*apiv1.Trigger
+	files    []fileState // for each path of the question
+}
+
+// fileState is how far a mirror is with a path: the results of Mirror.file.
+type fileState struct {
+	mirror.Progress
+	failed   string
+	mirrored bool
+}
+
+// witnesses returns the mirrors that have certain waves, and follow the store.
+func (s *Set) witnesses(steps []string, of []progress.PathVersion) []witness {
+	s.services.ask(of)
+	all := s.services.witnesses(of)
+	for _, one := range s.current().list {
+		if one.gate == nil {
+			continue
+		}
+		w := witness{gate: one.gate, status: mirrorStatus(one.title, one.mode, one.Status()), triggers: triggerStatus(one.triggers)}
+		for _, p := range of {
+			state, failed, mirrored := one.file(p.Path, p.Version, true)
+			w.files = append(w.files, fileState{state, failed, mirrored})
+		}
+		all = append(all, w)
+	}
+	return slices.DeleteFunc(all, func(w witness) bool {
+		return !slices.Equal(w.gate.Steps, steps) || w.status.GetMode() == string(mirror.ModePush)
+	})
+}
+
+// runs reports whether the files of the mirror follow the store at present.
+func (w *witness) runs() bool {
+	return !slices.Contains([]mirror.State{mirror.StateHalted, mirror.StateFailing, statePaused, stateGone}, mirror.State(w.status.GetState()))
+}
+
+// Answer answers the WaveQuestion of a member with a HostReport. It says nothing about paths that the member may not read. It waits for
+// services for a quarter of a second at most.
+func (s *Set) Answer(asker record.PublicKey, question []byte) []byte {
+	answer, err := s.answer(asker, question)
+	if err != nil { // the question is invalid, or the agent stops: it has tried nothing, and may yet
+		answer = messageOf(wave.Answer{Kind: wave.Waits})
+	}
+	report, _ := proto.Marshal(&apiv1.HostReport{Wave: answer}) // its texts are valid
+	return report
+}
+
+func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer, error) {
+	q, rights := &apiv1.WaveQuestion{}, s.o.Store.Policy()
+	if err := proto.Unmarshal(question, q); err != nil {
+		return nil, err
+	}
+	change, err := waitingOf(q.GetChange())
+	if err != nil || len(change) > wavesPaths || len(q.GetPrefixes()) > wavesPaths {
+		return nil, cmp.Or(err, errors.New("too many paths"))
+	}
+	mayRead := func(path string) bool {
+		return rights.MayReadPath(asker, path) && rights.MayReadPath(s.o.Store.Self(), path)
+	}
+	if len(q.GetPrefixes()) > 0 {
+		return answerFill(s.witnesses(q.GetWaves(), nil), q, mayRead), nil
+	}
+	change = slices.DeleteFunc(change, func(p mirror.Planned) bool { return record.Reserved(p.Path) || !mayRead(p.Path) })
+	e := evidence{change: change, tests: q.GetTests(), now: time.Now()}
+	witnesses := s.witnesses(q.GetWaves(), pathVersions(change))
+	e.stored, err = s.stored(change)
+	if err != nil {
+		return nil, err
+	}
+	a, refuser := e.weigh(witnesses)
+	a.Partial = a.Partial || len(change) < len(q.GetChange())
+	m := messageOf(a)
+	if refuser != nil && refuser.gate.ShareOutput && mayRead(refuser.scope()) {
+		m.Output = refuser.output()
+	}
+	return m, nil
+}
+
+// scope returns the prefix of all values that the commands of the mirror may print.
+func (w *witness) scope() string { return scopeOf(w.status.GetMode(), w.status.GetPrefix()) }
+
+// scopeOf returns the prefix of all paths that a mirror may name. A template may lie outside the prefix of its values.
+func scopeOf(mode, prefix string) string {
+	if mode == api.ModeTemplate {
+		return "/"
+	}
+	return prefix
+}
+
+// output returns the end of what the command printed that failed.
+func (w *witness) output() string {
+	text := w.status.GetLastOutput()
+	if i := slices.IndexFunc(w.triggers, func(t *apiv1.Trigger) bool { return t.GetLastExit() != 0 }); i >= 0 {
+		text = w.triggers[i].GetLastOutput()
+	}
+	return oneLine(text[max(0, len(text)-maxWaveText):])
+}
+
+// storedState is what the store of this host shows of a version that waits elsewhere.
+type storedState struct {
+	same    bool // exactly that version: a later one may be its repair
+	deleted bool
+}
+
+func (s *Set) stored(change []mirror.Planned) ([]storedState, error) {
+	snap, err := s.o.Store.Files().Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	states := make([]storedState, len(change))
+	for i, p := range change {
+		shown, visible, err := snap.Shown(p.Path)
+		if err != nil {
+			return nil, err
+		}
+		states[i] = storedState{same: shown == p.Version, deleted: !visible}
+	}
+	return states, nil
+}
+
+// outcome is what one mirror has made of one version.
+type outcome uint8
+
+const (
+	untested outcome = iota // it has not tried it in its waves, and will not
+	behind                  // it has not come to it yet
+	queued                  // it waits at the gate
+	trying
+	well
+	refused
+)
+
+// outcomeOf returns what became of a version that does not wait at the gate of a mirror that runs. Taken: the gate let it through. A
+// file that has the version in any other way proves nothing: it was edited here, was in the first fill, or was confirmed.
+func outcomeOf(f fileState, v record.Version, deleted, taken bool) (o outcome, fault string) {
+	there := !f.Missing && (f.Version == v || deleted && f.Version.IsZero())
+	stuck := !there && f.Fault != "" && (f.FaultOf.IsZero() || f.FaultOf.Compare(v) >= 0)
+	switch {
+	case !taken && (there || stuck):
+		return untested, ""
+	case !taken:
+		return behind, ""
+	case stuck && !strings.HasPrefix(f.Fault, mirror.HeldBack): // else a later change of the same file waits
+		return refused, f.Fault
+	case f.failed != "":
+		return refused, f.failed
+	case !there || f.Trial || len(f.Due) > 0:
+		return trying, ""
+	}
+	return well, ""
+}
+
+// evidence collects what the mirrors of this host have made of a change, the newest version first.
+type evidence struct {
+	change []mirror.Planned
+	stored []storedState
+	tests  uint32 // of the asking mirror
+	now    time.Time
+
+	seen     map[outcome]bool
+	proves   map[string]bool // paths that a mirror tries with all those tests
+	refusal  wave.Answer
+	refuser  *witness
+	obstacle wave.Obstacle
+	well     time.Time // since when all that are well have been
+	hosts    int
+}
+
+// weigh returns the answer of this host, and the mirror that refused the change, if one did.
+func (e *evidence) weigh(witnesses []witness) (wave.Answer, *witness) {
+	e.seen, e.proves = map[outcome]bool{}, map[string]bool{}
+	for i := range witnesses {
+		w := &witnesses[i]
+		waiting, last := w.gate.state()
+		w.gate.memory.update(w.gate.dir, func(memory *gateMemory) bool { return e.hear(w, waiting, last, memory) })
+	}
+	a := wave.Answer{Kind: wave.Apart}
+	switch {
+	case e.refuser != nil:
+		a = e.refusal
+	case e.seen[behind]:
+		a.Kind = wave.Waits
+	case e.seen[queued]:
+		a.Kind, a.Queued, a.Obstacle = wave.Waits, true, e.obstacle
+	case e.seen[trying]:
+		a.Kind = wave.Tries
+	case e.seen[well]:
+		a.Kind, a.For, a.Hosts = wave.Well, max(e.now.Sub(e.well), time.Millisecond), e.hosts
+	}
+	a.Partial = len(e.proves) < len(e.change)
+	return a, e.refuser
+}
+
+// hear adds one mirror, and reports whether its memory has changed.
+func (e *evidence) hear(w *witness, waiting map[string]record.Version, last decision, memory *gateMemory) (changed bool) {
+	o := last.obstacle
+	if o.Refused && !slices.ContainsFunc(e.change, func(p mirror.Planned) bool { return p.Path == o.Path }) {
+		return false // it holds everything back for a file that the asking mirror does not wait for
+	}
+	outcomes, faults := make([]outcome, len(e.change)), make([]string, len(e.change))
+	oldestRefused := -1
+	for i, p := range e.change {
+		taken := !p.Version.IsZero() && memory.version(p.Path) == p.Version
+		switch {
+		case !w.files[i].mirrored:
+		case !w.runs():
+			if taken && memory.Taken[p.Path].well.IsZero() { // the change may have stopped it
+				outcomes[i] = trying
+			}
+		case !e.stored[i].same:
+			outcomes[i] = behind
+		case waiting[p.Path] == p.Version:
+			outcomes[i] = queued
+		default:
+			outcomes[i], faults[i] = outcomeOf(w.files[i], p.Version, e.stored[i].deleted, taken)
+		}
+		if outcomes[i] == refused {
+			oldestRefused = i
+		}
+	}
+	if oldestRefused >= 0 && memory.failedBefore(e.change[oldestRefused].Version, e.change) {
+		return false
+	}
+	for i, p := range e.change {
+		e.add(w, p.Path, outcomes[i], memory)
+	}
+	if slices.Contains(outcomes, queued) && o.Host != (wave.ID{}) && !e.obstacle.Refused {
+		e.obstacle = o
+		e.obstacle.Silent += e.now.Sub(last.at)
+	}
+	if oldestRefused < 0 {
+		return len(outcomes) > 0 && outcomes[0] == well && memory.wellWith(e.change[0].Version)
+	}
+	p := e.change[oldestRefused]
+	e.refuser, e.refusal = w, wave.Answer{Kind: wave.Refused, Fault: faults[oldestRefused], Path: p.Path}
+	if memory.FailsAt != "" {
+		return false
+	}
+	memory.FailsAt, memory.FailsVersion = p.Path, p.Version.String()
+	return true
+}
+
+// add counts the outcome of one path, and measures for how long it has been well.
+func (e *evidence) add(w *witness, path string, o outcome, memory *gateMemory) {
+	if o == untested {
+		return
+	}
+	e.seen[o] = true
+	if w.gate.Tests&e.tests == e.tests {
+		e.proves[path] = true
+	}
+	taken := memory.Taken[path]
+	switch o {
+	case trying, refused:
+		taken.well = time.Time{}
+	case well:
+		if taken.well.IsZero() {
+			taken.well = e.now
+		}
+		if taken.well.After(e.well) {
+			e.well = taken.well
+		}
+		e.hosts = max(e.hosts, memory.Hosts)
+	}
+}
+
+// state returns what waits at the gate, and why.
+func (g *waveGate) state() (map[string]record.Version, decision) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.queued, g.last
+}
+
+// noteStatus forgets an earlier failure of the mirror once everything works.
+func (g *waveGate) noteStatus(status *apiv1.Mirror, triggers []*apiv1.Trigger) {
+	open := slices.ContainsFunc(triggers, func(t *apiv1.Trigger) bool { return t.GetPending() || t.GetLastExit() != 0 })
+	if status.GetState() == string(mirror.StateOK) && !open {
+		g.memory.update(g.dir, (*gateMemory).recovered)
+	}
+}

@@ -1,0 +1,139 @@
+package mirrors
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
+)
+
+// asked is a host with one mirror that is asked about a change of two paths. At first it has run the change well.
+type asked struct {
+	evidence
+	witness
+	memory *waveMemory
+}
+
+func at(hlc int) record.Version { return record.Version{HLC: record.HLC(hlc)} }
+
+func newAsked(t *testing.T) *asked {
+	change := []mirror.Planned{{Path: "/p/new", Version: at(20), Had: at(2)}, {Path: "/p/old", Version: at(10), Had: at(1)}}
+	a := &asked{memory: openWaveMemory(filepath.Join(t.TempDir(), "waves.json"), quiet())}
+	a.evidence = evidence{change: change, stored: []storedState{{same: true}, {same: true}}, tests: testsMirror | testsCommand, now: time.Now()}
+	a.gate = (&waves{memory: a.memory}).newGate("/d", waveSettings{Steps: wave.Steps{"1", "all"}, Tests: testsMirror | testsCommand | testsCheck})
+	a.status = &apiv1.Mirror{State: string(mirror.StateOK)}
+	for _, p := range change {
+		a.files = append(a.files, fileState{Progress: mirror.Progress{Version: p.Version}, mirrored: true})
+	}
+	a.memory.took("/d", change, 7)
+	return a
+}
+
+func (a *asked) answer() wave.Answer {
+	e := a.evidence
+	answer, _ := e.weigh([]witness{a.witness})
+	return answerFrom(messageOf(answer), a.change)
+}
+
+// refuse has the check refuse the change, so that the old files stay.
+func (a *asked) refuse() {
+	for i, p := range a.change {
+		a.files[i].Progress = mirror.Progress{Version: p.Had, Fault: "the check refused it", FaultOf: p.Version}
+	}
+}
+
+// wait has the change wait at the gate.
+func (a *asked) wait(o wave.Obstacle) {
+	a.gate.queued, a.gate.last = versionsOf(a.change), decision{obstacle: o, at: a.now}
+}
+
+// failedAt has the mirror fail since a version of the older path.
+func (a *asked) failedAt(v record.Version) {
+	a.memory.gates["/d"].FailsAt, a.memory.gates["/d"].FailsVersion = "/p/old", v.String()
+}
+
+func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
+	t.Parallel()
+	well := wave.Answer{Kind: wave.Well, For: time.Millisecond, Hosts: 7}
+	partly, apart := well, wave.Answer{Kind: wave.Apart, Partial: true}
+	partly.Partial = true
+	refusal := wave.Answer{Kind: wave.Refused, Fault: "the check refused it", Path: "/p/old"}
+	stop := wave.Obstacle{Host: wave.ID{1}, Refused: true, Fault: "no", Path: "/p/old"}
+	for _, c := range []struct {
+		name   string
+		change func(*asked)
+		want   wave.Answer
+	}{
+		{"it ran the change", func(*asked) {}, well},
+		{"it has restarted since", func(a *asked) { a.gate.memory = openWaveMemory(a.memory.file, quiet()) }, well},
+		{"it deleted the file", func(a *asked) { a.stored[0].deleted, a.files[0].Version = true, record.Version{} }, well},
+		{"the files were edited, confirmed or first filled there", func(a *asked) { a.memory.overruled("/d") }, apart},
+		{"it mirrors one of the paths", func(a *asked) { a.files[1].mirrored = false }, partly},
+		{"it has no command", func(a *asked) { a.gate.Tests = testsMirror | testsCheck }, partly},
+		{"it is a template", func(a *asked) { a.gate.Tests = testsTemplate | testsCommand }, partly},
+		{"a command is due", func(a *asked) { a.files[0].Due = []string{"t"} }, wave.Answer{Kind: wave.Tries}},
+		{"it may be rolled back", func(a *asked) { a.files[0].Trial = true }, wave.Answer{Kind: wave.Tries}},
+		{"its store has another version", func(a *asked) { a.stored[0].same = false }, wave.Answer{Kind: wave.Waits}},
+		{"its check refused", (*asked).refuse, refusal},
+		{"its command failed", func(a *asked) { a.files[0].failed = "exit 1" }, wave.Answer{Kind: wave.Refused, Fault: "exit 1", Path: "/p/new"}},
+		{"it refused an earlier version that nobody runs", func(a *asked) { a.refuse(); a.failedAt(at(5)) }, refusal},
+		{"it fails with what the others run", func(a *asked) { a.refuse(); a.failedAt(at(1)) }, apart},
+		{"it failed, and has recovered", func(a *asked) { a.failedAt(at(1)); a.gate.noteStatus(a.status, nil); a.refuse() }, refusal},
+		{"its service stopped with the change", func(a *asked) { a.status.State = stateGone }, wave.Answer{Kind: wave.Tries}},
+		{"its service stopped before", func(a *asked) { a.status.State = stateGone; a.memory.overruled("/d") }, apart},
+		{"it holds the change", func(a *asked) { a.wait(stop) }, wave.Answer{Kind: wave.Waits, Queued: true, Obstacle: stop}},
+		{"it holds another change", func(a *asked) { a.wait(wave.Obstacle{Host: wave.ID{1}, Refused: true, Path: "/secret"}) }, apart},
+	} {
+		a := newAsked(t)
+		c.change(a)
+		if got := a.answer(); got != c.want {
+			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestHoldStartsAgainAfterAFailure(t *testing.T) {
+	t.Parallel()
+	a := newAsked(t)
+	for _, step := range []struct {
+		failed string
+		want   time.Duration
+	}{{"", time.Millisecond}, {"", time.Minute}, {"exit 1", 0}, {"", time.Millisecond}} {
+		a.files[1].failed = step.failed
+		if got := a.answer().For; got != step.want {
+			t.Errorf("well for %s, want %s", got, step.want)
+		}
+		a.now = a.now.Add(time.Minute)
+	}
+}
+
+func TestAnswerOfAnotherHostIsNotTrusted(t *testing.T) {
+	t.Parallel()
+	got := answerFrom(&apiv1.WaveAnswer{
+		Kind: 99, Fault: "a\x1b[2J\nb", Path: "/not/asked", ForMs: -1, Obstacle: &apiv1.WaveObstacle{Host: []byte{1}, Refused: true},
+	}, []mirror.Planned{{Path: "/p"}})
+	if want := (wave.Answer{Kind: wave.Waits, Fault: "a[2J b"}); got != want {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestNewMirrorLearnsWhatOthersRun(t *testing.T) {
+	t.Parallel()
+	a := newAsked(t)
+	a.status.Prefix, a.gate.pending = "/p", a.change
+	ask := func(mayRead func(string) bool) *apiv1.WaveAnswer {
+		return answerFill([]witness{a.witness}, &apiv1.WaveQuestion{Tests: testsMirror, Prefixes: []string{"/p"}}, mayRead)
+	}
+	got := ask(func(path string) bool { return path != "/p/new" })
+	if got.GetKind() != apiv1.WaveAnswer_KIND_WELL || len(got.GetBehind()) != 1 || got.GetBehind()[0].GetHad() != at(1).String() {
+		t.Errorf("%v", got)
+	}
+	a.triggers = []*apiv1.Trigger{{LastExit: new(int32(1))}}
+	if got := ask(func(string) bool { return true }); got.GetKind() != apiv1.WaveAnswer_KIND_APART {
+		t.Errorf("a host whose command fails: %v", got)
+	}
+}

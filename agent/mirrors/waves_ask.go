@@ -1,0 +1,149 @@
+package mirrors
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
+)
+
+// askAll asks hosts about a change. Those that do not answer in time are missing in the result.
+func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]p2p.PeerStatus, change []mirror.Planned) map[wave.ID]wave.Answer {
+	answers := map[wave.ID]wave.Answer{}
+	var mu sync.Mutex
+	var all errgroup.Group
+	all.SetLimit(wavesAtOnce)
+	for _, id := range ids {
+		all.Go(func() error {
+			answer, err := g.ask(ctx, hosts[id].Peer, change)
+			if errors.Is(err, p2p.ErrNotConnected) {
+				answer, err = wave.Answer{Kind: wave.Away}, nil
+			}
+			if err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				answers[id] = answer
+			}
+			return nil
+		})
+	}
+	_ = all.Wait() // none fails
+	return answers
+}
+
+// ask asks one host about the part of a change that it may read.
+func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirror.Planned) (wave.Answer, error) {
+	rights := g.Store.Policy()
+	readable := slices.DeleteFunc(slices.Clone(change), func(p mirror.Planned) bool { return !rights.MayReadPath(host, p.Path) })
+	if len(readable) == 0 {
+		return wave.Answer{Kind: wave.Apart}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
+	defer cancel()
+	report, err := g.send(ctx, host, &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Change: waitingValues(readable)})
+	if err != nil {
+		return wave.Answer{}, err
+	}
+	var answer wave.Answer
+	if report.GetWave() != nil {
+		answer = answerFrom(report.GetWave(), readable)
+	} else {
+		answer, err = g.askEarlier(ctx, host, readable, report)
+	}
+	answer.Partial = answer.Partial || len(readable) < len(change)
+	if output := report.GetWave().GetOutput(); output != "" {
+		g.outputs.Store(g.place(host), oneLine(output))
+	}
+	return answer, err
+}
+
+// send sends a question. The report of an earlier release has no answer in it.
+func (w *waves) send(ctx context.Context, host record.PublicKey, q *apiv1.WaveQuestion) (*apiv1.HostReport, error) {
+	question, err := proto.Marshal(q)
+	if err != nil {
+		return nil, err
+	}
+	report := &apiv1.HostReport{}
+	answer, err := w.Ask(ctx, host, question)
+	switch {
+	case errors.Is(err, p2p.ErrNoReport):
+		return report, nil
+	case err != nil:
+		return nil, err
+	}
+	return report, proto.Unmarshal(answer, report)
+}
+
+// kinds are the codes of answers between hosts.
+var kinds = map[wave.Kind]apiv1.WaveAnswer_Kind{
+	wave.Waits: apiv1.WaveAnswer_KIND_WAITS, wave.Tries: apiv1.WaveAnswer_KIND_TRIES, wave.Well: apiv1.WaveAnswer_KIND_WELL,
+	wave.Refused: apiv1.WaveAnswer_KIND_REFUSED, wave.Apart: apiv1.WaveAnswer_KIND_APART,
+}
+
+// answerFrom reads the answer of another host. It keeps no path that was not asked about, and no text that a terminal would obey.
+func answerFrom(m *apiv1.WaveAnswer, asked []mirror.Planned) wave.Answer {
+	path := func(p string) string {
+		if slices.ContainsFunc(asked, func(a mirror.Planned) bool { return a.Path == p }) {
+			return p
+		}
+		return ""
+	}
+	duration := func(ms int64) time.Duration { return time.Duration(min(max(ms, 0), math.MaxInt32)) * time.Millisecond }
+	a := wave.Answer{
+		Partial: m.GetPartial(), Fault: oneLine(m.GetFault()), Path: path(m.GetPath()),
+		For: duration(m.GetForMs()), Hosts: int(min(m.GetHosts(), math.MaxUint16)), Queued: m.GetQueued(),
+	}
+	for kind, code := range kinds {
+		if code == m.GetKind() {
+			a.Kind = kind
+		}
+	}
+	if o := m.GetObstacle(); len(o.GetHost()) == len(wave.ID{}) {
+		a.Obstacle = wave.Obstacle{
+			Host: wave.ID(o.GetHost()), Silent: duration(o.GetSilentMs()), Refused: o.GetRefused(), Fault: oneLine(o.GetFault()), Path: path(o.GetPath()),
+		}
+	}
+	return a
+}
+
+// messageOf is the reverse of answerFrom.
+func messageOf(a wave.Answer) *apiv1.WaveAnswer {
+	m := &apiv1.WaveAnswer{
+		Kind: kinds[a.Kind], Partial: a.Partial, Fault: oneLine(a.Fault), Path: a.Path, ForMs: a.For.Milliseconds(), Hosts: uint32(a.Hosts), Queued: a.Queued,
+	}
+	if o := a.Obstacle; o.Host != (wave.ID{}) {
+		m.Obstacle = &apiv1.WaveObstacle{Host: o.Host[:], SilentMs: o.Silent.Milliseconds(), Refused: o.Refused, Fault: o.Fault, Path: o.Path}
+	}
+	return m
+}
+
+// oneLine returns the start of a text as one line of printable characters.
+func oneLine(text string) string {
+	text = strings.Join(strings.Fields(text), " ")
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return -1
+	}, strings.ToValidUTF8(text[:min(len(text), maxWaveText)], ""))
+}
+
+func waitingValues(change []mirror.Planned) (list []*apiv1.WaitingValue) {
+	for _, p := range change {
+		list = append(list, &apiv1.WaitingValue{Path: p.Path, Version: versionText(p.Version), Had: versionText(p.Had)})
+	}
+	return list
+}

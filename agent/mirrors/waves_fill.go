@@ -1,0 +1,110 @@
+package mirrors
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
+)
+
+// A mirror that fills its directory for the first time must not get a change that the others hold back. So it asks what they run.
+
+const (
+	fillWitnesses = 3         // hosts whose answers are compared
+	maxFillBytes  = 200 << 10 // of an answer, which must fit into a frame
+)
+
+// running returns where the files of other hosts with these waves differ from the store below some prefixes: the version that they
+// run, or zero for no file. Known is false if no such host answered. It blocks while it asks.
+func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[string]record.Version, known bool) {
+	hosts := slices.DeleteFunc(g.Peers(), func(p p2p.PeerStatus) bool { return !p.Member })
+	slices.SortFunc(hosts, func(a, b p2p.PeerStatus) int { // the last step first: it keeps the old files longest
+		x, y := g.place(a.Peer), g.place(b.Peer)
+		return bytes.Compare(y[:], x[:])
+	})
+	var answers [][]mirror.Planned
+	var mu sync.Mutex
+	for some := range slices.Chunk(hosts, wavesAtOnce/2) {
+		var all sync.WaitGroup
+		for _, host := range some {
+			all.Go(func() {
+				if behind, ok := g.askRunning(ctx, host.Peer, prefixes); ok {
+					mu.Lock()
+					defer mu.Unlock()
+					answers = append(answers, behind)
+				}
+			})
+		}
+		all.Wait()
+		if len(answers) >= fillWitnesses {
+			break
+		}
+	}
+	if len(answers) == 0 {
+		return nil, false
+	}
+	differs = map[string]record.Version{}
+	for _, p := range slices.MaxFunc(answers, func(a, b []mirror.Planned) int { return len(a) - len(b) }) { // the state of one host, unmixed
+		differs[p.Path] = p.Had
+	}
+	return differs, true
+}
+
+// askRunning asks one host; false if it has no such mirror that works, or does not answer.
+func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefixes []string) ([]mirror.Planned, bool) {
+	rights := g.Store.Policy()
+	readable := slices.DeleteFunc(slices.Clone(prefixes), func(p string) bool { return !rights.MayReadPath(host, p) })
+	if len(readable) == 0 {
+		return nil, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
+	defer cancel()
+	report, err := g.send(ctx, host, &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Prefixes: readable[:min(len(readable), wavesPaths)]})
+	if err != nil || report.GetWave().GetKind() != apiv1.WaveAnswer_KIND_WELL {
+		return nil, false
+	}
+	behind, err := waitingOf(report.GetWave().GetBehind())
+	return slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(readable, p.Path) }), err == nil
+}
+
+func below(prefixes []string, path string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return record.Covers(prefix, path) })
+}
+
+// setRefused notes the values that the mirror has refused, and of which it keeps the earlier versions.
+func (g *waveGate) setRefused(values []mirror.Planned) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.refused = values
+}
+
+// answerFill answers running, for the mirrors of the same kind that work.
+func answerFill(witnesses []witness, q *apiv1.WaveQuestion, mayRead func(path string) bool) *apiv1.WaveAnswer {
+	m := messageOf(wave.Answer{Kind: wave.Apart})
+	for _, w := range witnesses {
+		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool {
+			return mayRead(p) && (record.Covers(p, w.scope()) || record.Covers(w.scope(), p))
+		})
+		failing := slices.ContainsFunc(w.triggers, func(t *apiv1.Trigger) bool { return t.GetLastExit() != 0 }) // its files are the bad ones
+		if !overlaps || failing || !w.runs() || w.status.GetState() == string(mirror.StateStarting) || q.GetTests()&kindOf(w.status.GetMode()) == 0 {
+			continue
+		}
+		w.gate.mu.Lock()
+		behind := slices.Concat(w.gate.pending, w.gate.refused)
+		w.gate.mu.Unlock()
+		behind = slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(q.GetPrefixes(), p.Path) || !mayRead(p.Path) })
+		m.Kind, m.Behind = apiv1.WaveAnswer_KIND_WELL, append(m.Behind, waitingValues(behind)...)
+	}
+	if proto.Size(m) > maxFillBytes {
+		return messageOf(wave.Answer{Kind: wave.Waits}) // a part would be a state that no host runs
+	}
+	return m
+}

@@ -1,0 +1,168 @@
+package mirrors
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/atomicfile"
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
+)
+
+const (
+	maxTaken   = 4 * wavesPaths      // versions that are remembered for a mirror; of older ones it says that it has not tried them
+	memoryKept = 90 * 24 * time.Hour // after its last change: a mirror may have been removed
+)
+
+// waveMemory is what the gates of a host must know after a restart. Each change is on disk before the method returns. If the file is
+// lost, mirrors say that they have tried nothing, and ask the others again. It is safe for concurrent use.
+type waveMemory struct {
+	file string
+	log  *slog.Logger
+
+	mu    sync.Mutex
+	gates map[string]*gateMemory // by the directory of the mirror
+}
+
+type gateMemory struct {
+	Changed time.Time `json:"changed"`
+
+	Taken map[string]*takenVersion `json:"taken,omitempty"` // by path: the last version that the gate let through
+	Hosts int                      `json:"hosts,omitempty"` // that took part then
+	// The mirror has refused this version, and has not been well since. Empty: it is not known to fail.
+	FailsAt      string `json:"fails_at,omitempty"`
+	FailsVersion string `json:"fails_version,omitempty"`
+
+	Change   string        `json:"change,omitempty"` // that waits
+	Obstacle wave.Obstacle `json:"obstacle,omitzero"`
+}
+
+type takenVersion struct {
+	Version string    `json:"version"`
+	well    time.Time // since when it is known to run well; zero: it is not
+}
+
+func openWaveMemory(file string, log *slog.Logger) *waveMemory {
+	m := &waveMemory{file: file, log: log}
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = json.Unmarshal(text, &m.gates)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("what this host knew of changes in waves is lost: it asks the others again", "file", file, "error", err)
+	}
+	if err != nil || m.gates == nil {
+		m.gates = map[string]*gateMemory{}
+	}
+	maps.DeleteFunc(m.gates, func(_ string, g *gateMemory) bool { return g == nil || time.Since(g.Changed) > memoryKept })
+	return m
+}
+
+// update calls fn with the memory of a mirror, and saves that if fn returns true.
+func (m *waveMemory) update(dir string, fn func(*gateMemory) (changed bool)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	g := cmp.Or(m.gates[dir], &gateMemory{})
+	if !fn(g) {
+		return
+	}
+	m.gates[dir], g.Changed = g, time.Now()
+	text, err := json.Marshal(m.gates)
+	if err == nil {
+		err = atomicfile.Write(m.file, text, 0o600)
+	}
+	if err != nil {
+		m.log.Error("cannot record the state of waves: after a restart one more host may try a change", "error", err)
+	}
+}
+
+// took records that a change goes live, whose newest version is first.
+func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int) {
+	m.update(dir, func(g *gateMemory) bool {
+		if g.Taken == nil {
+			g.Taken = map[string]*takenVersion{}
+		}
+		for _, p := range change[:min(len(change), maxTaken)] {
+			g.Taken[p.Path] = &takenVersion{Version: p.Version.String()}
+		}
+		newest := slices.SortedFunc(maps.Keys(g.Taken), func(a, b string) int { return g.version(b).Compare(g.version(a)) })
+		for _, path := range newest[min(len(newest), maxTaken):] {
+			delete(g.Taken, path)
+		}
+		g.Hosts, g.Change, g.Obstacle = hosts, "", wave.Obstacle{}
+		return true
+	})
+}
+
+// version returns the last version of a path that the gate let through; zero if none.
+func (g *gateMemory) version(path string) (v record.Version) {
+	if t := g.Taken[path]; t != nil {
+		v, _, _ = record.ParseVersion(t.Version) // if it is damaged, it matches nothing
+	}
+	return v
+}
+
+// waits records what a change waits for.
+func (m *waveMemory) waits(dir, change string, o wave.Obstacle) {
+	o.Silent = 0 // a host that starts again gives the obstacle its full time
+	m.update(dir, func(g *gateMemory) bool {
+		changed := g.Obstacle != o || g.Change != change && o != wave.Obstacle{}
+		g.Change, g.Obstacle = change, o
+		return changed
+	})
+}
+
+// obstacle returns what waits has recorded, if it was for this change.
+func (m *waveMemory) obstacle(dir, change string) (o wave.Obstacle) {
+	m.update(dir, func(g *gateMemory) bool {
+		if g.Change == change {
+			o = g.Obstacle
+		}
+		return false
+	})
+	return o
+}
+
+// overruled records that somebody has forced a change on the mirror. That it runs says nothing about it.
+func (m *waveMemory) overruled(dir string) {
+	m.update(dir, func(g *gateMemory) bool {
+		g.Taken = nil
+		return true
+	})
+}
+
+// recovered notes that the mirror works, and reports whether it was known to fail.
+func (g *gateMemory) recovered() bool {
+	failed := g.FailsAt != ""
+	g.FailsAt, g.FailsVersion = "", ""
+	return failed
+}
+
+// wellWith notes that the mirror runs a version well, and reports whether that ends an earlier failure.
+func (g *gateMemory) wellWith(v record.Version) bool {
+	since, _, _ := record.ParseVersion(g.FailsVersion) // empty is none
+	return v.Compare(since) >= 0 && g.recovered()
+}
+
+// failedBefore reports whether the mirror was already failing with files that the asking host runs. Then its refusal of a version
+// says nothing about that version.
+func (g *gateMemory) failedBefore(refused record.Version, change []mirror.Planned) bool {
+	since, _, err := record.ParseVersion(g.FailsVersion)
+	if err != nil || since.HLC >= refused.HLC {
+		return false
+	}
+	i := slices.IndexFunc(change, func(p mirror.Planned) bool { return p.Path == g.FailsAt })
+	if i < 0 {
+		return len(change) < wavesPaths // else the path may wait there, too
+	}
+	return change[i].Had.Compare(since) >= 0
+}

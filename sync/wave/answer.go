@@ -1,0 +1,63 @@
+package wave
+
+import (
+	"bytes"
+	"time"
+)
+
+// ID gives a host its place in the order of all hosts, which must be the same everywhere.
+type ID [32]byte
+
+func compare(a, b ID) int { return bytes.Compare(a[:], b[:]) }
+
+// Kind is how far a host is with exactly the versions that wait on the asking host.
+type Kind uint8
+
+// The kinds of answers.
+const (
+	Waits   Kind = iota // it has its old files, or others
+	Tries               // it has taken the change, and its commands have not ended
+	Well                // it has taken the change, and all commands succeeded
+	Refused             // its check or its command refused this change
+	Apart               // it will not try this change in these waves, or was failing before
+	Away                // it cannot be reached, directly or through others
+)
+
+// Answer is what a host says about the versions that wait here.
+type Answer struct {
+	Kind Kind
+	// Partial: it tries only a part of the change, or with fewer commands. Its refusal counts, and its success does not.
+	Partial bool
+
+	Fault string // Refused: why
+	Path  string // Refused: the file at fault
+
+	For   time.Duration // Well: since how long at least; 0: the asking host measures it
+	Hosts int           // Well: Verdict.Hosts of when it took the change
+
+	Queued   bool     // Waits: it has the change, and will take it when its turn comes
+	Obstacle Obstacle // Waits: Verdict.Obstacle there
+}
+
+// Obstacle is the host that keeps a change waiting. It is passed on to hosts that cannot reach that one, and is saved across a
+// restart. The zero value is none.
+type Obstacle struct {
+	Host    ID
+	Silent  time.Duration // since it was last heard of
+	Refused bool          // it refused the change; else it may have it
+	Fault   string        // as in Answer
+	Path    string
+}
+
+// Verdict is what to do about a change.
+type Verdict struct {
+	Take  bool
+	Held  bool          // nothing changes by waiting alone
+	Again time.Duration // after which to look again
+	Who   ID            // whom it waits for, or who stopped it; zero: nobody in particular
+	Why   string        // continues the name of that host, if there is one; empty with Take
+
+	Obstacle Obstacle // what others should know of Who
+	Step     int      // that the change is in, from 1; 0: not known yet
+	Hosts    int      // that take part; 0: too many are away for others to rely on the number
+}
