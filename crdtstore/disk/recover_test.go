@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"syncagent/crdtstore/disk/disktest"
@@ -59,6 +60,16 @@ func recovered(t *testing.T, dir string, reserve uint64) (map[string]string, Dam
 func TestRecoverKeepsTheNewestRows(t *testing.T) {
 	intact := t.TempDir()
 	want := twoTables(t, intact)
+	want["in the value log"] = strings.Repeat("x", valueLogFrom)
+	db, err := openBadger(intact, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := NewRows()
+	r.Set([]byte("in the value log"), []byte(want["in the value log"]))
+	if err := errors.Join(db.Commit(r), db.Close()); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		file    string
 		fromEnd int

@@ -82,6 +82,7 @@ func zipped(name string) bool {
 }
 
 // lister calls fn for every entry at and below prefix, ascending by path, from one state. Without values, value is empty.
+// It is nil if it is damaged.
 type lister func(ctx context.Context, prefix string, values bool, fn func(e *apiv1.Entry, value io.Reader) error) error
 
 // listAgent lists what the agent shows.
@@ -92,6 +93,9 @@ func listAgent(env *cli.Env) lister {
 				return fn(e, bytes.NewReader(e.GetValue()))
 			}
 			_, r, err := env.Agent().Download(ctx, e.GetPath(), e.GetVersion())
+			if api.CodeOf(err) == api.CodeCorrupt {
+				return fn(e, nil)
+			}
 			if err != nil {
 				return err
 			}
@@ -170,6 +174,9 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 		case name == "":
 			bar.Clear()
 			warnLeftOut(env, e.GetPath(), "it is the prefix itself")
+		case value == nil:
+			bar.Clear()
+			warnLeftOut(env, e.GetPath(), "it is damaged on this host")
 		case above[e.GetPath()]:
 			bar.Clear()
 			warnLeftOut(env, e.GetPath(), "there are paths below it")
