@@ -137,6 +137,28 @@ func TestG15_RestoreShowsWhatTheAgentShowed(t *testing.T) {
 			a.apply(n.revoking([]string{"a", "c"}, "keep "+v.String()))
 			return n, a, a.tree()
 		},
+		"a client wrote through two hosts": func(t *testing.T) (*testNet, *node, string) {
+			n, a, b, _ := three(t, 1)
+			p := n.policy([]string{"a", "b", "deploy"}, "a peer", "b peer", "a /certs read", "deploy / write")
+			a.apply(p)
+			b.apply(p)
+			for _, path := range []string{"/certs/key", "/unreadable"} {
+				w, entries := clientWrite(t, n, a, "deploy", path, "v")
+				for _, relay := range []*node{a, b} {
+					if _, err := relay.RelayIf(t.Context(), w, entries, nil); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			meet(a, b)
+			return n, a, "/certs/key=v "
+		},
+		"a rollout is under way": func(t *testing.T) (*testNet, *node, string) {
+			n, a, _, _ := three(t, 1)
+			a.put("/p/x", "old")
+			a.putLarge(record.RolloutDir("/p")+"/"+record.RolloutPlan, "plan", record.RolloutDir("/p")+"/x", "new")
+			return n, a, "/p/x=old "
+		},
 		"a write is dated ahead": func(t *testing.T) (*testNet, *node, string) {
 			n, a, b, _ := three(t, 1)
 			a.put("/p/x", "now")
@@ -155,6 +177,9 @@ func TestG15_RestoreShowsWhatTheAgentShowed(t *testing.T) {
 				got := n.restore("a", file)
 				if a.tree() != want || got.host.tree() != want || got.restored+got.checked != "" || got.host.Stats().Missing != a.Stats().Unready {
 					t.Errorf("backup of %s release: a shows %q, the restore %q, want %q; %+v", release, a.tree(), got.host.tree(), want, got)
+				}
+				if got.host.Stats().ViewDigest != a.Stats().ViewDigest {
+					t.Errorf("backup of %s release: the restore has another view digest", release)
 				}
 			}
 		})
