@@ -183,8 +183,8 @@ var guards = []guard{
 	case false:`, "TestRenderedFileIsNeverPublished", ""},
 	{"excluded paths are ignored", `return !s.m.filter.Takes(i.Path) || (`, `return (`, "TestModel_ExcludedPathsStayOnBothSides", ""},
 	{"rendered files are not published", `if !i.Unchanged() && s.isRendered(i.Path) {`, `if false {`, "TestRenderedFileIsNeverPublished", "secret"},
-	{"a copy for each replaced file", `s.replaced = replacedFiles{}`, `s.replaced.files = nil`, "TestEachReplacedFileHasItsOwnCopy", ""},
-	{"two names for one file", `if !s.isOneFile(group, listed) {`, `if true {`,
+	{"a copy for each replaced file", `k.dir, k.files = "", nil`, `k.files = nil`, "TestEachReplacedFileHasItsOwnCopy", ""},
+	{"two names for one file", `if !t.isOneFile(group) {`, `if true {`,
 		"TestRenameInCaseOnlyKeepsTheFile|TestModel_IgnoringCaseChangesNothingInTheSource", ""},
 	{"files below a missing mount", `if i.MountChanged && a != nothing {`, `if false {`, "TestChangedMountDeletesNothing", ""},
 	{"mode of a conflict copy", `return mode & (limit | 0o700)`, `return limit`, "TestConflictCopyIsNoMoreExposed", ""},
@@ -193,7 +193,7 @@ var guards = []guard{
 	{"modes that do not stick", `b.Forced, err = s.top.Forced(temp, i.Desired.Mode)`, `err = nil`, "TestModeThatDoesNotStickIsReportedAndLeft", ""},
 	{"an owner with another number", `if now != s.ids {`, `if now != s.ids && false {`, "TestOwnerWhoseNumberChangesIsFollowed", "belongs to"},
 	{"an edit keeps the time to live", `i.Desired.SourceMode), i.Desired.Expires`, `i.Desired.SourceMode), time.Time{}`, "TestEditKeepsTheTimeToLive", ""},
-	{"old generations go at the end", `m.dropRetiredAlone(j, atOnce)`, ``, "TestOldGenerationsGoWhenTheMirrorStops", ""},
+	{"old generations go at the end", `m.dropRetiredAlone(j, statedir.AtOnce)`, ``, "TestOldGenerationsGoWhenTheMirrorStops", ""},
 
 	// What reaches the operator.
 	{"words in hints", `if word != "" && word[0] != '=' && !strings.ContainsFunc(word, special) {`, `if word != "" {`,

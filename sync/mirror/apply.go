@@ -68,7 +68,7 @@ func inPlaceAs(path string, b plan.Base) staged {
 
 // place puts staged files where they belong.
 func (s *session) place(files []staged) error {
-	files, err := s.keepReplaced(files)
+	files, err := s.keeper.keep(files)
 	if err != nil || len(files) == 0 {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/layout"
 )
 
 func TestBothWays(t *testing.T) {
@@ -311,19 +312,6 @@ func TestConflictCopyIsMadeOnce(t *testing.T) {
 	b.expect(map[string]string{"a": "remote", "a.conflict-h-20260102T030405.000": "local"})
 }
 
-func TestConflictCopyNames(t *testing.T) {
-	t.Parallel()
-	at := time.Date(2026, 1, 2, 3, 4, 5, 6e6, time.UTC)
-	for rel, want := range map[string]string{
-		"a/b.conf": "a/b.conflict-h-20260102T030405.006.conf", "a.d/b": "a.d/b.conflict-h-20260102T030405.006",
-		".env": ".env.conflict-h-20260102T030405.006",
-	} {
-		if got := copyName(rel, "h", at); got != filepath.FromSlash(want) {
-			t.Errorf("%s: %s, want %s", rel, got, want)
-		}
-	}
-}
-
 // A local edit that comes while the source's version is on its way is not overwritten unseen.
 func TestEditDuringAPassIsNotLost(t *testing.T) {
 	t.Parallel()
@@ -377,7 +365,7 @@ func TestConflictCopyIsNoMoreExposed(t *testing.T) {
 		must(t, os.Chmod(b.path("db.conf"), c.local), os.Chtimes(b.path("db.conf"), old, old))
 		b.src.write(putMode("/p/db.conf", "theirs", uint16(c.stored)).until(end))
 		b.push()
-		f := b.src.files["/p/"+copyName("db.conf", "h", old)]
+		f := b.src.files["/p/"+layout.ConflictCopy("db.conf", "h", old)]
 		if f.Mode != 0o600 || !f.Expires.Equal(end) {
 			t.Errorf("%+v: the copy has mode %04o, and expires at %v", c, f.Mode, f.Expires)
 		}

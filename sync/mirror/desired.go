@@ -7,6 +7,7 @@ import (
 	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/twins"
 )
 
 // desiredFiles holds everything that the source shows, by relative path. Every method that changes it calls dirty for the paths
@@ -22,7 +23,7 @@ type desiredFiles struct {
 	below     map[string]int    // directory -> number of files in it and below
 	shadowed  layout.Set        // files that cannot be, since there are paths below them
 	refused   map[string]string // path -> why no file can have this name
-	spellings spellings         // of files
+	spellings twins.Spellings   // of files
 	expired   layout.Set        // paths that are gone, and had a time when they expire
 }
 
@@ -30,7 +31,7 @@ func newDesiredFiles(prefix string, mode fs.FileMode, f *filter.Filter) *desired
 	return &desiredFiles{
 		prefix: prefix, mode: mode, filter: f,
 		files: map[string]plan.Desired{}, below: map[string]int{}, shadowed: layout.Set{}, refused: map[string]string{},
-		expired: layout.Set{}, spellings: spellings{},
+		expired: layout.Set{}, spellings: twins.Spellings{},
 	}
 }
 
@@ -62,7 +63,7 @@ func (w *desiredFiles) put(f File, dirty func(string)) {
 	dirty(rel)
 	if !had {
 		w.count(rel, 1, dirty)
-		w.spellings.add(rel)
+		w.spellings.Add(rel)
 	}
 	w.updateShadowed(rel)
 }
@@ -82,7 +83,7 @@ func (w *desiredFiles) remove(path string, dirty func(string)) {
 		w.expired[rel] = true
 	}
 	delete(w.files, rel)
-	w.spellings.remove(rel)
+	w.spellings.Remove(rel)
 	delete(w.shadowed, rel)
 	dirty(rel)
 	w.count(rel, -1, dirty)

@@ -7,10 +7,13 @@ import (
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/twins"
 )
 
 // A path is ignored if the patterns exclude it, a template renders its file, or it is a second name of another path's file (see
-// twins.go). The plan neither writes, removes, publishes nor deletes such a path, and drops its base.
+// package twins). The plan neither writes, removes, publishes nor deletes such a path, and drops its base.
+
+const whyTwin = "another path differs only in case, and the file system has one file for both: rename one of them"
 
 // excludes reports whether the patterns leave an item out. In ModeBoth a temporary name that the mirror has written stays its own,
 // so that a delete in the source removes the file.
@@ -53,6 +56,14 @@ func (s *session) isRendered(path string) bool {
 	marker := fsys.MarkerOf(layout.Name(path))
 	_, err = dir.Lstat(marker)
 	return err == nil && (s.m.sink != nil || fsys.Locked(dir, marker))
+}
+
+// twinFinder returns a finder for the dirty paths.
+func (s *session) twinFinder() *twins.Finder {
+	return &twins.Finder{
+		Files: s.tree, Root: s.top, Journal: s.j, Spellings: s.desired.spellings, Dirty: s.dirty,
+		Desired: func(path string) bool { _, desired := s.desired.at(path); return desired },
+	}
 }
 
 // release drops the bases of files that are not the mirror's. No trigger is notified, since no file changed.

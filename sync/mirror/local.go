@@ -118,3 +118,14 @@ func (s *session) markBelow(dir string) error {
 func (s *session) leavesOut(rel string, dir bool) bool {
 	return s.m.filter.LeavesOut(rel, dir) && !s.desired.has(filter.LeftOut(rel))
 }
+
+const whyMountChanged = "a file system above it was unmounted or mounted: undo that, or confirm to publish the directory as it is"
+
+// compareMounts marks all paths if other mount points hold files back than in the last pass.
+func (s *session) compareMounts(confirmed layout.Set) error {
+	differs, err := s.mounts.Compare(s.tree, confirmed)
+	if differs {
+		s.markAll()
+	}
+	return err
+}

@@ -52,10 +52,13 @@
 //	tree       file operations that stay below one root
 //	journal    what the mirror has done, on disk
 //	rootdir    opens and locks the directory, and makes sure that it is the right one
+//	statedir   old files beside the journal
+//	twins      paths that share a file because the file system ignores case
+//	mounts     file systems that come and go below the root
 //	dirwatch   reports local changes
 //	sandbox    shows a check the new files under their real names
 //
-// ignore.go and twins.go find the paths that a mirror leaves alone, and owner.go follows owner and group.
+// ignore.go finds the paths that a mirror leaves alone, and owner.go follows owner and group.
 //
 // Features that only some mirrors use have files of their own: publishing (push*.go, local.go), checks (check.go), rollback
 // (rollback.go), directory swaps (swap*.go) and waves (waves.go). recover.go finishes what a crash interrupted, and
@@ -83,6 +86,7 @@ import (
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/rootdir"
+	"syncagent/sync/mirror/internal/statedir"
 	"syncagent/sync/trigger"
 )
 
@@ -280,7 +284,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 		m.backOff(ctx, failures)
 	}
 	wg.Wait()
-	m.dropRetiredAlone(j, atOnce)
+	m.dropRetiredAlone(j, statedir.AtOnce)
 	if err := j.Close(); err != nil {
 		m.o.Log.Warn("closing the mirror journal failed", "dir", m.o.Dir, "error", err)
 	}

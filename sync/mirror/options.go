@@ -2,8 +2,6 @@ package mirror
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +15,8 @@ import (
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/rootdir"
+	"syncagent/sync/mirror/internal/statedir"
 	"syncagent/sync/mirror/internal/tree"
 	"syncagent/sync/trigger"
 )
@@ -102,7 +102,7 @@ func New(src Source, o Options) (*Mirror, error) {
 		},
 		shared: shared{wake: make(chan struct{}, 1), waitsChanged: make(chan struct{}, 1)},
 	}
-	m.journalPath = journalFile(&o)
+	m.journalPath = statedir.JournalPath(o.StateDir, filepath.Join(o.Dir, o.File))
 	if o.File != "" {
 		m.disk = fsys.SharedOS(o.File)
 		m.filter = filter.Only(o.File)
@@ -130,12 +130,8 @@ func New(src Source, o Options) (*Mirror, error) {
 	return m, nil
 }
 
-// journalFile returns where the mirror of a directory, or of a file, has its journal.
-func journalFile(o *Options) string {
-	mirrored := filepath.Join(o.Dir, o.File)
-	sum := sha256.Sum256([]byte(mirrored))
-	return filepath.Join(o.StateDir, filepath.Base(mirrored)+"-"+hex.EncodeToString(sum[:6])+".journal")
-}
+// state returns the mirror's part of its state directory.
+func (m *Mirror) state() statedir.State { return statedir.Of(m.disk, m.journalPath) }
 
 func withDefaults(o Options) Options {
 	o.FileMode = cmp.Or(o.FileMode, tree.FileMode)
@@ -175,39 +171,9 @@ func (o *Options) check() error {
 	return nil
 }
 
-// Dirs finds overlapping directories among thousands. The zero value is empty. Paths are clean and absolute.
-type Dirs struct {
-	at    map[string]string // path -> name
-	above map[string]string // directory above a path -> name of the first such path
-}
-
-// Add adds a path under a name that is not empty.
-func (d *Dirs) Add(path, name string) {
-	if d.at == nil {
-		d.at, d.above = map[string]string{}, map[string]string{}
-	}
-	d.at[path] = name
-	for path != filepath.Dir(path) {
-		path = filepath.Dir(path)
-		if _, known := d.above[path]; known {
-			return
-		}
-		d.above[path] = name
-	}
-}
-
-// Overlap returns the name of a path that was added and is, contains, or lies in this one; "" if there is none.
-func (d *Dirs) Overlap(path string) string {
-	if below, ok := d.above[path]; ok {
-		return below
-	}
-	for {
-		if name, ok := d.at[path]; ok || path == filepath.Dir(path) {
-			return name
-		}
-		path = filepath.Dir(path)
-	}
-}
+// Dirs finds overlapping directories among thousands. Add adds a clean, absolute path under a name. Overlap returns the name of an added
+// path that is, contains or lies in a given one, or "". The zero value is empty.
+type Dirs = rootdir.Dirs
 
 // CheckDirs refuses mirrors that would disturb each other or the agent: roots of which one contains another, and roots that
 // contain, or lie in, one of the taken files and directories (data directory, trigger directories, config file, keys).
@@ -216,24 +182,7 @@ func CheckDirs(roots, taken []string) error { return errors.Join(CheckEachDir(ro
 
 // CheckEachDir does the same, and returns an error or nil for each root. A root with an error does not count for those after it.
 func CheckEachDir(roots, taken []string) []error {
-	var used, mirrored Dirs
-	for _, t := range taken {
-		used.Add(fsys.Resolve(t), t)
-	}
-	errs := make([]error, len(roots))
-	for i, r := range roots {
-		resolved := fsys.Resolve(r)
-		if resolved == "/" {
-			errs[i] = fmt.Errorf("mirror %s: the root of the file system cannot be a mirror", r)
-		} else if other := mirrored.Overlap(resolved); other != "" {
-			errs[i] = fmt.Errorf("mirror %s overlaps with mirror %s", r, other)
-		} else if other := used.Overlap(resolved); other != "" {
-			errs[i] = fmt.Errorf("mirror %s overlaps with %s, which the agent uses", r, other)
-		} else {
-			mirrored.Add(resolved, r)
-		}
-	}
-	return errs
+	return rootdir.CheckEach(roots, taken)
 }
 
 // ModeOf returns the permission bits that a path with the mode old, or 0 if it has none, gets from a file. 0 means that the

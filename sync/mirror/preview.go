@@ -144,7 +144,7 @@ func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 		add(Hold, i.Path, s.retained[i.Path])
 	}
 	for _, i := range p.Drifted {
-		add(Keep, i.Path, s.driftReason(i))
+		add(Keep, i.Path, driftReason(s.m.o.Mode, i))
 	}
 	s.drifted = nil // they are steps already
 	reasons := s.reasons()

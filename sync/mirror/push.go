@@ -7,11 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
-	"regexp"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -147,7 +143,7 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 	e.base.Mode = i.OnDisk.Mode
 	e.base.Forced = i.OnDisk.Forced
 	e.Mode, e.Expires = cmp.Or(i.NewMode(s.m.o.PreserveMode, s.m.o.FileMode), i.Desired.SourceMode), i.Desired.Expires
-	if original, ok := s.desired.at(originalOf(i.Path)); ok && !i.HasDesired { // a conflict copy holds the same kind of secret
+	if original, ok := s.desired.at(layout.OriginalOf(i.Path)); ok && !i.HasDesired { // a conflict copy holds the same kind of secret
 		e.Expires = original.Expires
 		if original.SourceMode != 0 {
 			e.Mode = uint16(narrowed(i.OnDisk.Mode, original.Mode))
@@ -372,7 +368,7 @@ func (pub *publisher) keepConflictCopy(i plan.Item, p *plan.Plan) error {
 func (pub *publisher) linkCopy(i plan.Item) (string, error) {
 	s := pub.s
 	for at := i.OnDisk.ModTime; ; at = at.Add(time.Millisecond) {
-		aside := copyName(i.Path, s.m.o.ConflictCopy, at)
+		aside := layout.ConflictCopy(i.Path, s.m.o.ConflictCopy, at)
 		info, err := s.tree.Lstat(aside)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
@@ -384,33 +380,13 @@ func (pub *publisher) linkCopy(i plan.Item) (string, error) {
 	}
 }
 
-// copyName returns a/b.conflict-HOST-20060102T150405.000.conf for a/b.conf.
-func copyName(rel, host string, at time.Time) string {
-	ext := path.Ext(layout.Name(rel))
-	if ext == layout.Name(rel) { // a dot file
-		ext = ""
-	}
-	host = strings.Map(func(r rune) rune {
-		if r == '/' || r < 0x20 {
-			return '-'
-		}
-		return r
-	}, host)
-	return strings.TrimSuffix(rel, ext) + ".conflict-" + host + "-" + at.UTC().Format("20060102T150405.000") + ext
-}
-
-// copyMark matches what copyName inserts.
-var copyMark = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\.conflict-[^/]*-\d{8}T\d{6}\.\d{3}`) })
-
-// originalOf undoes copyName. It returns other paths as they are.
-func originalOf(rel string) string { return copyMark().ReplaceAllString(rel, "") }
-
 // narrowed returns mode without the rights that limit denies to the group and to others.
 func narrowed(mode, limit fs.FileMode) fs.FileMode { return mode & (limit | 0o700) }
 
-func (s *session) driftReason(i plan.Item) string {
+// driftReason describes a difference that a mirror leaves as it is.
+func driftReason(mode Mode, i plan.Item) string {
 	switch {
-	case s.m.o.Mode == ModePull:
+	case mode == ModePull:
 		return "it was changed on this host"
 	case i.OnDisk.Kind == plan.Other:
 		return "it is no regular file"

@@ -39,7 +39,7 @@ func TestReplacedFilesOfOthersAreKeptOnce(t *testing.T) {
 				}
 			}
 			m := b.mirror()
-			old := filepath.Join(b.state, m.replacedStart()+"20200102T030405Z")
+			old := filepath.Join(b.state, m.state().Name(".replaced-")+"20200102T030405Z")
 			if err := os.MkdirAll(old, 0o700); err != nil {
 				t.Fatal(err)
 			}
@@ -76,7 +76,7 @@ func TestReplacedFilesOfGoneMirrorsEnd(t *testing.T) {
 	state := t.TempDir()
 	month := time.Now().Add(-31 * 24 * time.Hour)
 	for name, stays := range map[string]bool{
-		"web-1.replaced-" + month.UTC().Format(replacedStamp): false, "web-1.replaced-" + time.Now().UTC().Format(replacedStamp): true,
+		"web-1.replaced-" + month.UTC().Format("20060102T150405Z"): false, "web-1.replaced-" + time.Now().UTC().Format("20060102T150405Z"): true,
 		"web-1" + layout.GenerationPrefix + "0123456789abcdef": false, "web-1" + layout.PrevDir: false, "web-1.journal": true,
 	} {
 		dir := filepath.Join(state, name)
@@ -95,7 +95,7 @@ func TestReplacedFilesOfGoneMirrorsEnd(t *testing.T) {
 // keptFiles returns the contents of all replaced files that the mirror keeps, oldest first.
 func (b *bench) keptFiles() (texts []string) {
 	b.t.Helper()
-	dirs, err := filepath.Glob(filepath.Join(b.state, "*"+replacedMiddle+"*"))
+	dirs, err := filepath.Glob(filepath.Join(b.state, "*.replaced-*"))
 	must(b.t, err)
 	for _, dir := range dirs {
 		files, err := readTree(dir)

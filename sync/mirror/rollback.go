@@ -35,8 +35,8 @@ func (rb *rollback) openBackup() error {
 	s := rb.s
 	dir, err := tree.OpenDir(s.root.Dir, layout.PrevDir)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = s.m.besideJournal(func(state fsys.Dir) error {
-			dir, err = state.OpenDir(s.m.stateName(layout.PrevDir))
+		err = s.m.state().With(func(state fsys.Dir) error {
+			dir, err = state.OpenDir(s.m.state().Name(layout.PrevDir))
 			return err
 		})
 	}
@@ -50,11 +50,11 @@ func (rb *rollback) openBackup() error {
 // clearBackup removes the previous files.
 func (rb *rollback) clearBackup() error {
 	s := rb.s
-	return errors.Join(s.top.ClearDir(layout.PrevDir), s.m.besideJournal(func(state fsys.Dir) error {
-		if _, err := state.Lstat(s.m.stateName(layout.PrevDir)); errors.Is(err, fs.ErrNotExist) {
+	return errors.Join(s.top.ClearDir(layout.PrevDir), s.m.state().With(func(state fsys.Dir) error {
+		if _, err := state.Lstat(s.m.state().Name(layout.PrevDir)); errors.Is(err, fs.ErrNotExist) {
 			return nil // to remove it would be an error on a read-only disk
 		}
-		return state.RemoveAll(s.m.stateName(layout.PrevDir))
+		return state.RemoveAll(s.m.state().Name(layout.PrevDir))
 	}))
 }
 
@@ -68,7 +68,7 @@ func (rb *rollback) backUp(p plan.Plan, files []staged) error {
 	if err := rb.clearBackup(); err != nil {
 		return err
 	}
-	dir, err := s.m.makeBeside(s.m.stateName(layout.PrevDir))
+	dir, err := s.m.state().Make(s.m.state().Name(layout.PrevDir))
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/mounts"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/rootdir"
 	"syncagent/sync/mirror/internal/tree"
@@ -21,7 +22,7 @@ import (
 )
 
 // session is the work on one open root, from a list of the source until an error or the end. Features that only some mirrors use
-// have types of their own, which point back to it: publisher, generations and rollback.
+// have types of their own, which point back to it: publisher, generations, rollback and keeper.
 type session struct {
 	m       *Mirror
 	j       *journal.Journal
@@ -35,15 +36,12 @@ type session struct {
 	before    int                       // see plan.Rules.OwnedBefore
 	outdated  int                       // writes of which the source does not have all any more
 	changes   []trigger.Change          // in place, triggers not notified yet
-	replaced  replacedFiles             // files of others that this pass replaces
 	local     *dirwatch.Watch           // nil: this session ends when everything is done
 	unwatched string                    // why some local changes are found late
 	rejected  map[string]string         // that of the mirror; nil in a preview, which may be made while the mirror runs
 
-	ids           ids        // owner and group of new files
-	unknownOwner  error      // why their names cannot be looked up at present
-	mounts        layout.Set // mount points below the root when the pass began; nil: not known, or the mirror pulls
-	changedMounts layout.Set // see compareMounts
+	ids          ids   // owner and group of new files
+	unknownOwner error // why their names cannot be looked up at present
 
 	usesWaves bool  // changes wait for their turn
 	first     bool  // the directory is filled for the first time: that waits for nobody
@@ -53,6 +51,8 @@ type session struct {
 	publisher   *publisher
 	generations *generations
 	rollback    *rollback
+	keeper      *keeper
+	mounts      *mounts.Guard // nil: the mirror pulls
 }
 
 // findings are the reasons why paths are not as wanted. A path is in one of the first five maps at most. It is taken out when it is
@@ -136,6 +136,10 @@ func (m *Mirror) newSession(j *journal.Journal) *session {
 	}
 	s.generations = &generations{s: s}
 	s.rollback = &rollback{s: s}
+	s.keeper = &keeper{s: s}
+	if m.sink != nil {
+		s.mounts = mounts.NewGuard(m.disk, m.o.Dir, j, m.filter.Takes)
+	}
 	return s
 }
 
@@ -236,7 +240,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if len(p.Delete)+len(p.Push)+len(p.Conflict) > 0 && s.mountsMoved() {
+	if len(p.Delete)+len(p.Push)+len(p.Conflict) > 0 && s.mounts.Moved() {
 		return fmt.Errorf("a file system below %s was mounted or unmounted: %w", s.m.o.Dir, errStartAgain)
 	}
 	if err := s.release(p.Foreign); err != nil {
@@ -254,7 +258,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	for _, i := range p.Drifted {
 		delete(s.dirty, i.Path)
 		if s.m.o.Drift == DriftReport {
-			s.drifted[i.Path] = s.driftReason(i)
+			s.drifted[i.Path] = driftReason(s.m.o.Mode, i)
 		}
 	}
 	if s.m.sink != nil {
@@ -265,7 +269,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	}
 	s.holdForWave(ctx, &p, confirmed)
 	err = s.apply(ctx, p)
-	s.concludeReplaced(err == nil)
+	s.keeper.conclude(err == nil)
 	if err != nil {
 		return err
 	}
@@ -290,7 +294,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	for p := range s.publisher.settling { // one may be gone on both sides by now, and must not hold up the others
 		s.mark(p)
 	}
-	twins, err := s.mergeTwins()
+	twinned, err := s.twinFinder().Merge()
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -315,7 +319,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 				s.setFailing(path, why)
 				continue
 			}
-			i.Ignored, i.MountChanged = twins[path] || s.excludes(i), s.changedMounts.Covers(path)
+			i.Ignored, i.MountChanged = twinned[path] || s.excludes(i), s.mounts.Holds(path)
 			if !i.HasDesired && !i.HasBase && (s.m.sink == nil || i.Ignored) {
 				none = append(none, path)
 				delete(s.dirty, path)

@@ -108,7 +108,7 @@ func (g *generations) checkLive() error {
 // goLive makes a generation of what is staged, and shows it.
 func (g *generations) goLive(ctx context.Context, p plan.Plan, files []staged) error {
 	s := g.s
-	if kept, err := s.keepReplaced(files); err != nil || len(kept) < len(files) {
+	if kept, err := s.keeper.keep(files); err != nil || len(kept) < len(files) {
 		return err
 	}
 	var o journal.Outcome

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strings"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -12,6 +12,7 @@ import (
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/rootdir"
+	"syncagent/sync/mirror/internal/statedir"
 	"syncagent/sync/mirror/internal/tree"
 )
 
@@ -35,7 +36,7 @@ func (g *generations) retire(dir string) {
 	if err := g.unshare(dir); err != nil {
 		s.m.o.Log.Warn("files of a replaced generation are still shared with the live one", "dir", s.m.o.Dir, "generation", dir, "error", err)
 	}
-	moved := s.m.besideJournal(func(state fsys.Dir) error { return s.root.Dir.Rename(dir, state, s.m.stateName(dir)) })
+	moved := s.m.state().With(func(state fsys.Dir) error { return s.root.Dir.Rename(dir, state, s.m.state().Name(dir)) })
 	if moved != nil && !s.m.o.Triggers.Empty() && len(s.m.o.Trial) == 0 { // it goes before the commands run
 		if err := s.top.ClearDir(dir); err != nil {
 			s.m.o.Log.Warn("an old generation cannot be removed", "dir", s.m.o.Dir, "generation", dir, "error", err)
@@ -72,7 +73,7 @@ func (g *generations) unshare(dir string) (err error) {
 // restoreGeneration moves a generation to its place again, unless it is there.
 func (g *generations) restoreGeneration(dir string) error {
 	s := g.s
-	err := s.m.besideJournal(func(state fsys.Dir) error { return state.Rename(s.m.stateName(dir), s.root.Dir, dir) })
+	err := s.m.state().With(func(state fsys.Dir) error { return state.Rename(s.m.state().Name(dir), s.root.Dir, dir) })
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -100,19 +101,7 @@ func (m *Mirror) dropRetired(j *journal.Journal, root fsys.Dir, grace time.Durat
 	if now.Swap != nil || len(now.Undo) > 0 { // the next start finishes that change, or rolls it back
 		needed[now.PrevGeneration] = true
 	}
-	drop := func(from fsys.Dir, before string) error {
-		return expire(from, grace, func(e fs.DirEntry) (at time.Time) {
-			if dir, own := strings.CutPrefix(e.Name(), before); own && layout.IsGeneration(dir) && !needed[dir] {
-				at = modified(e)
-			}
-			return at
-		})
-	}
-	err := m.besideJournal(func(state fsys.Dir) error { return drop(state, m.stateName("")) })
-	if root != nil {
-		err = errors.Join(err, drop(root, ""))
-	}
-	if err != nil {
+	if err := m.state().DropGenerations(root, grace, needed); err != nil {
 		m.o.Log.Warn("an old generation cannot be removed", "dir", m.o.Dir, "error", err)
 	}
 }
@@ -128,4 +117,11 @@ func (m *Mirror) dropRetiredAlone(j *journal.Journal, grace time.Duration) {
 		}
 	}
 	m.dropRetired(j, dir, grace)
+}
+
+// DropGenerations removes the old generations that the mirror of dir has left in its state directory. They may hold deleted secrets,
+// and a mirror that was killed has not removed them. Call it when that mirror has stopped for good. The live files stay.
+func DropGenerations(stateDir, dir string) error {
+	state := statedir.Of(fsys.OS{}, statedir.JournalPath(stateDir, filepath.Clean(dir)))
+	return state.DropGenerations(nil, statedir.AtOnce, nil)
 }

@@ -1,0 +1,166 @@
+// Package statedir has the entries of a state directory. Several mirrors may share one. The names of a mirror's entries begin alike:
+//
+//	NAME.journal             see package journal
+//	NAME.replaced-TIME       files of others that one pass replaced; they are kept for a month
+//	NAME.syncagent-data-ID   an old generation
+//	NAME.syncagent-prev      the files before a change that may be rolled back
+//
+// Old files are kept here because no service looks for configuration in this place, and no other user may read it. The directory is
+// opened anew for each call, with fsys.OpenState, and every call may block on the disk.
+package statedir
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"io/fs"
+	"math"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
+)
+
+const (
+	// ReplacedFor is how long replaced files are kept.
+	ReplacedFor = 30 * 24 * time.Hour
+	// AtOnce is an age that every entry has, even one with a time in the future.
+	AtOnce = time.Duration(math.MinInt64)
+
+	journalEnd     = ".journal"
+	replacedMiddle = ".replaced-"
+	replacedStamp  = "20060102T150405Z"
+)
+
+// JournalPath returns where the mirror of a directory, or of a file, has its journal. Mirrored is absolute and clean.
+func JournalPath(stateDir, mirrored string) string {
+	sum := sha256.Sum256([]byte(mirrored))
+	return filepath.Join(stateDir, filepath.Base(mirrored)+"-"+hex.EncodeToString(sum[:6])+journalEnd)
+}
+
+// State is one mirror's part of a state directory.
+type State struct {
+	disk  fsys.FS
+	dir   string
+	start string // of its names
+}
+
+// Of returns the state that a journal belongs to.
+func Of(disk fsys.FS, journalPath string) State {
+	return State{disk, filepath.Dir(journalPath), strings.TrimSuffix(filepath.Base(journalPath), journalEnd)}
+}
+
+// Name returns the name in the state directory for one of the mirror's own directories, such as layout.PrevDir.
+func (s State) Name(own string) string { return s.start + own }
+
+// Path returns the path of an entry.
+func (s State) Path(entry string) string { return filepath.Join(s.dir, entry) }
+
+// With calls fn with the state directory.
+func (s State) With(fn func(fsys.Dir) error) error {
+	dir, err := fsys.OpenState(s.disk, s.dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(fn(dir), dir.Close())
+}
+
+// Make makes a private directory, if it is missing, and opens it.
+func (s State) Make(entry string) (made fsys.Dir, err error) {
+	err = s.With(func(dir fsys.Dir) error {
+		if err := dir.Mkdir(entry, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+		made, err = dir.OpenDir(entry)
+		return errors.Join(err, dir.Sync())
+	})
+	return made, err
+}
+
+// NewReplaced returns a name for a new directory of replaced files. If the present second is taken, it has the next free one.
+func (s State) NewReplaced() string {
+	for at := time.Now(); ; at = at.Add(time.Second) {
+		name := s.Name(replacedMiddle) + at.UTC().Format(replacedStamp)
+		if _, err := s.disk.Lstat(s.Path(name)); err != nil {
+			return name
+		}
+	}
+}
+
+// NewestReplaced returns the path of the newest directory of replaced files; "" if there is none, or that cannot be found out.
+func (s State) NewestReplaced() (path string) {
+	_ = s.With(func(dir fsys.Dir) error { // the journal meets the same error
+		entries, err := dir.Entries()
+		for _, e := range entries {
+			if stamp, ok := strings.CutPrefix(e.Name(), s.Name(replacedMiddle)); ok && !stampOf(stamp).IsZero() {
+				path = max(path, s.Path(e.Name()))
+			}
+		}
+		return err
+	})
+	return path
+}
+
+// DropGenerations removes the generations that were replaced more than grace ago and are not needed. It looks in the state directory
+// and in the mirror's root, if that is not nil.
+func (s State) DropGenerations(root fsys.Dir, grace time.Duration, needed layout.Set) error {
+	drop := func(from fsys.Dir, start string) error {
+		return expire(from, grace, func(e fs.DirEntry) (at time.Time) {
+			if dir, own := strings.CutPrefix(e.Name(), start); own && layout.IsGeneration(dir) && !needed[dir] {
+				at = modified(e)
+			}
+			return at
+		})
+	}
+	err := s.With(func(dir fsys.Dir) error { return drop(dir, s.start) })
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	if root != nil {
+		err = errors.Join(err, drop(root, ""))
+	}
+	return err
+}
+
+// DropExpired removes what any mirror has kept in a state directory for longer than ReplacedFor.
+func DropExpired(disk fsys.FS, stateDir string) error {
+	err := State{disk: disk, dir: stateDir}.With(func(dir fsys.Dir) error {
+		return expire(dir, ReplacedFor, func(e fs.DirEntry) time.Time {
+			if strings.Contains(e.Name(), layout.GenerationPrefix) || strings.HasSuffix(e.Name(), layout.PrevDir) { // of a killed mirror
+				return modified(e)
+			}
+			_, stamp, _ := strings.Cut(e.Name(), replacedMiddle)
+			return stampOf(stamp)
+		})
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // there never was a mirror
+	}
+	return err
+}
+
+// expire removes the entries of a directory that are older than so much. Since returns the time of one; zero: it stays.
+func expire(dir fsys.Dir, after time.Duration, since func(fs.DirEntry) time.Time) error {
+	entries, err := dir.Entries()
+	for _, e := range entries {
+		if at := since(e); !at.IsZero() && time.Since(at) > after {
+			err = errors.Join(err, dir.RemoveAll(e.Name()))
+		}
+	}
+	return err
+}
+
+func modified(e fs.DirEntry) (at time.Time) {
+	if info, err := e.Info(); err == nil { // else it is gone
+		at = info.ModTime()
+	}
+	return at
+}
+
+// stampOf returns the time in the name of a directory of replaced files; zero: it is none.
+func stampOf(stamp string) time.Time {
+	at, _ := time.Parse(replacedStamp, stamp) // zero after an error
+	return at
+}
