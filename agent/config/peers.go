@@ -2,20 +2,14 @@ package config
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/BurntSushi/toml"
-	"github.com/hashicorp/hcl"
-	"github.com/hashicorp/hcl/hcl/parser"
-
-	"syncagent/sync/template"
+	"syncagent/internal/printable"
 )
 
 // foreignSetting is a setting of consul-template or confd for a template.
@@ -37,6 +31,7 @@ var foreignSettings = []foreignSetting{
 	{"right_delimiter", "right_delimiter", ""},
 	{"perms", "file_mode", ""},
 	{"mode", "file_mode", ""},
+	{"owner", "owner", ""},
 	{"user", "owner", ""},
 	{"uid", "owner", ""},
 	{"group", "group", ""},
@@ -73,113 +68,33 @@ func (*TemplateConfig) instead(name string) string {
 	return "write " + foreignSettings[i].field + ": " + foreignSettings[i].note
 }
 
-// PeerTemplates returns the setting templates for a configuration of consul-template or a template resource of confd, with remarks
-// about what has no counterpart. A directory stands for all such files in it.
+// PeerTemplates returns the setting templates for a configuration of consul-template or confd: a file, or a directory with everything
+// below it. A comment names each file and setting that has no counterpart.
 func PeerTemplates(file string) (string, error) {
-	files := []string{file}
-	if info, err := os.Stat(file); err == nil && info.IsDir() {
-		if below, err := os.Stat(filepath.Join(file, "conf.d")); err == nil && below.IsDir() { // confd itself gets the directory above
-			file = filepath.Join(file, "conf.d")
-		}
-		files = nil
-		for _, kind := range []string{"*.hcl", "*.json", "*.toml"} {
-			more, _ := filepath.Glob(filepath.Join(file, kind)) // the pattern is valid
-			files = append(files, more...)
-		}
-		if len(files) == 0 {
-			return "", fmt.Errorf("%s has no files of consul-template (.hcl, .json) or confd (.toml)", file)
-		}
+	c, err := readForeign(file)
+	if err != nil {
+		return "", err
 	}
-	out := "templates:\n"
-	for _, name := range files {
-		b, err := os.ReadFile(name)
-		if err != nil {
-			return "", err
-		}
-		read := consulTemplates
-		if filepath.Ext(name) == ".toml" {
-			read = confdTemplate
-		}
-		entries, err := read(name, string(b))
-		if err != nil {
-			return "", fmt.Errorf("%s: %w", name, err)
-		}
-		for _, e := range entries {
-			out += templateEntry(e)
-		}
+	var out strings.Builder
+	out.WriteString("templates:\n")
+	for _, t := range slices.Concat(c.consul, c.confd) {
+		out.WriteString(templateEntry(t))
 	}
-	return out, nil
+	for _, what := range c.leftOut {
+		out.WriteString(comment("left out: %s", what) + "\n")
+	}
+	return out.String(), nil
 }
 
-// consulTemplates returns the template blocks of a configuration of consul-template, with what it sets for all of them.
-func consulTemplates(_, text string) ([]map[string]any, error) {
-	all := map[string]any{}
-	if err := hcl.Decode(&all, text); err != nil {
-		if at, ok := errors.AsType[*parser.PosError](err); ok {
-			return nil, fmt.Errorf("line %d is not valid HCL", at.Pos.Line)
-		}
-		return nil, errors.New("it is not a configuration of consul-template") // the error may quote a token for Consul
-	}
-	templates, _ := all["template"].([]map[string]any)
-	if len(templates) == 0 {
-		return nil, errors.New("it has no template")
-	}
-	standards := map[string]any{"wait": all["wait"]}
-	if delimiters, ok := all["default_delimiters"].([]map[string]any); ok {
-		standards["left_delimiter"], standards["right_delimiter"] = delimiters[0]["left"], delimiters[0]["right"]
-	}
-	for _, t := range templates {
-		for name, v := range standards {
-			if t[name] == nil && v != nil {
-				t[name] = v
-			}
-		}
-		runCommand(t)
-	}
-	return templates, nil
-}
-
-// runCommand puts what the block exec of a template says where its older settings are.
-func runCommand(t map[string]any) {
-	blocks, ok := t["exec"].([]map[string]any)
-	if !ok || len(blocks) == 0 {
-		return
-	}
-	exec := blocks[0]
-	for name, older := range map[string]string{"command": "command", "timeout": "command_timeout"} {
-		if v, there := exec[name]; there {
-			t[older] = v
-			delete(exec, name)
-		}
-	}
-	if len(exec) == 0 {
-		delete(t, "exec")
-	}
-}
-
-// confdTemplate returns the template of a resource of confd, whose source is in the directory templates beside its own.
-func confdTemplate(file, text string) ([]map[string]any, error) {
-	var all struct{ Template map[string]any }
-	if err := toml.Unmarshal([]byte(text), &all); err != nil {
-		if at, ok := errors.AsType[toml.ParseError](err); ok {
-			return nil, fmt.Errorf("line %d is not valid TOML", at.Position.Line)
-		}
-		return nil, errors.New("it is not a template resource of confd")
-	}
-	if len(all.Template) == 0 {
-		return nil, errors.New("it has no [template]")
-	}
-	t := all.Template
-	if src, ok := t["src"].(string); ok && !filepath.IsAbs(src) {
-		t["src"] = filepath.Join(filepath.Dir(filepath.Dir(file)), "templates", src)
-	}
-	t["functions"] = string(template.Confd)
-	return []map[string]any{t}, nil
+// comment returns one line of comment, whatever names of files and settings are in it.
+func comment(format string, args ...any) string {
+	return "# " + strings.Join(strings.Fields(printable.Text(fmt.Sprintf(format, args...))), " ")
 }
 
 // templateEntry returns one entry of templates. Strings are quoted as in JSON, which YAML reads the same way.
-func templateEntry(t map[string]any) string {
+func templateEntry(t block) string {
 	var lines, notes []string
+	added := map[string]bool{}
 	add := func(field string, v any) {
 		b, err := json.Marshal(v)
 		if err == nil {
@@ -195,8 +110,11 @@ func templateEntry(t map[string]any) string {
 		switch {
 		case !there:
 		case s.field == "":
-			notes = append(notes, fmt.Sprintf("# %s: %s", s.name, s.note))
+			notes = append(notes, comment("%s: %s", s.name, s.note))
+		case added[s.field]:
+			notes = append(notes, comment("%s: another setting gives %s", s.name, s.field))
 		default:
+			added[s.field] = true
 			add(s.field, convertValue(s.field, v, destination))
 		}
 		delete(t, s.name)
@@ -205,7 +123,7 @@ func templateEntry(t map[string]any) string {
 		if name == "functions" {
 			add(name, t[name])
 		} else {
-			notes = append(notes, fmt.Sprintf("# %s: syncagent has no such setting", name))
+			notes = append(notes, comment("%s: syncagent has no such setting", name))
 		}
 	}
 	return "  - " + strings.Join(append(lines, notes...), "\n    ") + "\n"
@@ -213,9 +131,6 @@ func templateEntry(t map[string]any) string {
 
 // convertValue returns a value of a foreign setting as a field of TemplateConfig has it.
 func convertValue(field string, v any, destination string) any {
-	if blocks, ok := v.([]map[string]any); ok && len(blocks) > 0 {
-		v = blocks[0]
-	}
 	switch n := v.(type) {
 	case int:
 		v = int64(n)
@@ -235,20 +150,15 @@ func convertValue(field string, v any, destination string) any {
 			return strings.NewReplacer("{{.src}}", staged, "{{ .src }}", staged, "{{.dest}}", destination, "{{ .dest }}", destination).Replace(s)
 		}
 	case "debounce":
-		return convertWait(v)
+		return convertWait(waitOf(v))
 	}
 	return v
 }
 
-// convertWait reads "1s", "1s:4s" or a block with min and max. Without the latter it is four times the first.
-func convertWait(v any) any {
-	block, ok := v.(map[string]any)
-	if !ok {
-		low, high, _ := strings.Cut(fmt.Sprint(v), ":")
-		block = map[string]any{"min": low, "max": high}
-	}
-	low := fmt.Sprint(block["min"])
-	if high, ok := block["max"].(string); ok && high != "" {
+// convertWait returns the setting debounce for a block with min and max. Without max it is four times min.
+func convertWait(wait block) map[string]string {
+	low := fmt.Sprint(wait["min"])
+	if high, ok := wait["max"].(string); ok && high != "" {
 		return map[string]string{"min": low, "max": high}
 	}
 	d, err := time.ParseDuration(low)

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,5 +58,50 @@ template {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("no %s in %v", want, err)
 		}
+	}
+}
+
+func TestPeerDirectories(t *testing.T) {
+	consul := func(name, more string) string {
+		return "template {\n source = \"/t/" + name + "\"\n destination = \"/etc/" + name + "\"\n" + more + "\n}\n"
+	}
+	confd := func(more string) string { return "[template]\nsrc = \"a.tmpl\"\ndest = \"/etc/a\"\n" + more }
+	for _, c := range []struct {
+		name, from string
+		files      map[string]string
+		want, not  []string
+	}{
+		{"any name at any depth", ".", map[string]string{"a.hcl": consul("a", ""), "b.conf": consul("b", ""), "sites/c.hcl": consul("c", "")},
+			[]string{`"/t/a"`, `"/t/b"`, `"/t/c"`}, []string{"left out"}},
+		{"common settings in other files", ".", map[string]string{
+			"0.hcl": `default_delimiters { left = "[[" right = "]]" } wait { min = "1s" max = "9s" }`, "a.hcl": consul("a", ""), "z.hcl": `wait { min = "2s" }`,
+		}, []string{`left_delimiter: "[["`, `{"max":"9s","min":"2s"}`}, nil},
+		{"wait is off", "a.hcl", map[string]string{"a.hcl": consul("a", "wait { enabled = false }")}, nil, []string{"debounce"}},
+		{"what is left out", ".", map[string]string{
+			"a.hcl": `exec { reload_signal = "SIGHUP" } vault { token = "made-up" }` + "\n" + consul("a", "user = \"u\"\nuid = 7"), "a\nb.ctmpl": "{{ key 1 }}", ".git/b": consul("b", ""),
+		}, []string{"a.hcl: exec: ", "a.hcl: vault: ", "a b.ctmpl: ", ".git: ", "# uid: "}, []string{"made-up", "/t/b"}},
+		{"confd", ".", map[string]string{
+			"confd.toml": "prefix = \"production\"\ninterval = 5", "conf.d/web/a.toml": confd("Owner = \"nginx\"\nprefix = \"/own\""), "templates/a.tmpl": "x = 1",
+		}, []string{`prefix: "/production"`, `owner: "nginx"`, `source: "DIR/templates/a.tmpl"`, "confd.toml: interval: ", "a.toml: prefix: "}, []string{"a.tmpl: "}},
+		{"one resource of confd", "conf.d/a.toml", map[string]string{"confd.toml": `prefix = "/p"`, "conf.d/a.toml": confd("")},
+			[]string{`prefix: "/p"`, `source: "DIR/templates/a.tmpl"`}, nil},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := t.TempDir()
+			t.Chdir(dir)
+			for name, text := range c.files {
+				if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			text, err := PeerTemplates(c.from)
+			if err == nil {
+				_, err = parse("/etc/syncagent/syncagent.yaml", []byte(text), noEnv, nil)
+			}
+			has := func(part string) bool { return strings.Contains(text, strings.Replace(part, "DIR", dir, 1)) }
+			if err != nil || slices.ContainsFunc(c.not, has) || slices.ContainsFunc(c.want, func(part string) bool { return !has(part) }) {
+				t.Errorf("%v, want %q and not %q in\n%s", err, c.want, c.not, text)
+			}
+		})
 	}
 }
