@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -60,6 +61,22 @@ func (s *Server) services() map[string]http.Handler {
 		add(prefix, connect.NewBidiStreamHandler(prefix+"ServerReflectionInfo", reflection{names}.serve, open))
 	}
 	return all
+}
+
+// checkStreamFormat explains why a call that streams cannot take plain JSON. Connect would answer with the same status, but no body.
+func checkStreamFormat(r *http.Request) error {
+	if r.Method != http.MethodPost || !strings.HasPrefix(r.Header.Get("Content-Type"), "application/json") {
+		return nil
+	}
+	name := strings.ReplaceAll(strings.TrimPrefix(r.URL.Path, "/"), "/", ".")
+	found, _ := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(name)) // Connect answers an unknown call
+	method, ok := found.(protoreflect.MethodDescriptor)
+	if !ok || !method.IsStreamingServer() && !method.IsStreamingClient() {
+		return nil
+	}
+	e := api.Errorf(api.CodeBadRequest, "the call %s streams, so it cannot take plain JSON", method.Name()).
+		WithHint("use a client for gRPC or Connect; for plain HTTP there are /v1/kv/PATH, /v1/list/PREFIX and /v1/watch/PREFIX")
+	return statusError{error: e, status: http.StatusUnsupportedMediaType}
 }
 
 // kvService serves the service KV. Wait and Rollout ask other hosts; all other calls need only this one.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 )
@@ -19,6 +20,16 @@ func TestBadBodyIsNotRepeated(t *testing.T) {
 		r, answer := s.do(t, "POST", "/syncagent.v1.KV/Put", body, "Content-Type", "application/json")
 		if r.StatusCode != 400 || strings.Contains(answer, "s3cret") || !strings.Contains(strings.ReplaceAll(answer, `\"`, `"`), want) {
 			t.Errorf("%s: %d %s", body, r.StatusCode, answer)
+		}
+	}
+}
+
+func TestStreamAsPlainJSONIsExplained(t *testing.T) {
+	s := startServer(t)
+	for call, want := range map[string]int{"List": http.StatusUnsupportedMediaType, "Upload": http.StatusUnsupportedMediaType, "Count": http.StatusOK} {
+		response, body := s.do(t, http.MethodPost, "/syncagent.v1.KV/"+call, "{}", "Content-Type", "application/json")
+		if response.StatusCode != want || strings.Contains(body, "/v1") != (want != http.StatusOK) {
+			t.Errorf("%s: %s, %s", call, response.Status, body)
 		}
 	}
 }

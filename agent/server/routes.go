@@ -35,6 +35,10 @@ func (s *Server) fullHandler() http.Handler {
 			}
 		}
 		if service := services[path.Dir(r.URL.Path)+"/"]; service != nil {
+			if err := checkStreamFormat(r); err != nil {
+				writeHTTPError(w, err)
+				return
+			}
 			service.ServeHTTP(w, r) // 404 tells clients that the agent is older than the call
 			return
 		}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -28,20 +29,25 @@ func TestPlayground(t *testing.T) {
 	}
 	stuck := time.AfterFunc(process.Patience, func() { _ = cmd.Process.Kill() })
 	defer stuck.Stop()
-	config := ""
+	config, typed := "", ""
 	for lines := bufio.NewScanner(out); lines.Scan() && !strings.HasPrefix(lines.Text(), "Ctrl-C"); {
 		if _, file, ok := strings.Cut(lines.Text(), "export SYNCAGENT_CONFIG="); ok {
 			config = file
+		}
+		if strings.HasPrefix(lines.Text(), "  export ") || strings.Contains(lines.Text(), "syncagent put") {
+			typed += lines.Text() + "\n"
 		}
 	}
 	if config == "" {
 		t.Fatal("it names no configuration")
 	}
 	dir := filepath.Dir(filepath.Dir(config))
-	if out, err := process.Command(dir, process.Program, "put", "/hello", "world", "--config", config).CombinedOutput(); err != nil {
+	other := exec.Command("sh", "-ec", typed)
+	other.Env = []string{"PATH=" + t.TempDir()} // no syncagent is installed
+	if out, err := other.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	process.Eventually(t, func() error { return process.FileIs(filepath.Join(dir, "web3/files/hello"), "world") })
+	process.Eventually(t, func() error { return process.FileIs(filepath.Join(dir, "web3/files/hello"), "world\n") })
 	if err := os.WriteFile(filepath.Join(dir, "web2/files/hello"), []byte("changed"), 0o600); err != nil {
 		t.Fatal(err)
 	}

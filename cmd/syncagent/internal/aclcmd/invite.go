@@ -71,11 +71,11 @@ func (o *inviteOptions) terms(now time.Time) (i acl.Invitation, err error) {
 	case i.Hosts < 1 || i.Hosts > acl.MaxInvited:
 		return i, cli.Usagef("--hosts %d: want 1 to %d", i.Hosts, acl.MaxInvited)
 	}
-	i.Until, err = time.Parse(time.DateOnly, o.until)
+	i.Until, err = time.Parse(time.DateOnly, o.until) // in UTC, as the policy and the list show it
 	if err != nil {
-		life, err := cli.ParsePositive("--until", o.until)
+		life, err := cli.ParseLifetime("--until", o.until, now)
 		if err != nil {
-			return i, cli.Usagef("--until %q: want a date such as 2030-01-01, or a time such as 90d", o.until)
+			return i, cli.Usagef("--until %q: want a date such as 2030-01-01, or a time such as 90d, in the future", o.until)
 		}
 		i.Until = now.Add(life)
 	}
@@ -88,6 +88,7 @@ func (o *inviteOptions) terms(now time.Time) (i acl.Invitation, err error) {
 
 func runInvite(ctx context.Context, env *cli.Env, args []string, o inviteOptions) error {
 	if len(args) == 0 {
+		env.IgnoredExcept("without @GROUP, the command lists the invitations")
 		return listInvitations(ctx, env)
 	}
 	group := args[0]

@@ -61,6 +61,7 @@ new key. It can keep the old name.`,
 func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions) error {
 	who := args[0]
 	if o.since != "" {
+		env.IgnoredExcept("--since only lists", "since")
 		return listWritten(ctx, env, who, o.since)
 	}
 	var keeps []acl.Keep

@@ -41,6 +41,7 @@ func (u failingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // Dial returns a new client. Unlike Agent, it reports invalid flags and configurations at once.
 func (env *Env) Dial() (*client.Client, error) {
+	env.dialed = true
 	client, err := env.dialAgent()
 	if err == nil && env.Timeout > 0 {
 		h := client.HTTP()

@@ -12,6 +12,7 @@
 // Results go to standard output through Env.Show, ShowEach and ShowTable, which follow --output. Everything else goes to standard
 // error through Env.Note, Env.Warn and Env.Hint. A command returns its error, and the table in failure.go maps the code of an
 // api.Error to the exit code. A failed write to standard output fails the command, so a full disk never looks like a short result.
+// A flag that has no effect in a call is reported through Env.Ignored.
 // Both streams keep escape sequences and direction marks from a terminal (streams.go).
 //
 // Calls of the agent block until their context ends or --timeout passes. Reads of standard input end when the command is interrupted.

@@ -31,7 +31,9 @@ type Env struct {
 	Verbose    bool          // --verbose
 	Timeout    time.Duration // --timeout; 0: the default of each request
 
-	client *client.Client // set by the first call of Agent
+	client          *client.Client // set by the first call of Agent
+	dialed          bool           // Dial was called
+	given, givenOwn []string       // the flags on the command line: all, and those that are not global
 }
 
 // NewEnv returns an environment with these streams and no flags set. Reads of stdin end when ctx does.

@@ -31,19 +31,39 @@ func ParseMoment(what, s string, now time.Time) (time.Time, error) {
 	if ago, err := api.ParseDuration(strings.TrimSuffix(s, " ago")); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}
-	text := s
-	if _, err := time.Parse("15:04", s); err == nil {
-		text = now.In(time.Local).Format("2006-01-02 ") + s
+	t, ok := parseTime(s, now)
+	switch {
+	case !ok:
+		return t, Usagef("%s %q: want an age such as 10m or 2d, or a time such as %s", what, s, now.Add(-time.Hour).UTC().Format(time.RFC3339))
+	case t.After(now):
+		return t, Usagef("%s %s lies in the future", what, s)
 	}
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02 15:04", "2006-01-02"} {
-		if t, err := time.ParseInLocation(layout, text, time.Local); err == nil {
-			if t.After(now) {
-				return t, Usagef("%s %s lies in the future", what, s)
+	return t, nil
+}
+
+// ParseLifetime is ParseMoment for the future: it reads a duration such as 90d, or a time, and returns how long that is from now.
+func ParseLifetime(what, s string, now time.Time) (time.Duration, error) {
+	t, ok := parseTime(s, now)
+	switch {
+	case !ok:
+		return ParsePositive(what, s)
+	case !t.After(now):
+		return 0, Usagef("%s %s lies in the past", what, s)
+	}
+	return t.Sub(now), nil
+}
+
+// parseTime reads a point in time, for all commands. Without a zone it is local time, and without a date it is today.
+func parseTime(s string, now time.Time) (t time.Time, ok bool) {
+	today := now.In(time.Local).Format(time.DateOnly)
+	for _, text := range []string{strings.Replace(s, " ", "T", 1), today + "T" + s} {
+		for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+			if t, err := time.ParseInLocation(layout, text, time.Local); err == nil {
+				return t, true
 			}
-			return t, nil
 		}
 	}
-	return time.Time{}, Usagef("%s %q: want an age such as 10m or 2d, or a time such as %s", what, s, now.Add(-time.Hour).UTC().Format(time.RFC3339))
+	return time.Time{}, false
 }
 
 // CleanPrefix checks a prefix to read from, and warns if it looks mistyped.

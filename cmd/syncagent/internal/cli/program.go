@@ -47,6 +47,7 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 		err = fmt.Errorf("print result: %w", env.Stdout.err)
 	}
 	if err == nil {
+		env.warnIgnoredGlobals()
 		return ExitOK
 	}
 	e := Classify(ctx, err)

@@ -109,6 +109,7 @@ func (env *Env) printOverview(root *cobra.Command) {
 
 // prepare runs before every command: it completes what the command was given, and makes the checks that all commands share.
 func (env *Env) prepare(cmd *cobra.Command, words []string) error {
+	env.noteGiven(cmd)
 	if err := env.readArguments(cmd, words); err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 type Output struct {
 	w        io.Writer
 	err      error
+	first    byte // of the output; 0: none yet
 	terminal bool
 	escapes  bool   // text passes through printable.Text
 	pending  string // the end of the last write, if the next one decides how it is shown
@@ -35,6 +36,9 @@ func (o *Output) ForPeople() { o.escapes = true }
 func (o *Output) Write(b []byte) (n int, err error) {
 	if o.err != nil {
 		return 0, o.err
+	}
+	if o.first == 0 && len(b) > 0 {
+		o.first = b[0]
 	}
 	if !o.escapes {
 		n, o.err = o.w.Write(b)

@@ -40,6 +40,9 @@ Names are relative to PREFIX, so that "import DEST PREFIX" restores the values. 
 mode of their value, or 0600. A path with other paths below it cannot be a file: in a directory
 or tar file it is left out and reported, and the exit code is 8.
 
+--format env writes NAME="VALUE" for EnvironmentFile= of systemd, or for a shell. In the names,
+/ . and - become _. What cannot be a variable is left out and reported in the same way.
+
 An export is not a backup: it has no history, authors or expiry times.
 
 With --backup, read the values from a backup instead of the agent, which need not run. Use
@@ -47,10 +50,10 @@ this to restore older values: export them, check them, and import them again. Va
 backup lacks although its agent showed them are reported, and the exit code is 8.`,
 		RunE: cli.RunWith(env, runExport, &o),
 	}
-	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of DEST: dir, tar or json (default: by its name)")
+	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of DEST: dir, tar, json or env (default: by its name)")
 	cmd.Flags().StringVar(&o.backup, "backup", "", "read the values from the backup in `FILE`")
 	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt the backup with the age identity in `FILE`")
-	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{"dir", "tar", "json"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{"dir", "tar", "json", "env"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
@@ -59,6 +62,7 @@ const (
 	formatDir  = "dir"
 	formatTar  = "tar"
 	formatJSON = "json"
+	formatEnv  = "env"
 )
 
 // exportFormat returns the format that the name of a destination implies.
@@ -139,6 +143,8 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	var omitted []backup.Omission
 	if o.backup != "" {
 		list = listBackup(env, o.backup, o.identity, &omitted)
+	} else {
+		env.Ignored("it decrypts the file of --backup", "identity")
 	}
 	prefix, err := env.CleanPrefix(prefix)
 	if err != nil {
@@ -147,7 +153,10 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	as := cmp.Or(o.format, exportFormat(dest))
 	var above map[string]bool
 	total := 0 // unknown
-	if as != formatJSON {
+	if o.format == "" && strings.HasSuffix(dest, ".env") && len(userfile.Existing(dest)) == 0 {
+		env.Warn("%s becomes a directory; for a file of variables, add --format env", dest)
+	}
+	if as != formatJSON && as != formatEnv {
 		above, total, err = directories(ctx, list, prefix)
 		if err != nil {
 			return err
@@ -170,27 +179,29 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	err = list(ctx, prefix, true, func(e *apiv1.Entry, value io.Reader) error {
 		bar.Step()
 		name := cli.NameBelow(prefix, e.GetPath())
+		in := &agentReader{Reader: value}
+		var err error
 		switch {
 		case name == "":
-			bar.Clear()
-			warnLeftOut(env, e.GetPath(), "it is the prefix itself")
+			err = convert.UnfitError("it is the prefix itself")
 		case value == nil:
-			bar.Clear()
-			warnLeftOut(env, e.GetPath(), "it is damaged on this host")
+			err = convert.UnfitError("it is damaged on this host")
 		case above[e.GetPath()]:
-			bar.Clear()
-			warnLeftOut(env, e.GetPath(), "there are paths below it")
+			err = convert.UnfitError("there are paths below it")
 		default:
-			written++
-			in := &agentReader{Reader: value}
-			err := out.Write(name, e, in)
-			if in.failed == nil {
-				faulty = err
-			}
-			return err
+			err = out.Write(name, e, in)
 		}
-		left++
-		return nil
+		if why, unfit := errors.AsType[convert.UnfitError](err); unfit {
+			left++
+			bar.Clear()
+			warnLeftOut(env, e.GetPath(), string(why))
+			return nil
+		}
+		written++
+		if in.failed == nil {
+			faulty = err
+		}
+		return err
 	})
 	bar.End()
 	if err != nil && faulty == nil {
@@ -256,9 +267,9 @@ func openExport(env *cli.Env, dest, as string) (out convert.Writer, finish func(
 			return nil, nil, err
 		}
 		return convert.ToDir(root), func(err error) error { return errors.Join(err, root.Close()) }, nil
-	case formatTar, formatJSON:
+	case formatTar, formatJSON, formatEnv:
 	default:
-		return nil, nil, cli.Usagef("format %q: want dir, tar or json", as)
+		return nil, nil, cli.Usagef("format %q: want dir, tar, json or env", as)
 	}
 	if dest != "-" {
 		f, err := userfile.Create(dest, 0o600)
@@ -267,8 +278,11 @@ func openExport(env *cli.Env, dest, as string) (out convert.Writer, finish func(
 		}
 		to, finish = f, f.Finish
 	}
-	if as == formatTar {
+	switch as {
+	case formatTar:
 		return convert.ToTar(to, zipped(dest)), finish, nil
+	case formatEnv:
+		return convert.ToEnv(to), finish, nil
 	}
 	return convert.ToLines(to), finish, nil
 }

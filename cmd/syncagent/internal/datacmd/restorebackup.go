@@ -75,6 +75,7 @@ func runRestoreBackup(ctx context.Context, env *cli.Env, args []string, o restor
 	defer bar.End()
 	b.OnProgress(func(blocks int64) { bar.Set(int(blocks), total) })
 	if o.dryRun {
+		env.Ignored("--dry-run admits no host", "group")
 		return checkBackup(ctx, env, b, o, bar)
 	}
 	return fillFrom(ctx, env, b, o, bar)

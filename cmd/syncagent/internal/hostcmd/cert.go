@@ -44,7 +44,7 @@ ca.key on the hosts. Keys get mode 0600. Existing files are only overwritten by
 
 func (o *certOptions) add(cmd *cobra.Command, expires string) {
 	cmd.Flags().StringVar(&o.dir, "dir", ".", "write the files to `DIR`")
-	cmd.Flags().StringVar(&o.expires, "expires", expires, "the certificate is valid for `D`")
+	cmd.Flags().StringVar(&o.expires, "expires", expires, "the certificate is valid for `D`, or until that time")
 }
 
 func (o *certOptions) addAuthority(cmd *cobra.Command) {
@@ -56,7 +56,9 @@ func (o *certOptions) files(name string) certs.Files {
 	return certs.Files{Cert: filepath.Join(o.dir, name+".crt"), Key: filepath.Join(o.dir, name+".key")}
 }
 
-func (o *certOptions) life() (time.Duration, error) { return cli.ParsePositive("--expires", o.expires) }
+func (o *certOptions) life() (time.Duration, error) {
+	return cli.ParseLifetime("--expires", o.expires, time.Now())
+}
 
 func (o *certOptions) authority() (*certs.Authority, error) {
 	files := o.files("ca")

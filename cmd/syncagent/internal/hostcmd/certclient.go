@@ -41,6 +41,7 @@ func runCertClient(_ context.Context, env *cli.Env, args []string, o certOptions
 		return cli.Usagef("want either NAME or --key FILE")
 	}
 	if o.key != "" {
+		env.Ignored("an identity key signs its certificate itself", "ca", "ca-key")
 		files := certs.Files{Cert: filepath.Join(o.dir, withExtension(filepath.Base(o.key), ".crt")), Key: o.key}
 		if err := certs.WriteIdentity(files.Cert, o.key, life); err != nil {
 			return err

@@ -92,6 +92,7 @@ func initialisedAlready(ctx context.Context, env *cli.Env, s setup, o setupOptio
 	cfg := s.old
 	env.Note("%s is part of network %s already: nothing changed", cfg.AgentName(), cfg.Network)
 	noteIgnored(env, o, cfg)
+	env.Ignored("the network exists; add the key to admins in the configuration of every host", "admin")
 	if len(userfile.Existing(cfg.IdentityFile())) == 0 {
 		env.Warn("%s is missing: restore it, or create a new identity with `syncagent join \"$(cat %s)\"%s`", cfg.IdentityFile(), shell.Quote(cfg.TokenFile()), s.quotedFlag())
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -14,13 +15,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/shell"
 )
 
 const playgroundIntro = `
 Three agents are running: web1, web2 and web3. Try this in another terminal:
 
-  export SYNCAGENT_CONFIG=%[1]s/web1/syncagent.yaml
-  syncagent put /hello world
+%[3]s  export SYNCAGENT_CONFIG=%[1]s/web1/syncagent.yaml
+  echo world | syncagent put /hello -
   cat %[1]s/web3/files/hello                # a file on another host
   echo changed > %[1]s/web2/files/hello     # edit it on a third one
   syncagent history /hello
@@ -68,6 +70,10 @@ func runPlayground(ctx context.Context, env *cli.Env, _ []string) (err error) {
 		return err
 	}
 
+	pathLine, err := putOnPath(dir)
+	if err != nil {
+		return err
+	}
 	ctx, stop := context.WithCancel(ctx)
 	ended := make(chan error, len(playgroundHosts))
 	var agents sync.WaitGroup
@@ -87,7 +93,7 @@ func runPlayground(ctx context.Context, env *cli.Env, _ []string) (err error) {
 			if _, err := runLine(ctx, env, admit...); err == nil {
 				try.Stop()
 				env.ConfigFile = filepath.Join(dir, playgroundHosts[0], "syncagent.yaml")
-				fmt.Fprintf(env.Stdout, playgroundIntro, dir, env.PageAddress())
+				fmt.Fprintf(env.Stdout, playgroundIntro, shell.Quote(dir), env.PageAddress(), pathLine)
 			}
 		case <-ctx.Done():
 			return nil
@@ -95,6 +101,22 @@ func runPlayground(ctx context.Context, env *cli.Env, _ []string) (err error) {
 			return err
 		}
 	}
+}
+
+// putOnPath returns a line that makes syncagent mean this program in another shell, or nothing if it does already.
+func putOnPath(dir string) (line string, err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	if found, err := exec.LookPath("syncagent"); err == nil {
+		if found, err := filepath.EvalSymlinks(found); err == nil && found == self {
+			return "", nil
+		}
+	}
+	bin := filepath.Join(dir, "bin") // the program's own directory may have other programs, and the program another name
+	err = errors.Join(os.Mkdir(bin, 0o700), os.Symlink(self, filepath.Join(bin, "syncagent")))
+	return "  export PATH=" + shell.Quote(bin) + `:"$PATH"` + "\n", err
 }
 
 // newPlayground makes the files of all hosts, and returns the command that admits those that joined.

@@ -45,13 +45,13 @@ The token must be signed with an admin key with which the network was created. T
 admin.key beside the configuration.`,
 		RunE: cli.RunWith(env, runToken, &o),
 	}
-	cmd.Flags().StringVar(&o.expires, "expires", "30d", "the token is valid for `D`")
+	cmd.Flags().StringVar(&o.expires, "expires", "30d", "the token is valid for `D`, or until that time")
 	AddAdminKeyFlag(cmd, &o.adminKey)
 	return cmd
 }
 
 func runToken(ctx context.Context, env *cli.Env, _ []string, o tokenOptions) error {
-	life, err := cli.ParsePositive("--expires", o.expires)
+	life, err := cli.ParseLifetime("--expires", o.expires, time.Now())
 	if err != nil {
 		return err
 	}

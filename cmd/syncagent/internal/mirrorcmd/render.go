@@ -79,6 +79,7 @@ privileges can also be rendered by the agent: see the setting templates in its c
 
 func runRender(ctx context.Context, env *cli.Env, args []string, f renderOptions) error {
 	if f.fromConfig != "" {
+		env.IgnoredExcept("--from-config only converts", "from-config")
 		return printPeerTemplates(env, f.fromConfig)
 	}
 	if len(args) == 1 && (f.follow || f.service != "") {
@@ -141,6 +142,7 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	if f.follow {
 		return cli.Usagef("--follow needs a regular file, which %s is not", file)
 	}
+	env.IgnoredExcept("the text does not go into a regular file", "from-store", "prefix", "functions", "left-delimiter", "right-delimiter", "dry-run")
 	t, store, err := templateFrom(env, from, cmp.Or(file, "/stdout"), f)
 	if err != nil {
 		return err

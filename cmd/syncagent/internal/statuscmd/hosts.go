@@ -79,6 +79,7 @@ func runHosts(ctx context.Context, env *cli.Env, args []string, o hostsOptions) 
 	case o.connections:
 		return listConnections(ctx, env, o.long)
 	case len(args) > 0:
+		env.Ignored("the table of a path has no more columns", "long")
 		return ShowHostsWith(ctx, env, args[0])
 	}
 	answer, err := cli.AskWithin(ctx, answerTimeout(env), env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: hostsTimeout(env)})

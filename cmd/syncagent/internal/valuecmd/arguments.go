@@ -128,6 +128,15 @@ func wholeVersion(ctx context.Context, env *cli.Env, path, text string) (string,
 	return found, nil
 }
 
+// knownVersion is wholeVersion for an argument VERSION, which the path must have.
+func knownVersion(ctx context.Context, env *cli.Env, path, text string) (string, error) {
+	version, err := wholeVersion(ctx, env, path, text)
+	if err == nil && version == "" {
+		err = api.Errorf(api.CodeNotFound, "%s has no such version", path).WithHint("`syncagent history %s` lists the versions", shell.Quote(path))
+	}
+	return version, err
+}
+
 // condition returns the version of --if-version.
 func condition(ctx context.Context, env *cli.Env, path, text string) (string, error) {
 	v, err := wholeVersion(ctx, env, path, text)

@@ -3,10 +3,12 @@ package valuecmd
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,19 +19,31 @@ import (
 	"syncagent/internal/shell"
 )
 
+type getOptions struct{ at string }
+
 // Get returns the command `syncagent get`.
 func Get(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
-		Use:         "get PATH",
-		SuggestFor:  []string{"cat", "read", "show"},
-		Short:       "Print the value of a path",
-		Long:        "Print the value of a path exactly as it was written. With -o json, print the entry with its\nmetadata; the value is in value_base64.",
+	var o getOptions
+	cmd := &cobra.Command{
+		Use:        "get PATH [VERSION]",
+		SuggestFor: []string{"cat", "read", "show"},
+		Short:      "Print the value of a path",
+		Long: `Print the value of a path exactly as it was written; only on a terminal are control characters
+spelled out. With -o json, print the entry with its metadata; the value is in value_base64.
+
+With VERSION, print an earlier value that "syncagent history" lists. With --at, print the value
+that "syncagent restore --at" would bring back. TIME is an age such as 10m or 2d, a time of today
+such as 10:30, or one such as 2026-12-18T10:30:00Z. The exit code is 3 if there was no value, or
+if this agent no longer has it.`,
+		Example:     "  diff <(syncagent get /conf/app --at 1h) <(syncagent get /conf/app)",
 		Annotations: map[string]string{"formats": "raw"},
-		RunE:        cli.Run(env, runGet),
+		RunE:        cli.RunWith(env, runGet, &o),
 	}
+	cmd.Flags().StringVar(&o.at, "at", "", "print the value as it was at `TIME`, a time or an age")
+	return cmd
 }
 
-func runGet(ctx context.Context, env *cli.Env, args []string) error {
+func runGet(ctx context.Context, env *cli.Env, args []string, o getOptions) error {
 	at := args[0]
 	if p := strings.TrimRight(at, "/"); p != at && record.CheckPath(p) == nil {
 		return cli.Usagef("%s is a prefix, not a path", at).WithHint("`syncagent ls %s` lists the paths below it, `syncagent export %s DIR` copies them", shell.Quote(p), shell.Quote(p))
@@ -37,9 +51,16 @@ func runGet(ctx context.Context, env *cli.Env, args []string) error {
 	if err := record.CheckPath(at); err != nil {
 		return err
 	}
+	if len(args) > 1 || o.at != "" {
+		version, err := earlierVersion(ctx, env, args, o.at)
+		if err != nil {
+			return err
+		}
+		return download(ctx, env, at, version)
+	}
 	r, err := cli.Ask(ctx, env, env.Agent().KV.Get, &apiv1.GetRequest{Path: at})
 	if api.CodeOf(err) == api.CodeTooLarge {
-		return getLarge(ctx, env, at)
+		return download(ctx, env, at, "")
 	}
 	if err != nil {
 		e := api.ErrorOf(explainMissing(ctx, env, at, err, "syncagent ls"))
@@ -51,11 +72,63 @@ func runGet(ctx context.Context, env *cli.Env, args []string) error {
 	return printValue(env, r.GetEntry(), bytes.NewReader(r.GetEntry().GetValue()))
 }
 
-// getLarge prints a value that is too large for one response, while it is received.
-func getLarge(ctx context.Context, env *cli.Env, at string) error {
+// earlierVersion returns the version that the argument VERSION or the flag --at means.
+func earlierVersion(ctx context.Context, env *cli.Env, args []string, at string) (string, error) {
+	switch {
+	case at == "":
+		return knownVersion(ctx, env, args[0], args[1])
+	case len(args) > 1:
+		return "", cli.Usagef("name a VERSION or --at TIME, not both")
+	}
+	moment, err := cli.ParseMoment("--at", at, time.Now())
+	if err != nil {
+		return "", err
+	}
+	then, err := entryAt(ctx, env, args[0], moment)
+	if err != nil {
+		return "", err
+	}
+	why := ""
+	switch {
+	case then == nil, then.GetDeleted():
+		why = "%s had no value at %s, or it has expired since"
+	case then.GetDropped():
+		why = "this agent no longer has the value that %s had at %s"
+	default:
+		return then.GetVersion(), nil
+	}
+	return "", api.Errorf(api.CodeNotFound, why, args[0], moment.UTC().Format(time.RFC3339)).
+		WithHint("`syncagent history %s` lists the versions", shell.Quote(args[0]))
+}
+
+// entryAt returns what a path showed at a time, without the value, or nil. The agent lists only what has changed since then. The
+// current entry is read first: if it changes in between, the list has the earlier one.
+func entryAt(ctx context.Context, env *cli.Env, at string, moment time.Time) (*apiv1.Entry, error) {
+	r, err := cli.Ask(ctx, env, env.Agent().KV.Get, &apiv1.GetRequest{Path: at, WithoutValue: true})
+	if err != nil && api.CodeOf(err) != api.CodeNotFound {
+		return nil, err
+	}
+	then := r.GetEntry()
+	ctx, cancel := env.WithShortTimeout(ctx)
+	defer cancel()
+	since := max(moment.UnixMilli(), 1) // 0 would list the present
+	_, err = env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: at, ChangedSince: since}, func(e *apiv1.Entry) error {
+		if e.GetPath() == at { // it sorts before the paths below it
+			then = e
+		}
+		return errFirst
+	})
+	if errors.Is(err, errFirst) {
+		err = nil
+	}
+	return then, err
+}
+
+// download prints a version of any size while it is received. The empty version is the current one.
+func download(ctx context.Context, env *cli.Env, at, version string) error {
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
-	e, content, err := env.Agent().Download(ctx, at, "")
+	e, content, err := env.Agent().Download(ctx, at, version)
 	if err != nil {
 		return err
 	}

@@ -43,12 +43,15 @@ itself, end it with a slash.
 
 Replaced values are kept for seven days, or longer if store.history says so. Versions whose
 value is gone are marked "dropped", and those that this host is still fetching "not-arrived".
-"syncagent restore PATH VERSION" brings an earlier value back.`,
+"syncagent restore PATH VERSION" brings an earlier value back, and "syncagent get PATH VERSION"
+prints it.
+
+` + valuesHelp,
 		RunE: cli.RunWith(env, runHistory, &o),
 	}
 	cmd.Flags().IntVarP(&o.limit, "limit", "n", 100, "list at most `N` versions, up to 1000")
 	cmd.Flags().BoolVarP(&o.long, "long", "l", false, "on a terminal, print the versions in full")
-	cmd.Flags().BoolVar(&o.values, "values", false, "with -o json, include the values")
+	cmd.Flags().BoolVar(&o.values, "values", false, "also print the values")
 	return cmd
 }
 
@@ -63,7 +66,7 @@ func runHistory(ctx context.Context, env *cli.Env, args []string, o historyOptio
 	if path == "/" || strings.HasSuffix(args[0], "/") {
 		return historyBelow(ctx, env, path, nil, o)
 	}
-	request := &apiv1.HistoryRequest{Path: path, Limit: int32(o.limit), Values: o.values && env.JSON(), Hosts: true}
+	request := &apiv1.HistoryRequest{Path: path, Limit: int32(o.limit), Values: o.values, Hosts: true}
 	r, err := cli.Ask(ctx, env, env.Agent().KV.History, request)
 	if e := api.ErrorOf(err); e != nil && e.Message == api.UnknownField { // an older agent does not name hosts
 		request.Hosts = false
@@ -75,7 +78,7 @@ func runHistory(ctx context.Context, env *cli.Env, args []string, o historyOptio
 	if err != nil {
 		return err
 	}
-	printHistory(env, r, o.long || !env.Stdout.IsTerminal())
+	printHistory(env, r, o.long || !env.Stdout.IsTerminal(), o.values)
 	return nil
 }
 
@@ -92,7 +95,7 @@ func historyBelow(ctx context.Context, env *cli.Env, prefix string, none error, 
 		changes = changes[:min(o.limit, len(changes))]
 	}
 	for _, deleted := range []bool{false, true} {
-		_, err := env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: deleted}, func(e *apiv1.Entry) error {
+		_, err := env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: deleted, Values: o.values && !deleted}, func(e *apiv1.Entry) error {
 			total++
 			bar.Step()
 			changes = append(changes, e)
@@ -110,10 +113,11 @@ func historyBelow(ctx context.Context, env *cli.Env, prefix string, none error, 
 	}
 	latest()
 	bar.End()
+	env.Ignored("the list of a prefix has no versions", "long")
 	cli.ShowTable(env, changes, func(e *apiv1.Entry) any {
 		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), e.GetAwaited(), ""}
-	}, []string{"WRITTEN", "AUTHOR", "BYTES", "PATH"}, func(e *apiv1.Entry) []string {
-		return []string{cli.TimeOf(e.GetHlc()), cli.AuthorOf(e), cli.ContentOf(e), e.GetPath()}
+	}, withValue([]string{"WRITTEN", "AUTHOR", "BYTES", "PATH"}, o.values, nil), func(e *apiv1.Entry) []string {
+		return withValue([]string{cli.TimeOf(e.GetHlc()), cli.AuthorOf(e), cli.ContentOf(e), e.GetPath()}, o.values, e)
 	})
 	if total > o.limit {
 		env.Note("%d more paths changed earlier; use --limit to list more", total-o.limit)
@@ -121,20 +125,32 @@ func historyBelow(ctx context.Context, env *cli.Env, prefix string, none error, 
 	return nil
 }
 
+// withValue adds the column of --values to the row of an entry, or with nil to the head.
+func withValue(row []string, values bool, e *apiv1.Entry) []string {
+	switch {
+	case !values:
+		return row
+	case e == nil:
+		return append(row, "VALUE")
+	}
+	return append(row, valueText(e))
+}
+
 // printHistory prints versions in full if long is set.
-func printHistory(env *cli.Env, r *apiv1.HistoryResponse, long bool) {
+func printHistory(env *cli.Env, r *apiv1.HistoryResponse, long, values bool) {
 	head := []string{"WRITTEN", "AUTHOR", "BYTES", "VERSION"}
 	if len(r.GetHosts()) > 0 {
 		head = append(head, "HOST")
 	}
 	cli.ShowTable(env, r.GetEntries(), func(e *apiv1.Entry) any {
 		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), e.GetAwaited(), r.GetHosts()[e.GetVersion()]}
-	}, head, func(e *apiv1.Entry) []string {
+	}, withValue(head, values, nil), func(e *apiv1.Entry) []string {
 		version := e.GetVersion()
 		if !long {
 			version = cli.ShortVersion(version)
 		}
-		return []string{cli.TimeOf(e.GetHlc()), cli.AuthorOf(e), cli.ContentOf(e), version, r.GetHosts()[e.GetVersion()]}[:len(head)]
+		row := []string{cli.TimeOf(e.GetHlc()), cli.AuthorOf(e), cli.ContentOf(e), version, r.GetHosts()[e.GetVersion()]}
+		return withValue(row[:len(head)], values, e)
 	})
 	if slices.ContainsFunc(r.GetEntries(), (*apiv1.Entry).GetAwaited) {
 		env.Note("a version has not arrived yet: it comes when a host that has it is connected")

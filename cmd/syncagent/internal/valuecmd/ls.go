@@ -12,10 +12,12 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
 )
 
 type lsOptions struct {
 	long, count, deleted, values bool
+	depth                        int // 0: no limit
 	index                        string
 }
 
@@ -28,7 +30,9 @@ func Ls(env *cli.Env) *cobra.Command {
 		Short:      "List the paths at and below a prefix",
 		Long: "List the paths at and below PREFIX (default /), sorted, one per line. The list is a\nconsistent snapshot: it contains all of a write or nothing of it.\n\n" +
 			"--index lists the paths that have a value in an index of the agent's configuration, for\nexample all services whose JSON has meta.owner: ann.\n\n" +
-			"--deleted lists the paths that were deleted or have expired; with -l also when, and who did\nit. syncagent restore brings them back.",
+			"--deleted lists the paths that were deleted or have expired; with -l also when, and who did\nit. syncagent restore brings them back.\n\n" +
+			"--depth 1 lists one level, as ls does for a directory. The paths below a name become one line that\nends in a slash; with -o json it has only the key prefix.\n\n" +
+			valuesHelp + " A tab separates path and value.",
 		Example: "  syncagent ls /services -l\n  syncagent ls --index owner=ann\n  syncagent ls --deleted /conf",
 		RunE:    cli.RunWith(env, runLs, &o),
 	}
@@ -36,13 +40,23 @@ func Ls(env *cli.Env) *cobra.Command {
 	cmd.Flags().BoolVar(&o.count, "count", false, "print only the number of paths")
 	cmd.Flags().StringVar(&o.index, "index", "", "list only the paths with `NAME=VALUE` in an index")
 	cmd.Flags().BoolVar(&o.deleted, "deleted", false, "list what was deleted or has expired")
-	cmd.Flags().BoolVar(&o.values, "values", false, "with -o json, include the values")
+	cmd.Flags().BoolVar(&o.values, "values", false, "also print the values")
+	cmd.Flags().IntVar(&o.depth, "depth", 0, "list at most `N` levels below PREFIX")
+	cmd.MarkFlagsMutuallyExclusive("depth", "count")
 	cmd.MarkFlagsMutuallyExclusive("deleted", "index", "count")
 	return cmd
 }
 
 func runLs(ctx context.Context, env *cli.Env, args []string, o lsOptions) error {
+	if o.depth < 0 || o.depth == 0 && env.Given("depth") {
+		return cli.Usagef("--depth %d: want 1 or more", o.depth)
+	}
+	if o.deleted {
+		env.Ignored("--deleted lists no values; `syncagent history PATH --values` does", "values")
+		o.values = false
+	}
 	if o.count {
+		env.Ignored("--count prints only a number", "long", "values")
 		return countPaths(ctx, env, args)
 	}
 	prefix, err := prefixOf(env, args)
@@ -60,45 +74,108 @@ func runLs(ctx context.Context, env *cli.Env, args []string, o lsOptions) error 
 	r.Names = !o.long && !env.JSON() && !o.values && !o.deleted && r.GetIndex() == ""
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
-	out := bufio.NewWriter(env.Stdout)
-	rows := [][]string{{"MODE", "SIZE", "MODIFIED", "WRITER", "PATH"}}
-	var widths cli.Columns
-	listed := 0
-	_, err = env.Agent().Entries(ctx, r, func(e *apiv1.Entry) error {
-		listed++
-		switch {
-		case env.JSON():
-			cli.PrintJSON(out, api.NewEntryJSON(e))
-		case o.long:
-			rows = append(rows, longRow(e))
-			if len(rows) == rowsAtOnce {
-				widths.Print(out, rows)
-				rows = rows[:0]
-			}
-		default:
-			fmt.Fprintln(out, e.GetPath())
-		}
-		return nil
-	})
-	if o.long && !env.JSON() && listed > 0 {
-		widths.Print(out, rows)
-	}
-	_ = out.Flush() // stdout keeps its error
-	if err == nil && listed == 0 && env.Stdout.IsTerminal() {
+	out := &listing{env: env, lsOptions: o, prefix: prefix, out: bufio.NewWriter(env.Stdout)}
+	_, err = env.Agent().Entries(ctx, r, out.add)
+	out.flush()
+	if err == nil && out.lines == 0 && env.Stdout.IsTerminal() {
 		env.Note("no such paths at or below %s", prefix)
 	}
 	return err
 }
 
+// listing prints the entries of ls while they arrive, in the order of their paths.
+type listing struct {
+	lsOptions
+	env    *cli.Env
+	prefix string
+	out    *bufio.Writer // its errors stay in env.Stdout
+
+	lines  int
+	folded string      // the last prefix that --depth printed in place of the paths below it
+	rows   [][]string  // of -l, not printed yet
+	widths cli.Columns // of the rows printed so far
+}
+
+func (l *listing) add(e *apiv1.Entry) error {
+	switch above := l.foldedInto(e.GetPath()); {
+	case above == "":
+		l.printEntry(e)
+	case above != l.folded:
+		l.folded = above
+		l.print(map[string]string{"prefix": above}, []string{"-", "-", "-", "-"}, above)
+	}
+	return nil
+}
+
+// foldedInto returns the prefix, with its slash, that stands for a path deeper than --depth. It is empty for other paths.
+func (l *listing) foldedInto(path string) string {
+	if l.depth == 0 {
+		return ""
+	}
+	segments := strings.SplitAfter(record.Relative(l.prefix, path), "/")
+	if len(segments) <= l.depth {
+		return ""
+	}
+	return record.Join(l.prefix, strings.Join(segments[:l.depth], ""))
+}
+
+func (l *listing) printEntry(e *apiv1.Entry) {
+	switch {
+	case l.env.JSON():
+		l.print(api.NewEntryJSON(e), nil)
+	case l.values:
+		l.print(nil, l.details(e), e.GetPath(), valueText(e))
+	default:
+		l.print(nil, l.details(e), e.GetPath())
+	}
+}
+
+// print prints one line: result with -o json, else the cells, after the details with -l.
+func (l *listing) print(result any, details []string, cells ...string) {
+	l.lines++
+	switch {
+	case l.env.JSON():
+		cli.PrintJSON(l.out, result)
+	case l.long:
+		l.addRow(append(details, cells...))
+	default:
+		fmt.Fprintln(l.out, strings.Join(cells, "\t"))
+	}
+}
+
+func (l *listing) addRow(row []string) {
+	if l.lines == 1 {
+		head := []string{"MODE", "SIZE", "MODIFIED", "WRITER", "PATH"}
+		if l.values {
+			head = append(head, "VALUE")
+		}
+		l.rows = append(l.rows, head)
+	}
+	l.rows = append(l.rows, row)
+	if len(l.rows) == rowsAtOnce {
+		l.flush()
+	}
+}
+
+func (l *listing) flush() {
+	l.widths.Print(l.out, l.rows)
+	l.rows = l.rows[:0]
+	_ = l.out.Flush()
+}
+
 // rowsAtOnce is how many rows ls -l aligns before it prints them, so that it neither collects a long list nor keeps it back.
 const rowsAtOnce = 1000
 
-func longRow(e *apiv1.Entry) []string {
+// details returns the columns that -l prints before the path.
+func (l *listing) details(e *apiv1.Entry) []string {
+	if !l.long {
+		return nil
+	}
 	mode := "-"
 	if e.Mode != nil {
 		mode = fmt.Sprintf("%04o", e.GetMode())
 	}
-	return []string{mode, strconv.FormatInt(e.GetSize(), 10), cli.TimeOf(e.GetHlc()), cli.AuthorOf(e), e.GetPath()}
+	return []string{mode, strconv.FormatInt(e.GetSize(), 10), cli.TimeOf(e.GetHlc()), cli.AuthorOf(e)}
 }
 
 func countPaths(ctx context.Context, env *cli.Env, words []string) error {

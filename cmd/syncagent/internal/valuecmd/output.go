@@ -3,7 +3,11 @@ package valuecmd
 import (
 	"context"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -49,4 +53,25 @@ func explainMissing(ctx context.Context, env *cli.Env, path string, err error, c
 	}
 	before := hlc.Time().Add(-time.Millisecond).UTC().Format(time.RFC3339Nano)
 	return e.WithHint("%s deleted it at %s; `syncagent restore %s --at %s` brings it back", cli.AuthorOf(last), cli.TimeOf(last.GetHlc()), shell.Quote(path), shell.Quote(before))
+}
+
+// valuesHelp describes valueText.
+const valuesHelp = `--values prints each value on one line: in double quotes and with escapes such as \n, unless it is
+plain text. A value over 256 KiB is shown as (large).`
+
+// valueText returns the value of an entry on one line. Words in parentheses stand for a value that the entry does not have.
+func valueText(e *apiv1.Entry) string {
+	switch {
+	case e.GetDeleted(), e.GetDropped(), e.GetAwaited():
+		return "(" + cli.ContentOf(e) + ")"
+	case e.GetLarge():
+		return "(large)"
+	}
+	text := string(e.GetValue())
+	plain := text != "" && text[0] != '"' && text[0] != '(' && text == strings.TrimSpace(text) &&
+		utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
+	if plain {
+		return text
+	}
+	return strconv.Quote(text)
 }

@@ -75,7 +75,8 @@ func runRestore(ctx context.Context, env *cli.Env, args []string, o restoreOptio
 		return cli.Usagef("which version of %s?", at).
 			WithHint("`syncagent history %s` lists them; `syncagent restore %s --at 10m` restores how it was 10 minutes ago, and with --deleted what was deleted", shell.Quote(at), shell.Quote(at))
 	case !many && o.dryRun:
-		return cli.Usagef("--dry-run goes with --at and --deleted")
+		return cli.Usagef("--dry-run goes with --at and --deleted").
+			WithHint("`syncagent get %s %s` prints the value", shell.Quote(at), shell.Quote(args[1]))
 	}
 	if len(args) == 1 {
 		err = restoreTree(ctx, env, w, at, o)
@@ -93,12 +94,9 @@ func restoreVersion(ctx context.Context, env *cli.Env, w *writer.Writer, path, v
 	if err != nil {
 		return err
 	}
-	version, err = wholeVersion(ctx, env, path, version)
+	version, err = knownVersion(ctx, env, path, version)
 	if err != nil {
 		return err
-	}
-	if version == "" {
-		return api.Errorf(api.CodeNotFound, "%s has no such version", path).WithHint("`syncagent history %s` lists the versions", shell.Quote(path))
 	}
 	r := &apiv1.RestoreRequest{Path: path, Version: version}
 	r.IfVersion, err = condition(ctx, env, path, o.ifVersion)

@@ -41,6 +41,9 @@ is lost. It prints the differences between the two as one write, and misses noth
 }
 
 func runWatch(ctx context.Context, env *cli.Env, prefixes []string, o watchOptions) error {
+	if !env.JSON() {
+		env.Ignored("watch prints values only with -o json", "values")
+	}
 	r := &apiv1.WatchRequest{Since: o.since, Values: o.values}
 	for _, p := range prefixes {
 		prefix, err := env.CleanPrefix(p)
