@@ -182,7 +182,7 @@ var guards = []guard{
 		return r.decideByDirection(i)
 	case false:`, "TestRenderedFileIsNeverPublished", ""},
 	{"excluded paths are ignored", `return !s.m.filter.Takes(i.Path) || (`, `return (`, "TestModel_ExcludedPathsStayOnBothSides", ""},
-	{"rendered files are not published", `if !i.Unchanged() && s.isRendered(i.Path) {`, `if false {`, "TestRenderedFileIsNeverPublished", "secret"},
+	{"rendered files are not published", `if !i.Unchanged() && s.m.isRendered(s.top, i.Path) {`, `if false {`, "TestRenderedFileIsNeverPublished", "secret"},
 	{"a copy for each replaced file", `k.dir, k.files = "", nil`, `k.files = nil`, "TestEachReplacedFileHasItsOwnCopy", ""},
 	{"two names for one file", `if !t.isOneFile(group) {`, `if true {`,
 		"TestRenameInCaseOnlyKeepsTheFile|TestModel_IgnoringCaseChangesNothingInTheSource", ""},
@@ -191,7 +191,7 @@ var guards = []guard{
 	{"staged files inherit from their real directory", `fsys.InheritanceOf(made) == fsys.InheritanceOf(model) {`, `made != nil {`,
 		"TestStagedFilesInheritFromTheirRealDirectory", "has the group"},
 	{"modes that do not stick", `b.Forced, err = s.top.Forced(temp, i.Desired.Mode)`, `err = nil`, "TestModeThatDoesNotStickIsReportedAndLeft", ""},
-	{"an owner with another number", `if now != s.ids {`, `if now != s.ids && false {`, "TestOwnerWhoseNumberChangesIsFollowed", "belongs to"},
+	{"an owner with another number", `if now != o.ids {`, `if now != o.ids && false {`, "TestOwnerWhoseNumberChangesIsFollowed", "belongs to"},
 	{"an edit keeps the time to live", `i.Desired.SourceMode), i.Desired.Expires`, `i.Desired.SourceMode), time.Time{}`, "TestEditKeepsTheTimeToLive", ""},
 	{"old generations go at the end", `m.dropRetiredAlone(j, statedir.AtOnce)`, ``, "TestOldGenerationsGoWhenTheMirrorStops", ""},
 

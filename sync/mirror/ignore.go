@@ -7,6 +7,7 @@ import (
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/tree"
 	"syncagent/sync/mirror/internal/twins"
 )
 
@@ -31,7 +32,7 @@ func (s *session) examine(i *plan.Item) error {
 	}
 	err := s.observe(i)
 	// A template makes its marker before its file. Looking in the other order cannot miss one that starts just now.
-	if !i.Unchanged() && s.isRendered(i.Path) {
+	if !i.Unchanged() && s.m.isRendered(s.top, i.Path) {
 		i.Ignored = true
 		if i.HasDesired {
 			s.taken[i.Path] = fmt.Sprintf("a template renders this file: delete or exclude the path; if the template is gone, remove the file "+
@@ -45,17 +46,17 @@ func (s *session) examine(i *plan.Item) error {
 
 // isRendered reports whether a file belongs to a mirror of that file alone, as a template is. A rendered secret outlives its template,
 // so a mirror that publishes goes by the marker. A mirror that pulls takes the name over once the template has stopped.
-func (s *session) isRendered(path string) bool {
-	if s.m.o.File != "" {
+func (m *Mirror) isRendered(root *tree.Tree, path string) bool {
+	if m.o.File != "" {
 		return false
 	}
-	dir, err := s.top.Open(layout.Parent(path))
+	dir, err := root.Open(layout.Parent(path))
 	if err != nil {
 		return false
 	}
 	marker := fsys.MarkerOf(layout.Name(path))
 	_, err = dir.Lstat(marker)
-	return err == nil && (s.m.sink != nil || fsys.Locked(dir, marker))
+	return err == nil && (m.sink != nil || fsys.Locked(dir, marker))
 }
 
 // twinFinder returns a finder for the dirty paths.

@@ -65,9 +65,9 @@ func (s *session) takeLocal() {
 }
 
 // noteSpecial records a symbolic link or a device: a mirror that pushes publishes regular files only.
-func (s *session) noteSpecial(path string) {
-	if s.m.filter.Takes(path) && !s.leavesOut(path, false) {
-		s.publisher.special[path] = true
+func (pub *publisher) noteSpecial(path string) {
+	if pub.s.m.filter.Takes(path) && !pub.s.leavesOut(path, false) {
+		pub.special[path] = true
 	}
 }
 
@@ -92,7 +92,7 @@ func (s *session) markBelow(dir string) error {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, tree.ErrFileInWay): // no directory
 		return nil
 	case errors.Is(err, tree.ErrSymlink):
-		s.noteSpecial(dir)
+		s.publisher.noteSpecial(dir)
 		return nil
 	case err != nil:
 		return s.fail(dir, err)
@@ -108,7 +108,7 @@ func (s *session) markBelow(dir string) error {
 		case e.Type().IsRegular():
 			s.mark(rel)
 		default:
-			s.noteSpecial(rel)
+			s.publisher.noteSpecial(rel)
 		}
 	}
 	return nil
@@ -122,7 +122,8 @@ func (s *session) leavesOut(rel string, dir bool) bool {
 const whyMountChanged = "a file system above it was unmounted or mounted: undo that, or confirm to publish the directory as it is"
 
 // compareMounts marks all paths if other mount points hold files back than in the last pass.
-func (s *session) compareMounts(confirmed layout.Set) error {
+func (pub *publisher) compareMounts(confirmed layout.Set) error {
+	s := pub.s
 	differs, err := s.mounts.Compare(s.tree, confirmed)
 	if differs {
 		s.markAll()

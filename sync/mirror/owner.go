@@ -46,19 +46,27 @@ func (m *Mirror) lookUpOwner() (ids, error) {
 	return m.ids, err
 }
 
-// checkOwner ends the session if owner or group have another number.
-func (s *session) checkOwner() error {
+// ownership is the owner and group that a session gives to files.
+type ownership struct {
+	s *session
+	ids
+	unknown error // why their names cannot be looked up at present
+}
+
+// check ends the session if owner or group have another number.
+func (o *ownership) check() error {
 	var now ids
-	now, s.unknownOwner = s.m.lookUpOwner()
-	if now != s.ids {
-		return fmt.Errorf("the owner or group of %s has another number: %w", s.m.o.Dir, errStartAgain)
+	now, o.unknown = o.s.m.lookUpOwner()
+	if now != o.ids {
+		return fmt.Errorf("the owner or group of %s has another number: %w", o.s.m.o.Dir, errStartAgain)
 	}
 	return nil
 }
 
-// followOwner gives the mirror's directories the new number of an owner or group whose name is the same. In ModeBoth it does so for
+// follow gives the mirror's directories the new number of an owner or group whose name is the same. In ModeBoth it does so for
 // the files, too; a mirror that pulls writes them again.
-func (s *session) followOwner(was, is journal.Header) {
+func (o *ownership) follow(was, is journal.Header) {
+	s := o.s
 	users, groups := map[int]int{}, map[int]int{}
 	if was.User == is.User && was.UID != is.UID {
 		users[was.UID] = is.UID
@@ -88,7 +96,7 @@ func (s *session) noteForced(path string, has plan.Attrs) {
 		return
 	}
 	mode := s.desired.files[path].Mode
-	if mode&has.Mode&0o004 != 0 && s.ids == (ids{-1, -1}) {
+	if mode&has.Mode&0o004 != 0 && s.owner.ids == (ids{-1, -1}) {
 		s.loose[path] = true
 		return
 	}

@@ -66,7 +66,7 @@ func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, rene
 	if err != nil {
 		return nil, err
 	}
-	s.top = tree.New(nil, s.ids.user, s.ids.group, map[string]plan.Fingerprint{})
+	s.top = tree.New(nil, s.owner.user, s.owner.group, map[string]plan.Fingerprint{})
 	s.tree = s.top
 	defer s.closeDirs()
 	if s.root != nil {
@@ -86,7 +86,7 @@ func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, rene
 			}
 		}
 	}
-	if err := errors.Join(s.compareMounts(nil), s.publisher.scan()); err != nil {
+	if err := errors.Join(s.publisher.compareMounts(nil), s.publisher.scan()); err != nil {
 		return nil, err
 	}
 	p, err := s.plan(ctx, nil)

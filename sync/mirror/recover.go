@@ -12,9 +12,13 @@ import (
 	"syncagent/sync/mirror/internal/plan"
 )
 
-// recover finishes what was staged when the process ended. Everything was written and synced, so the missing renames happen
+// recovery finishes the change that a crash interrupted, before the first pass of a session.
+type recovery struct{ s *session }
+
+// run finishes what was staged when the process ended. Everything was written and synced, so the missing renames happen
 // now, except in ModeBoth, where the first pass plans them again. That pass also finds what happened to the files since.
-func (s *session) recover() error {
+func (r recovery) run() error {
+	s := r.s
 	defer s.closeDirs()
 	if now := s.j.Summary().Swap; now != nil {
 		if err := s.generations.recoverSwap(now); err != nil {
@@ -23,7 +27,7 @@ func (s *session) recover() error {
 		return nil
 	}
 	if s.m.o.Mode == ModeBoth {
-		if err := s.restoreRemoved(); err != nil {
+		if err := r.restoreRemoved(); err != nil {
 			return fmt.Errorf("recover: %w", err)
 		}
 	}
@@ -43,10 +47,10 @@ func (s *session) recover() error {
 		}
 		gone := errors.Is(err, fs.ErrNotExist) || s.m.o.Mode == ModeBoth
 		if gone {
-			gone, err = s.stagedIsMissing(f.Path, b)
+			gone, err = r.stagedIsMissing(f.Path, b)
 		}
 		if err == nil && !gone && f.Temp != "" && s.m.o.Mode == ModeBoth {
-			gone, err = s.restoreReplaced(f)
+			gone, err = r.restoreReplaced(f)
 		}
 		switch {
 		case gone:
@@ -69,16 +73,17 @@ func (s *session) recover() error {
 }
 
 // stagedIsMissing reports whether a staged file is not at its path. If it is not beside it either, a power cut undid the rename.
-func (s *session) stagedIsMissing(path string, b plan.Base) (bool, error) {
+func (r recovery) stagedIsMissing(path string, b plan.Base) (bool, error) {
 	i := plan.Item{Path: path, Base: b, HasBase: true}
-	err := s.tree.Observe(&i)
+	err := r.s.tree.Observe(&i)
 	return !i.OnDisk.SameAsBase, err
 }
 
 // If the process is killed before it has looked at what was at a path, that may be an edit which nobody has seen. Recovery puts it back.
 
 // restoreReplaced puts back what a staged file has replaced, unless it is the file that the mirror knew. It reports whether it did.
-func (s *session) restoreReplaced(f journal.File) (bool, error) {
+func (r recovery) restoreReplaced(f journal.File) (bool, error) {
+	s := r.s
 	i := plan.Item{Path: f.TempPath()}
 	i.Base, i.HasBase = s.j.Base(f.Path)
 	if err := s.tree.Observe(&i); err != nil || !i.HasBase || i.OnDisk.Kind != plan.Regular || i.OnDisk.SameAsBase {
@@ -88,7 +93,8 @@ func (s *session) restoreReplaced(f journal.File) (bool, error) {
 }
 
 // restoreRemoved puts back the files that were taken away and not removed yet. The next pass decides about them again.
-func (s *session) restoreRemoved() error {
+func (r recovery) restoreRemoved() error {
+	s := r.s
 	var paths []string
 	s.j.EachFile(func(path string) { paths = append(paths, path) })
 	for _, path := range paths {

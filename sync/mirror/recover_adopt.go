@@ -41,7 +41,7 @@ func (s *session) adoptFiles(n *journal.Record) error {
 		if live != nil {
 			defer live.Close() //nolint:errcheck // opened for reading
 			n.Swap, n.Done = &journal.Swap{Dir: to}, &journal.Outcome{}
-			s.tree = tree.New(live, s.ids.user, s.ids.group, s.m.verified)
+			s.tree = tree.New(live, s.owner.user, s.owner.group, s.m.verified)
 			defer func() { s.tree.CloseDirs(); s.tree = s.top }()
 		}
 	}

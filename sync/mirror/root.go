@@ -132,10 +132,10 @@ func (s *session) header() (h journal.Header, err error) {
 		Real: fsys.Resolve(s.m.o.Dir), Inode: fsys.Inode(info),
 	}
 	if isName(s.m.o.Owner) {
-		h.User, h.UID = s.m.o.Owner, s.ids.user
+		h.User, h.UID = s.m.o.Owner, s.owner.user
 	}
 	if isName(s.m.o.Group) {
-		h.Group, h.GID = s.m.o.Group, s.ids.group
+		h.Group, h.GID = s.m.o.Group, s.owner.group
 	}
 	return h, nil
 }
@@ -146,7 +146,7 @@ func (s *session) noteRoot() error {
 	if err != nil || h == s.j.Summary().Header {
 		return err
 	}
-	s.followOwner(s.j.Summary().Header, h)
+	s.owner.follow(s.j.Summary().Header, h)
 	return s.j.Append(journal.Record{Mirror: &h})
 }
 

@@ -22,7 +22,7 @@ import (
 )
 
 // session is the work on one open root, from a list of the source until an error or the end. Features that only some mirrors use
-// have types of their own, which point back to it: publisher, generations, rollback and keeper.
+// have types of their own, which point back to it: publisher, generations, rollback, keeper and ownership.
 type session struct {
 	m       *Mirror
 	j       *journal.Journal
@@ -40,8 +40,7 @@ type session struct {
 	unwatched string                    // why some local changes are found late
 	rejected  map[string]string         // that of the mirror; nil in a preview, which may be made while the mirror runs
 
-	ids          ids   // owner and group of new files
-	unknownOwner error // why their names cannot be looked up at present
+	owner *ownership
 
 	usesWaves bool  // changes wait for their turn
 	first     bool  // the directory is filled for the first time: that waits for nobody
@@ -93,11 +92,11 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal) (s *session, curs
 		clear(m.rejected) // the source moved on while nobody watched
 	}
 	s.rejected = m.rejected
-	s.root, err = m.openRoot(j, s.ids)
+	s.root, err = m.openRoot(j, s.owner.ids)
 	if err != nil {
 		return nil, "", err
 	}
-	s.top = tree.New(s.root.Dir, s.ids.user, s.ids.group, m.verified)
+	s.top = tree.New(s.root.Dir, s.owner.user, s.owner.group, m.verified)
 	s.tree = s.top
 	if j.Summary().Header.ID == "" {
 		s.first = true
@@ -106,7 +105,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal) (s *session, curs
 		err = s.noteRoot()
 	}
 	for _, step := range []func() error{
-		s.generations.openLive, s.recover, func() error { return s.rollback.conclude(ctx) }, s.generations.convert, s.generations.retireOthers,
+		s.generations.openLive, recovery{s}.run, func() error { return s.rollback.conclude(ctx) }, s.generations.convert, s.generations.retireOthers,
 	} {
 		if err == nil {
 			err = step()
@@ -126,7 +125,8 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal) (s *session, curs
 
 func (m *Mirror) newSession(j *journal.Journal) *session {
 	s := &session{m: m, j: j, dirty: map[string]record.Version{}, usesWaves: len(m.o.Waves) > 0}
-	s.ids, s.unknownOwner = m.lookUpOwner()
+	s.owner = &ownership{s: s}
+	s.owner.ids, s.owner.unknown = m.lookUpOwner()
 	s.findings = findings{
 		taken: map[string]string{}, loose: layout.Set{},
 		failing: map[string]string{}, held: layout.Set{}, retained: map[string]string{}, drifted: map[string]string{}, lostAttributes: map[string]string{},
@@ -225,7 +225,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 		return err
 	}
 	confirmed := s.m.confirmedRemovals()
-	if err := errors.Join(s.checkOwner(), s.compareMounts(confirmed), s.publisher.scan()); err != nil {
+	if err := errors.Join(s.owner.check(), s.publisher.compareMounts(confirmed), s.publisher.scan()); err != nil {
 		return err
 	}
 	all := len(s.dirty)

@@ -155,8 +155,8 @@ func (s *session) notes() (notes []string) {
 	if len(s.loose) > 0 {
 		notes = append(notes, "the file system does not keep the modes of files: mirror nothing private to it")
 	}
-	if s.unknownOwner != nil {
-		notes = append(notes, fmt.Sprintf("files keep their previous owner and group: %v", s.unknownOwner))
+	if s.owner.unknown != nil {
+		notes = append(notes, fmt.Sprintf("files keep their previous owner and group: %v", s.owner.unknown))
 	}
 	if s.m.sawOldFiles != "" {
 		notes = append(notes, fmt.Sprintf("the check saw the old files in %s, as the new ones cannot be shown there: %s. Let it look at the new "+

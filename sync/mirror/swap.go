@@ -60,7 +60,7 @@ func (g *generations) openLive() error {
 	}
 	var err error
 	g.live, err = openGeneration(s.root.Dir, dir)
-	s.tree = tree.New(g.live, s.ids.user, s.ids.group, s.m.verified)
+	s.tree = tree.New(g.live, s.owner.user, s.owner.group, s.m.verified)
 	return err
 }
 
@@ -166,7 +166,7 @@ func (g *generations) promote() (dir string, err error) {
 	if err != nil {
 		return "", err
 	}
-	return dir, errors.Join(d.SetAttrs(s.ids.user, s.ids.group, tree.DirMode), d.Sync(), d.Close(), s.root.Dir.Sync())
+	return dir, errors.Join(d.SetAttrs(s.owner.user, s.owner.group, tree.DirMode), d.Sync(), d.Close(), s.root.Dir.Sync())
 }
 
 // show makes the generation that n names live. Files and o are the outcome.
