@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -182,6 +183,51 @@ func TestG7_HeldChangeNamesNoOtherPath(t *testing.T) {
 		})
 		if strings.Contains(said, "/certs/hidden") != mayRead {
 			t.Errorf("%s hears %s", asker.config.Name, said)
+		}
+	}
+}
+
+// Any host says for whom another one waits.
+func TestWaitingHostSaysWhy(t *testing.T) {
+	t.Parallel()
+	agents := wavesFleet(t, 2, func(_ int, m *agent.MirrorConfig) { m.Hold = agent.Duration(time.Hour) })
+	agents[0].mustPut("/certs/a", "good")
+	for _, a := range agents {
+		eventually(t, "the host, the step and the file are named", func() bool {
+			r, err := a.client.KV.Rollout(t.Context(), connect.NewRequest(&apiv1.RolloutRequest{Path: "/certs"}))
+			return err == nil && slices.ContainsFunc(r.Msg.GetHosts(), func(h *apiv1.HostProgress) bool {
+				return h.GetError() == "" && strings.HasSuffix(h.GetWaiting(), " has had it for a moment only (step 1 of 2, /certs/a)")
+			})
+		})
+	}
+}
+
+// Hosts that cannot dial each other count for each other through one that both reach.
+func TestG14_HostsCountThroughRelays(t *testing.T) {
+	t.Parallel()
+	agents := wavesFleet(t, 3, func(i int, m *agent.MirrorConfig) {
+		if i == 0 {
+			m.Prefix = "/other"
+		}
+	})
+	nowhere, err := net.Listen("tcp", "127.0.0.1:0") // it never answers
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { nowhere.Close() })
+	for _, a := range agents[1:] {
+		a.stop()
+		a.config.Announce = []string{nowhere.Addr().String()}
+	}
+	for _, a := range agents[1:] {
+		a.start()
+		eventually(t, "the mirror runs again", func() bool { return a.status().GetMirrors()[0].GetState() == "ok" })
+	}
+	agents[0].mustPut("/certs/a", "bad")
+	stoppedAtOneHost(t, agents[1:])
+	for _, p := range agents[1].status().GetPeers() {
+		if p.GetConnected() != (p.GetAlias() == "web0") {
+			t.Errorf("the test shows nothing: %v", p)
 		}
 	}
 }

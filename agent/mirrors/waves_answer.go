@@ -61,6 +61,13 @@ type fileState struct {
 
 // witnesses returns the mirrors that have certain waves, and follow the store.
 func (s *Set) witnesses(steps []string, of []progress.PathVersion) []witness {
+	return slices.DeleteFunc(s.allWitnesses(of), func(w witness) bool {
+		return !slices.Equal(w.gate.Steps, steps) || w.status.GetMode() == string(mirror.ModePush)
+	})
+}
+
+// allWitnesses returns all mirrors that have waves.
+func (s *Set) allWitnesses(of []progress.PathVersion) []witness {
 	s.services.ask(of)
 	all := s.services.witnesses(of)
 	for _, one := range s.current().list {
@@ -74,9 +81,7 @@ func (s *Set) witnesses(steps []string, of []progress.PathVersion) []witness {
 		}
 		all = append(all, w)
 	}
-	return slices.DeleteFunc(all, func(w witness) bool {
-		return !slices.Equal(w.gate.Steps, steps) || w.status.GetMode() == string(mirror.ModePush)
-	})
+	return all
 }
 
 // runs reports whether the files of the mirror follow the store at present.
@@ -101,11 +106,14 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		return nil, err
 	}
 	change, err := waitingOf(q.GetChange())
-	if err != nil || len(change) > wavesPaths || len(q.GetPrefixes()) > wavesPaths {
+	if err != nil || max(len(change), len(q.GetPrefixes()), len(q.GetWhy())) > wavesPaths {
 		return nil, cmp.Or(err, errors.New("too many paths"))
 	}
 	mayRead := func(path string) bool {
 		return rights.MayReadPath(asker, path) && rights.MayReadPath(s.o.Store.Self(), path)
+	}
+	if len(q.GetWhy()) > 0 {
+		return messageOf(wave.Answer{Kind: wave.Waits, Fault: s.whyWaiting(q.GetWhy(), mayRead)}), nil
 	}
 	if len(q.GetPrefixes()) > 0 {
 		return answerFill(s.witnesses(q.GetWaves(), nil), q, mayRead), nil

@@ -1724,9 +1724,11 @@ type HostProgress struct {
 	// Paths that were asked for: those that the agent may read.
 	Paths int64 `protobuf:"varint,7,opt,name=paths,proto3" json:"paths,omitempty"`
 	// How many of them have reached each stage. What no mirror holds counts as stored.
-	Stored        int64 `protobuf:"varint,8,opt,name=stored,proto3" json:"stored,omitempty"`
-	Mirrored      int64 `protobuf:"varint,9,opt,name=mirrored,proto3" json:"mirrored,omitempty"`
-	Triggered     int64 `protobuf:"varint,10,opt,name=triggered,proto3" json:"triggered,omitempty"`
+	Stored    int64 `protobuf:"varint,8,opt,name=stored,proto3" json:"stored,omitempty"`
+	Mirrored  int64 `protobuf:"varint,9,opt,name=mirrored,proto3" json:"mirrored,omitempty"`
+	Triggered int64 `protobuf:"varint,10,opt,name=triggered,proto3" json:"triggered,omitempty"`
+	// Only from Rollout: why a change waits there for other hosts, although nothing has failed; may be empty.
+	Waiting       string `protobuf:"bytes,11,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1829,6 +1831,13 @@ func (x *HostProgress) GetTriggered() int64 {
 		return x.Triggered
 	}
 	return 0
+}
+
+func (x *HostProgress) GetWaiting() string {
+	if x != nil {
+		return x.Waiting
+	}
+	return ""
 }
 
 type RolloutRequest struct {
@@ -6567,7 +6576,9 @@ type WaveQuestion struct {
 	// What the asking mirror is and tests a change with, as a sum of WaveTest. The success of a mirror with less does not count.
 	Tests uint32 `protobuf:"varint,3,opt,name=tests,proto3" json:"tests,omitempty"`
 	// In place of a change: where do the files below these prefixes differ from the store? A new mirror asks this.
-	Prefixes      []string `protobuf:"bytes,4,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
+	Prefixes []string `protobuf:"bytes,4,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
+	// In place of all the above: why does one of these paths wait for other hosts? The answer has the reason as its fault.
+	Why           []string `protobuf:"bytes,5,rep,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6626,6 +6637,13 @@ func (x *WaveQuestion) GetTests() uint32 {
 func (x *WaveQuestion) GetPrefixes() []string {
 	if x != nil {
 		return x.Prefixes
+	}
+	return nil
+}
+
+func (x *WaveQuestion) GetWhy() []string {
+	if x != nil {
+		return x.Why
 	}
 	return nil
 }
@@ -7934,7 +7952,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04done\x18\x01 \x01(\bR\x04done\x12\x16\n" +
 	"\x06stored\x18\x02 \x03(\tR\x06stored\x12\x18\n" +
 	"\alacking\x18\x03 \x03(\tR\alacking\x120\n" +
-	"\x05hosts\x18\x04 \x03(\v2\x1a.syncagent.v1.HostProgressR\x05hosts\"\x9e\x02\n" +
+	"\x05hosts\x18\x04 \x03(\v2\x1a.syncagent.v1.HostProgressR\x05hosts\"\xb8\x02\n" +
 	"\fHostProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12)\n" +
@@ -7948,7 +7966,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06stored\x18\b \x01(\x03R\x06stored\x12\x1a\n" +
 	"\bmirrored\x18\t \x01(\x03R\bmirrored\x12\x1c\n" +
 	"\ttriggered\x18\n" +
-	" \x01(\x03R\ttriggered\"Y\n" +
+	" \x01(\x03R\ttriggered\x12\x18\n" +
+	"\awaiting\x18\v \x01(\tR\awaiting\"Y\n" +
 	"\x0eRolloutRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
 	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\x8d\x01\n" +
@@ -8294,12 +8313,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bsplay_ms\x18\n" +
 	" \x01(\x03R\asplayMs\x12\x10\n" +
 	"\x03api\x18\v \x01(\tR\x03api\x12,\n" +
-	"\x04wave\x18\f \x01(\v2\x18.syncagent.v1.WaveAnswerR\x04wave\"\x8a\x01\n" +
+	"\x04wave\x18\f \x01(\v2\x18.syncagent.v1.WaveAnswerR\x04wave\"\x9c\x01\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
 	"\x05tests\x18\x03 \x01(\rR\x05tests\x12\x1a\n" +
-	"\bprefixes\x18\x04 \x03(\tR\bprefixes\"\xbb\x03\n" +
+	"\bprefixes\x18\x04 \x03(\tR\bprefixes\x12\x10\n" +
+	"\x03why\x18\x05 \x03(\tR\x03why\"\xbb\x03\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +

@@ -28,12 +28,13 @@ const (
 
 // hostProgress is how far one agent is with those of some versions whose paths it may read.
 type hostProgress struct {
-	key    record.PublicKey
-	name   string
-	placed []progress.PathVersion
-	last   progress.Progress // empty: nothing is known
-	err    error             // why nothing is known, or no more
-	whole  bool              // placed is one write, and only its first path was asked for
+	key     record.PublicKey
+	name    string
+	placed  []progress.PathVersion
+	last    progress.Progress // empty: nothing is known
+	err     error             // why nothing is known, or no more
+	waiting string            // why its files wait for other hosts
+	whole   bool              // placed is one write, and only its first path was asked for
 }
 
 // readersOf returns all members that may read one of the paths, this agent first, the others by name.
@@ -141,6 +142,11 @@ func (h *hostProgress) message(c *access.Caller, p *acl.Policy) *apiv1.HostProgr
 	if out.Error != "" && !c.Control && !c.MayRead(p, "/") {
 		out.Error = remoteFault
 	}
+	if c.Control || c.MayRead(p, "/") {
+		out.Waiting = h.waiting
+	} else if h.waiting != "" {
+		out.Waiting = "it waits for its turn"
+	}
 	if h.err != nil {
 		out.Error = cmp.Or(out.Error, h.err.Error())
 	}
@@ -204,10 +210,33 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 	defer cancelTimeout()
 	hosts := q.readersOf(placed)
 	q.follow(ctx, hosts, progress.StageNone, func() bool { return false })
+	q.askWhyWaiting(ctx, hosts)
 	for _, h := range hosts {
 		out.Hosts = append(out.Hosts, h.message(access.CallerOf(ctx), q.values.Store.Policy()))
 	}
 	return connect.NewResponse(out), nil
+}
+
+// askWhyWaiting asks the hosts whose files lack a version that they have stored, without a fault.
+func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
+	if q.own.WhyWaiting == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastAnswer) // a host that is off has used up the timeout
+	defer cancel()
+	var all sync.WaitGroup
+	for _, h := range hosts {
+		var lacking []progress.PathVersion
+		for i, r := range h.last.Of {
+			if r.Stage == progress.StageStored && !r.Unmirrored {
+				lacking = append(lacking, h.placed[i])
+			}
+		}
+		if len(lacking) > 0 && h.last.Fault == "" {
+			all.Go(func() { h.waiting = q.own.WhyWaiting(ctx, h.key, lacking) })
+		}
+	}
+	all.Wait()
 }
 
 // shownBelow returns the versions that are shown at and below a prefix, or that of the delete if it is a path whose entry

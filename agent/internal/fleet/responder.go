@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"syncagent/agent/alarm"
@@ -21,6 +22,9 @@ type Responder struct {
 	Peers   Peers
 	Serves  func() bool   // false while the agent starts or stops
 	URL     func() string // of the API by TLS, see listen.Listeners
+
+	// WhyWaiting asks a host why its files wait for other hosts, see mirrors.Set. It may be nil.
+	WhyWaiting func(ctx context.Context, host record.PublicKey, of []progress.PathVersion) string
 }
 
 // Progress returns how far this agent is with versions of paths. It is asked again and again, so it waits for nothing but

@@ -63,7 +63,7 @@ func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*api
 			}
 			return "no"
 		}
-		row := []string{h.GetName(), count(h.GetStored()), count(h.GetMirrored()), count(h.GetTriggered()), cmp.Or(h.GetError(), alarms[h.GetPeerId()])}
+		row := []string{h.GetName(), count(h.GetStored()), count(h.GetMirrored()), count(h.GetTriggered()), cmp.Or(h.GetError(), h.GetWaiting(), alarms[h.GetPeerId()])}
 		if h.GetUnmirrored() {
 			row[2], row[3] = "no mirror", "-"
 		}
