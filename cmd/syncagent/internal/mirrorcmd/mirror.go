@@ -261,7 +261,7 @@ func newMirror(env *cli.Env, client *client.Client, prefix, dir string, f mirror
 	if err := checkPlace(env, set.Dir, taken...); err != nil {
 		return nil, nil, err
 	}
-	m, err = mirrors.New(&set, mirrors.Store{Client: client}, s)
+	m, err = mirrors.New(&set, mirrors.Source{Client: client}, s)
 	if err != nil {
 		return nil, nil, api.Errorf("usage", "%w", err)
 	}

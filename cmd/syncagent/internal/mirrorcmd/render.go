@@ -95,7 +95,7 @@ func runRender(ctx context.Context, env *cli.Env, args []string, f renderOptions
 }
 
 // templateFrom returns the settings of a template, and the store that it is rendered from.
-func templateFrom(env *cli.Env, from, file string, f renderOptions) (t *config.TemplateConfig, store mirrors.Store, err error) {
+func templateFrom(env *cli.Env, from, file string, f renderOptions) (t *config.TemplateConfig, store mirrors.Source, err error) {
 	t = &f.template
 	t.Prefix, err = env.CleanPrefix(t.Prefix)
 	if err != nil {
@@ -231,7 +231,7 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 }
 
 // newTemplate checks the flags, and makes what keeps the file of a template.
-func newTemplate(env *cli.Env, t *config.TemplateConfig, store mirrors.Store, f renderOptions) (*mirrors.Mirror, error) {
+func newTemplate(env *cli.Env, t *config.TemplateConfig, store mirrors.Source, f renderOptions) (*mirrors.Mirror, error) {
 	file := t.Destination
 	s, err := newSetup(env, &f.fileFlags, &t.ChangeConfig)
 	if err != nil {

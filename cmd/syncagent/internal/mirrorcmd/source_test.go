@@ -22,17 +22,17 @@ import (
 )
 
 // serveFake returns a mirror's source that reads from a fake agent.
-func serveFake(t *testing.T, h apiv1connect.KVHandler) mirrors.Store {
+func serveFake(t *testing.T, h apiv1connect.KVHandler) mirrors.Source {
 	t.Helper()
 	client, err := client.Dial(clitest.ServeKV(t, h))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	return mirrors.Store{Client: client}
+	return mirrors.Source{Client: client}
 }
 
-func put(t *testing.T, s mirrors.Store, path, value string) {
+func put(t *testing.T, s mirrors.Source, path, value string) {
 	t.Helper()
 	if _, err := s.Client.KV.Put(t.Context(), connect.NewRequest(&apiv1.PutRequest{Path: path, Value: []byte(value)})); err != nil {
 		t.Fatal(err)
@@ -178,7 +178,7 @@ func TestSourceCursorOfNoUseResets(t *testing.T) {
 		}
 		return fmt.Errorf("told of %+v", c)
 	}
-	for name, s := range map[string]mirrors.Store{
+	for name, s := range map[string]mirrors.Source{
 		"reset event": serveFake(t, clitest.NewAgent()), "bad cursor": serveFake(t, damaged{clitest.NewAgent()}),
 	} {
 		if err := s.Watch(t.Context(), "/m", "elsewhere", never); !errors.Is(err, mirror.ErrReset) {
