@@ -33,6 +33,12 @@ func (n *simNode) noteAcknowledged(w *simWrite, r apply.Written) {
 
 // acknowledged holds what an answer to a write must be.
 func (n *simNode) acknowledged(w *simWrite, r apply.Written) {
+	if n.sim.life {
+		if r.Err != nil {
+			n.sim.failf("%s: write: %v", n.name, r.Err)
+		}
+		return
+	}
 	n.noteAcknowledged(w, r)
 	m, rights := n.sim.model, n.rights()
 	if errors.Is(r.Err, ErrDenied) {
@@ -73,17 +79,20 @@ func (n *simNode) rights() simRights {
 	return r
 }
 
-// check holds the invariants that hold after every turn.
+// check holds the invariants that hold after every turn of a storm.
 func (n *simNode) check() {
+	for _, p := range n.policies() {
+		n.texts[p.Hash] = true
+	}
+	if n.sim.life {
+		return // only its ledger judges it
+	}
 	s := n.store
 	now := s.clock.Milli()
 	if now < n.agent {
 		n.sim.failf("agent time of %s went back from %d to %d", n.name, n.agent, now)
 	}
 	n.agent = now
-	for _, p := range n.policies() {
-		n.texts[p.Hash] = true
-	}
 	if n.disk.commitN == n.stepped {
 		return
 	}

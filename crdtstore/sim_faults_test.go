@@ -11,19 +11,21 @@ import (
 func TestSimulationWithAFault(t *testing.T) {
 	first, count := seedsToRun(8, 8)
 	for seed := first; seed < first+count; seed++ {
-		if failure := runBroken(seed); failure != "" {
-			t.Fatalf("seed %d: %.200s", seed, failure)
+		for _, c := range configsOf(seed) {
+			if failure := runBroken(c); failure != "" {
+				t.Fatalf("%+v: %.200s", c, failure)
+			}
 		}
 	}
 }
 
-// runBroken runs a seed. A store with a fault in it may also panic.
-func runBroken(seed uint64) (failure string) {
+// runBroken runs a history. A store with a fault in it may also panic.
+func runBroken(c simConfig) (failure string) {
 	defer func() {
 		if r := recover(); r != nil {
 			failure = fmt.Sprint(r)
 		}
 	}()
-	failure, _ = runSim(configOf(seed))
+	failure, _ = runSim(c)
 	return failure
 }

@@ -6,7 +6,7 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// The model knows everything that was ever written and every policy, and computes the view from the sentences of
+// The model of a storm knows everything that was ever written and every policy, and computes the view from the sentences of
 // ARCHITECTURE.md. It shares the formats with the store, none of its decisions.
 
 // simModel is what the world outside knows.

@@ -6,8 +6,6 @@ import (
 	"crypto/ed25519"
 	"encoding/binary"
 	"errors"
-	"io"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -34,6 +32,8 @@ type simNode struct {
 	boot    int64         // simulated time of its start
 	boots   uint64
 	stepped int // commits at the last check
+
+	history, deletes time.Duration // its settings; 0: the defaults
 
 	writes  []*simWrite
 	waiting []*apply.Write // of them, those that the store has not been given yet
@@ -94,6 +94,22 @@ func (c simClock) Now() (time.Time, time.Duration) {
 	return time.UnixMilli(now).Add(c.n.offset), time.Duration(now-c.n.boot) * time.Millisecond
 }
 
+// options returns the settings of the host, for a store on this disk.
+func (n *simNode) options(d *memKV) Options {
+	var invitation ed25519.PrivateKey
+	if n.id == n.sim.invited {
+		invitation = testKey("invitation")
+	}
+	sizes := apply.DefaultSizes // and small ones
+	sizes.Window = cmp.Or(int(n.sim.seed%3*4), sizes.Window)
+	sizes.SegmentFrom = cmp.Or(int(n.sim.seed%5/3*150), sizes.SegmentFrom)
+	return Options{
+		Network: n.sim.network, Key: testKey(n.name), Admins: n.sim.genesis.Admins, Name: n.name, Invitation: invitation,
+		History: n.history, Deletes: n.deletes, PeerOrigins: 3, sizes: sizes,
+		Clock: simClock{n}, Rand: &sharedReader{r: rand.NewChaCha8([32]byte{})}, kv: d, chunks: d.chunks,
+	}
+}
+
 // start opens the store. It returns false when the power fails meanwhile.
 func (n *simNode) start() bool {
 	n.boot = n.sim.now
@@ -104,21 +120,12 @@ func (n *simNode) start() bool {
 	binary.BigEndian.PutUint64(src[16:], n.boots)
 	n.disk.before = n.power
 	n.disk.chunks.before = func() error { return n.power("chunk") }
-	var invitation ed25519.PrivateKey
-	if n.id == n.sim.invited {
-		invitation = testKey("invitation")
-	}
-	sizes := apply.DefaultSizes // and small ones
-	sizes.Window = cmp.Or(int(n.sim.seed%3*4), sizes.Window)
-	sizes.SegmentFrom = cmp.Or(int(n.sim.seed%5/3*150), sizes.SegmentFrom)
+	o := n.options(n.disk)
+	o.Rand, o.kv, o.ClockDoubt = &sharedReader{r: rand.NewChaCha8(src)}, &simDisk{n.disk, n}, n.clockDoubt
+	o.OnCommit, o.OnWants = n.announce, func() { n.sim.wake(n.id) }
 	var s *Store
 	err := died(func() (err error) {
-		s, err = Open(Options{
-			Network: n.sim.network, Key: testKey(n.name), Admins: []record.PublicKey{record.KeyOf(testKey("admin"))},
-			Clock: simClock{n}, Rand: &sharedReader{r: rand.NewChaCha8(src)}, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
-			Name: n.name, Invitation: invitation, PeerOrigins: 3, sizes: sizes,
-			OnCommit: n.announce, OnWants: func() { n.sim.wake(n.id) }, kv: &simDisk{n.disk, n}, chunks: n.disk.chunks,
-		})
+		s, err = Open(o)
 		return err
 	})
 	if err != nil {
@@ -130,7 +137,11 @@ func (n *simNode) start() bool {
 		return false
 	}
 	n.store, n.stepped = s, -1
-	n.checkRestart()
+	if n.sim.life {
+		s.LimitOrigins(0) // hours pass between its events
+	} else {
+		n.checkRestart()
+	}
 	return true
 }
 

@@ -111,6 +111,9 @@ func (s *sim) firstPolicy() {
 	for k := range s.model.paths {
 		p.read[0][k] = true
 	}
+	if s.life {
+		s.lifeRights(p)
+	}
 	s.publish(p)
 }
 
@@ -121,7 +124,11 @@ func (s *sim) publish(p *simPolicy) {
 	if s.invited >= 0 {
 		key := record.KeyOf(testKey("invitation"))
 		fmt.Fprintf(&b, "identity invitation %s\nretired %s 2100-01-01T00:00:00Z\n", key, key)
-		fmt.Fprintln(&b, "group @late invitation\ninvitation /.sys/invite/@late/3650d/10 write")
+		away := 3650 * day
+		if s.life {
+			away = invitedAway
+		}
+		fmt.Fprintf(&b, "group @late invitation\ninvitation /.sys/invite/@late/%dd/10 write\n", away/day)
 	}
 	for i, key := range s.identities {
 		if i == s.invited {

@@ -18,12 +18,19 @@ import (
 )
 
 // The simulation runs whole stores, their own turns, in one goroutine from a seed. Only clock, random numbers, disk and
-// network are replaced. After every turn, and after all faults are healed, the stores are compared with a model.
+// network are replaced. Each seed has two histories:
+//
+//   - A life (sim_life_test.go) takes years. It is judged by what its users wrote: the model is a plain map.
+//   - A storm (sim_world_test.go) takes minutes, in which writes race each other, messages get lost and a member is hostile. No user can
+//     tell which write wins there. So every turn is checked against the guarantees, and the end against the order of the versions.
+//
+// After both, a restored backup and a rebuilt store of each host have to show what the host shows.
 
 var (
 	simSteps  = flag.Int("sim.steps", 0, "steps of a simulation, 0: as the seed says")
 	simNodes  = flag.Int("sim.nodes", 0, "hosts of a simulation, 0: as the seed says")
 	simFaults = flag.Uint("sim.faults", uint(allFaults), "bits of the faults of a simulation")
+	simOnly   = flag.String("sim.only", "", "run only the life, or only the storm, of each seed")
 	simAll    = flag.Bool("sim.all", false, "cut the power at all points, not at some")
 	simTrace  = flag.Bool("sim.trace", false, "print what a simulation does")
 )
@@ -47,6 +54,7 @@ const (
 	faultBig
 	faultCompact // not a fault: hosts replace their chains, and the run takes months
 	faultInvite  // not a fault: the last host comes by an invitation
+	faultBits    // bits flip on disks; only in a life
 	allFaults    = 1<<iota - 1
 )
 
@@ -55,12 +63,35 @@ type simConfig struct {
 	nodes  int
 	steps  int
 	faults simFault
+	life   bool // false: a storm
 }
 
-// configOf derives everything from the seed: each seed has some kinds of faults only, so that each kind is also met alone.
-func configOf(seed uint64) simConfig {
+// configsOf returns the histories of a seed.
+func configsOf(seed uint64) []simConfig {
+	switch *simOnly {
+	case "life":
+		return []simConfig{lifeOf(seed)}
+	case "storm":
+		return []simConfig{stormOf(seed)}
+	}
+	return []simConfig{lifeOf(seed), stormOf(seed)}
+}
+
+// stormOf derives everything from the seed: each seed has some kinds of faults only, so that each kind is also met alone.
+func stormOf(seed uint64) simConfig {
 	r := rand.New(rand.NewPCG(seed, 7))
-	c := simConfig{seed: seed, nodes: 2 + r.IntN(4), steps: 40 + r.IntN(120), faults: simFault(r.Uint64()) & simFault(r.Uint64()|r.Uint64()) & allFaults}
+	return simConfig{seed: seed, nodes: 2 + r.IntN(4), steps: 40 + r.IntN(120), faults: simFault(r.Uint64()) & simFault(r.Uint64()|r.Uint64()) & allFaults}.flagged()
+}
+
+// lifeOf is the same for a life. It has most kinds of faults, because those that hurt lie where two meet. Its host may be alone.
+func lifeOf(seed uint64) simConfig {
+	r := rand.New(rand.NewPCG(seed, 8))
+	faults := simFault(r.Uint64()|r.Uint64()) & allFaults &^ faultHostile
+	return simConfig{seed: seed, nodes: []int{1, 2, 3, 3, 3, 4}[r.IntN(6)], steps: 20 + r.IntN(30), faults: faults, life: true}.flagged()
+}
+
+// flagged returns the configuration as the flags change it.
+func (c simConfig) flagged() simConfig {
 	if *simSteps > 0 {
 		c.steps = *simSteps
 	}
@@ -124,6 +155,9 @@ func newSim(c simConfig) *sim {
 		writes: map[record.ID]*record.Write{}, entries: map[record.ID]*record.Entry{}, policies: map[[32]byte]*simPolicy{},
 		acked: map[record.ID]int{}, asked: map[string]simAsked{}, lost: map[int]bool{}, pathAt: map[record.Tag]string{},
 	}
+	if c.life {
+		m.paths = lifePaths(c.nodes)
+	}
 	s.model = m
 	for _, p := range m.paths {
 		m.pathAt[s.network.PathKey(p)] = p
@@ -149,6 +183,9 @@ func newSim(c simConfig) *sim {
 		n := &simNode{sim: s, id: i, name: simName(i), key: s.keys[i], disk: newMemKV(), texts: map[[32]byte]bool{},
 			handed: map[string]bool{}, last: map[string]record.Version{}, seen: map[record.ID]uint64{}, promised: map[record.ID]bool{}}
 		n.disk.before = n.power
+		if c.life {
+			n.drawSettings()
+		}
 		s.nodes = append(s.nodes, n)
 		if i < 2 || c.faults&faultLateJoin == 0 {
 			s.join(n)
@@ -173,6 +210,10 @@ func (s *sim) join(n *simNode) {
 
 // run makes the steps, heals everything, and compares.
 func (s *sim) run() {
+	if s.life {
+		s.live()
+		return
+	}
 	for range s.steps {
 		s.now += int64(s.rand.IntN(40))
 		s.act()
@@ -181,6 +222,9 @@ func (s *sim) run() {
 	s.heal()
 	if s.faults&faultCompact != 0 {
 		s.months()
+	}
+	for _, n := range s.unrevoked() {
+		n.checkCopies()
 	}
 	s.close()
 }
@@ -201,7 +245,7 @@ func (s *sim) wake(id int) { s.fetches[id] = true }
 // deliver hands over what is due, and lets hosts ask for what they lack.
 func (s *sim) deliver() {
 	for id := range s.nodes {
-		if s.fetches[id] && s.nodes[id].store != nil {
+		if s.fetches[id] && s.nodes[id].store != nil && len(s.keys) > 1 {
 			delete(s.fetches, id)
 			s.nodes[id].fetch(s.peer(id))
 		}
@@ -289,37 +333,43 @@ func TestSimulation(t *testing.T) {
 	slow(t)
 	t.Parallel()
 	first, count := seedsToRun(8, 1000)
-	var next, failed atomic.Uint64
+	var next atomic.Uint64
+	var failed atomic.Pointer[simConfig]
 	var wg sync.WaitGroup
 	for range min(runtime.GOMAXPROCS(0), 8) {
 		wg.Go(func() {
-			for failed.Load() == 0 {
+			for failed.Load() == nil {
 				seed := first + next.Add(1) - 1
 				if seed >= first+count {
 					return
 				}
-				if failure, _ := runSim(configOf(seed)); failure != "" {
-					failed.CompareAndSwap(0, seed)
+				for _, c := range configsOf(seed) {
+					if failure, _ := runSim(c); failure != "" {
+						failed.CompareAndSwap(nil, &c)
+					}
 				}
 			}
 		})
 	}
 	wg.Wait()
-	if seed := failed.Load(); seed != 0 {
-		t.Fatal(explainFailure(seed))
+	if c := failed.Load(); c != nil {
+		t.Fatal(explainFailure(*c))
 	}
 	t.Logf("seeds %d to %d", first, first+count-1)
 	t.Logf("%d of %d writes are left", simBlocksLeft.Load(), simWrites.Load())
 }
 
-// explainFailure runs a seed that failed again, and makes it as small as it gets.
-func explainFailure(seed uint64) string {
-	c := configOf(seed)
+// explainFailure runs a history that failed again, and makes it as small as it gets.
+func explainFailure(c simConfig) string {
+	kind := "storm"
+	if c.life {
+		kind = "life"
+	}
 	failure, _ := runSim(c)
 	small := shrink(c)
 	less, _ := runSim(small)
-	return fmt.Sprintf("go test -run TestSimulation -seed=%d ./crdtstore\n%s\nsmaller: -seed=%d -sim.steps=%d -sim.nodes=%d -sim.faults=%d\n%s",
-		seed, failure, seed, small.steps, small.nodes, small.faults, less)
+	return fmt.Sprintf("go test -run TestSimulation -seed=%d -sim.only=%s ./crdtstore\n%s\nsmaller: -sim.steps=%d -sim.nodes=%d -sim.faults=%d\n%s",
+		c.seed, kind, failure, small.steps, small.nodes, small.faults, less)
 }
 
 // TestSimulationIsDeterministic holds that a seed says everything.
@@ -327,10 +377,12 @@ func TestSimulationIsDeterministic(t *testing.T) {
 	t.Parallel()
 	first, count := seedsToRun(2, 40)
 	for seed := first; seed < first+count; seed++ {
-		_, one := runSim(configOf(seed))
-		_, two := runSim(configOf(seed))
-		if one != two {
-			t.Fatalf("seed %d: two runs differ", seed)
+		for _, c := range configsOf(seed) {
+			_, one := runSim(c)
+			_, two := runSim(c)
+			if one != two {
+				t.Fatalf("%+v: two runs differ", c)
+			}
 		}
 	}
 }

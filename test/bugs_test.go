@@ -23,9 +23,14 @@ type finder struct {
 
 func by(dir, test string) finder { return finder{dir: dir, test: test} }
 
-// simulated is the simulation of stores, with so many seeds at most.
-func simulated(seeds int) finder {
-	return finder{"crdtstore", "TestSimulationWithAFault", []string{"-seeds", strconv.Itoa(seeds)}}
+// simulated is the storms of the simulation of stores, with so many seeds at most.
+func simulated(seeds int) finder { return simulation("storm", seeds) }
+
+// lived is its lives, which are judged by what their users wrote.
+func lived(seeds int) finder { return simulation("life", seeds) }
+
+func simulation(kind string, seeds int) finder {
+	return finder{"crdtstore", "TestSimulationWithAFault", []string{"-sim.only", kind, "-seeds", strconv.Itoa(seeds)}}
 }
 
 const (

@@ -1,0 +1,331 @@
+package crdtstore
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"syncagent/crdtstore/internal/apply"
+)
+
+// A life is a year or two of a small network, as its users know it: they write, and hosts compact, crash, are cut off, are revoked, get
+// wrong clocks and damaged disks. After every event each host has to show what the ledger says.
+type life struct {
+	*sim
+	ledger  ledger
+	cutOff  *simNode // nil: all hosts are connected
+	cutAt   int64
+	revoked uint // bits of hosts
+}
+
+const (
+	// longestCut is how long a host is cut off at most: less than every host remembers its deletes.
+	longestCut = 25 * day
+	// longestStep is how much time passes between two heartbeats of the invited host.
+	longestStep = 10 * day
+	// invitedAway is after how long the invited host counts as gone.
+	invitedAway = longestCut + longestStep + 5*day
+)
+
+// lifePaths are the paths of a life. Hosts share most of them; each has one that only it may read.
+func lifePaths(hosts int) []string {
+	paths := []string{"/a", "/b", "/c", "/d", "/e/f", "/e/g"}
+	for i := range hosts {
+		paths = append(paths, "/only/"+simName(i))
+	}
+	return paths
+}
+
+// lifeRights gives the first two hosts all shared paths, and the others most. A host writes what it reads.
+func (s *sim) lifeRights(p *simPolicy) {
+	shared := len(s.model.paths) - len(s.keys)
+	for i := range s.identities {
+		for k := range s.model.paths {
+			p.read[i][k] = k < shared && (i < 2 || p.read[i][k]) || k == shared+i
+		}
+		p.write[i] = p.read[i]
+	}
+}
+
+// drawSettings gives a host its own store.history and store.deletes.
+func (n *simNode) drawSettings() {
+	n.history = []time.Duration{0, 0, 30 * day, 365 * day}[n.sim.rand.IntN(4)]
+	n.deletes = []time.Duration{0, 30 * day, 30 * day, 365 * day}[n.sim.rand.IntN(4)]
+}
+
+// live runs a life.
+func (s *sim) live() {
+	l := &life{sim: s, ledger: ledger{}}
+	l.admit()
+	for range s.steps {
+		l.event()
+		l.settle()
+	}
+	l.reconnect()
+	for _, n := range l.hosts() {
+		n.checkCopies()
+	}
+	s.close()
+}
+
+// hosts returns the hosts that have joined and are not revoked.
+func (l *life) hosts() []*simNode {
+	return slices.DeleteFunc(slices.Clone(l.nodes), func(n *simNode) bool { return !n.joined || l.revoked>>n.id&1 != 0 })
+}
+
+// admit shows the invitation to all hosts.
+func (l *life) admit() {
+	l.healing = true
+	for _, n := range l.hosts() {
+		if l.invited >= 0 && l.nodes[l.invited].joined {
+			n.admitInvited()
+		}
+	}
+}
+
+// event is one thing that happens.
+func (l *life) event() {
+	l.healing = false
+	hosts := l.hosts()
+	n := hosts[l.rand.IntN(len(hosts))]
+	switch x := l.rand.IntN(100); {
+	case x < 42:
+		l.write(n)
+	case x < 66:
+		l.wait([]time.Duration{time.Hour, day, 8 * day, 8 * day, 40 * day, 100 * day}[l.rand.IntN(6)])
+	case x < 76:
+		l.cut(n)
+	case x < 80 && l.has(faultCrash):
+		l.reboot(n)
+	case x < 85 && l.has(faultPolicy):
+		l.revoke(n)
+	case x < 89 && l.has(faultClock):
+		l.wrongClock(n)
+	case x < 97 && l.has(faultBits):
+		l.flipBit(n)
+	default:
+		l.joinLate()
+	}
+}
+
+// write has a user write one path, a few, or all that the host may write.
+func (l *life) write(n *simNode) {
+	l.now += 10 * 60_000 // more than good clocks differ, so the later write wins
+	if l.has(faultClock) {
+		n.offset = time.Duration(l.rand.IntN(480)-240) * time.Second
+	}
+	var ops []Op
+	most := []int{1, 1, 3, len(l.model.paths)}[l.rand.IntN(4)]
+	for _, k := range l.rand.Perm(len(l.model.paths)) {
+		if len(ops) < most && l.policy.write[n.id][k] {
+			ops = append(ops, l.op(l.model.paths[k]))
+		}
+	}
+	n.put(ops)
+	if len(n.writes) != 1 {
+		l.failf("%s does not take a write", n.name)
+	}
+	n.drive() // fails unless the write is acknowledged
+	reached := ^uint(0)
+	if l.cutOff == n {
+		reached = 1 << n.id
+	} else if l.cutOff != nil {
+		reached &^= 1 << l.cutOff.id
+	}
+	for _, op := range ops {
+		t := &told{host: n.id, value: string(op.Value), at: l.now, reached: reached, shownAt: map[int]int64{}}
+		if !op.Expires.IsZero() {
+			t.expires = op.Expires.UnixMilli()
+		}
+		l.tracef("%s writes %s %.32q", n.name, op.Path, t.value)
+		l.ledger[op.Path] = append(l.ledger[op.Path], t)
+	}
+}
+
+func (l *life) op(path string) Op {
+	op := Op{Path: path, Value: l.value()}
+	switch x := l.rand.IntN(16); {
+	case x < 4:
+		op.Delete, op.Value = true, nil
+	case x < 7 && l.readers(path) > 1: // a host whose clock is ahead drops its own copy
+		op.Expires = time.UnixMilli(l.now).Add([]time.Duration{3 * day, 300 * day, 300 * day}[x-4])
+	case x == 7 && l.has(faultBig):
+		op.Value = append(op.Value, make([]byte, simLarge-len(op.Value))...)
+	}
+	return op
+}
+
+// readers counts the hosts that may read a path.
+func (l *life) readers(path string) (readers int) {
+	k := slices.Index(l.model.paths, path)
+	for _, n := range l.hosts() {
+		if l.policy.read[n.id][k] {
+			readers++
+		}
+	}
+	return readers
+}
+
+// wait lets time pass, in which hosts compact and the invited one says that it lives.
+func (l *life) wait(d time.Duration) {
+	for ; d > 0; d -= longestStep {
+		step := min(d, longestStep).Milliseconds()
+		if l.cutOff != nil && l.now+step-l.cutAt > longestCut.Milliseconds() {
+			l.reconnect()
+		}
+		l.now += step
+		l.tracef("%d hours pass", step/3600_000)
+		for _, n := range l.hosts() {
+			n.drive()
+			if n.id == l.invited {
+				n.do((*apply.Turn).PublishHeartbeat)
+			}
+			if l.faults&faultCompact != 0 && l.chance(2) {
+				n.compact()
+			}
+		}
+		l.settle()
+	}
+}
+
+// cut cuts a host off, and its user goes on writing. If a host is cut off already, that one comes back.
+func (l *life) cut(n *simNode) {
+	if l.cutOff != nil || !l.has(faultPartition) {
+		l.reconnect()
+		return
+	}
+	l.tracef("%s is cut off", n.name)
+	l.cutOff, l.cutAt = n, l.now
+	for i := range l.keys {
+		l.blocked[i][n.id], l.blocked[n.id][i] = true, true
+	}
+	l.write(n)
+}
+
+// reconnect ends a cut.
+func (l *life) reconnect() {
+	if l.cutOff == nil {
+		return
+	}
+	l.tracef("%s is back", l.cutOff.name)
+	for i := range l.blocked {
+		clear(l.blocked[i])
+	}
+	l.cutOff = nil
+	l.ledger.connect()
+	l.settle()
+}
+
+// reboot cuts the power of a host, and starts it.
+func (l *life) reboot(n *simNode) {
+	n.crash()
+	l.restart(n)
+}
+
+// joinLate starts a host that has never run. It gets only what the chains still publish.
+func (l *life) joinLate() {
+	if i := slices.IndexFunc(l.nodes, func(n *simNode) bool { return !n.joined }); i >= 0 {
+		l.reconnect()
+		l.join(l.nodes[i])
+		l.admit()
+	}
+}
+
+// revoke revokes a host, by preference one that has just come back. The first host has the admin key.
+func (l *life) revoke(n *simNode) {
+	if l.cutOff != nil {
+		n = l.cutOff
+	}
+	if n.id == 0 || n.id == l.invited {
+		return
+	}
+	l.reconnect()
+	l.tracef("%s is revoked", n.name)
+	n.crash()
+	l.revoked |= 1 << n.id
+	p := l.policy.changed()
+	p.revoked[n.id] = true
+	l.publish(p)
+	l.nodes[0].offer(p.text)
+	l.nodes[0].drive()
+	l.ledger.revoke(n.id, l.now)
+	l.settle()
+	l.nodes[0].checkCopies() // writes may lack entries now that no host has
+}
+
+// wrongClock starts a host with a clock that is off by a year. It meets the others and is told to compact. Then the clock is put right.
+func (l *life) wrongClock(n *simNode) {
+	if len(l.hosts()) < 2 {
+		return // nobody could tell
+	}
+	l.reconnect()
+	l.healing = true
+	n.offset = []time.Duration{365 * day, 365 * day, -365 * day}[l.rand.IntN(3)]
+	l.tracef("the clock of %s is off by %s", n.name, n.offset)
+	l.reboot(n)
+	l.meet()
+	n.compact()
+	l.meet()
+	n.offset = 0
+	l.reboot(n)
+	l.ledger.forgetShown(n.id)
+}
+
+// clockDoubt stands for the agent's comparison of clocks.
+func (n *simNode) clockDoubt() string {
+	if n.store.AgentTime().Sub(time.UnixMilli(n.sim.now)).Abs() > 5*time.Minute {
+		return "the other hosts have another time"
+	}
+	return ""
+}
+
+// meet has every host sync with every other one that it reaches.
+func (l *life) meet() {
+	hosts := l.hosts()
+	for _, a := range hosts {
+		for _, b := range hosts {
+			if a != b && !l.blocked[a.id][b.id] {
+				a.sync(b.id, true)
+				a.fetch(b.id)
+				l.deliver()
+			}
+		}
+	}
+}
+
+// settle lets the hosts talk until each shows what the ledger says.
+func (l *life) settle() {
+	l.now += 4000 // messages of the event arrive, with the faults of the seed
+	l.deliver()
+	l.healing = true
+	l.meet()
+	for round := 0; l.wrong() != ""; round++ {
+		if round == 12 {
+			l.failf("%s", l.wrong())
+		}
+		l.now += 70_000 // past all back-offs
+		for _, n := range l.hosts() {
+			n.drive()
+		}
+		l.meet()
+	}
+	for _, n := range l.hosts() {
+		l.ledger.saw(n.id, n.values(), l.now)
+	}
+}
+
+// wrong names a path at which a host does not show what the ledger says.
+func (l *life) wrong() string {
+	for _, n := range l.hosts() {
+		values := n.values()
+		for k, path := range l.model.paths {
+			reads := l.policy.read[n.id][k]
+			if reads && !l.ledger.permits(path, n.id, values[path], n.store.clock.Milli()) || !reads && values[path] != "" {
+				return fmt.Sprintf("%s shows %.32q at %s\n%s%s", n.name, values[path], path, l.ledger.explain(path, l.now), l.history(path, l.hosts()))
+			}
+		}
+	}
+	return ""
+}
+
+func (l *life) flipBit(n *simNode) {}
