@@ -76,6 +76,12 @@ var bugs = []bug{
 	{"renew-less", simulated(300), []edit{{`if !next.Fits(w) {`, `if BUG && w.ID()[0]%8 == 0 { continue }; SAME`}}},
 	{"drop-held", by("crdtstore", "TestReplacedValueStaysAsLongAsItIsShown"), []edit{{`needed = needed || stays`, `SAME && !BUG`}}},
 
+	// What is dropped for good.
+	{"history-by-date", lived(300), []edit{{`until := max(above.Version.HLC.Milli(), s.Hidden) + r.History.Milliseconds()`,
+		`SAME; if BUG { until = above.Version.HLC.Milli() + r.History.Milliseconds() }`}}},
+	{"delete-goes-first", lived(300), []edit{{`!gone[other.Version.Write] && other.State != view.Void`, notBug}}},
+	{"compact-in-doubt", lived(300), []edit{{`func (c *Compactor) checkClock() error {`, `SAME if BUG { return nil };`}}},
+
 	// What a path shows.
 	{"write-below", simulated(300), []edit{{`crdtstore/internal/apply/local.go: hlc = max(hlc, top.Version.HLC.Next())`, skipped}}},
 	{"winner-by-author", simulated(100), []edit{

@@ -47,9 +47,13 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 			if ok || !waits && !strings.Contains(out, "--- FAIL: "+f.test) {
 				t.Errorf("%s does not find it:\n%s", f.test, end(out))
 			}
+			t.Log(foundInSeed.FindString(out))
 		})
 	}
 }
+
+// foundInSeed matches the line in which the simulation says what it found.
+var foundInSeed = regexp.MustCompile(`\{seed:.*`)
 
 var packageClause = regexp.MustCompile(`(?m)^package \w+$`)
 
