@@ -50,7 +50,7 @@ func (l ledger) permits(path string, host int, value string, now int64) bool {
 	if t == nil || !t.doubtful {
 		return value == t.valueAt(now)
 	}
-	return value == "" || slices.ContainsFunc(l[path], func(t *told) bool { return t.valueAt(now) == value })
+	return value == "" || value == damagedValue || slices.ContainsFunc(l[path], func(t *told) bool { return t.valueAt(now) == value })
 }
 
 // connect notes that all hosts have met.

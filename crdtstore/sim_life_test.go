@@ -29,7 +29,7 @@ const (
 
 // lifePaths are the paths of a life. Hosts share most of them; each has one that only it may read.
 func lifePaths(hosts int) []string {
-	paths := []string{"/a", "/b", "/c", "/d", "/e/f", "/e/g"}
+	paths := []string{"/a", "/b", "/c", "/d", "/e/f", "/e/g", "/e/h", "/i"}
 	for i := range hosts {
 		paths = append(paths, "/only/"+simName(i))
 	}
@@ -57,6 +57,8 @@ func (n *simNode) drawSettings() {
 func (s *sim) live() {
 	l := &life{sim: s, ledger: ledger{}}
 	l.admit()
+	l.write(s.nodes[l.rand.IntN(min(2, len(s.nodes)))], len(s.model.paths)) // an import
+	l.settle()
 	for range s.steps {
 		l.event()
 		l.settle()
@@ -90,14 +92,14 @@ func (l *life) event() {
 	n := hosts[l.rand.IntN(len(hosts))]
 	switch x := l.rand.IntN(100); {
 	case x < 42:
-		l.write(n)
+		l.write(n, []int{1, 1, 1, 2, 4}[l.rand.IntN(5)])
 	case x < 66:
 		l.wait([]time.Duration{time.Hour, day, 8 * day, 8 * day, 40 * day, 100 * day}[l.rand.IntN(6)])
 	case x < 76:
 		l.cut(n)
-	case x < 80 && l.has(faultCrash):
+	case x < 79 && l.has(faultCrash):
 		l.reboot(n)
-	case x < 85 && l.has(faultPolicy):
+	case x < 83 && l.has(faultPolicy):
 		l.revoke(n)
 	case x < 89 && l.has(faultClock):
 		l.wrongClock(n)
@@ -108,14 +110,13 @@ func (l *life) event() {
 	}
 }
 
-// write has a user write one path, a few, or all that the host may write.
-func (l *life) write(n *simNode) {
+// write has a user write so many paths in a batch, or all that the host may write.
+func (l *life) write(n *simNode, most int) {
 	l.now += 10 * 60_000 // more than good clocks differ, so the later write wins
 	if l.has(faultClock) {
 		n.offset = time.Duration(l.rand.IntN(480)-240) * time.Second
 	}
 	var ops []Op
-	most := []int{1, 1, 3, len(l.model.paths)}[l.rand.IntN(4)]
 	for _, k := range l.rand.Perm(len(l.model.paths)) {
 		if len(ops) < most && l.policy.write[n.id][k] {
 			ops = append(ops, l.op(l.model.paths[k]))
@@ -147,7 +148,7 @@ func (l *life) op(path string) Op {
 	switch x := l.rand.IntN(16); {
 	case x < 4:
 		op.Delete, op.Value = true, nil
-	case x < 7 && l.readers(path) > 1: // a host whose clock is ahead drops its own copy
+	case x < 7:
 		op.Expires = time.UnixMilli(l.now).Add([]time.Duration{3 * day, 300 * day, 300 * day}[x-4])
 	case x == 7 && l.has(faultBig):
 		op.Value = append(op.Value, make([]byte, simLarge-len(op.Value))...)
@@ -155,15 +156,10 @@ func (l *life) op(path string) Op {
 	return op
 }
 
-// readers counts the hosts that may read a path.
-func (l *life) readers(path string) (readers int) {
+// readsAlone reports whether a host may read a path, and no other one.
+func (l *life) readsAlone(n *simNode, path string) bool {
 	k := slices.Index(l.model.paths, path)
-	for _, n := range l.hosts() {
-		if l.policy.read[n.id][k] {
-			readers++
-		}
-	}
-	return readers
+	return !slices.ContainsFunc(l.hosts(), func(o *simNode) bool { return l.policy.read[o.id][k] != (o == n) })
 }
 
 // wait lets time pass, in which hosts compact and the invited one says that it lives.
@@ -180,6 +176,9 @@ func (l *life) wait(d time.Duration) {
 			if n.id == l.invited {
 				n.do((*apply.Turn).PublishHeartbeat)
 			}
+			if l.chance(8) {
+				n.old = n.disk.powerCut(1 << 30) // what its older tables hold
+			}
 			if l.faults&faultCompact != 0 && l.chance(2) {
 				n.compact()
 			}
@@ -188,18 +187,29 @@ func (l *life) wait(d time.Duration) {
 	}
 }
 
-// cut cuts a host off, and its user goes on writing. If a host is cut off already, that one comes back.
+// cut cuts a host off, and its user goes on writing. If a host is cut off already, that one comes back, and may be revoked.
 func (l *life) cut(n *simNode) {
-	if l.cutOff != nil || !l.has(faultPartition) {
+	switch {
+	case l.cutOff != nil && l.has(faultPolicy) && l.chance(2):
+		l.revoke(l.cutOff)
+		return
+	case l.cutOff != nil || !l.has(faultPartition):
 		l.reconnect()
 		return
+	}
+	for _, o := range l.hosts() { // a power cut may lose the last second of what came from others (G4)
+		if err := o.store.loop.Sync(); err != nil {
+			l.failf("%s: %v", o.name, err)
+		}
 	}
 	l.tracef("%s is cut off", n.name)
 	l.cutOff, l.cutAt = n, l.now
 	for i := range l.keys {
 		l.blocked[i][n.id], l.blocked[n.id][i] = true, true
 	}
-	l.write(n)
+	l.write(n, 2)
+	l.settle()
+	l.wait([]time.Duration{time.Hour, 8 * day}[l.rand.IntN(2)])
 }
 
 // reconnect ends a cut.
@@ -222,24 +232,24 @@ func (l *life) reboot(n *simNode) {
 	l.restart(n)
 }
 
-// joinLate starts a host that has never run. It gets only what the chains still publish.
+// joinLate starts the hosts that have never run. They get only what the chains still publish.
 func (l *life) joinLate() {
-	if i := slices.IndexFunc(l.nodes, func(n *simNode) bool { return !n.joined }); i >= 0 {
-		l.reconnect()
-		l.join(l.nodes[i])
-		l.admit()
+	l.reconnect()
+	for _, n := range l.nodes {
+		if !n.joined {
+			l.join(n)
+			l.admit()
+			l.settle()
+		}
 	}
 }
 
-// revoke revokes a host, by preference one that has just come back. The first host has the admin key.
+// revoke revokes a host after all have met. The first host has the admin key, and the policy does not name the invited one.
 func (l *life) revoke(n *simNode) {
-	if l.cutOff != nil {
-		n = l.cutOff
-	}
+	l.reconnect()
 	if n.id == 0 || n.id == l.invited {
 		return
 	}
-	l.reconnect()
 	l.tracef("%s is revoked", n.name)
 	n.crash()
 	l.revoked |= 1 << n.id
@@ -269,6 +279,11 @@ func (l *life) wrongClock(n *simNode) {
 	n.offset = 0
 	l.reboot(n)
 	l.ledger.forgetShown(n.id)
+	for path, changes := range l.ledger {
+		for _, t := range changes { // a host whose clock is ahead drops its own copy of what seems expired
+			t.doubtful = t.doubtful || t.expires != 0 && l.readsAlone(n, path)
+		}
+	}
 }
 
 // clockDoubt stands for the agent's comparison of clocks.
@@ -327,5 +342,3 @@ func (l *life) wrong() string {
 	}
 	return ""
 }
-
-func (l *life) flipBit(n *simNode) {}

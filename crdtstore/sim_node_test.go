@@ -34,6 +34,8 @@ type simNode struct {
 	stepped int // commits at the last check
 
 	history, deletes time.Duration // its settings; 0: the defaults
+	flipped          bool          // a bit of its disk
+	damage           *disk.Damage  // for its next start, which rebuilds the store
 
 	writes  []*simWrite
 	waiting []*apply.Write // of them, those that the store has not been given yet
@@ -123,6 +125,7 @@ func (n *simNode) start() bool {
 	o := n.options(n.disk)
 	o.Rand, o.kv, o.ClockDoubt = &sharedReader{r: rand.NewChaCha8(src)}, &simDisk{n.disk, n}, n.clockDoubt
 	o.OnCommit, o.OnWants = n.announce, func() { n.sim.wake(n.id) }
+	o.damage, n.damage = n.damage, nil
 	var s *Store
 	err := died(func() (err error) {
 		s, err = Open(o)

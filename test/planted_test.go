@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -47,13 +48,19 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 			if ok || !waits && !strings.Contains(out, "--- FAIL: "+f.test) {
 				t.Errorf("%s does not find it:\n%s", f.test, end(out))
 			}
-			t.Log(foundInSeed.FindString(out))
+			if found := foundInSeed.FindStringSubmatch(out); found != nil {
+				t.Log(found[0])
+				f.flags = append(slices.Clone(f.flags), "-seed", found[1], "-seeds", "1")
+				if out, ok := f.run(binaries[f.dir], "", limit); !ok {
+					t.Errorf("that seed fails without the bug, too:\n%s", end(out))
+				}
+			}
 		})
 	}
 }
 
 // foundInSeed matches the line in which the simulation says what it found.
-var foundInSeed = regexp.MustCompile(`\{seed:.*`)
+var foundInSeed = regexp.MustCompile(`\{seed:(\d+).*`)
 
 var packageClause = regexp.MustCompile(`(?m)^package \w+$`)
 

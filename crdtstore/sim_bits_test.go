@@ -1,0 +1,83 @@
+package crdtstore
+
+import (
+	"bytes"
+	"slices"
+
+	"syncagent/crdtstore/disk"
+)
+
+// flipBit flips one bit on the disk of a host. Before it meets anybody, the host has to show all that it showed, but for one value that
+// it reports as damaged. The others then send that one, if they may read it.
+func (l *life) flipBit(n *simNode) {
+	l.joinLate() // a new host cannot get a delete whose only copy is damaged
+	l.healing = true
+	before := n.values()
+	n.flipped = true
+	if len(n.disk.chunks.refs()) > 0 && l.chance(2) {
+		l.flipInFile(n)
+		n.checkRestored() // the backup is the first to read it
+	} else {
+		l.flipInTable(n)
+	}
+	after := n.values()
+	paths := differing(after, before)
+	if len(paths) > 1 || len(paths) == 1 && after[paths[0]] != damagedValue {
+		l.failf("one bit changed %v on %s\n%s", paths, n.name, n.describe())
+	}
+	if len(paths) == 1 && l.readsAlone(n, paths[0]) {
+		l.ledger.last(paths[0], n.id).doubtful = true
+	}
+	l.ledger.forgetShown(n.id)
+	n.drive()
+}
+
+// flipped returns a copy of some bytes with one bit changed.
+func (l *life) flipped(data []byte) []byte {
+	data = bytes.Clone(data)
+	if len(data) > 0 {
+		data[l.rand.IntN(len(data))] ^= 1 << l.rand.IntN(8)
+	}
+	return data
+}
+
+// flipInFile damages a segment or a chunk.
+func (l *life) flipInFile(n *simNode) {
+	files, refs := n.disk.chunks.files, n.disk.chunks.refs()
+	ref := refs[l.rand.IntN(len(refs))]
+	l.tracef("a bit flips in a file of %s", n.name)
+	files[ref] = l.flipped(files[ref])
+}
+
+// flipInTable damages a block of a table, and rebuilds the store. The neighbouring rows that the block holds become rubble. Older tables
+// may still have rows with keys in its range, which were changed or deleted since: these count again.
+func (l *life) flipInTable(n *simNode) {
+	if err := n.store.loop.Sync(); err != nil {
+		l.failf("%s: %v", n.name, err)
+	}
+	n.crash()
+	rows := slices.DeleteFunc(sortedRows(n.disk), func(r memRow) bool { return r.key[0] == 'f' }) // the feed is made anew anyway
+	from := l.rand.IntN(len(rows))
+	block := rows[from:min(from+1+l.rand.IntN(8), len(rows))]
+	hit := l.rand.IntN(len(block))
+	l.tracef("a bit flips in row %.24q of %s, among %d from %.24q", block[hit].key, n.name, len(block), block[0].key)
+	var rubble []byte
+	for i, r := range block {
+		n.disk.rows.Delete(r)
+		if i == hit && r.key[0] != 'p' { // a host that is alone would have no policy left
+			r.value = l.flipped(r.value)
+		}
+		rubble = slices.Concat(rubble, []byte{0}, r.key, r.value)
+	}
+	if n.old != nil {
+		n.old.rows.Ascend(block[0], func(r memRow) bool {
+			within := bytes.Compare(r.key, block[len(block)-1].key) <= 0
+			if within {
+				n.disk.rows.Set(r)
+			}
+			return within
+		})
+	}
+	n.damage = &disk.Damage{Rubble: [][]byte{append(rubble, 0)}}
+	l.restart(n)
+}
