@@ -2,6 +2,7 @@ package crdtstore
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 
 	"syncagent/crdtstore/disk"
@@ -49,6 +50,18 @@ func (l *life) flipInFile(n *simNode) {
 	files[ref] = l.flipped(files[ref])
 }
 
+// flushTables notes the present rows as those of an older table.
+func (n *simNode) flushTables() {
+	if n.flushed == nil {
+		n.flushed = map[string][]byte{}
+	}
+	for _, r := range sortedRows(n.disk) {
+		if r.key[0] != 'f' {
+			n.flushed[string(r.key)] = r.value
+		}
+	}
+}
+
 // flipInTable damages a block of a table, and rebuilds the store. The neighbouring rows that the block holds become rubble. Older tables
 // may still have rows with keys in its range, which were changed or deleted since: these count again.
 func (l *life) flipInTable(n *simNode) {
@@ -58,7 +71,7 @@ func (l *life) flipInTable(n *simNode) {
 	n.crash()
 	rows := slices.DeleteFunc(sortedRows(n.disk), func(r memRow) bool { return r.key[0] == 'f' }) // the feed is made anew anyway
 	from := l.rand.IntN(len(rows))
-	block := rows[from:min(from+1+l.rand.IntN(8), len(rows))]
+	block := rows[from:min(from+1+l.rand.IntN(24), len(rows))]
 	hit := l.rand.IntN(len(block))
 	l.tracef("a bit flips in row %.24q of %s, among %d from %.24q", block[hit].key, n.name, len(block), block[0].key)
 	var rubble []byte
@@ -69,14 +82,10 @@ func (l *life) flipInTable(n *simNode) {
 		}
 		rubble = slices.Concat(rubble, []byte{0}, r.key, r.value)
 	}
-	if n.old != nil {
-		n.old.rows.Ascend(block[0], func(r memRow) bool {
-			within := bytes.Compare(r.key, block[len(block)-1].key) <= 0
-			if within {
-				n.disk.rows.Set(r)
-			}
-			return within
-		})
+	for _, key := range slices.Sorted(maps.Keys(n.flushed)) {
+		if key >= string(block[0].key) && key <= string(block[len(block)-1].key) && l.chance(2) {
+			n.disk.rows.Set(memRow{[]byte(key), n.flushed[key]})
+		}
 	}
 	n.damage = &disk.Damage{Rubble: [][]byte{append(rubble, 0)}}
 	l.restart(n)

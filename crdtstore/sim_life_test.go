@@ -176,9 +176,7 @@ func (l *life) wait(d time.Duration) {
 			if n.id == l.invited {
 				n.do((*apply.Turn).PublishHeartbeat)
 			}
-			if l.chance(8) {
-				n.old = n.disk.powerCut(1 << 30) // what its older tables hold
-			}
+			n.flushTables()
 			if l.faults&faultCompact != 0 && l.chance(2) {
 				n.compact()
 			}

@@ -33,9 +33,10 @@ type simNode struct {
 	boots   uint64
 	stepped int // commits at the last check
 
-	history, deletes time.Duration // its settings; 0: the defaults
-	flipped          bool          // a bit of its disk
-	damage           *disk.Damage  // for its next start, which rebuilds the store
+	history, deletes time.Duration     // its settings; 0: the defaults
+	flipped          bool              // a bit of its disk
+	flushed          map[string][]byte // rows in its older tables, also deleted ones
+	damage           *disk.Damage      // for its next start, which rebuilds the store
 
 	writes  []*simWrite
 	waiting []*apply.Write // of them, those that the store has not been given yet

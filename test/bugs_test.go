@@ -82,6 +82,17 @@ var bugs = []bug{
 	{"delete-goes-first", lived(300), []edit{{`!gone[other.Version.Write] && other.State != view.Void`, notBug}}},
 	{"compact-in-doubt", lived(300), []edit{{`func (c *Compactor) checkClock() error {`, `SAME if BUG { return nil };`}}},
 
+	// Backups and rebuilds.
+	{"restore-waits", lived(300), []edit{{`!shown.Waiting[write]`, notBug}}},
+	{"backup-omits-silently", lived(300), []edit{{`func (b *backup) damaged() (omitted []Omission, err error) {`, `SAME if BUG { return nil, nil };`}}},
+	{"restore-forgets-invited", lived(300), []edit{{`l.foreseen, l.invitedJudged = seen, 0`, skipped}}},
+	{"rebuild-ends-at-gap", lived(300), []edit{
+		{`before := m.writes[short(id)]`, `if BUG && h.cut { delete(m.writes, short(id)); continue }; SAME`},
+		{`s.Own && m.lostBlocks > 0`, notBug},
+	}},
+	{"rebuild-drops-intact", lived(300), []edit{{`pieces := slices.Clone(m.Damage.Rubble)`, `SAME; if BUG { pieces = nil }`}}},
+	{"rebuild-revives", lived(300), []edit{{`!m.stays(s, hidden)`, notBug}}},
+
 	// What a path shows.
 	{"write-below", simulated(300), []edit{{`crdtstore/internal/apply/local.go: hlc = max(hlc, top.Version.HLC.Next())`, skipped}}},
 	{"winner-by-author", simulated(100), []edit{
