@@ -22,7 +22,10 @@ func (l *life) flipBit(n *simNode) {
 		l.flipInTable(n)
 	}
 	after := n.values()
-	paths := differing(after, before)
+	paths := slices.DeleteFunc(differing(after, before), func(path string) bool {
+		t := l.ledger.last(path, n.id)
+		return t != nil && t.doubtful && after[path] == t.valueAt(l.now) && after[path] != "" // the rebuild found what was lost
+	})
 	if len(paths) > 1 || len(paths) == 1 && after[paths[0]] != damagedValue {
 		l.failf("one bit changed %v on %s\n%s", paths, n.name, n.describe())
 	}

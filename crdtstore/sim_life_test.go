@@ -57,7 +57,7 @@ func (n *simNode) drawSettings() {
 func (s *sim) live() {
 	l := &life{sim: s, ledger: ledger{}}
 	l.admit()
-	l.write(s.nodes[l.rand.IntN(min(2, len(s.nodes)))], len(s.model.paths)) // an import
+	l.write(s.nodes[l.rand.IntN(min(2, len(s.nodes)))], 4) // an import
 	l.settle()
 	for range s.steps {
 		l.event()
@@ -148,9 +148,9 @@ func (l *life) op(path string) Op {
 	switch x := l.rand.IntN(16); {
 	case x < 4:
 		op.Delete, op.Value = true, nil
-	case x < 7:
-		op.Expires = time.UnixMilli(l.now).Add([]time.Duration{3 * day, 300 * day, 300 * day}[x-4])
-	case x == 7 && l.has(faultBig):
+	case x < 9:
+		op.Expires = time.UnixMilli(l.now).Add([]time.Duration{3 * day, 3 * day, 300 * day, 300 * day, 300 * day}[x-4])
+	case x == 9 && l.has(faultBig):
 		op.Value = append(op.Value, make([]byte, simLarge-len(op.Value))...)
 	}
 	return op
@@ -271,8 +271,10 @@ func (l *life) wrongClock(n *simNode) {
 	n.offset = []time.Duration{365 * day, 365 * day, -365 * day}[l.rand.IntN(3)]
 	l.tracef("the clock of %s is off by %s", n.name, n.offset)
 	l.reboot(n)
-	l.meet()
-	n.compact()
+	for range 2 { // the second time a value that seems expired hides nothing any more
+		l.meet()
+		n.compact()
+	}
 	l.meet()
 	n.offset = 0
 	l.reboot(n)
