@@ -38,10 +38,13 @@ func (n *simNode) valuesOf(s *Store) map[string]string {
 func (n *simNode) checkCopies() {
 	n.drive()
 	n.checkRestored()
-	rebuilt := n.openCopy(n.disk.powerCut(1<<30), &disk.Damage{})
+	rows := n.disk.powerCut(1 << 30)
+	rows.chunks = n.disk.chunks.powerCut(false) // no removed file comes back
+	rebuilt := n.openCopy(rows, &disk.Damage{})
 	defer n.closeCopy(rebuilt)
-	if paths := differing(n.valuesOf(rebuilt), n.values()); len(paths) > 0 {
-		n.sim.failf("the rebuilt store of %s differs at %v\n%s", n.name, paths, n.describe())
+	got, want := n.valuesOf(rebuilt), n.values()
+	for _, path := range differing(got, want) {
+		n.sim.failf("the rebuilt store of %s shows %.32q at %s, and not %.32q\n%s", n.name, got[path], path, want[path], n.describe())
 	}
 }
 
