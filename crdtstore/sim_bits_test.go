@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/record"
 )
 
 // flipBit flips one bit on the disk of a host. Before it meets anybody, the host has to show all that it showed, but for one value that
@@ -53,14 +55,27 @@ func (l *life) flipInFile(n *simNode) {
 	files[ref] = l.flipped(files[ref])
 }
 
-// flushTables notes the present rows as those of an older table.
+// flushTables notes the first value of each row, as the oldest table has it.
 func (n *simNode) flushTables() {
 	if n.flushed == nil {
 		n.flushed = map[string][]byte{}
 	}
 	for _, r := range sortedRows(n.disk) {
-		if r.key[0] != 'f' {
+		if _, older := n.flushed[string(r.key)]; !older && r.key[0] != 'f' {
 			n.flushed[string(r.key)] = r.value
+		}
+	}
+}
+
+// undeleteSlots brings back the oldest deleted slot of each path, as damage to the rows that deleted them does.
+func (n *simNode) undeleteSlots(d *memKV) {
+	done := map[record.Tag]bool{}
+	for _, key := range slices.Sorted(maps.Keys(n.flushed)) {
+		row := memRow{[]byte(key), n.flushed[key]}
+		path, _, _ := schema.ParseSlotKey(row.key)
+		if _, there := d.rows.Get(row); key[0] == 's' && !there && !done[path] {
+			d.rows.Set(row)
+			done[path] = true
 		}
 	}
 }

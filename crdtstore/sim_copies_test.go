@@ -40,6 +40,7 @@ func (n *simNode) checkCopies() {
 	n.checkRestored()
 	rows := n.disk.powerCut(1 << 30)
 	rows.chunks = n.disk.chunks.powerCut(false) // no removed file comes back
+	n.undeleteSlots(rows)
 	rebuilt := n.openCopy(rows, &disk.Damage{})
 	defer n.closeCopy(rebuilt)
 	got, want := n.valuesOf(rebuilt), n.values()

@@ -176,7 +176,6 @@ func (l *life) wait(d time.Duration) {
 			if n.id == l.invited {
 				n.do((*apply.Turn).PublishHeartbeat)
 			}
-			n.flushTables()
 			if l.faults&faultCompact != 0 && l.chance(2) {
 				n.compact()
 			}
@@ -326,6 +325,7 @@ func (l *life) settle() {
 	}
 	for _, n := range l.hosts() {
 		l.ledger.saw(n.id, n.values(), l.now)
+		n.flushTables()
 	}
 }
 
