@@ -123,6 +123,9 @@ func (s *Store) Backup(ctx context.Context, reader record.PublicKey, head Backup
 		return head, err
 	}
 	omitted, err := b.damaged()
+	if err == nil {
+		err = s.kv.Verify(ctx) // a damaged table can hide rows without an error
+	}
 	if err != nil {
 		return head, err
 	}

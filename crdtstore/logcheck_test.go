@@ -37,7 +37,7 @@ func TestFlawInALogLosesOneRow(t *testing.T) {
 	n := newTestNet(t, 1)
 	dir, name, log := loggedStore(t, n, 50)
 	value := bytes.Index(log, []byte("20 "))
-	for hurt, flaw := range map[string][]byte{"a bit": {'3'}, "garbage": bytes.Repeat([]byte{0xff}, 20)} {
+	for hurt, flaw := range map[string][]byte{"two bits": {'1'}, "garbage": bytes.Repeat([]byte{0xff}, 20)} {
 		image := bytes.Clone(log)
 		copy(image[value:], flaw)
 		if err := os.WriteFile(name, image, 0o600); err != nil {

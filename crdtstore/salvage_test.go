@@ -338,12 +338,12 @@ func TestSalvageKeepsWhatNobodyElseHas(t *testing.T) {
 	}
 }
 
-// flipBit changes one bit of a table, where the slots lie.
+// flipBit changes a byte of a table, where the slots lie. It takes two bits: the checksum would undo one.
 func flipBit(t *testing.T, dir string) {
 	name := largest(t, dir+"/*.sst")
 	b, err := os.ReadFile(name)
 	if err == nil {
-		b[len(b)*3/4] ^= 4
+		b[len(b)*3/4] ^= 6
 		err = os.WriteFile(name, b, 0o600)
 	}
 	if err != nil {

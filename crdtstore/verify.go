@@ -41,6 +41,16 @@ func (s *Store) keepVerified(ctx context.Context) error {
 	return nil
 }
 
+// awaitDamage returns the error when a damaged table was met, or nil when ctx ends.
+func (s *Store) awaitDamage(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-s.kv.Damaged():
+		return s.kv.Verify(ctx)
+	}
+}
+
 // verifyFiles reads all entries that lie in segments, and all chunks. What is damaged is fetched again.
 func (s *Store) verifyFiles(ctx context.Context) error {
 	for next := []byte{'s'}; next != nil; {

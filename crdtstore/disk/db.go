@@ -1,14 +1,13 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
-	"github.com/dgraph-io/badger/v4/table"
 )
 
 // DB is ordered rows in a directory. All methods are safe for concurrent use.
@@ -27,6 +25,8 @@ type DB struct {
 	logs     logs
 	buffers  buffers
 	pages    *pages
+	guard    *guard
+	syncs    syncs
 	valueLog atomic.Bool // a value went to badger's value log and may not be synced
 	times    timestamps
 	merging  chan struct{} // holds an element while Reclaim merges tables, and for good once Close has begun
@@ -79,13 +79,15 @@ func openBadger(dir string, log *slog.Logger) (*DB, error) {
 }
 
 func openWith(dir string, memtable int64, log *slog.Logger) (*DB, error) {
-	b, err := startBadger(dir, memtable, log)
+	g := newGuard(dir)
+	b, err := startBadger(g, memtable, log)
 	if err != nil {
 		return nil, err
 	}
+	g.badger.Store(b)
 	db := &DB{
 		badger: b, buffers: buffersOf(b), pages: pagesOf(b), dir: dir, memtable: memtable, logs: logs{dir: dir, datasync: datasync}, last: b.MaxVersion(),
-		merging: make(chan struct{}, 1), closed: make(chan struct{}),
+		guard: g, merging: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
 	if err := db.logs.open(); err != nil {
 		return nil, errors.Join(fmt.Errorf("open store %s: %w", dir, err), db.Close())
@@ -98,7 +100,8 @@ func openWith(dir string, memtable int64, log *slog.Logger) (*DB, error) {
 }
 
 // startBadger starts badger with settings for a small agent: its own take up to 700 MB of memory.
-func startBadger(dir string, memtable int64, log *slog.Logger) (*badger.DB, error) {
+func startBadger(g *guard, memtable int64, log *slog.Logger) (*badger.DB, error) {
+	dir := g.dir
 	waiting, err := Match(dir, "*.mem")
 	if err != nil {
 		return nil, err
@@ -124,7 +127,7 @@ func startBadger(dir string, memtable int64, log *slog.Logger) (*badger.DB, erro
 		WithChecksumVerificationMode(options.OnBlockRead).
 		WithDetectConflicts(false). // one writer
 		WithMetricsEnabled(false).
-		WithLogger(badgerLog{log, dir}))
+		WithLogger(badgerLog{log, g}))
 	if err == nil {
 		return db, nil
 	}
@@ -169,8 +172,8 @@ func (db *DB) Views() (closed func() bool) { return db.times.older() }
 func (db *DB) Commit(r *Rows) error {
 	db.commits.Lock()
 	defer db.commits.Unlock()
-	if db.failed != nil {
-		return db.failed
+	if err := cmp.Or(db.failed, db.guard.known()); err != nil {
+		return err
 	}
 	if err := db.spend(r); err != nil {
 		return err
@@ -185,6 +188,7 @@ func (db *DB) Commit(r *Rows) error {
 
 // Sync makes everything committed so far survive a power cut. After it failed once, it always fails.
 func (db *DB) Sync() error {
+	written := db.syncs.written.Load()
 	err := db.logs.sync()
 	if err == nil && db.valueLog.Swap(false) {
 		err = db.badger.Sync()
@@ -195,32 +199,23 @@ func (db *DB) Sync() error {
 	if err != nil {
 		return fmt.Errorf("sync store: %w", err)
 	}
+	db.syncs.synced.Store(written)
 	return nil
 }
 
 // Verify reads all tables, and returns an error that wraps ErrCorrupt if one is not what was written. It ends with ctx.
-func (db *DB) Verify(ctx context.Context) error {
-	for _, t := range db.badger.Tables() { // not the files in the directory: some are being written
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		err := verifyTable(table.NewFilename(t.ID, db.dir))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) && db.hasTable(t.ID) {
-			return err
-		}
-	}
-	return nil
-}
+// After that all reads and commits fail.
+func (db *DB) Verify(ctx context.Context) error { return db.guard.verify(ctx) }
 
-// hasTable reports whether badger still reads a table. It removes a merged one by cutting it to nothing and then unlinking
-// it, which looks like damage in between.
-func (db *DB) hasTable(id uint64) bool {
-	return slices.ContainsFunc(db.badger.Tables(), func(t badger.TableInfo) bool { return t.ID == id })
-}
+// Damaged returns a channel that is closed when a read, a merge or Verify has found a damaged table. Verify returns the error.
+func (db *DB) Damaged() <-chan struct{} { return db.guard.damaged }
 
 // Reclaim merges all tables, so that the space of deleted rows goes back to the file system. It takes as long as writing the
 // rest anew. badger cannot break off a merge: if ctx ends first, Reclaim returns and the merge continues; Close waits for it.
 func (db *DB) Reclaim(ctx context.Context) error {
+	if err := db.Verify(ctx); err != nil {
+		return err
+	}
 	select {
 	case db.merging <- struct{}{}:
 	case <-ctx.Done():
@@ -244,8 +239,8 @@ func (db *DB) Reclaim(ctx context.Context) error {
 
 // badgerLog sends badger's lines to slog, its routine lines at debug level.
 type badgerLog struct {
-	log *slog.Logger
-	dir string
+	log   *slog.Logger
+	guard *guard
 }
 
 func (l badgerLog) Errorf(f string, a ...any)   { l.log.Error("badger", "text", line(f, a)) }
@@ -253,7 +248,8 @@ func (l badgerLog) Warningf(f string, a ...any) { l.log.Warn("badger", "text", l
 func (l badgerLog) Infof(f string, a ...any)    { l.log.Debug("badger", "text", line(f, a)) }
 func (l badgerLog) Debugf(f string, _ ...any) {
 	if strings.Contains(f, aboutToMerge) {
-		awaitFile(l.dir)
+		l.guard.awaitIntact()
+		awaitFile(l.guard.dir)
 	}
 }
 

@@ -10,8 +10,9 @@
 //
 //   - A commit of any size is atomic, for views and over a crash (timestamps.go, split.go).
 //   - After Sync returned nil, everything committed before it survives a power cut (logs.go).
-//   - Damage is an error that wraps ErrCorrupt, never a row that is silently missing. Open checks all tables and logs
-//     (table.go, logformat.go, unnamed.go), Verify the tables once more.
+//   - Damage is an error that wraps ErrCorrupt. Open checks all tables and logs (table.go, logformat.go, unnamed.go). Later,
+//     reads and merges fail at a wrong checksum (guard.go). If the end of a block is overwritten, reads miss rows until a merge
+//     or Verify finds it: call Verify before you rely on a row being absent.
 //   - A full disk is an error that wraps ErrFull. The process survives it, and rows can still be read (room.go,
 //     mmap_linux.go).
 //

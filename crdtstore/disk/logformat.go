@@ -15,7 +15,7 @@ import (
 
 // badger reads its logs, those of its memtables and its value log, up to the first entry with a wrong checksum, and cuts off
 // the rest without an error. After a crash that is right: a kill cuts an entry off, and a power cut leaves zeros where a page
-// was not written yet. Any other flaw means that rows are lost which were synced.
+// was not written yet (synced.go). Any other flaw means that rows are lost which were synced.
 
 const (
 	logHead     = 20 // before the first entry
@@ -61,14 +61,21 @@ func readLogEntry(log []byte) (e logEntry) {
 // checkLogs fails with ErrCorrupt if a log has a flaw that no crash leaves.
 func checkLogs(dir string) error {
 	return eachLog(dir, func(name string, log []byte) error {
-		at := min(logHead, len(log))
+		at, last := min(logHead, len(log)), uint64(0)
 		for e := readLogEntry(log[at:]); e.good; e = readLogEntry(log[at:]) {
-			at += e.size
+			at, last = at+e.size, y.ParseTs(e.key)
 		}
 		if !cutOff(log, at) {
 			return fmt.Errorf("%w: entry at byte %d of log %s does not have its checksum", ErrCorrupt, at, name)
 		}
-		return nil
+		if filepath.Ext(name) != ".mem" {
+			return nil
+		}
+		whole, err := os.ReadFile(filepath.Join(dir, name)) // on a full tmpfs, to read a hole through the mapping kills the process
+		if err == nil && wasSynced(whole, at, last) {
+			err = fmt.Errorf("%w: log %s has lost what was synced at byte %d", ErrCorrupt, name, at)
+		}
+		return err
 	})
 }
 
@@ -106,6 +113,9 @@ func salvageLog(log []byte, fn func(rowVersion)) (found Damage) {
 		}
 		next := nextLogEntry(log, at, end)
 		found.Rubble, found.Commits = append(found.Rubble, bytes.Clone(log[at:next])), true
+		if sum := at + readLogEntry(log[at:]).size - crc32.Size; sum > at {
+			found.addMended(log[at:sum], binary.BigEndian.Uint32(log[sum:]))
+		}
 		at = next
 	}
 	return found

@@ -49,7 +49,8 @@ func Recover(from, to string, o RecoverOptions) (*DB, Damage, error) {
 		}
 	}
 	r := recovery{RecoverOptions: o, from: from, move: !fitsBeside(from, o.Reserve)}
-	r.found.Commits = gone || !moved && lacksTables(from)
+	_, err = os.Stat(to)
+	r.found.Commits = gone || !moved && lacksTables(from) || moved && err != nil // or somebody has removed the tables that were moved
 	r.db, err = openBadger(to, o.Log)
 	if err != nil {
 		return nil, Damage{}, err

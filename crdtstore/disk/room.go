@@ -95,13 +95,13 @@ func (db *DB) Close() error {
 			return nil
 		case <-look.C:
 			if waitingTables.any(db.dir) {
-				return fmt.Errorf("the disk is full: %w", ErrLeftOpen)
+				return fmt.Errorf("the disk is full, or a table is damaged: %w", ErrLeftOpen)
 			}
 		}
 	}
 }
 
-// waitingTables counts, by directory, the tables that badger cannot make for lack of space.
+// waitingTables counts, by directory, the tables that badger cannot make for lack of space, or must not make of damaged ones.
 var waitingTables tableWaits
 
 type tableWaits struct {

@@ -32,9 +32,9 @@ const (
 	inValueLog = 1 << 1 // the value is a place in the value log, which has the whole row once more
 )
 
-// visitRow calls fn for a row as badger stores it, with the timestamp behind the key, unless it is one of badger's own.
+// visitRow calls fn for a row as badger stores it, with the timestamp behind the key, unless it is one of badger's own, or syncMark.
 func visitRow(key, value []byte, meta byte, fn func(rowVersion)) {
-	if meta&inValueLog == 0 && !bytes.HasPrefix(key, []byte("!badger!")) {
+	if meta&inValueLog == 0 && !bytes.HasPrefix(key, []byte("!badger!")) && !bytes.Equal(y.ParseKey(key), syncMark) {
 		fn(rowVersion{key: y.ParseKey(key), value: value, at: y.ParseTs(key), deleted: meta&isDelete != 0})
 	}
 }

@@ -61,10 +61,17 @@ func change(txn *badger.Txn, key string, value []byte) error {
 	return txn.Set([]byte(key), value)
 }
 
-func (db *DB) begin() *badger.Txn { return db.badger.NewTransactionAt(db.last, true) }
+func (db *DB) begin() *badger.Txn {
+	txn := db.badger.NewTransactionAt(db.last, true)
+	if db.syncs.synced.Load() == db.last {
+		_ = txn.Delete(syncMark) // an empty transaction has room for it
+	}
+	return txn
+}
 
 func (db *DB) end(txn *badger.Txn) error {
 	db.last++
+	defer db.syncs.written.Store(db.last)
 	return txn.CommitAt(db.last, nil)
 }
 

@@ -177,7 +177,7 @@ func TestLogsOfLargerMemtables(t *testing.T) {
 	slow(t)
 	t.Parallel()
 	dir := t.TempDir()
-	db, err := startBadger(dir, oldMemtable, slog.New(slog.DiscardHandler))
+	db, err := startBadger(newGuard(dir), oldMemtable, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,6 +46,8 @@ func salvageTable(data []byte, fn func(rowVersion)) (found Damage) {
 			found.Rubble = append(found.Rubble, plain)
 		}
 		found.Rubble = append(found.Rubble, bytes.Clone(block))
+		body, sum := cutChecksum(block)
+		found.addMended(body, uint32(sum.GetSum()))
 	}
 	return found
 }

@@ -20,6 +20,9 @@ type dbView struct {
 
 func (v *dbView) Get(key []byte) ([]byte, bool, error) {
 	item, err := v.txn.Get(key)
+	if err := v.db.guard.afterRead(); err != nil {
+		return nil, false, readError(err)
+	}
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil, false, nil
 	}
@@ -69,6 +72,9 @@ func (v *dbView) Scan(prefix, start []byte, down bool, fn func(key, value []byte
 		start = prefix
 	}
 	for c.seek(start); c.it.ValidForPrefix(prefix); c.next() {
+		if err := v.db.guard.afterRead(); err != nil {
+			return readError(err)
+		}
 		item, more := c.it.Item(), false
 		err := item.Value(func(value []byte) (err error) {
 			v.count(item.Key(), value)
@@ -78,6 +84,9 @@ func (v *dbView) Scan(prefix, start []byte, down bool, fn func(key, value []byte
 		if err != nil || !more {
 			return err
 		}
+	}
+	if err := v.db.guard.afterRead(); err != nil {
+		return readError(err)
 	}
 	return nil
 }

@@ -86,6 +86,10 @@ func (c *Compactor) Renew(ctx context.Context, do Run) error {
 	if err != nil {
 		return err
 	}
+	// A damaged table can hide slots without an error. All hosts would drop those writes.
+	if err := c.loop.DB.Verify(ctx); err != nil {
+		return err
+	}
 	if c.loop.Clock.Jumps() != jumps {
 		return fmt.Errorf("%w: the clock jumped during the compaction", ErrStays)
 	}

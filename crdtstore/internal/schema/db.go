@@ -35,6 +35,8 @@ type DB interface {
 	// Verify reads everything on the disk, and returns an error that wraps disk.ErrCorrupt if some of it is not what was
 	// written. It ends with ctx.
 	Verify(ctx context.Context) error
+	// Damaged returns a channel that is closed when such damage was met. From then on all reads and commits fail.
+	Damaged() <-chan struct{}
 	// Reclaim gives the space of deleted rows back to the file system. It returns when ctx ends.
 	Reclaim(ctx context.Context) error
 	Close() error

@@ -26,7 +26,7 @@ func Key(kind byte, parts ...[]byte) []byte {
 // U64 returns the bytes of a number.
 func U64(v uint64) []byte { return be.AppendUint64(nil, v) }
 
-// The rows m, of which there is one each. Package disk has "mc".
+// The rows m, of which there is one each. Package disk has "mc" and "md".
 var (
 	IdentityKey   = []byte("mi") // see Identity
 	CountersKey   = []byte("ms") // see Counters
