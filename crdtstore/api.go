@@ -72,6 +72,8 @@ type Item struct {
 	// Damaged is set in lists, events and histories for a value that is damaged here and has not been fetched again. Size, Mode and
 	// Expires are unknown. It looks like a large value, so no caller takes it for an empty one, and Store.Content fails with ErrCorrupt.
 	Damaged bool
+	// Partial is set for a large value of which a chunk is known to be lost here. Store.Content fails when it gets there.
+	Partial bool
 	// Repeats is for callers that keep files of what rollouts change, see package rollout: files of hosts that took the rollout
 	// have this value already. The store never sets it.
 	Repeats bool

@@ -198,7 +198,7 @@ func (n *Snapshot) itemFrom(s *view.Slot, c view.Content, value bool) Item {
 		Deleted: c.IsStub || c.Kind == record.KindDelete || c.Expired(n.now),
 	}
 	if l, large := c.Chunks(); large && !item.Deleted {
-		item.Chunks = l.Chunks
+		item.Chunks, item.Partial = l.Chunks, !n.s.chunks.Has(s.PathKey(), l.Chunks...)
 	} else if value && !item.Deleted {
 		item.Value = c.Value
 		if n.near != nil {

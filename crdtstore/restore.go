@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"syncagent/crdtstore/disk"
@@ -112,15 +113,15 @@ func moveChunks(from, to string) error {
 	return err
 }
 
-// checkEmpty fails if the data directory holds anything but the remains of a restore that was cut off, or chunks
-// without a store.
+// checkEmpty fails if the data directory holds anything but the remains of a restore that was cut off, chunks
+// without a store, or hidden files of other programs.
 func checkEmpty(dir string) error {
 	found, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for _, f := range found {
-		if f.Name() != restoring && f.Name() != "chunks" && f.Name() != "lost+found" {
+		if f.Name() != restoring && f.Name() != "chunks" && f.Name() != "lost+found" && !strings.HasPrefix(f.Name(), ".") {
 			return fmt.Errorf("%w: %s holds %s", ErrNotEmpty, dir, f.Name())
 		}
 	}

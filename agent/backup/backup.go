@@ -181,7 +181,8 @@ func restoreError(err error, dataDir string) error {
 	case errors.Is(err, ErrIncomplete):
 		e.Code, e.Hint = api.CodeCorrupt, "all other values are there; another backup may have these"
 	case errors.Is(err, crdtstore.ErrNotEmpty):
-		e.Code, e.Hint = api.CodeInUse, "a backup becomes a new store: stop the agent and move "+dataDir+" away first"
+		e.Code, e.Hint = api.CodeInUse, "a backup becomes a new store: set data_dir to an empty directory. Keep "+dataDir+
+			": it may hold the only copy of newer values"
 	case errors.Is(err, crdtstore.ErrNetwork):
 		e.Code, e.Hint = api.CodeWrongNetwork, "set this host up with a token of the backup's network: syncagent restore-backup --dry-run prints one"
 	case errors.Is(err, crdtstore.ErrPolicy):

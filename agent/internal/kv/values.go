@@ -222,8 +222,11 @@ func tooLargeFor(i *crdtstore.Item) error {
 		Hint: "Download, syncagent get, and GET " + RawPrefix + i.Path + " give it in pieces"}
 }
 
-// largeID names a large value by its content.
+// largeID names a large value by its content. One that cannot be read is equal to no file, so that an import writes it again.
 func largeID(i *crdtstore.Item) []byte {
+	if i.Partial {
+		return bytes.Clone(i.Entry[:])
+	}
 	sum := sha256.Sum256(record.ChunkList{Size: uint64(i.Size), Chunks: i.Chunks}.Encode())
 	return sum[:]
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 
 	"connectrpc.com/connect"
 	"filippo.io/age"
@@ -90,6 +92,9 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 		out, finish = f, f.Finish
 	}
 	last, size, err := copyBackup(env, stream, out, to)
+	if err == nil && stream.Err() != nil && name != "-" {
+		keepEarlier(env, name)
+	}
 	if e := finish(err); e != nil && err == nil {
 		return api.Errorf("file", "write %s: %w", name, convert.Reason(e))
 	}
@@ -111,6 +116,20 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 		return api.Errorf("partly", "the backup is written, but %s", e.Message).WithHint("%s", e.Hint)
 	}
 	return stream.Err()
+}
+
+// keepEarlier gives a second name to the backup that an incomplete one is about to replace: it may have the only copy of what is
+// damaged. A file of that name stays, or the second incomplete backup would undo this.
+func keepEarlier(env *cli.Env, name string) {
+	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() {
+		return
+	}
+	kept := name + ".before-damage"
+	if err := os.Link(name, kept); err != nil && !errors.Is(err, fs.ErrExist) {
+		env.Note("warning: the earlier backup could not be kept as %s: %v", kept, convert.Reason(err))
+		return
+	}
+	env.Note("an earlier backup is kept as %s: it may have what this one lacks", kept)
 }
 
 // copyBackup writes the data of a stream whose first message was received already, and returns the last message. The

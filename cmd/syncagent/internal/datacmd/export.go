@@ -96,18 +96,31 @@ func listAgent(env *cli.Env) lister {
 			if !values || !e.GetLarge() {
 				return fn(e, bytes.NewReader(e.GetValue()))
 			}
-			_, r, err := env.Agent().Download(ctx, e.GetPath(), e.GetVersion())
+			// A lost chunk shows only when the download gets there, and a tar file or a pipe cannot take half a value back.
+			err := download(ctx, env, e, func(r io.Reader) error {
+				_, err := io.Copy(io.Discard, r)
+				return err
+			})
 			if api.CodeOf(err) == api.CodeCorrupt {
 				return fn(e, nil)
 			}
 			if err != nil {
 				return err
 			}
-			defer r.Close() //nolint:errcheck // read only
-			return fn(e, r)
+			return download(ctx, env, e, func(r io.Reader) error { return fn(e, r) })
 		})
 		return err
 	}
+}
+
+// download calls read with the content of a large value.
+func download(ctx context.Context, env *cli.Env, e *apiv1.Entry, read func(io.Reader) error) error {
+	_, r, err := env.Agent().Download(ctx, e.GetPath(), e.GetVersion())
+	if err != nil {
+		return err
+	}
+	defer r.Close() //nolint:errcheck // read only
+	return read(r)
 }
 
 // listBackup lists a backup. Each call opens the file again, because a backup can be read only once. It sets omitted
