@@ -67,6 +67,14 @@ func (n *Snapshot) outcomeOfAny(k record.Tag, shown record.Version) (Outcome, er
 	return OutcomeReplaced, nil
 }
 
+// Revoked reports whether this agent knows a version, and the policy does not allow it.
+func (n *Snapshot) Revoked(path string, v record.Version) (bool, error) {
+	if n.policy == nil {
+		return false, nil
+	}
+	return n.voided(n.s.network.PathKey(path), v)
+}
+
 // voided reports whether the version is here but not allowed.
 func (n *Snapshot) voided(k record.Tag, v record.Version) (bool, error) {
 	s, err := schema.ReadSlot(n.view, k, v)

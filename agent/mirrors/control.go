@@ -39,6 +39,9 @@ func (s *Set) Ask(list []progress.PathVersion) { s.services.ask(s.targetsOf(list
 
 // Report implements fleet.Mirrors.
 func (s *Set) Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
+	if r.GetPrepare() != nil {
+		return s.prepareService(ctx, r)
+	}
 	return s.services.report(ctx, r)
 }
 
@@ -68,7 +71,7 @@ func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path stri
 	if gate := one.waveGate(); gate != nil && r.GetChanges() > 0 {
 		gate.memory.overruled(gate.dir)
 	}
-	if err == nil && r.GetRemovals()+r.GetChanges() == 0 {
+	if err == nil && r.GetRemovals()+r.GetChanges()+r.GetAllHosts() == 0 {
 		err = &api.Error{Code: api.CodePrecondition, Message: "mirror " + title + " holds no removals, and no change waits there"}
 	}
 	if err == nil {
@@ -222,17 +225,14 @@ func (one *Mirror) addAlarms(now, before alarmTexts) {
 // controlled is a mirror that takes commands: one of the configuration, or one in a process of its own.
 type controlled interface {
 	do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error)
-	waiting() []mirror.Planned // for other hosts
+	waiting() []mirror.Planned // for other hosts, or refused
 	waveGate() *waveGate       // nil: it has no waves
 }
 
 func (one *Mirror) waveGate() *waveGate { return one.gate }
 
 func (one *Mirror) waiting() []mirror.Planned {
-	if values := one.values.Load(); values != nil {
-		return *values
-	}
-	return nil
+	return append(one.valuesOf(one.Waiting()), one.stopped()...)
 }
 
 // do carries out a command.
@@ -242,8 +242,8 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 	case c.GetListHeld() && one.template == nil: // the file of a template is no path of the store
 		r.Held = one.Held()
 	case c.GetConfirm():
-		change := one.Waiting()
-		one.Decide(change, mirror.Turn{Take: true})
+		change := append(one.Waiting(), one.Refused()...)
+		one.Decide(change, mirror.Turn{Take: true, Confirmed: true})
 		r.Changes = int64(len(change))
 		if one.template != nil && one.template.Accept() {
 			r.Removals = 1
@@ -288,8 +288,8 @@ func (one *Mirror) startOver(ctx context.Context, dryRun bool) (*apiv1.ResetMirr
 	return r, nil
 }
 
-// confirmedPerWrite keeps a write of long paths below the size of a block.
-const confirmedPerWrite = 500
+// confirmedPerWrite keeps a write of long paths, with two markers for each, below the size of a block.
+const confirmedPerWrite = 250
 
 // confirmForAll tells all hosts that somebody wants paths gone that were deleted, so that their mirrors do not hold them, and that
 // values which wait for other hosts may go live everywhere. It returns the number of paths, without removals of those that the store
@@ -307,7 +307,7 @@ func confirmForAll(ctx context.Context, store staging.Store, held []string, wait
 		return 0, err
 	}
 	for some := range slices.Chunk(ops, confirmedPerWrite) {
-		if _, err := store.Write(ctx, some); err != nil {
+		if _, err := store.Write(ctx, slices.Concat(some...)); err != nil {
 			return confirmed, err
 		}
 		confirmed += len(some)
@@ -315,7 +315,8 @@ func confirmForAll(ctx context.Context, store staging.Store, held []string, wait
 	return confirmed, nil
 }
 
-func confirmations(store staging.Store, paths []string, waits map[string]bool) (ops []crdtstore.Op, err error) {
+// confirmations returns the markers to write, for each path that can be confirmed.
+func confirmations(store staging.Store, paths []string, waits map[string]bool) (ops [][]crdtstore.Op, err error) {
 	snap, err := store.Snapshot()
 	if err != nil {
 		return nil, err
@@ -326,9 +327,15 @@ func confirmations(store staging.Store, paths []string, waits map[string]bool) (
 		if err != nil {
 			return nil, err
 		}
-		if c := record.Confirmation(path, by); (!visible || waits[path]) && !by.IsZero() && record.CheckPath(c) == nil {
-			ops = append(ops, crdtstore.Op{Path: c, Delete: true})
+		confirmation, acceptance := record.Confirmation(path, by), record.Acceptance(path, by)
+		if visible && !waits[path] || by.IsZero() || record.CheckPath(confirmation) != nil {
+			continue
 		}
+		markers := []crdtstore.Op{{Path: confirmation, Delete: true}}
+		if !visible && waits[path] && record.CheckPath(acceptance) == nil {
+			markers = append(markers, crdtstore.Op{Path: acceptance, Delete: true})
+		}
+		ops = append(ops, markers)
 	}
 	return ops, nil
 }

@@ -87,7 +87,7 @@ func badConfig(list string, i int, err error) error {
 }
 
 func (s *Set) setup(c *config.Config, round *trigger.Round, kind, title string) Setup {
-	return Setup{StateDir: filepath.Join(c.DataDir, "mirrors"), Host: c.AgentName(), Round: round, Log: s.o.Log.With(kind, title)}
+	return Setup{StateDir: filepath.Join(c.DataDir, "mirrors"), Host: c.AgentName(), Round: round, Log: s.o.Log.With(kind, title), poll: s.o.poll}
 }
 
 func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
@@ -144,14 +144,15 @@ func overlapping(prefix string, specs []trigger.Spec) (some []trigger.Spec) {
 }
 
 // run keeps all files until ctx ends.
-func (g *group) run(ctx context.Context, caughtUp <-chan struct{}) error {
+func (g *group) run(ctx context.Context, prepare preparer) error {
 	all, ctx := errgroup.WithContext(ctx)
 	for _, one := range g.list {
 		if one.paused || one.closed != "" {
 			continue
 		}
 		one.triggers.Changing(ctx) // no command of another one starts before its files are in place
-		all.Go(func() error { return one.run(ctx, caughtUp) })
+		one.prepare = prepare
+		all.Go(func() error { return one.Run(ctx) })
 		if one.gate != nil {
 			all.Go(func() error { one.gate.run(ctx, one); return nil })
 		}

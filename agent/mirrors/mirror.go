@@ -2,15 +2,13 @@ package mirrors
 
 import (
 	"cmp"
-	"context"
 	"log/slog"
 	"path/filepath"
-	"sync/atomic"
+	"time"
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/internal/fleet"
-	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
@@ -32,9 +30,8 @@ type Mirror struct {
 
 	commands    uint32 // that test a change, see commandsOf
 	shareOutput bool
-	gate        *waveGate                        // nil: the agent does not decide about its changes
-	madeOf      map[string]record.Version        // values in the file of the template, see valuesOf
-	values      atomic.Pointer[[]mirror.Planned] // that wait for other hosts
+	gate        *waveGate // nil: the agent does not decide about its changes
+	prepare     preparer  // nil: it has no agent on this host
 }
 
 // Setup is what a mirror needs besides its settings.
@@ -48,6 +45,8 @@ type Setup struct {
 	Log      *slog.Logger
 	Shell    bool // the settings are flags: check and on_change are a line for the shell each
 	Once     bool // nothing is remembered of the values of a template
+
+	poll time.Duration // see Options.poll
 }
 
 // New makes a mirror of its settings. It touches nothing before it runs; errors concern the settings.
@@ -93,10 +92,15 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 		return nil, o, err
 	}
 	o.Triggers = trigger.New(commands)
-	return &Mirror{
+	one := &Mirror{
 		title: mc.Title(), mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
 		commands: commandsOf(&o), shareOutput: mc.ShareOutput,
-	}, o, nil
+	}
+	o.Await, o.Running = one.await, one.running
+	if s.poll > 0 {
+		o.Recheck, o.NoWatch = s.poll, true
+	}
+	return one, o, nil
 }
 
 func (one *Mirror) waveSettings() waveSettings {
@@ -136,17 +140,4 @@ func (one *Mirror) Status() mirror.Status {
 		s.State, s.LastError = statePaused, "its configuration says so: files do not follow, and no command runs"
 	}
 	return s
-}
-
-// run keeps the files until ctx ends. CaughtUp is closed when this agent has what others wrote while it was down.
-func (one *Mirror) run(ctx context.Context, caughtUp <-chan struct{}) error {
-	// An edit from before may be older than what others wrote, and a template must not be rendered from half a store. Nor must the first
-	// fill of a directory, which waits for no other host, be a part of the store.
-	if one.mode == string(mirror.ModeBoth) || one.template != nil || one.gate != nil {
-		select {
-		case <-caughtUp:
-		case <-ctx.Done():
-		}
-	}
-	return one.Run(ctx)
 }

@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -106,7 +107,7 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (s mirror.P
 	if mirrored && one.triggers != nil {
 		failed = one.triggers.Failed(changed)
 	}
-	return s, failed, mirrored
+	return s, cmp.Or(failed, s.Failed), mirrored
 }
 
 // stageOf returns how far a mirror is that says s of a path. Failed is why the trigger for the version failed.

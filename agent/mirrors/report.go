@@ -42,6 +42,7 @@ func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 		one.withoutWaves("they need the agent of this host, and --server names another")
 		return one.Run(ctx)
 	}
+	one.prepare = prepareBy(c)
 	var reporting sync.WaitGroup
 	defer reporting.Wait()
 	reporting.Go(func() {
@@ -83,6 +84,10 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		}
 		change := one.Waiting()
 		r.Waiting = waitingValues(one.valuesOf(change))
+		r.Refused = nil
+		if r.Tests != 0 { // the agent knows revision 1
+			r.Refused = waitingValues(one.stopped())
+		}
 		answer, err := c.Mirrors.ReportMirror(ctx, connect.NewRequest(r))
 		r.Answers, r.Result = nil, nil
 		newer := r.Tests != 0

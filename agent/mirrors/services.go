@@ -80,7 +80,7 @@ type service struct {
 	command   *pendingCommand                  // nil: nobody wants anything
 	commands  uint64                           // how many there were
 	gate      *waveGate                        // nil: its changes do not wait for other hosts
-	waiting   []mirror.Planned                 // for them
+	waiting   []mirror.Planned                 // for them, or refused
 }
 
 type mirrorAnswer struct {
@@ -176,8 +176,12 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	if err != nil {
 		return nil, err
 	}
+	refused, err := waitingOf(r.GetRefused())
+	if err != nil {
+		return nil, err
+	}
 	m.Prefix, m.Name = prefix, m.GetDir()
-	one, err := s.take(r, waiting)
+	one, err := s.take(r, waiting, refused)
 	if one == nil {
 		return &apiv1.ReportMirrorResponse{}, err
 	}
@@ -209,7 +213,7 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 }
 
 // take notes what a mirror reports. It returns nil if that was its end.
-func (s *services) take(r *apiv1.ReportMirrorRequest, waiting []mirror.Planned) (*service, error) {
+func (s *services) take(r *apiv1.ReportMirrorRequest, waiting, refused []mirror.Planned) (*service, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m := r.GetMirror()
@@ -231,10 +235,11 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting []mirror.Planned) 
 		one.gate = s.waves.newGate(m.GetDir(), settings)
 	}
 	one.serviceInfo = serviceInfo{m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses(), settings}
-	one.status, one.triggers, one.seen, one.gone, one.waiting = m, r.GetTriggers(), time.Now(), time.Time{}, waiting
+	one.status, one.triggers, one.seen, one.gone, one.waiting = m, r.GetTriggers(), time.Now(), time.Time{}, slices.Concat(waiting, refused)
 	if one.gate != nil {
 		m.WavesMs = one.gate.duration().Milliseconds()
 		one.gate.noteStatus(m, one.triggers)
+		one.gate.setRefused(refused)
 	}
 	s.forget(m.GetDir()) // it is back
 	maps.DeleteFunc(one.answers, func(_ string, a mirrorAnswer) bool { return one.seen.Sub(a.at) > reportKept })

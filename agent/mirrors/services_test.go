@@ -32,7 +32,7 @@ func TestServicesAreRemembered(t *testing.T) {
 	s := load()
 	runs := func(r *apiv1.ReportMirrorRequest) {
 		t.Helper()
-		if _, err := s.take(r, nil); err != nil {
+		if _, err := s.take(r, nil, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -107,7 +107,7 @@ func TestServiceOfTwoProcesses(t *testing.T) {
 	first, second := report("/srv/files", "pull"), report("/srv/files", "pull")
 	second.Id = "another"
 	for _, r := range []*apiv1.ReportMirrorRequest{first, second} {
-		if _, err := s.take(r, nil); err != nil {
+		if _, err := s.take(r, nil, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -119,7 +119,7 @@ func TestServiceOfTwoProcesses(t *testing.T) {
 	if list, _ := s.status(); len(list) != 1 || list[0].GetState() != stateGone {
 		t.Errorf("both have ended: %v", list)
 	}
-	if _, err := s.take(first, nil); err != nil {
+	if _, err := s.take(first, nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	if list, _ := s.status(); len(list) != 1 || list[0].GetState() != "ok" {
@@ -135,7 +135,7 @@ func TestGoneServicesMakeRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := func(n int) error {
-		_, err := s.take(report(fmt.Sprintf("/srv/%d", n), "pull"), nil)
+		_, err := s.take(report(fmt.Sprintf("/srv/%d", n), "pull"), nil, nil)
 		return err
 	}
 	for n := range 2 * maxServices {

@@ -50,6 +50,8 @@ type Options struct {
 	Report  func(ctx context.Context, peer record.PublicKey) ([]byte, error)
 	Ask     func(ctx context.Context, peer record.PublicKey, question []byte) ([]byte, error) // nil: Report
 	Paused  func() bool                                                                       // reports whether all connections are closed on purpose; may be nil
+
+	poll time.Duration // for simulations, whose clock inotify would stop: mirrors look for local changes so often instead
 }
 
 // Set has all mirrors of a host: those of the present configuration, which it runs, and those that report from processes of their own.
@@ -174,7 +176,7 @@ func (s *Set) runGroups(ctx context.Context) error {
 		s.now, s.next, s.stop = cmp.Or(s.next, s.now), nil, stop
 		now := s.now
 		s.mu.Unlock()
-		err := now.run(own, s.o.CatchUp.done)
+		err := now.run(own, s.prepare)
 		if err == nil {
 			<-own.Done() // none are configured
 		}

@@ -123,18 +123,36 @@ func (s Source) Absences(ctx context.Context, versions map[string]record.Version
 	}
 	absences, err := s.confirmed(ctx, answers)
 	for i, a := range answers {
-		switch path := asked[i].GetPath(); {
-		case !a.GetKnown():
-			absences[path] = mirror.Late
-		case a.GetWithdrawn():
-			absences[path] = mirror.Withdrawn
-		case a.GetNone():
-			absences[path] = mirror.Never
-		case a.GetTakenBack(): // which somebody wanted, however few files are left
-			absences[path] = mirror.Confirmed
+		path := asked[i].GetPath()
+		if why := absenceOf(a, versions[path], absences[path]); why != mirror.Gone {
+			absences[path] = why
 		}
 	}
 	return absences, err
+}
+
+// absenceOf returns the reason that counts in an answer about a version. Deleted is Confirmed or Gone.
+func absenceOf(a *apiv1.KnownResponse_Answer, v record.Version, deleted mirror.Absence) mirror.Absence {
+	known := a.GetKnown() || v.IsZero() && (a.GetRollout() || a.GetAccepted()) // a new path has no earlier version to wait for
+	switch {
+	case !known:
+		return mirror.Late
+	case a.GetWithdrawn():
+		return mirror.Withdrawn
+	case a.GetTakenBack():
+		return mirror.TakenBack
+	case a.GetRollout():
+		return mirror.Rollout
+	case a.GetAccepted():
+		return mirror.Accepted
+	case a.GetNone():
+		return mirror.Never
+	case a.GetExpired() && !v.IsZero():
+		return mirror.Expired
+	case a.GetRevoked() && deleted == mirror.Gone:
+		return mirror.Revoked
+	}
+	return deleted
 }
 
 // confirmed returns which of the paths were deleted for good on all hosts.
@@ -174,8 +192,10 @@ func (s Source) Watch(ctx context.Context, prefix, cursor string, fn func(mirror
 		switch {
 		case e.GetType() == apiv1.EventType_EVENT_TYPE_RESET:
 			return mirror.ErrReset
+		case e.GetType() == apiv1.EventType_EVENT_TYPE_POLICY: // what paths show comes as events of its own
+			return fn(mirror.Change{Rights: true})
 		case e.GetType() != apiv1.EventType_EVENT_TYPE_PUT && !deleted:
-			return nil // what a policy changes comes as events of its own
+			return nil
 		}
 		f, err := fileOf(e.GetEntry())
 		if err != nil {

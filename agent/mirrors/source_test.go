@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"syncagent/acl"
 	"syncagent/agent/internal/kv"
@@ -117,8 +118,17 @@ func TestAbsencesSayWhyFilesAreGone(t *testing.T) {
 	confirmed := write(t, store, crdtstore.Op{Path: "/p/confirmed", Value: []byte("1")})
 	by := write(t, store, crdtstore.Op{Path: "/p/confirmed", Delete: true})
 	write(t, store, crdtstore.Op{Path: record.Confirmation("/p/confirmed", by), Delete: true})
-	got, err := s.Absences(t.Context(), map[string]record.Version{"/p/deleted": deleted, "/p/confirmed": confirmed, "/p/late": by, "/p/never": {}})
-	want := map[string]mirror.Absence{"/p/confirmed": mirror.Confirmed, "/p/late": mirror.Late, "/p/never": mirror.Never}
+	expired := write(t, store, crdtstore.Op{Path: "/p/expired", Value: []byte("1"), Expires: time.Now().Add(500 * time.Millisecond)})
+	write(t, store, crdtstore.Op{Path: "/p/expired", Value: []byte("2")})
+	for path, marker := range map[string]func(string, record.Version) string{"/p/put": record.Confirmation, "/p/delete": record.Acceptance} {
+		write(t, store, crdtstore.Op{Path: path, Value: []byte("1")})
+		by := write(t, store, crdtstore.Op{Path: path, Delete: path == "/p/delete"})
+		write(t, store, crdtstore.Op{Path: marker(path, by), Delete: true})
+	}
+	time.Sleep(time.Until(expired.HLC.Time().Add(600 * time.Millisecond))) // the value's own time
+	got, err := s.Absences(t.Context(), map[string]record.Version{"/p/expired": expired, "/p/put": {}, "/p/delete": deleted, "/p/deleted": deleted, "/p/confirmed": confirmed, "/p/late": by, "/p/never": {}})
+	want := map[string]mirror.Absence{"/p/confirmed": mirror.Confirmed, "/p/late": mirror.Late, "/p/never": mirror.Never,
+		"/p/expired": mirror.Expired, "/p/put": mirror.Accepted, "/p/delete": mirror.Accepted}
 	if err != nil || !maps.Equal(got, want) {
 		t.Errorf("Absences = %v, %v, want %v", got, err, want)
 	}

@@ -124,10 +124,9 @@ func (g *waveGate) hold() time.Duration { return cmp.Or(g.Hold, defaultHold) }
 func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	for ctx.Err() == nil {
 		change := one.Waiting()
-		values := one.valuesOf(change)
-		one.values.Store(&values)
+		g.setRefused(one.stopped())
 		g.noteStatus(mirrorStatus(one.title, one.mode, one.Status()), triggerStatus(one.triggers))
-		d, looked := g.decide(values)
+		d, looked := g.decide(one.valuesOf(change))
 		one.Decide(change, d.Turn)
 		var again <-chan time.Time
 		if looked == nil {
@@ -143,19 +142,18 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 }
 
 // valuesOf returns the values in the store that a change of files follows. For a template they are those that its file was not made
-// of; if the template itself was edited on this host, there are none. One goroutine at a time may call it, again and again.
+// of; if the template itself was edited on this host, there are none.
 func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
-	if one.template == nil {
+	if one.template == nil || len(change) == 0 {
 		return change
 	}
-	now, text := one.template.Values()
-	if file, _ := one.Mirror.Progress(one.template.Path()); file.Version == text {
-		one.madeOf = now
-	}
-	if len(change) == 0 {
-		return nil
-	}
-	had := one.madeOf
+	file, _ := one.Mirror.Progress(one.template.Path())
+	return one.valuesSince(file.MadeOf)
+}
+
+// valuesSince returns the values in the present text of the template that differ from those of an earlier one.
+func (one *Mirror) valuesSince(had map[string]record.Version) (values []mirror.Planned) {
+	now, _ := one.template.Values()
 	for path, v := range now {
 		if v != had[path] {
 			values = append(values, mirror.Planned{Path: path, Version: v, Had: had[path]})

@@ -30,16 +30,20 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 		x, y := g.place(a.Peer), g.place(b.Peer)
 		return bytes.Compare(y[:], x[:])
 	})
-	var answers [][]mirror.Planned
+	var answers, ofFailing [][]mirror.Planned
 	var mu sync.Mutex
 	for some := range slices.Chunk(hosts, wavesAtOnce/2) {
 		var all sync.WaitGroup
 		for _, host := range some {
 			all.Go(func() {
-				if behind, ok := g.askRunning(ctx, host.Peer, prefixes); ok {
-					mu.Lock()
-					defer mu.Unlock()
+				behind, kind := g.askRunning(ctx, host.Peer, prefixes)
+				mu.Lock()
+				defer mu.Unlock()
+				switch kind {
+				case apiv1.WaveAnswer_KIND_WELL:
 					answers = append(answers, behind)
+				case apiv1.WaveAnswer_KIND_REFUSED:
+					ofFailing = append(ofFailing, behind)
 				}
 			})
 		}
@@ -47,6 +51,9 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 		if len(answers) >= fillWitnesses {
 			break
 		}
+	}
+	if len(answers) == 0 { // these may have failed for months, for reasons of their own
+		answers = ofFailing
 	}
 	if len(answers) == 0 {
 		return nil, false
@@ -58,28 +65,31 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 	return differs, true
 }
 
-// askRunning asks one host; false if it has no such mirror that works, or does not answer.
-func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefixes []string) ([]mirror.Planned, bool) {
+// askRunning asks one host. The kind is WELL if it has such a mirror that works, and REFUSED if a trigger of that mirror fails.
+func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefixes []string) ([]mirror.Planned, apiv1.WaveAnswer_Kind) {
 	rights := g.Store.Policy()
 	readable := slices.DeleteFunc(slices.Clone(prefixes), func(p string) bool { return !rights.MayReadPath(host, p) })
 	if len(readable) == 0 {
-		return nil, false
+		return nil, apiv1.WaveAnswer_KIND_APART
 	}
 	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
 	defer cancel()
 	report, err := g.send(ctx, host, &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Prefixes: readable[:min(len(readable), wavesPaths)]})
-	if err != nil || report.GetWave().GetKind() != apiv1.WaveAnswer_KIND_WELL {
-		return nil, false
+	if err != nil {
+		return nil, apiv1.WaveAnswer_KIND_APART
 	}
 	behind, err := waitingOf(report.GetWave().GetBehind())
-	return slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(readable, p.Path) }), err == nil
+	if err != nil {
+		return nil, apiv1.WaveAnswer_KIND_APART
+	}
+	return slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(readable, p.Path) }), report.GetWave().GetKind()
 }
 
 func below(prefixes []string, path string) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return record.Covers(prefix, path) })
 }
 
-// setRefused notes the values that the mirror has refused, and of which it keeps the earlier versions.
+// setRefused notes the values that the mirror has refused, with the versions that last ran well.
 func (g *waveGate) setRefused(values []mirror.Planned) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -93,15 +103,21 @@ func answerFill(witnesses []witness, q *apiv1.WaveQuestion, mayRead func(path st
 		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool {
 			return mayRead(p) && (record.Covers(p, w.scope()) || record.Covers(w.scope(), p))
 		})
-		failing := slices.ContainsFunc(w.triggers, func(t *apiv1.Trigger) bool { return t.GetLastExit() != 0 }) // its files are the bad ones
-		if !overlaps || failing || !w.runs() || w.status.GetState() == string(mirror.StateStarting) || q.GetTests()&kindOf(w.status.GetMode()) == 0 {
+		if !overlaps || !w.runs() || w.status.GetState() == string(mirror.StateStarting) || q.GetTests()&kindOf(w.status.GetMode()) == 0 {
 			continue
 		}
 		w.gate.mu.Lock()
-		behind := slices.Concat(w.gate.pending, w.gate.refused)
+		behind, knowsGood := slices.Concat(w.gate.pending, w.gate.refused), len(w.gate.refused) > 0
 		w.gate.mu.Unlock()
+		kind := apiv1.WaveAnswer_KIND_WELL
+		if failing(w.triggers) {
+			kind = apiv1.WaveAnswer_KIND_REFUSED
+			if !knowsGood { // its files may be the bad ones
+				continue
+			}
+		}
 		behind = slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(q.GetPrefixes(), p.Path) || !mayRead(p.Path) })
-		m.Kind, m.Behind = apiv1.WaveAnswer_KIND_WELL, append(m.Behind, waitingValues(behind)...)
+		m.Kind, m.Behind = kind, append(m.Behind, waitingValues(behind)...)
 	}
 	if proto.Size(m) > maxFillBytes {
 		return messageOf(wave.Answer{Kind: wave.Waits}) // a part would be a state that no host runs

@@ -14,3 +14,7 @@ func Confirmation(path string, by Version) string { return path + "/" + removed 
 func Confirms(path string) bool {
 	return strings.HasPrefix(path[strings.LastIndexByte(path, '/')+1:], removed)
 }
+
+// Acceptance returns a second such path for a delete that waves or commands have stopped. It says that mirrors are to remove the file
+// whatever their commands say. For a put, the confirmation alone says that.
+func Acceptance(path string, by Version) string { return Confirmation(path, by) + "-accepted" }

@@ -384,7 +384,7 @@ func (s *session) stageFile(i plan.Item, r io.Reader, pool *syncPool) (staged, e
 	if s.m.allOrNothing() {
 		temp = at
 	}
-	b.Version = i.Desired.Version
+	b.Version, b.Expires, b.MadeOf = i.Desired.Version, i.Desired.Expires, i.Desired.MadeOf
 	if s.m.sink != nil {
 		b.Mode = i.Desired.Mode
 	}

@@ -47,11 +47,12 @@ func (s *session) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if err != nil {
 		return err
 	}
+	outdated := s.outdated
 	files, err := s.stageAll(ctx, p.Write)
 	if err != nil {
 		return err
 	}
-	if s.m.swaps() && s.outdated > 0 {
+	if s.outdated > outdated {
 		return nil // all or nothing: the watch is about to report what is gone
 	}
 	if rest, dropped := s.withoutFailedWrites(p); dropped {
@@ -63,9 +64,11 @@ func (s *session) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if err := s.completeNext(p, files); err != nil {
 		return fmt.Errorf("stage unchanged files: %w", err)
 	}
-	if err := s.check(ctx, p, files); err != nil {
-		s.reject(p, err)
-		return nil
+	if err := s.check(ctx, p, files); err != nil || s.stepper.refused != "" {
+		return err
+	}
+	if err := s.rollback.oweIfForced(p, files); err != nil {
+		return err
 	}
 	if s.m.swaps() {
 		return s.generations.goLive(ctx, p, files)
@@ -133,19 +136,19 @@ func (s *session) clearNext() {
 	}
 }
 
-// check runs Options.Check on the directory as it would be.
+// check runs Options.Check on the directory as it would be. If that fails, the step is refused.
 func (s *session) check(ctx context.Context, p plan.Plan, files []staged) error {
-	if len(s.m.o.Check) == 0 {
+	if len(s.m.o.Check) == 0 || s.stepper.step.forced {
 		return nil
 	}
 	r := s.runCheck(ctx, p, files)
-	if r.Err == nil {
-		return nil
+	if r.Err == nil || ctx.Err() != nil {
+		return ctx.Err()
 	}
 	s.m.o.Log.Warn("check refused a change", "dir", s.m.o.Dir, "exit", r.Exit, "error", r.Err, "took", r.Took)
-	err := fmt.Errorf("the check refused it: %w", r.Err)
-	s.m.last = refusal{err.Error(), tail(r.Output), time.Now()}
-	return err
+	refusal := s.stepper.newRefusal(fmt.Sprintf("the check refused it: %v", r.Err))
+	s.m.lastOutput = commandOutput{refusal.Why, tail(r.Output), time.Now()}
+	return s.stepper.refuse(refusal, journal.Record{})
 }
 
 // stagingPath returns the absolute path of the directory with the staged files.
@@ -168,7 +171,7 @@ func (s *session) completeNext(p plan.Plan, files []staged) error {
 		if err != nil {
 			return err
 		}
-	case len(s.m.o.Check) == 0:
+	case len(s.m.o.Check) == 0, s.stepper.step.forced:
 		return nil // nobody looks
 	default:
 		s.j.EachFile(func(path string) { stay[path] = true })
@@ -202,46 +205,8 @@ func (s *session) linkNext(from string, paths []string) error {
 	return nil
 }
 
-// reject records why nothing in the plan is carried out.
-func (s *session) reject(p plan.Plan, why error) {
-	for _, i := range append(p.Changes(), p.Forget...) {
-		s.setFailing(i.Path, why.Error())
-	}
-}
-
 func runCommand(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
 	return c.Run(ctx, stdin, env...)
-}
-
-// refusal is why a command refused a change, and what it printed. The output may contain secrets, so it is kept apart:
-// reasons appear in logs and alarms, and are sent to other hosts.
-type refusal struct {
-	why, output string
-	at          time.Time
-}
-
-// refusalKept is how long a refusal is shown when the change is gone: a rollout takes it back before anybody can look.
-const refusalKept = time.Hour
-
-// output returns what the command printed that refused a change, and why it did if that change is gone; empty if none was refused
-// lately.
-func (s *session) output() string {
-	last := s.m.last
-	for _, why := range s.failing {
-		if why == last.why {
-			return last.output
-		}
-	}
-	if last.why == "" || time.Since(last.at) > refusalKept {
-		return ""
-	}
-	return strings.TrimSpace(fmt.Sprintf("at %s a change was refused: %s\n%s", last.at.Format(time.TimeOnly), last.why, last.output))
-}
-
-// tail returns the end of a command's output as valid text for Status.
-func tail(output []byte) string {
-	const most = 1000
-	return strings.TrimSpace(strings.ToValidUTF8(string(output[max(0, len(output)-most):]), "?"))
 }
 
 // withoutFailedWrites returns the plan without the writes of which a path failed. It is for changes that become visible as a
@@ -258,7 +223,7 @@ func (s *session) withoutFailedWrites(p plan.Plan) (rest plan.Plan, dropped bool
 	if last == "" {
 		return p, false
 	}
-	why[record.ID{}] = last
+	why[record.ID{}], s.stepper.step.incomplete = last, true
 	p.DropChanges(func(i plan.Item) bool {
 		reason, yes := why[i.WriteID()]
 		if _, failed := s.failing[i.Path]; yes && !failed {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"io/fs"
 
 	"syncagent/crdtstore/record"
@@ -24,14 +25,13 @@ type desiredFiles struct {
 	shadowed  layout.Set        // files that cannot be, since there are paths below them
 	refused   map[string]string // path -> why no file can have this name
 	spellings twins.Spellings   // of files
-	expired   layout.Set        // paths that are gone, and had a time when they expire
 }
 
 func newDesiredFiles(prefix string, mode fs.FileMode, f *filter.Filter) *desiredFiles {
 	return &desiredFiles{
 		prefix: prefix, mode: mode, filter: f,
 		files: map[string]plan.Desired{}, below: map[string]int{}, shadowed: layout.Set{}, refused: map[string]string{},
-		expired: layout.Set{}, spellings: twins.Spellings{},
+		spellings: twins.Spellings{},
 	}
 }
 
@@ -54,18 +54,22 @@ func (w *desiredFiles) put(f File, dirty func(string)) {
 		w.refused[rel] = why
 		return
 	}
-	mode := fs.FileMode(f.Mode) & fs.ModePerm
-	if mode == 0 {
-		mode = w.mode
-	}
 	_, had := w.files[rel]
-	w.files[rel] = plan.Desired{Version: f.Version, Mode: mode, SourceMode: f.Mode, Expires: f.Expires, KeepsMode: f.KeepsMode}
+	w.files[rel] = w.of(f)
 	dirty(rel)
 	if !had {
 		w.count(rel, 1, dirty)
 		w.spellings.Add(rel)
 	}
 	w.updateShadowed(rel)
+}
+
+// of returns what is desired of a file that the source has.
+func (w *desiredFiles) of(f File) plan.Desired {
+	return plan.Desired{
+		Version: f.Version, Mode: cmp.Or(fs.FileMode(f.Mode)&fs.ModePerm, w.mode), SourceMode: f.Mode, Expires: f.Expires, KeepsMode: f.KeepsMode,
+		MadeOf: f.MadeOf,
+	}
 }
 
 // remove removes a path that the source does not show any more.
@@ -75,12 +79,8 @@ func (w *desiredFiles) remove(path string, dirty func(string)) {
 	}
 	rel := w.relative(path)
 	delete(w.refused, rel)
-	f, had := w.files[rel]
-	if !had {
+	if _, had := w.files[rel]; !had {
 		return
-	}
-	if !f.Expires.IsZero() {
-		w.expired[rel] = true
 	}
 	delete(w.files, rel)
 	w.spellings.Remove(rel)

@@ -28,12 +28,17 @@ const (
 
 // once brings the directory to the state of the source and leaves.
 func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
-	s, _, err := m.open(ctx, j)
+	if j.Summary().Refusals.Any() { // to call Once is to ask for another try
+		if err := j.Append(journal.Record{Refused: &journal.Refusals{}}); err != nil {
+			return err
+		}
+	}
+	s, _, err := m.open(ctx, j, true)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	s.publisher.openFor, s.usesWaves = plan.MaxSettling, false
+	s.publisher.openFor = plan.MaxSettling
 	for passes := 1; ; passes++ {
 		if err := s.pass(ctx); err != nil {
 			return err
@@ -55,7 +60,7 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 		s.failing[p] = "it changes all the time"
 	}
 	err = s.result()
-	if output := s.output(); err != nil && output != "" {
+	if output := s.stepper.output(); err != nil && output != "" {
 		err = fmt.Errorf("%w: %s", err, output)
 	}
 	return err
@@ -64,7 +69,12 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 // session mirrors until an error ends it. Synced reports whether the first pass succeeded.
 func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, err error) {
 	m.o.Triggers.Changing(ctx)
-	s, cursor, err := m.open(ctx, j)
+	if m.o.Await != nil {
+		if err := m.o.Await(ctx); err != nil {
+			return false, err
+		}
+	}
+	s, cursor, err := m.open(ctx, j, false)
 	if err != nil {
 		return false, err
 	}
@@ -106,15 +116,20 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		case s.outdated > 0:
 			waits++
 			retry.Reset(watchWait)
-		case len(s.failing) > 0:
+		case len(s.failing) > 0, s.rollback.failure != "":
 			waits, failures = 0, failures+1
 			retry.Reset(jitter(min(retryMin<<min(failures-1, 10), retryMax)))
 		default:
 			waits, failures = 0, 0
 			retry.Stop()
 		}
+		var expired <-chan time.Time
+		if !s.stepper.nextExpiry.IsZero() {
+			expired = time.After(time.Until(s.stepper.nextExpiry))
+		}
 	wait:
 		select {
+		case <-expired:
 		case <-guard.C:
 			if s.root.Check() == nil { // else the next pass meets the error
 				goto wait
@@ -128,21 +143,26 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			}
 			return synced, fmt.Errorf("watch %s: %w", s.m.o.Prefix, err)
 		case <-box.wake:
+			if s.filler.pinned {
+				return synced, errStartAgain
+			}
 			s.m.o.Triggers.Changing(ctx)
 			s.take(box)
+			s.stepper.retry, failures = true, 0 // it may be the repair
 		case <-s.m.wake:
 			// the next plan looks at what was confirmed, or has its turn
 		case <-s.local.Wake():
 			s.takeLocal()
 		case <-retry.C:
 			s.takeLocal()
-			if !s.m.retryAt.IsZero() && time.Now().After(s.m.retryAt) {
-				s.allowRejected()
-			}
+			s.stepper.retry = true
 			for p := range s.failing {
 				s.mark(p)
 			}
 		case <-recheck.C:
+			if s.filler.pinned || s.filler.fillHeld != "" { // other hosts may have moved on
+				return synced, errStartAgain
+			}
 			s.m.findReplaced()
 			s.local.Rescan()
 			s.takeLocal()
@@ -152,25 +172,10 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 	}
 }
 
-// allowRejected has changes tried again that were rolled back.
-func (s *session) allowRejected() {
-	s.m.retryAt = time.Time{}
-	for p := range s.m.rejected {
-		delete(s.m.rejected, p)
-		s.mark(p)
-	}
-}
-
 // take makes the changes that have come part of what is wanted.
 func (s *session) take(box *inbox) {
-	s.allowRejected()           // what failed may work with the change that has come
 	for p := range s.retained { // the right to read them may be back
 		s.mark(p)
-	}
-	for p, why := range s.failing {
-		if why == s.m.last.why { // the same of what a check refused
-			s.mark(p)
-		}
 	}
 	for _, c := range box.take() {
 		dirty := func(path string) { s.dirty[path] = c.Version }
@@ -206,6 +211,10 @@ func newInbox() *inbox {
 func (b *inbox) put(c Change) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if c.Rights {
+		pause.Wake(b.wake)
+		return nil
+	}
 	b.whole = c.Path == ""
 	if b.whole {
 		b.reached = c.Reached

@@ -14,7 +14,7 @@ import (
 // watchLocal watches the directory.
 func (s *session) watchLocal() {
 	s.local = dirwatch.Start(dirwatch.Options{
-		Dir: s.m.o.Dir, Flat: s.m.o.File != "", Publishes: s.m.sink != nil, Concerns: s.m.concerns, Log: s.m.o.Log,
+		Dir: s.m.o.Dir, Off: s.m.o.NoWatch, Flat: s.m.o.File != "", Publishes: s.m.sink != nil, Concerns: s.m.concerns, Log: s.m.o.Log,
 		Delay: min(s.m.settle, settleTime), // nothing is published before
 	})
 	s.unwatched = s.local.Unwatched()

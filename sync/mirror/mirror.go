@@ -19,7 +19,9 @@
 // exception are file systems that cannot exchange two names, such as NFS: there an edit in the very moment of a replacement is lost.
 //
 // A change can be checked before it goes live and tried afterwards, see Options.Check and Options.Trial. Then everything
-// that a pass has to do is one change, which is staged as a whole.
+// that a pass has to do is one change, which is staged as a whole. While a change is refused, or waits for other hosts, the directory
+// stays at its last good state; step.go says what applies on top of that, and fill.go how an empty directory gets such a state.
+// Refusals and runs that are owed are in the journal, so a restart changes no decision.
 //
 // A wanted path replaces whatever has its name, except a directory that holds more than empty directories. The names of
 // the mirror's own files begin with ".syncagent"; a path with such a segment is reported, not mirrored.
@@ -55,13 +57,15 @@
 //	statedir   old files beside the journal
 //	twins      paths that share a file because the file system ignores case
 //	mounts     file systems that come and go below the root
+//	displaced  files of others that a rollout replaces
 //	dirwatch   reports local changes
 //	sandbox    shows a check the new files under their real names
 //
 // ignore.go finds the paths that a mirror leaves alone, and owner.go follows owner and group.
 //
 // Features that only some mirrors use have files of their own: publishing (push*.go, local.go), checks (check.go), rollback
-// (rollback.go), directory swaps (swap*.go) and waves (waves.go). recover.go finishes what a crash interrupted, and
+// (rollback.go, owed.go), directory swaps (swap*.go), waves (waves.go) and templates (compose.go).
+// recover.go finishes what a crash interrupted, and
 // recover_adopt.go takes over a directory whose journal is lost.
 //
 // A file is staged when it is complete under a temporary name. A trial is the run of Options.Trial that decides whether a
@@ -124,30 +128,21 @@ type Mirror struct {
 // runState is what Run and Once know from one session to the next. Nobody else may use it.
 type runState struct {
 	verified map[string]plan.Fingerprint
-	feedback map[string]feedback       // by path
-	tooLarge map[string]refusedFile    // by path
-	cleared  map[string]record.Version // by path, versions that the waves let through and that are not in place yet
+	feedback map[string]feedback    // by path
+	tooLarge map[string]refusedFile // by path
+	cleared  map[string]Planned     // by path, the last change that the waves let through
 	series   series
-	refusals
-}
 
-// refusals are the changes that Options.Check and Options.Trial refused. A change that was rolled back is not tried again before the
-// source has changed or, if the command failed on the old files as well, some time has passed.
-type refusals struct {
-	last            refusal                 // the last one
-	rejected        map[string]string       // path -> why its change was rolled back
-	rejectedFor     map[string]plan.Desired // what the source showed at the end of a session that left some rejected
-	failedRollbacks int                     // rollbacks in a row after which the command failed as well
-	retryAt         time.Time               // when such a change may be tried again; zero: not by itself
-	sawOldFiles     string                  // why the last check saw the old files under their names
-	ranAt           time.Time               // when Options.Trial last ran
-	ranFor          time.Duration
+	lastOutput  commandOutput // of the last refusal
+	sawOldFiles string        // why the last check saw the old files under their names
+	ranAt       time.Time     // when Options.Trial last ran
+	ranFor      time.Duration
 }
 
 // shared is what callers and Run hand each other.
 type shared struct {
 	wake           chan struct{} // receives after Confirm, Decide, Reset and RetryNow
-	waitsChanged   chan struct{} // receives when waits has changed
+	waitsChanged   chan struct{} // receives when another change waits
 	filled         atomic.Bool   // a first change is live, although it may be on trial
 	waitsForNobody atomic.Bool   // see WaitNoMore
 	unmarked       atomic.Uint64 // inode of a directory that the last session left because only the marker was gone
@@ -160,7 +155,8 @@ type shared struct {
 	held      layout.Set // paths whose removal is held at present
 	confirmed layout.Set // paths whose removal somebody agreed to
 	reset     bool       // somebody wants it to start anew
-	waits     waits
+	pending   pendingChange
+	owedFails string // why the run of Options.Trial that is owed failed; empty: none did
 }
 
 // State is one word about a mirror.
@@ -315,6 +311,16 @@ func (m *Mirror) begin(j *journal.Journal) {
 	m.mu.Lock()
 	m.journal = j
 	m.mu.Unlock()
+	for name, f := range j.GaveUp() {
+		var changes []trigger.Change
+		for path, write := range f.Paths {
+			changes = append(changes, trigger.Change{Path: record.Join(m.o.Prefix, path), Write: write})
+		}
+		m.o.Triggers.RestoreGaveUp(name, f.Why, changes)
+		if !m.o.Triggers.Has(name) {
+			m.ran(j)(name, 0)
+		}
+	}
 	if m.o.Triggers.Empty() {
 		return // the marks stay until there are triggers again
 	}
@@ -326,9 +332,10 @@ func (m *Mirror) begin(j *journal.Journal) {
 			last = max(last, k.Seq)
 		}
 		switch {
-		case m.o.Triggers.Has(name):
+		case name == owedName && len(m.o.Trial) > 0:
+		case name != owedName && m.o.Triggers.Has(name):
 			m.o.Triggers.Restore(name, last, changes)
-		case name == trigger.Unread: // their files can be read now
+		case name == trigger.Unread, name == owedName: // their files can be read now, or the command has become a trigger
 			m.o.Triggers.Notify(last, changes)
 			fallthrough
 		default:
@@ -340,7 +347,8 @@ func (m *Mirror) begin(j *journal.Journal) {
 // ran returns the callback that records in the journal what a trigger has seen.
 func (m *Mirror) ran(j *journal.Journal) trigger.Done {
 	return func(name string, seq uint64) {
-		if err := j.Append(journal.Record{Ran: &journal.Ran{Trigger: name, Seq: seq}}); err != nil {
+		ran := journal.Ran{Trigger: name, Seq: seq, Failed: m.o.Triggers.GaveUp(name)}
+		if err := j.Append(journal.Record{Ran: &ran}); err != nil {
 			m.o.Log.Warn("a finished trigger run could not be noted, it may run again after a restart", "trigger", name,
 				"error", err)
 		}
@@ -397,8 +405,15 @@ func (s *session) endConfirmations(confirmed layout.Set) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	for p := range confirmed {
-		if !s.pending(p) {
+		if !s.isPending(p) {
 			delete(s.m.confirmed, p)
 		}
 	}
+}
+
+// isPending reports whether a path is not as wanted, as far as the session knows.
+func (s *session) isPending(path string) bool {
+	_, dirty := s.dirty[path]
+	_, failing := s.failing[path]
+	return dirty || failing
 }

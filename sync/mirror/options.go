@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -33,6 +34,7 @@ type Options struct {
 	Owner    string        // user name or number; empty: the process's own, or with File that of the file that is there
 	Group    string        // the same for its group
 	Recheck  time.Duration // every so often everything is compared; 0 means 60 s
+	NoWatch  bool          // local changes are found by that comparison alone, without inotify
 	// MaxDelete is the part of the mirror's files that may be removed at once, up to 20 may always be. 0 means 0.5, from
 	// 1 on nothing is held.
 	MaxDelete float64
@@ -52,14 +54,19 @@ type Options struct {
 	// holds all files after the change. If it fails the old files stay, and it is tried again later.
 	Check []string
 	// Trial is a program and its arguments that runs after a change went live. If it fails the files before the change
-	// come back, it runs once more for them, and the change is not tried again before the source or the process changes.
+	// come back, it runs once more for them, and the change is not tried again before the source or the commands change.
 	Trial   []string
 	Timeout time.Duration // of Check and Trial; 0 means 30 s
 	// Waves say how many hosts may have a change, and Hold how long they must have been well with it before others follow. The mirror
-	// only knows that a change waits until Decide lets it go live. The first fill of a directory and the repair of a file do not
-	// wait, nor does Once. Empty: nothing waits.
-	Waves    []string
-	Hold     time.Duration
+	// only knows that a change waits until Decide lets it go live. The first fill of a directory does not wait, nor does Once,
+	// nor what step.go names. Empty: nothing waits.
+	Waves []string
+	Hold  time.Duration
+	// Running returns, before a first fill with Waves, the paths at which other hosts run another version than the source shows, with
+	// that version; a zero one is no file. Known is false if no such host answers. It may block, and may be nil.
+	Running func(ctx context.Context) (differs map[string]record.Version, known bool, err error)
+	// Await blocks until the source has what was written elsewhere while it was away. Run calls it before each list. It may be nil.
+	Await    func(ctx context.Context) error
 	Triggers *trigger.Runner // nil: none; Run and Once run it
 	Log      *slog.Logger
 }
@@ -97,8 +104,7 @@ func New(src Source, o Options) (*Mirror, error) {
 	m := &Mirror{
 		src: src, disk: fsys.OS{}, o: withDefaults(o), run: runCommand, lookUp: lookUpIDs, settle: settleTime, grace: generationGrace,
 		runState: runState{
-			verified: map[string]plan.Fingerprint{}, feedback: map[string]feedback{}, tooLarge: map[string]refusedFile{}, cleared: map[string]record.Version{},
-			refusals: refusals{rejected: map[string]string{}},
+			verified: map[string]plan.Fingerprint{}, feedback: map[string]feedback{}, tooLarge: map[string]refusedFile{},
 		},
 		shared: shared{wake: make(chan struct{}, 1), waitsChanged: make(chan struct{}, 1)},
 	}
@@ -126,6 +132,9 @@ func New(src Source, o Options) (*Mirror, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mirror %s: %w", o.Dir, err)
 	}
+	if c := m.composer(); c != nil && m.o.canHoldBack() {
+		c.TrackValues()
+	}
 	m.status = Status{Prefix: o.Prefix, Dir: o.Dir, State: StateStarting}
 	return m, nil
 }
@@ -151,6 +160,9 @@ func withDefaults(o Options) Options {
 	}
 	return o
 }
+
+// canHoldBack reports whether a change may have to wait, or may be refused.
+func (o *Options) canHoldBack() bool { return len(o.Waves)+len(o.Check)+len(o.Trial) > 0 }
 
 // check refuses unknown values and options that contradict each other.
 func (o *Options) check() error {

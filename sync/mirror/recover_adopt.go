@@ -19,6 +19,9 @@ func (s *session) begin() error {
 		return err
 	}
 	n := journal.Record{Mirror: &h}
+	if s.guarded() && s.j.Summary().Fill == journal.Filled {
+		n.Fill = new(journal.FirstFill)
+	}
 	if s.root.HadMarker {
 		if err := s.adoptFiles(&n); err != nil {
 			return err

@@ -1,12 +1,9 @@
 package mirror
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -18,25 +15,6 @@ const (
 	whyFound     = "it is not in the store any more, and since the mirror lost its journal nobody can tell whether it was edited here"
 	whyWithdrawn = "the policy no longer lets this host read it, and nobody deleted it"
 )
-
-// absences asks the source about the versions that files have and that it does not show any more.
-func (s *session) absences(ctx context.Context, paths []string) (map[string]Absence, error) {
-	versions := map[string]record.Version{}
-	for _, path := range paths {
-		b, based := s.j.Base(path)
-		if w, wanted := s.desired.at(path); based && (!wanted || b.Adopted() || w.Version.Compare(b.Version) < 0) {
-			versions[s.desired.absolute(path)] = b.Version
-		}
-	}
-	if len(versions) == 0 {
-		return nil, nil
-	}
-	absences, err := s.m.src.Absences(ctx, versions)
-	if err != nil {
-		return nil, fmt.Errorf("ask for what is gone below %s: %w", s.m.o.Prefix, err)
-	}
-	return absences, nil
-}
 
 // noteAbsent records the files that stay though the source does not show them.
 func (s *session) noteAbsent(p *plan.Plan) {

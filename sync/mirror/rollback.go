@@ -27,6 +27,26 @@ import (
 type rollback struct {
 	s      *session
 	backup *tree.Tree // the previous files, while their directory is open
+
+	failure   string // why the run that is owed failed; empty: none is owed, or none has run
+	ran       bool   // the command has run in this pass, for the files as they are
+	recovered bool   // see beforeRetry
+}
+
+// onTrial reports whether the step that is under way may be rolled back.
+func (rb *rollback) onTrial() bool { return len(rb.s.m.o.Trial) > 0 && !rb.s.stepper.step.forced }
+
+// visiblePaths returns the paths whose files a change replaces, adds or removes.
+func visiblePaths(p plan.Plan, files []staged) (paths []string) {
+	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
+		paths = append(paths, i.Path)
+	}
+	for _, f := range files {
+		if f.temp != "" {
+			paths = append(paths, f.item.Path)
+		}
+	}
+	return paths
 }
 
 // openBackup opens the directory with the previous files, which are restored if the trial fails. Releases up to a336e89 had it in
@@ -62,7 +82,7 @@ func (rb *rollback) clearBackup() error {
 // whose file cannot be saved fails.
 func (rb *rollback) backUp(p plan.Plan, files []staged) error {
 	s := rb.s
-	if len(s.m.o.Trial) == 0 {
+	if !rb.onTrial() {
 		return nil
 	}
 	if err := rb.clearBackup(); err != nil {
@@ -74,15 +94,7 @@ func (rb *rollback) backUp(p plan.Plan, files []staged) error {
 	}
 	rb.backup = tree.New(dir, -1, -1, map[string]plan.Fingerprint{})
 	defer rb.backup.Close()
-	var paths []string
-	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
-		paths = append(paths, i.Path)
-	}
-	for _, f := range files {
-		if f.temp != "" {
-			paths = append(paths, f.item.Path)
-		}
-	}
+	paths := visiblePaths(p, files)
 	trial, failed := s.j.Undos(paths), false
 	for n, path := range paths {
 		trial[n].Saved, err = rb.backUpFile(path)
@@ -126,83 +138,89 @@ func (rb *rollback) conclude(ctx context.Context) error {
 	}
 	defer s.closeDirs()
 	if !live {
-		_, err := rb.undo(trial)
-		return err
+		return rb.undo(trial)
 	}
-	why, said := "", ""
+	paths := make([]string, len(trial))
+	for n, t := range trial {
+		paths[n] = t.Path
+	}
 	if len(s.m.o.Trial) > 0 { // else the configuration changed in between: what is there stays
-		r := rb.try(ctx, trial)
+		r := rb.try(ctx, paths)
 		if ctx.Err() != nil {
 			return ctx.Err() // the command was interrupted: the next start runs it again
 		}
 		fault.Point("mirror.tried")
 		if r.Err != nil {
-			why, said = fmt.Sprintf("it was rolled back: %v", r.Err), tail(r.Output)
+			return rb.reject(ctx, trial, paths, r)
 		}
 	}
-	if why == "" {
-		if err := s.j.Append(journal.Record{Decided: true}); err != nil {
-			return err
-		}
-		s.m.failedRollbacks = 0
-		return rb.clearBackup()
-	}
-	if err := s.j.Append(journal.Record{Back: true}); err != nil {
+	if err := s.j.Append(journal.Record{Decided: true, Ran: rb.paid()}); err != nil {
 		return err
 	}
-	left, err := rb.undo(trial)
-	if err != nil {
-		return err
-	}
-	if r := rb.try(ctx, trial); r.Err != nil { // the files are not the reason: a service may not be up yet
-		why += fmt.Sprintf("; on the files before it, the command failed too: %v; it is tried again", r.Err)
-		s.m.retryAt = time.Now().Add(min(retryMin<<min(s.m.failedRollbacks, 10), retryMax) / 2)
-		s.m.failedRollbacks++
-	}
-	s.m.last = refusal{why, said, time.Now()}
-	for _, t := range trial {
-		if left[t.Path] {
-			s.mark(t.Path)
-			continue
-		}
-		delete(s.dirty, t.Path)
-		s.m.rejected[t.Path], s.failing[t.Path] = why, why
-	}
-	s.m.o.Log.Error("a change was rolled back", "dir", s.m.o.Dir, "paths", len(trial))
-	return nil
+	rb.failure = ""
+	return rb.clearBackup()
 }
 
-func (rb *rollback) try(ctx context.Context, trial []journal.Undo) trigger.Result {
+// reject rolls back the change whose trial has failed, and runs the command for the old files. If it succeeds with them, the change
+// is at fault, and stays refused. Otherwise a service may not be up yet, and the change is tried again.
+func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, paths []string, r trigger.Result) error {
 	s := rb.s
+	refusal, back := s.stepper.newRefusal(fmt.Sprintf("it was rolled back: %v", r.Err)), rb.owe(paths)
+	back.Back = true
+	if err := s.stepper.refuse(refusal, back); err != nil {
+		return err
+	}
+	if err := rb.undo(trial); err != nil {
+		return err
+	}
+	s.m.o.Log.Error("a change was rolled back", "dir", s.m.o.Dir, "paths", len(trial))
+	for _, path := range paths {
+		s.mark(path)
+	}
+	if err := rb.runOwed(ctx); err != nil {
+		return err
+	}
+	if rb.failure != "" {
+		refusal.Why += fmt.Sprintf("; on the files before it, the command failed too: %s; it is tried again", rb.failure)
+	}
+	refusal.Retry = rb.failure != "" && !rb.recovered || s.stepper.step.incomplete
+	s.m.lastOutput = commandOutput{refusal.Why, tail(r.Output), time.Now()}
+	return s.stepper.refuse(refusal, journal.Record{})
+}
+
+// try runs Options.Trial for changed paths.
+func (rb *rollback) try(ctx context.Context, paths []string) trigger.Result {
+	s := rb.s
+	rb.ran = true
 	s.m.filled.Store(true) // the command may start a service that waits for that
 	s.m.ranAt = time.Now()
 	defer func() { s.m.ranFor = time.Since(s.m.ranAt) }()
-	changes := make([]trigger.Change, len(trial))
-	for i, t := range trial {
-		changes[i].Path = s.desired.absolute(t.Path)
+	changes := make([]trigger.Change, len(paths))
+	for i, path := range paths {
+		changes[i].Path = s.desired.absolute(path)
 	}
 	return s.m.o.Triggers.Try(ctx, trigger.Command{Args: s.m.o.Trial, Timeout: s.m.o.Timeout}, s.m.run, changes)
 }
 
-// undo rolls a change back and ends its trial. It returns the paths that stay as they are.
-func (rb *rollback) undo(trial []journal.Undo) (left layout.Set, err error) {
+// undo rolls a change back and ends its trial.
+func (rb *rollback) undo(trial []journal.Undo) (err error) {
 	if rb.s.j.Summary().Generation != "" {
 		err = rb.s.generations.rollBackSwap(trial)
 	} else {
-		left, err = rb.rollBack(trial)
+		err = rb.rollBack(trial)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("roll back: %w", err)
+		return fmt.Errorf("roll back: %w", err)
 	}
-	return left, rb.clearBackup()
+	return rb.clearBackup()
 }
 
 // rollBack removes what the change added, and puts everything back that it replaced or removed. After a crash a part of that
 // may have been done.
-func (rb *rollback) rollBack(trial []journal.Undo) (left layout.Set, err error) {
+func (rb *rollback) rollBack(trial []journal.Undo) error {
 	s := rb.s
 	if err := rb.openBackup(); err != nil {
-		return nil, err
+		return err
 	}
 	defer rb.backup.Close()
 	left, idle := layout.Set{}, layout.Set{}
@@ -211,7 +229,7 @@ func (rb *rollback) rollBack(trial []journal.Undo) (left layout.Set, err error) 
 			continue
 		}
 		if err := rb.restoreFile(t, left); err != nil {
-			return nil, err
+			return err
 		}
 		for d := layout.Parent(t.Path); d != "." && s.j.MadeDir(d); d = layout.Parent(d) {
 			idle[d] = true
@@ -229,24 +247,24 @@ func (rb *rollback) rollBack(trial []journal.Undo) (left layout.Set, err error) 
 	}
 	for d := range idle { // what a crash left in them would be in the way
 		if err := s.tree.Sweep(d, false); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	var o journal.Outcome
 	s.removeDirs(idle, &o)
 	if err := rb.makeOldDirs(kept); err != nil {
-		return nil, err
+		return err
 	}
 	for _, t := range trial {
 		if !t.Saved {
 			continue
 		}
 		if err := rb.restoreFile(t, left); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if err := s.tree.Sync(); err != nil {
-		return nil, err
+		return err
 	}
 	fault.Point("mirror.rolled-back")
 	var back []journal.Undo
@@ -261,10 +279,10 @@ func (rb *rollback) rollBack(trial []journal.Undo) (left layout.Set, err error) 
 	}
 	files, gone, err := asBefore(back)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	o.Gone = gone
-	return left, s.recordOutcome(journal.Record{Decided: true, Staged: fileRecords(files)}, o, files)
+	return s.recordOutcome(journal.Record{Decided: true, Staged: fileRecords(files)}, o, files)
 }
 
 // asBefore returns what the mirror knew of paths before a change that went back: its files, and what was not its own.

@@ -102,7 +102,11 @@ func (m *Mirror) openRoot(j *journal.Journal, owner ids) (*rootdir.Root, error) 
 	how := m.continuation(j)
 	if asked || j.Removed() || how == startsOver {
 		m.o.Log.Info("the mirror starts anew, as the owner of nothing in its directory", "dir", m.o.Dir, "asked", asked)
-		if err := j.StartOver(); err != nil {
+		startOver := j.StartOver
+		if !asked && !j.Removed() && m.o.canHoldBack() {
+			startOver = j.StartRefill
+		}
+		if err := startOver(); err != nil {
 			return nil, err
 		}
 	}

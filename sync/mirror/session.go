@@ -11,6 +11,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/dirwatch"
+	"syncagent/sync/mirror/internal/displaced"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
@@ -38,15 +39,15 @@ type session struct {
 	changes   []trigger.Change          // in place, triggers not notified yet
 	local     *dirwatch.Watch           // nil: this session ends when everything is done
 	unwatched string                    // why some local changes are found late
-	rejected  map[string]string         // that of the mirror; nil in a preview, which may be made while the mirror runs
 
 	owner *ownership
 
-	usesWaves bool  // changes wait for their turn
-	first     bool  // the directory is filled for the first time: that waits for nobody
-	waits     waits // what the last plan left out for its turn
+	once      bool // it is that of Once
+	usesWaves bool // changes wait for their turn
 
 	findings
+	stepper     *stepper
+	filler      *filler
 	publisher   *publisher
 	generations *generations
 	rollback    *rollback
@@ -62,6 +63,7 @@ type findings struct {
 	retained       map[string]string // nobody deleted it, and the source does not show it -> what is known
 	drifted        map[string]string // the file differs from the source, and that is only reported -> how
 	taken          map[string]string // its file belongs to a template or to another path -> to which
+	refusedPaths   layout.Set        // those of failing whose change a command refused
 	loose          layout.Set        // public files whose mode the file system does not keep
 	emptied        []plan.Item       // those of held that were all files of the directory
 	lostAttributes map[string]string // files that have lost extended attributes -> which
@@ -70,6 +72,7 @@ type findings struct {
 // forget takes a path out before it is looked at again.
 func (f *findings) forget(path string) {
 	delete(f.failing, path)
+	delete(f.refusedPaths, path)
 	delete(f.held, path)
 	delete(f.retained, path)
 	delete(f.drifted, path)
@@ -81,17 +84,14 @@ func (f *findings) forget(path string) {
 var errStartAgain = errors.New("the mirror has to start again")
 
 // open lists the source, locks the root and finishes what a crash interrupted.
-func (m *Mirror) open(ctx context.Context, j *journal.Journal) (s *session, cursor string, err error) {
+func (m *Mirror) open(ctx context.Context, j *journal.Journal, once bool) (s *session, cursor string, err error) {
 	s = m.newSession(j)
+	s.once, s.usesWaves = once, len(m.o.Waves) > 0 && !once
 	// The source comes first: if it is not there, nothing is made.
 	cursor, err = s.list(ctx)
 	if err != nil {
 		return nil, "", err
 	}
-	if !maps.Equal(m.rejectedFor, s.desired.files) {
-		clear(m.rejected) // the source moved on while nobody watched
-	}
-	s.rejected = m.rejected
 	s.root, err = m.openRoot(j, s.owner.ids)
 	if err != nil {
 		return nil, "", err
@@ -99,13 +99,13 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal) (s *session, curs
 	s.top = tree.New(s.root.Dir, s.owner.user, s.owner.group, m.verified)
 	s.tree = s.top
 	if j.Summary().Header.ID == "" {
-		s.first = true
 		err = s.begin()
 	} else {
 		err = s.noteRoot()
 	}
 	for _, step := range []func() error{
 		s.generations.openLive, recovery{s}.run, func() error { return s.rollback.conclude(ctx) }, s.generations.convert, s.generations.retireOthers,
+		func() error { return s.filler.beginFill(ctx) },
 	} {
 		if err == nil {
 			err = step()
@@ -124,11 +124,13 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal) (s *session, curs
 }
 
 func (m *Mirror) newSession(j *journal.Journal) *session {
-	s := &session{m: m, j: j, dirty: map[string]record.Version{}, usesWaves: len(m.o.Waves) > 0}
+	s := &session{m: m, j: j, dirty: map[string]record.Version{}}
+	s.stepper = &stepper{s: s, retry: true, refusedNow: map[string]bool{}, displaced: displaced.Files{State: m.state()}}
+	s.filler = &filler{s: s}
 	s.owner = &ownership{s: s}
 	s.owner.ids, s.owner.unknown = m.lookUpOwner()
 	s.findings = findings{
-		taken: map[string]string{}, loose: layout.Set{},
+		taken: map[string]string{}, loose: layout.Set{}, refusedPaths: layout.Set{},
 		failing: map[string]string{}, held: layout.Set{}, retained: map[string]string{}, drifted: map[string]string{}, lostAttributes: map[string]string{},
 	}
 	s.publisher = &publisher{
@@ -144,10 +146,6 @@ func (m *Mirror) newSession(j *journal.Journal) *session {
 }
 
 func (s *session) close() error {
-	s.m.rejectedFor = nil
-	if len(s.m.rejected) > 0 {
-		s.m.rejectedFor = s.desired.files
-	}
 	s.closeDirs()
 	s.generations.closeLive()
 	s.m.unmarked.Store(s.root.Unmarked)
@@ -235,11 +233,37 @@ func (s *session) pass(ctx context.Context) (err error) {
 			st.State = StateSyncing
 		}
 	})
-	s.before = max(s.m.series.filesBefore(), s.j.FileCount())
-	p, err := s.plan(ctx, confirmed)
-	if err != nil {
+	s.before, s.stepper.confirmed, s.stepper.nextExpiry = max(s.m.series.filesBefore(), s.j.FileCount()), confirmed, time.Time{}
+	var tried attempts
+	for more := true; more; {
+		p, err := s.plan(ctx, confirmed)
+		if err == nil {
+			err = s.settle(ctx, &p)
+		}
+		if err == nil {
+			more, err = s.stepper.advance(ctx, p, &tried)
+		}
+		if err != nil {
+			return err
+		}
+		s.m.series.note(&p, s.before, confirmed)
+	}
+	if err := s.rollback.afterPass(ctx); err != nil {
 		return err
 	}
+	s.endConfirmations(confirmed)
+	if s.m.swaps() || s.full { // a mirror that has stopped swapping has old generations for a while
+		s.m.dropRetired(s.j, s.root.Dir, s.m.grace)
+	}
+	s.full, s.stepper.retry = false, false
+	clear(s.stepper.refusedNow)
+	err = s.filler.endFill()
+	s.report()
+	return err
+}
+
+// settle carries out all of a plan except the changes of the directory.
+func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 	if len(p.Delete)+len(p.Push)+len(p.Conflict) > 0 && s.mounts.Moved() {
 		return fmt.Errorf("a file system below %s was mounted or unmounted: %w", s.m.o.Dir, errStartAgain)
 	}
@@ -252,7 +276,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	for _, i := range p.Settling {
 		s.publisher.settling[i.Path] = time.Now().Add(-i.Waited)
 	}
-	if err := s.hold(&p); err != nil {
+	if err := errors.Join(s.hold(p), s.stepper.learn(p.InSync)); err != nil {
 		return err
 	}
 	for _, i := range p.Drifted {
@@ -261,26 +285,11 @@ func (s *session) pass(ctx context.Context) (err error) {
 			s.drifted[i.Path] = driftReason(s.m.o.Mode, i)
 		}
 	}
-	if s.m.sink != nil {
-		s.publisher.pauseFeedback(&p)
-		if err := s.publisher.publish(ctx, &p); err != nil {
-			return err
-		}
+	if s.m.sink == nil || s.filler.pinned { // a pinned session does not know what the source shows
+		return nil
 	}
-	s.holdForWave(ctx, &p, confirmed)
-	err = s.apply(ctx, p)
-	s.keeper.conclude(err == nil)
-	if err != nil {
-		return err
-	}
-	s.m.series.note(&p, s.before, confirmed)
-	s.endConfirmations(confirmed)
-	if s.m.swaps() || s.full { // a mirror that has stopped swapping has old generations for a while
-		s.m.dropRetired(s.j, s.root.Dir, s.m.grace)
-	}
-	s.full = false
-	s.report()
-	return nil
+	s.publisher.pauseFeedback(p)
+	return s.publisher.publish(ctx, p)
 }
 
 // plan looks at every dirty path. Those that cannot be looked at are failing.
@@ -291,6 +300,11 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	for _, i := range s.emptied { // a new file ends that
 		s.mark(i.Path)
 	}
+	if s.guarded() { // a change is all that is pending
+		for p := range s.failing {
+			s.mark(p)
+		}
+	}
 	for p := range s.publisher.settling { // one may be gone on both sides by now, and must not hold up the others
 		s.mark(p)
 	}
@@ -299,7 +313,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 		return plan.Plan{}, err
 	}
 	paths := slices.Sorted(maps.Keys(s.dirty)) // neighbours share open directories
-	absences, err := s.absences(ctx, paths)
+	s.stepper.causes, err = s.stepper.findCauses(ctx, paths)
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -311,14 +325,10 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 			i := plan.Item{Path: path, ChangedBy: s.dirty[path]}
 			i.Desired, i.HasDesired = s.desired.at(path)
 			i.Base, i.HasBase = s.j.Base(path)
-			i.Absence, i.Confirmed = absences[s.desired.absolute(path)].forPlan()
+			i.Absence, i.Confirmed = s.stepper.causes[path].forPlan()
 			i.Waited = time.Since(s.publisher.waitingSince(path))
 			delete(s.publisher.settling, path)
 			s.forget(path)
-			if why, no := s.rejected[path]; no {
-				s.setFailing(path, why)
-				continue
-			}
 			i.Ignored, i.MountChanged = twinned[path] || s.excludes(i), s.mounts.Holds(path)
 			if !i.HasDesired && !i.HasBase && (s.m.sink == nil || i.Ignored) {
 				none = append(none, path)
@@ -335,7 +345,8 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 			if s.m.sink != nil && i.OnDisk.SameAsBase && i.Base.Mode == 0 {
 				s.j.LearnMode(path, i.OnDisk.Mode)
 			}
-			i.Expires = s.desired.expired[path]
+			i.Expired = !i.HasDesired && s.stepper.causes[path] == Expired
+			i.Expires = i.Expired || !i.HasDesired && !i.Base.Expires.IsZero()
 			i.RecentlyModified = s.publisher.isRecent(i, missing)
 			if !yield(i) {
 				return

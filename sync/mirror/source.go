@@ -23,6 +23,8 @@ type File struct {
 	// Repeats is set by Fetch for a version whose write ended a rollout. A file that has the content already is not changed by it,
 	// so no trigger runs.
 	Repeats bool
+	// MadeOf is set by a Composer: the values in the file, as Values.String returns them.
+	MadeOf string
 }
 
 // Change is one message of a watch: the path is shown with a new version, or gone.
@@ -33,6 +35,8 @@ type Change struct {
 	// Reached, in a message without a path, is a state of the source whose changes have all come: see trigger.Round. It is 0 if
 	// the states have no numbers.
 	Reached uint64
+	// Rights marks a message that has nothing else: the policy has changed, so Absences may have other answers.
+	Rights bool
 }
 
 // ErrReset is returned, perhaps wrapped, by Source.Watch when the cursor is not valid any more. The mirror lists again.
@@ -54,6 +58,7 @@ type Source interface {
 
 	// Absences returns by path why the source does not show versions that it showed before. Paths that it leaves out are
 	// Gone. The zero version stands for any that the path ever had: Late if the source cannot know all of them yet.
+	// A mirror that may hold a change back also asks about versions that later ones have replaced, and about new paths.
 	Absences(ctx context.Context, versions map[string]record.Version) (map[string]Absence, error)
 
 	// Watch calls fn, one call at a time, for every change under prefix after the cursor, until ctx ends, fn fails or
@@ -120,17 +125,26 @@ type Absence uint8
 
 // The reasons.
 const (
-	Gone      = Absence(plan.Gone)      // deleted, expired, replaced, or its author may not write any more: the file goes, too
+	Gone      = Absence(plan.Gone)      // deleted or replaced, or the source does not know why: the file goes, too
 	Late      = Absence(plan.Late)      // the source is behind and may still show it: its store was lost, or another agent was asked
 	Withdrawn = Absence(plan.Withdrawn) // nobody deleted it, but this host may not read the path any more
 	Never     = Absence(plan.Never)     // only of the zero version: nothing was ever written at the path
 	Confirmed = Never + 1               // Gone, and somebody confirmed for all hosts that the file goes, however many others go with it
+	// The others are Gone with a cause, which decides whether the step from the version may be held back; see step.go.
+	Expired   = Confirmed + 1 // its time is over
+	Revoked   = Confirmed + 2 // the policy does not allow it any more
+	Rollout   = Confirmed + 3 // the path shows something else because of a rollout
+	TakenBack = Confirmed + 4 // Confirmed: it was the version of a rollout, which was taken back
+	Accepted  = Confirmed + 5 // Confirmed, and all hosts are to take what the path shows, whatever their commands say
 )
+
+// void reports whether the version must not stay on any disk.
+func (a Absence) void() bool { return a == Expired || a == Revoked }
 
 // forPlan returns the reason as the plan takes it, and whether the removal was confirmed for all hosts.
 func (a Absence) forPlan() (reason plan.Absence, confirmed bool) {
-	if a == Confirmed {
-		return plan.Gone, true
+	if a >= Confirmed {
+		return plan.Gone, a == Confirmed || a == TakenBack || a == Accepted
 	}
 	return plan.Absence(a), false
 }

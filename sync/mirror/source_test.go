@@ -34,6 +34,7 @@ type fakeSource struct {
 	history   map[string][]string // all values that a path ever had
 	filling   bool                // it does not know all that others wrote
 	past      map[record.Version]fakeFile
+	causes    map[string]Absence  // what Absences says about paths, whatever the version
 	hidden    map[string]fakeFile // paths that may not be read at present
 	blind     bool                // no path may be read
 	largest   int64               // bytes of a value; 0: any
@@ -249,6 +250,8 @@ func (s *fakeSource) Absences(_ context.Context, versions map[string]record.Vers
 	for path, v := range versions {
 		_, hidden := s.hidden[path]
 		switch {
+		case s.causes[path] != Gone:
+			absences[path] = s.causes[path]
 		case hidden, s.blind:
 			absences[path] = Withdrawn
 		case v.HLC > s.hlc, v.IsZero() && s.filling:
@@ -258,6 +261,19 @@ func (s *fakeSource) Absences(_ context.Context, versions map[string]record.Vers
 		}
 	}
 	return absences, s.down
+}
+
+// writeFor makes a write whose changes have a cause.
+func (s *fakeSource) writeFor(cause Absence, ops ...op) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.causes == nil {
+		s.causes = map[string]Absence{}
+	}
+	for _, o := range ops {
+		s.causes[o.path] = cause
+	}
+	s.writeLocked(ops...)
 }
 
 // hide withdraws the right to read paths; show gives it back.

@@ -40,6 +40,11 @@ func (s *session) result() error {
 // reasons returns why paths are not as wanted, by path.
 func (s *session) reasons() map[string]string {
 	reasons := make(map[string]string, len(s.failing)+len(s.desired.refused)+len(s.desired.shadowed))
+	if s.rollback.failure != "" {
+		for _, p := range s.rollback.owed() {
+			reasons[p] = owedFails(s.rollback.failure)
+		}
+	}
 	maps.Copy(reasons, s.failing)
 	maps.Copy(reasons, s.desired.refused)
 	maps.Copy(reasons, s.taken)
@@ -48,6 +53,10 @@ func (s *session) reasons() map[string]string {
 	}
 	maps.Copy(reasons, s.drifted)
 	return reasons
+}
+
+func owedFails(why string) string {
+	return "the command after its change failed, and is tried again: " + why
 }
 
 // problems names the first of the paths that cannot be mirrored.
@@ -81,9 +90,9 @@ func (s *session) pathFaults(reasons map[string]string) map[string]pathFault {
 	for p := range s.held {
 		faults[p] = pathFault{reason: "its removal is held, with too many others"}
 	}
-	for p, next := range s.waits.files {
-		if s.waits.decision.Held {
-			faults[p] = pathFault{HeldBack + s.waits.decision.Why, next.Version}
+	for p, next := range s.stepper.pending.waiting() {
+		if s.stepper.pending.decision.Held {
+			faults[p] = pathFault{HeldBack + s.stepper.pending.decision.Why, next.Version}
 		}
 	}
 	return faults
@@ -99,8 +108,8 @@ func (s *session) report() {
 	if len(s.held)+len(s.retained) > 0 {
 		state = StateHeld
 	}
-	waiting, turn := len(s.waits.files), s.waits.decision
-	if turn.Held {
+	waiting, turn := len(s.stepper.pending.waiting()), s.stepper.pending.decision
+	if waiting > 0 && turn.Held {
 		state, why = StateHeld, strings.TrimPrefix(why+"; ", "; ")+HeldBack+turn.Why
 	}
 	if s.outdated > 0 || s.publisher.unsettled() || waiting > 0 && state == StateOK {
@@ -110,18 +119,20 @@ func (s *session) report() {
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults(reasons)
 	changed := len(s.changes) > 0
 	files, notes := s.j.FileCount(), s.notes()
-	s.m.filled.Store(true)
+	if s.filler.fillHeld == "" {
+		s.m.filled.Store(true)
+	}
 	s.m.setStatus(func(st *Status) {
 		if why != "" && why != st.LastError {
 			s.m.o.Log.Warn("mirror is not equal to its prefix", "dir", s.m.o.Dir, "state", string(state), "error", why)
 		}
-		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.output(), problems
+		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.stepper.output(), problems
 		for _, n := range notes {
 			if !slices.Contains(st.Notes, n) {
 				s.m.o.Log.Warn("mirror", "dir", s.m.o.Dir, "note", n)
 			}
 		}
-		st.Notes, s.m.faults = notes, faults
+		st.Notes, s.m.faults, s.m.owedFails = notes, faults, s.rollback.failure
 		s.m.held = maps.Clone(s.held)
 		for p := range s.retained {
 			s.m.held[p] = true
@@ -143,6 +154,9 @@ func (s *session) notes() (notes []string) {
 		first := slices.Min(slices.Collect(maps.Keys(s.publisher.special)))
 		notes = append(notes, fmt.Sprintf("%d symbolic links or devices are not published, first %s: publish the files that they lead to, "+
 			"or exclude them", n, first))
+	}
+	if s.filler.fillHeld != "" {
+		notes = append(notes, "the directory stays empty until the present values may go live: "+s.filler.fillHeld)
 	}
 	if s.unwatched != "" {
 		notes = append(notes, "changes in some directories are found once a minute only: "+s.unwatched)
@@ -179,6 +193,10 @@ type Progress struct {
 	Fault string
 	// FaultOf is the version that Fault concerns; zero: any.
 	FaultOf record.Version
+	// Failed says why the run of Options.Trial failed that is owed for the file as it is; empty: none failed.
+	Failed string
+	// MadeOf has the values in the file of a Composer, if the mirror can hold changes back; nil: not known.
+	MadeOf map[string]record.Version
 }
 
 // pathFault says why a path is not as wanted, and in which version.
@@ -195,7 +213,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		return p, false
 	}
 	m.mu.Lock()
-	j, known, state := m.journal, m.faults[rel], m.status.State
+	j, known, state, owed := m.journal, m.faults[rel], m.status.State, m.owedFails
 	m.mu.Unlock()
 	p.Fault, p.FaultOf = known.reason, known.version
 	switch {
@@ -209,6 +227,12 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		return p, true
 	}
 	p.Version, p.Trial, p.Due = j.Progress(rel)
+	if owed != "" && slices.Contains(p.Due, owedName) {
+		p.Failed = owedFails(owed)
+	}
+	if b, _ := j.Base(rel); b.MadeOf != "" {
+		p.MadeOf = ParseValues(b.MadeOf).shown()
+	}
 	p.Missing = state == StateHalted || !m.inPlace(j, rel)
 	if p.Fault == "" && j.Summary().Header.ID != "" && !m.marked() {
 		p.Missing = true

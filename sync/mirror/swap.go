@@ -120,7 +120,7 @@ func (g *generations) goLive(ctx context.Context, p plan.Plan, files []staged) e
 		return err
 	}
 	n := journal.Record{Swap: &journal.Swap{Dir: dir}}
-	if len(s.m.o.Trial) > 0 {
+	if s.rollback.onTrial() {
 		var paths []string
 		for _, g := range o.Gone {
 			paths = append(paths, g.Path)

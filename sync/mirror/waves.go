@@ -1,22 +1,21 @@
 package mirror
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"time"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
-	"syncagent/sync/mirror/internal/layout"
-	"syncagent/sync/mirror/internal/plan"
 )
 
 // Turn says what to do about the change that waits, see Options.Waves.
 type Turn struct {
 	Take bool
-	Held bool   // nothing changes by waiting alone: the state is StateHeld
-	Why  string // empty with Take
+	// Confirmed, with Take, says that an operator wants the change: it goes live without a check, and is not rolled back.
+	Confirmed bool
+	Held      bool   // nothing changes by waiting alone: the state is StateHeld
+	Why       string // empty with Take
 }
 
 // Planned is a file that a change would write or remove.
@@ -26,24 +25,53 @@ type Planned struct {
 	Had     record.Version // of the file now; zero: the mirror has none there
 }
 
-// waits is the change that waits for its turn. The zero value is none.
-type waits struct {
-	files    map[string]Planned // by path
-	decision Turn               // about exactly these
+// pendingChange is the change that is not live because it waits for its turn or was refused. The zero value is none.
+type pendingChange struct {
+	files    map[string]Planned // by relative path
+	refused  bool
+	decision Turn // about exactly these versions
 }
 
-// Waiting returns what waits for its turn at this moment, in no order.
+// is reports whether a change has the same versions.
+func (c *pendingChange) is(files map[string]Planned) bool {
+	return maps.EqualFunc(c.files, files, func(a, b Planned) bool { return a.Version == b.Version })
+}
+
+// waiting returns the files that wait for their turn.
+func (c *pendingChange) waiting() map[string]Planned {
+	if c.refused {
+		return nil
+	}
+	return c.files
+}
+
+// Waiting returns the change that waits for its turn at this moment, in no order.
 func (m *Mirror) Waiting() []Planned {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Collect(maps.Values(m.waits.files))
+	return slices.Collect(maps.Values(m.pending.waiting()))
 }
 
-// Waits receives after something else waits than before.
+// Refused returns the change that the check or the trial refused, for as long as the source shows it, in no order.
+func (m *Mirror) Refused() []Planned {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.pending.refused {
+		return nil
+	}
+	return slices.Collect(maps.Values(m.pending.files))
+}
+
+// Waits receives after Waiting or Refused has changed.
 func (m *Mirror) Waits() <-chan struct{} { return m.waitsChanged }
 
 // Waves returns Options.Waves and Options.Hold.
 func (m *Mirror) Waves() (steps []string, hold time.Duration) { return m.o.Waves, m.o.Hold }
+
+// Commands reports whether the mirror checks a change before it goes live, and whether it runs a command afterwards.
+func (m *Mirror) Commands() (check, run bool) {
+	return len(m.o.Check) > 0, len(m.o.Trial) > 0 || !m.o.Triggers.Empty()
+}
 
 // WaitNoMore has changes go live at once from now on, as nobody can decide about them.
 func (m *Mirror) WaitNoMore() {
@@ -51,69 +79,72 @@ func (m *Mirror) WaitNoMore() {
 	pause.Wake(m.wake)
 }
 
-// Decide says what to do about a change that Waiting returned. It does nothing if another one waits by now, or if this one may be
-// taken already.
+// Decide says what to do about a change that Waiting or Refused returned. It does nothing if the mirror has another change by now.
+// Only a confirmation overrides a refusal, or an earlier decision to take the change.
 func (m *Mirror) Decide(change []Planned, t Turn) {
+	files := make(map[string]Planned, len(change))
+	for _, p := range change {
+		files[record.Relative(m.o.Prefix, p.Path)] = p
+	}
+	t.Confirmed = t.Confirmed && t.Take
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	same := len(change) == len(m.waits.files) && !slices.ContainsFunc(change, func(p Planned) bool {
-		return m.waits.files[record.Relative(m.o.Prefix, p.Path)] != p
-	})
-	if same && len(change) > 0 && !m.waits.decision.Take && m.waits.decision != t {
-		m.waits.decision = t
+	c := &m.pending
+	if len(files) > 0 && c.is(files) && c.decision != t && (t.Confirmed || !c.refused && !c.decision.Take) {
+		c.decision = t
 		pause.Wake(m.wake)
 	}
 }
 
-// holdForWave takes the changes out of the plan that have to wait for this host's turn. They stay dirty, so the next pass looks
-// again. Repairs do not wait, nor do changes that were cleared before and failed, nor confirmed removals.
-func (s *session) holdForWave(ctx context.Context, p *plan.Plan, confirmed layout.Set) {
-	if !s.usesWaves || s.m.waitsForNobody.Load() {
-		s.waits = waits{}
-		return
+// turn returns the decision about the change in a plan, and shows the change to Waiting or Refused if it may not go live. A change
+// keeps its turn when it is tried again. If anything is added to it, all of it waits.
+func (sp *stepper) turn(all parts, digest string, refused bool) Turn {
+	s := sp.s
+	files, cleared := make(map[string]Planned, len(all.change)), true
+	for _, i := range all.change {
+		files[i.Path] = Planned{Path: s.desired.absolute(i.Path), Version: nextVersion(i), Had: i.Base.Version}
+		had, ok := s.m.cleared[i.Path]
+		cleared = cleared && ok && had.Version == nextVersion(i)
 	}
-	maps.DeleteFunc(s.m.cleared, func(path string, _ record.Version) bool { return !s.pending(path) })
-	change := map[string]Planned{}
-	for _, i := range p.Changes() {
-		next := Planned{Path: s.desired.absolute(i.Path), Had: i.Base.Version}
-		if i.HasDesired {
-			next.Version = i.Desired.Version
-		}
-		taken, had := s.m.cleared[i.Path]
-		repairs := i.HasDesired && i.HasBase && next.Version == next.Had
-		if !repairs && !confirmed[i.Path] && !(had && taken == next.Version) {
-			change[i.Path] = next
+	now := s.j.Summary()
+	free := !s.usesWaves || s.m.waitsForNobody.Load() || s.filler.fills || cleared || now.Refusals.Whole.Change == digest
+
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	t := Turn{Why: "it has just come"}
+	if s.m.pending.is(files) && len(files) > 0 {
+		t = s.m.pending.decision
+	}
+	switch {
+	case all.accepted:
+		t = Turn{Take: true, Confirmed: true}
+	case free && !t.Confirmed:
+		t = Turn{Take: true}
+	}
+	next := pendingChange{files, refused, t}
+	if t.Confirmed || t.Take && !refused {
+		s.m.cleared, next = files, pendingChange{}
+		if s.m.pending.refused && s.m.pending.is(files) { // it counts as refused until it has succeeded
+			next = pendingChange{files: files, refused: true}
 		}
 	}
-	s.waits = s.m.waitingPart(change, s.first)
-	s.first = false
-	if len(s.waits.files) > 0 {
-		p.DropChanges(func(i plan.Item) bool { _, waits := change[i.Path]; return waits })
-	} else if len(change) > 0 {
-		for path, next := range change {
-			s.m.cleared[path] = next.Version
-		}
-		s.m.o.Triggers.Changing(ctx)
-	}
+	sp.pending = next
+	s.m.setPendingLocked(next)
+	return t
 }
 
-// pending reports whether a path is not as wanted, as far as the session knows.
-func (s *session) pending(path string) bool {
-	_, dirty := s.dirty[path]
-	_, failing := s.failing[path]
-	return dirty || failing
+// clearPending says that no change waits or is refused.
+func (sp *stepper) clearPending() {
+	s := sp.s
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	sp.pending = pendingChange{}
+	s.m.setPendingLocked(sp.pending)
 }
 
-// waitingPart returns the part of a change that has to wait: all of it or nothing.
-func (m *Mirror) waitingPart(change map[string]Planned, first bool) waits {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !maps.Equal(m.waits.files, change) {
-		m.waits = waits{change, Turn{Why: "it has just come"}}
+func (m *Mirror) setPendingLocked(c pendingChange) {
+	if !maps.Equal(m.pending.files, c.files) || m.pending.refused != c.refused {
 		pause.Wake(m.waitsChanged)
 	}
-	if first || m.waits.decision.Take {
-		m.waits = waits{}
-	}
-	return m.waits
+	m.pending = c
 }

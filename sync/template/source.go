@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -55,16 +56,18 @@ type Options struct {
 	Log *slog.Logger
 }
 
-// Source shows the text of a template as one file. It implements mirror.Source.
+// Source shows the text of a template as one file. It implements mirror.Source and mirror.Composer.
 //
 // A file that cannot be rendered is shown, too: to read it returns the reason, so that the mirror keeps the file that is there
 // and reports why.
 type Source struct {
-	store Store
-	o     Options
+	store  Store
+	o      Options
+	tracks atomic.Bool // see TrackValues
 
 	mu       sync.Mutex
 	last     *rendering
+	composed *rendering                // of earlier values, see Compose
 	known    map[string]record.Version // what the last text was made of; nil: not read yet
 	accepted bool                      // it may go, whatever the reason
 }
@@ -75,7 +78,7 @@ func (s *Source) Path() string { return s.o.Path }
 // NewSource returns a Source.
 func NewSource(store Store, o Options) *Source {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	return &Source{store: store, o: o, last: &rendering{}}
+	return &Source{store: store, o: o, last: &rendering{}, composed: &rendering{}}
 }
 
 // rendering is the outcome of one Render.
@@ -151,6 +154,9 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 // runs no command.
 func (s *Source) fileOf(r *rendering) mirror.File {
 	f := mirror.File{Path: s.o.Path, Size: int64(len(r.Text)), Mode: s.o.Mode}
+	if s.tracks.Load() {
+		f.MadeOf = r.Used.values().String()
+	}
 	known := f.Mode // by which journals of all releases know the file
 	if f.Mode == 0 {
 		f.Mode, f.KeepsMode = readers(r.Mode), true
@@ -224,9 +230,15 @@ func (s *Source) List(ctx context.Context, _ string, fn func(mirror.File) error)
 
 // Fetch implements mirror.Source.
 func (s *Source) Fetch(_ context.Context, versions map[string]record.Version, fn func(mirror.File, io.Reader) error) error {
-	last := s.latest()
-	if _, asked := versions[s.o.Path]; !asked || last.at.IsZero() {
+	s.mu.Lock()
+	last, composed := s.last, s.composed
+	s.mu.Unlock()
+	v, asked := versions[s.o.Path]
+	if !asked || last.at.IsZero() {
 		return nil
+	}
+	if !v.IsZero() && v != last.file.Version && v == composed.file.Version {
+		last = composed
 	}
 	if last.err != nil {
 		return fn(last.file, mirror.Unreadable{Err: last.err})
@@ -251,7 +263,7 @@ func (s *Source) Watch(ctx context.Context, _, _ string, fn func(mirror.Change) 
 		if err != nil {
 			return err
 		}
-		if next.file.Version != now.file.Version {
+		if next.file != now.file {
 			if err := fn(mirror.Change{File: next.file}); err != nil {
 				return err
 			}

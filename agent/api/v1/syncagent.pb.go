@@ -6661,7 +6661,7 @@ type WaveAnswer struct {
 	Obstacle *WaveObstacle          `protobuf:"bytes,8,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
 	// The end of what the command printed that refused the change, if share_output allows that.
 	Output string `protobuf:"bytes,9,opt,name=output,proto3" json:"output,omitempty"`
-	// To a question with prefixes, with the kind WELL: the values whose files stay at the version in had.
+	// To a question with prefixes, with the kind WELL or REFUSED: the values whose last good version is the one in had.
 	Behind        []*WaitingValue `protobuf:"bytes,10,rep,name=behind,proto3" json:"behind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6870,7 +6870,12 @@ type ReportMirrorRequest struct {
 	// Revision 1: what the mirror tests a change with, as in WaveQuestion.
 	Tests uint32 `protobuf:"varint,13,opt,name=tests,proto3" json:"tests,omitempty"`
 	// Revision 1: other hosts may learn what a command printed that refused a change.
-	ShareOutput   bool `protobuf:"varint,14,opt,name=share_output,json=shareOutput,proto3" json:"share_output,omitempty"`
+	ShareOutput bool `protobuf:"varint,14,opt,name=share_output,json=shareOutput,proto3" json:"share_output,omitempty"`
+	// Revision 1: the values that a command of the mirror has refused, with the versions that last ran well.
+	Refused []*WaitingValue `protobuf:"bytes,15,rep,name=refused,proto3" json:"refused,omitempty"`
+	// This is no report, but a question before the mirror reads the store. Only waves and tests count beside it. Agents before revision 1
+	// refuse it.
+	Prepare       *MirrorPreparation `protobuf:"bytes,16,opt,name=prepare,proto3" json:"prepare,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7003,6 +7008,66 @@ func (x *ReportMirrorRequest) GetShareOutput() bool {
 	return false
 }
 
+func (x *ReportMirrorRequest) GetRefused() []*WaitingValue {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+func (x *ReportMirrorRequest) GetPrepare() *MirrorPreparation {
+	if x != nil {
+		return x.Prepare
+	}
+	return nil
+}
+
+// MirrorPreparation waits until the agent has what other hosts wrote while it was down, or until it reaches none of them.
+type MirrorPreparation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The mirror fills its directory from these prefixes, and wants to know what other hosts with its waves run.
+	Fill          []string `protobuf:"bytes,1,rep,name=fill,proto3" json:"fill,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorPreparation) Reset() {
+	*x = MirrorPreparation{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorPreparation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorPreparation) ProtoMessage() {}
+
+func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
+func (*MirrorPreparation) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+}
+
+func (x *MirrorPreparation) GetFill() []string {
+	if x != nil {
+		return x.Fill
+	}
+	return nil
+}
+
 // WaitingValue is a value that waits before it may go into a file.
 type WaitingValue struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7017,7 +7082,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7029,7 +7094,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7042,7 +7107,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -7079,7 +7144,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7091,7 +7156,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7104,7 +7169,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -7136,14 +7201,19 @@ type ReportMirrorResponse struct {
 	Turn *MirrorTurn `protobuf:"bytes,3,opt,name=turn,proto3" json:"turn,omitempty"`
 	// Of the requests that this agent understands. An agent refuses fields that it does not know, so a mirror sends those of a revision
 	// only after it has seen that number.
-	Revision      uint32 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision uint32 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	// To prepare: a second has passed, and the agent is still catching up. Ask again.
+	CatchingUp bool `protobuf:"varint,5,opt,name=catching_up,json=catchingUp,proto3" json:"catching_up,omitempty"`
+	// To prepare with fill: the values whose files stay at the version in had on other hosts, if one of those has answered.
+	Behind        []*WaitingValue `protobuf:"bytes,6,rep,name=behind,proto3" json:"behind,omitempty"`
+	BehindKnown   bool            `protobuf:"varint,7,opt,name=behind_known,json=behindKnown,proto3" json:"behind_known,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7155,7 +7225,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7168,7 +7238,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -7199,6 +7269,27 @@ func (x *ReportMirrorResponse) GetRevision() uint32 {
 	return 0
 }
 
+func (x *ReportMirrorResponse) GetCatchingUp() bool {
+	if x != nil {
+		return x.CatchingUp
+	}
+	return false
+}
+
+func (x *ReportMirrorResponse) GetBehind() []*WaitingValue {
+	if x != nil {
+		return x.Behind
+	}
+	return nil
+}
+
+func (x *ReportMirrorResponse) GetBehindKnown() bool {
+	if x != nil {
+		return x.BehindKnown
+	}
+	return false
+}
+
 // MirrorCommand is what somebody wants of a mirror that runs in a process of its own: one of the fields after the ID.
 type MirrorCommand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7214,7 +7305,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7226,7 +7317,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7239,7 +7330,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -7285,7 +7376,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7297,7 +7388,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7310,7 +7401,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -7366,7 +7457,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7378,7 +7469,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7391,7 +7482,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -7434,7 +7525,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7446,7 +7537,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7459,7 +7550,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -7540,7 +7631,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7552,7 +7643,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7565,7 +7656,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 type WaitingResponse struct {
@@ -7578,7 +7669,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7590,7 +7681,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7603,7 +7694,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -7628,7 +7719,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7640,7 +7731,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7653,7 +7744,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -7694,7 +7785,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7706,7 +7797,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7748,14 +7839,22 @@ type KnownResponse_Answer struct {
 	// the agent has not heard from another member since it started.
 	None bool `protobuf:"varint,4,opt,name=none,proto3" json:"none,omitempty"`
 	// A rollout had the version, and was taken back.
-	TakenBack     bool `protobuf:"varint,5,opt,name=taken_back,json=takenBack,proto3" json:"taken_back,omitempty"`
+	TakenBack bool `protobuf:"varint,5,opt,name=taken_back,json=takenBack,proto3" json:"taken_back,omitempty"`
+	// The version has expired, or the one that the path shows.
+	Expired bool `protobuf:"varint,6,opt,name=expired,proto3" json:"expired,omitempty"`
+	// The policy does not allow the version.
+	Revoked bool `protobuf:"varint,7,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	// Only for requests with the header Syncagent-Files: a rollout decides what the path shows, or has ended with that.
+	Rollout bool `protobuf:"varint,8,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	// Somebody told all hosts to take what the path shows, though waves or commands have stopped it.
+	Accepted      bool `protobuf:"varint,9,opt,name=accepted,proto3" json:"accepted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7767,7 +7866,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7814,6 +7913,34 @@ func (x *KnownResponse_Answer) GetNone() bool {
 func (x *KnownResponse_Answer) GetTakenBack() bool {
 	if x != nil {
 		return x.TakenBack
+	}
+	return false
+}
+
+func (x *KnownResponse_Answer) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
+}
+
+func (x *KnownResponse_Answer) GetRevoked() bool {
+	if x != nil {
+		return x.Revoked
+	}
+	return false
+}
+
+func (x *KnownResponse_Answer) GetRollout() bool {
+	if x != nil {
+		return x.Rollout
+	}
+	return false
+}
+
+func (x *KnownResponse_Answer) GetAccepted() bool {
+	if x != nil {
+		return x.Accepted
 	}
 	return false
 }
@@ -7929,16 +8056,20 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bversions\x18\x01 \x03(\v2\".syncagent.v1.KnownRequest.VersionR\bversions\x1a7\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\xee\x01\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\xd8\x02\n" +
 	"\rKnownResponse\x12<\n" +
-	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1a\x9e\x01\n" +
+	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1a\x88\x02\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\bR\x05known\x12-\n" +
 	"\adeleted\x18\x02 \x01(\v2\x13.syncagent.v1.EntryR\adeleted\x12\x1c\n" +
 	"\twithdrawn\x18\x03 \x01(\bR\twithdrawn\x12\x12\n" +
 	"\x04none\x18\x04 \x01(\bR\x04none\x12\x1d\n" +
 	"\n" +
-	"taken_back\x18\x05 \x01(\bR\ttakenBack\"\xfd\x01\n" +
+	"taken_back\x18\x05 \x01(\bR\ttakenBack\x12\x18\n" +
+	"\aexpired\x18\x06 \x01(\bR\aexpired\x12\x18\n" +
+	"\arevoked\x18\a \x01(\bR\arevoked\x12\x18\n" +
+	"\arollout\x18\b \x01(\bR\arollout\x12\x1a\n" +
+	"\baccepted\x18\t \x01(\bR\baccepted\"\xfd\x01\n" +
 	"\vWaitRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -8348,7 +8479,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tsilent_ms\x18\x02 \x01(\x03R\bsilentMs\x12\x18\n" +
 	"\arefused\x18\x03 \x01(\bR\arefused\x12\x14\n" +
 	"\x05fault\x18\x04 \x01(\tR\x05fault\x12\x12\n" +
-	"\x04path\x18\x05 \x01(\tR\x04path\"\xec\x03\n" +
+	"\x04path\x18\x05 \x01(\tR\x04path\"\xdd\x04\n" +
 	"\x13ReportMirrorRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06mirror\x18\x02 \x01(\v2\x14.syncagent.v1.MirrorR\x06mirror\x121\n" +
@@ -8364,7 +8495,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\ahold_ms\x18\v \x01(\x03R\x06holdMs\x124\n" +
 	"\awaiting\x18\f \x03(\v2\x1a.syncagent.v1.WaitingValueR\awaiting\x12\x14\n" +
 	"\x05tests\x18\r \x01(\rR\x05tests\x12!\n" +
-	"\fshare_output\x18\x0e \x01(\bR\vshareOutput\"N\n" +
+	"\fshare_output\x18\x0e \x01(\bR\vshareOutput\x124\n" +
+	"\arefused\x18\x0f \x03(\v2\x1a.syncagent.v1.WaitingValueR\arefused\x129\n" +
+	"\aprepare\x18\x10 \x01(\v2\x1f.syncagent.v1.MirrorPreparationR\aprepare\"'\n" +
+	"\x11MirrorPreparation\x12\x12\n" +
+	"\x04fill\x18\x01 \x03(\tR\x04fill\"N\n" +
 	"\fWaitingValue\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
@@ -8373,12 +8508,16 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"MirrorTurn\x12\x12\n" +
 	"\x04take\x18\x01 \x01(\bR\x04take\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\bR\x04held\x12\x10\n" +
-	"\x03why\x18\x03 \x01(\tR\x03why\"\xd3\x01\n" +
+	"\x03why\x18\x03 \x01(\tR\x03why\"\xcb\x02\n" +
 	"\x14ReportMirrorResponse\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.syncagent.v1.MirrorQuestionR\tquestions\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.syncagent.v1.MirrorCommandR\acommand\x12,\n" +
 	"\x04turn\x18\x03 \x01(\v2\x18.syncagent.v1.MirrorTurnR\x04turn\x12\x1a\n" +
-	"\brevision\x18\x04 \x01(\rR\brevision\"\x97\x01\n" +
+	"\brevision\x18\x04 \x01(\rR\brevision\x12\x1f\n" +
+	"\vcatching_up\x18\x05 \x01(\bR\n" +
+	"catchingUp\x122\n" +
+	"\x06behind\x18\x06 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12!\n" +
+	"\fbehind_known\x18\a \x01(\bR\vbehindKnown\"\x97\x01\n" +
 	"\rMirrorCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tlist_held\x18\x02 \x01(\bR\blistHeld\x12\x18\n" +
@@ -8516,7 +8655,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 108)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 109)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(EventType)(0),                     // 1: syncagent.v1.EventType
@@ -8621,28 +8760,29 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*WaveAnswer)(nil),                 // 100: syncagent.v1.WaveAnswer
 	(*WaveObstacle)(nil),               // 101: syncagent.v1.WaveObstacle
 	(*ReportMirrorRequest)(nil),        // 102: syncagent.v1.ReportMirrorRequest
-	(*WaitingValue)(nil),               // 103: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 104: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 105: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 106: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 107: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 108: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 109: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 110: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 111: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 112: syncagent.v1.WaitingHost
-	nil,                                // 113: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 114: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 115: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 116: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 117: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 118: google.protobuf.MethodOptions
+	(*MirrorPreparation)(nil),          // 103: syncagent.v1.MirrorPreparation
+	(*WaitingValue)(nil),               // 104: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 105: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 106: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 107: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 108: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 109: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 110: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 111: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 112: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 113: syncagent.v1.WaitingHost
+	nil,                                // 114: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 115: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 116: syncagent.v1.KnownResponse.Answer
+	(*timestamppb.Timestamp)(nil),      // 117: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 118: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 119: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	6,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	116, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	116, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	117, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	117, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	117, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	118, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	10,  // 4: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	11,  // 5: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	12,  // 6: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -8651,14 +8791,14 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	14,  // 9: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	87,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	9,   // 11: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	113, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	114, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	115, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	117, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	114, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	115, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	116, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	118, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 16: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	24,  // 17: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 18: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	117, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	118, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	24,  // 20: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	92,  // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	31,  // 22: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
@@ -8673,18 +8813,18 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	52,  // 31: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
 	48,  // 32: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	43,  // 33: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	116, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	117, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	43,  // 35: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	116, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	117, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	50,  // 37: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	116, // 38: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	117, // 38: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	79,  // 39: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	116, // 40: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	117, // 40: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	83,  // 41: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	82,  // 42: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	9,   // 43: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	9,   // 44: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	116, // 45: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	117, // 45: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	86,  // 46: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	9,   // 47: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	90,  // 48: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -8694,116 +8834,119 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	30,  // 52: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	92,  // 53: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	9,   // 54: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	117, // 55: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	118, // 55: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	97,  // 56: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	4,   // 57: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	98,  // 58: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	49,  // 59: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	112, // 60: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	113, // 60: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
 	100, // 61: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	103, // 62: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	104, // 62: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
 	7,   // 63: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
 	101, // 64: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	103, // 65: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	104, // 65: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
 	51,  // 66: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
 	52,  // 67: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	109, // 68: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	107, // 69: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	103, // 70: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	108, // 71: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	106, // 72: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	104, // 73: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	59,  // 74: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	60,  // 75: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	87,  // 76: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	112, // 77: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	116, // 78: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	9,   // 79: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	118, // 80: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	8,   // 81: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	10,  // 82: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	32,  // 83: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	34,  // 84: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	36,  // 85: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	11,  // 86: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	13,  // 87: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	38,  // 88: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	18,  // 89: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	22,  // 90: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	27,  // 91: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	28,  // 92: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	30,  // 93: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	91,  // 94: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	93,  // 95: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	25,  // 96: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	20,  // 97: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	41,  // 98: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	53,  // 99: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	55,  // 100: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	57,  // 101: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	63,  // 102: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	65,  // 103: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	61,  // 104: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	88,  // 105: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	67,  // 106: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	69,  // 107: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	71,  // 108: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	59,  // 109: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	102, // 110: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	15,  // 111: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	44,  // 112: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	46,  // 113: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	95,  // 114: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	110, // 115: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	73,  // 116: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	75,  // 117: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	77,  // 118: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	80,  // 119: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	84,  // 120: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	14,  // 121: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	33,  // 122: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	35,  // 123: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	37,  // 124: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	14,  // 125: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	14,  // 126: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	39,  // 127: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	19,  // 128: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	23,  // 129: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	14,  // 130: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	29,  // 131: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	14,  // 132: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	14,  // 133: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	94,  // 134: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	26,  // 135: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	21,  // 136: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	42,  // 137: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	54,  // 138: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	56,  // 139: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	58,  // 140: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	64,  // 141: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	66,  // 142: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	62,  // 143: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	89,  // 144: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	68,  // 145: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	70,  // 146: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	72,  // 147: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	60,  // 148: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	105, // 149: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	16,  // 150: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	45,  // 151: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	47,  // 152: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	96,  // 153: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	111, // 154: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	74,  // 155: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	76,  // 156: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	78,  // 157: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	81,  // 158: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	85,  // 159: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	121, // [121:160] is the sub-list for method output_type
-	82,  // [82:121] is the sub-list for method input_type
-	81,  // [81:82] is the sub-list for extension type_name
-	80,  // [80:81] is the sub-list for extension extendee
-	0,   // [0:80] is the sub-list for field type_name
+	110, // 68: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	108, // 69: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	104, // 70: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	104, // 71: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	103, // 72: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	109, // 73: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	107, // 74: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	105, // 75: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	104, // 76: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	59,  // 77: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	60,  // 78: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	87,  // 79: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	113, // 80: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	117, // 81: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	9,   // 82: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	119, // 83: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	8,   // 84: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	10,  // 85: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	32,  // 86: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	34,  // 87: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	36,  // 88: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	11,  // 89: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	13,  // 90: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	38,  // 91: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	18,  // 92: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	22,  // 93: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	27,  // 94: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	28,  // 95: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	30,  // 96: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	91,  // 97: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	93,  // 98: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	25,  // 99: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	20,  // 100: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	41,  // 101: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	53,  // 102: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	55,  // 103: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	57,  // 104: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	63,  // 105: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	65,  // 106: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	61,  // 107: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	88,  // 108: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	67,  // 109: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	69,  // 110: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	71,  // 111: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	59,  // 112: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	102, // 113: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	15,  // 114: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	44,  // 115: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	46,  // 116: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	95,  // 117: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	111, // 118: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	73,  // 119: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	75,  // 120: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	77,  // 121: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	80,  // 122: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	84,  // 123: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	14,  // 124: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	33,  // 125: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	35,  // 126: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	37,  // 127: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	14,  // 128: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	14,  // 129: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	39,  // 130: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	19,  // 131: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	23,  // 132: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	14,  // 133: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	29,  // 134: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	14,  // 135: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	14,  // 136: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	94,  // 137: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	26,  // 138: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	21,  // 139: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	42,  // 140: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	54,  // 141: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	56,  // 142: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	58,  // 143: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	64,  // 144: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	66,  // 145: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	62,  // 146: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	89,  // 147: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	68,  // 148: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	70,  // 149: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	72,  // 150: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	60,  // 151: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	106, // 152: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	16,  // 153: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	45,  // 154: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	47,  // 155: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	96,  // 156: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	112, // 157: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	74,  // 158: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	76,  // 159: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	78,  // 160: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	81,  // 161: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	85,  // 162: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	124, // [124:163] is the sub-list for method output_type
+	85,  // [85:124] is the sub-list for method input_type
+	84,  // [84:85] is the sub-list for extension type_name
+	83,  // [83:84] is the sub-list for extension extendee
+	0,   // [0:83] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -8832,7 +8975,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   108,
+			NumMessages:   109,
 			NumExtensions: 1,
 			NumServices:   8,
 		},

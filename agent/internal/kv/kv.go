@@ -2,13 +2,11 @@ package kv
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"connectrpc.com/connect"
 
 	"syncagent/acl"
-	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
@@ -153,68 +151,6 @@ func (s *Service) WatchTo(ctx context.Context, r *apiv1.WatchRequest, out func(*
 }
 
 const maxWatchPrefixes = 256
-
-// Known reports whether this agent knows versions. Those that the caller may not read count as withdrawn.
-func (s *Service) Known(ctx context.Context, r *connect.Request[apiv1.KnownRequest]) (*connect.Response[apiv1.KnownResponse], error) {
-	asked := r.Msg.GetVersions()
-	if len(asked) > api.MaxKnown {
-		return nil, BadRequest("versions: want at most %d, not %d", api.MaxKnown, len(asked))
-	}
-	p := s.Store.Policy()
-	if p == nil {
-		return nil, crdtstore.ErrNoPolicy
-	}
-	answers, err := s.known(ctx, p, asked)
-	return Respond(&apiv1.KnownResponse{Answers: answers}, err)
-}
-
-func (s *Service) known(ctx context.Context, p *acl.Policy, asked []*apiv1.KnownRequest_Version) (answers []*apiv1.KnownResponse_Answer, err error) {
-	snap, err := s.Store.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close()
-	l := Labels{Policy: p}
-	for _, a := range asked {
-		path := a.GetPath()
-		if err := record.CheckPath(path); err != nil {
-			return nil, err
-		}
-		v, noIndex, err := record.ParseVersion(a.GetVersion())
-		if err != nil || noIndex {
-			return nil, BadRequest("version of %s: want one with its index", path)
-		}
-		answer, err := s.answer(snap, &l, path, v, s.direct || !record.Reserved(path) && s.reads(ctx, p, path))
-		if err != nil {
-			return nil, err
-		}
-		answers = append(answers, answer)
-	}
-	return answers, ctx.Err()
-}
-
-// answer is about one version. Reads: the caller may read the path.
-func (s *Service) answer(snap Snapshot, l *Labels, path string, v record.Version, reads bool) (*apiv1.KnownResponse_Answer, error) {
-	outcome, err := snap.Outcome(path, v, reads)
-	answer := &apiv1.KnownResponse_Answer{
-		Known: outcome != crdtstore.OutcomePending, Withdrawn: outcome == crdtstore.OutcomeWithdrawn, None: outcome == crdtstore.OutcomeNone, TakenBack: outcome == crdtstore.OutcomeTakenBack,
-	}
-	if err != nil || !reads || !answer.Known {
-		return answer, err
-	}
-	shown, _, err := snap.Shown(path)
-	if err != nil || shown.IsZero() {
-		return answer, err
-	}
-	item, err := snap.Version(path, shown)
-	if err != nil && !errors.Is(err, crdtstore.ErrNotFound) {
-		return nil, err
-	}
-	if item.Deleted {
-		answer.Deleted = l.Entry(&item)
-	}
-	return answer, nil
-}
 
 // CheckedOps returns the operations of a write, if the caller may make them.
 func (s *Service) CheckedOps(ctx context.Context, r *apiv1.BatchRequest) (ops []crdtstore.Op, err error) {

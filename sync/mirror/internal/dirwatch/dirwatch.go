@@ -25,6 +25,7 @@ import (
 // Options say what to watch.
 type Options struct {
 	Dir       string
+	Off       bool                            // nothing is watched
 	Flat      bool                            // subdirectories are not watched
 	Publishes bool                            // the mirror puts local changes into its source: it needs all of them, and has to know which files are open
 	Delay     time.Duration                   // from a change until Wake receives, if the mirror publishes
@@ -73,6 +74,9 @@ var pullWatches = make(chan struct{}, maxPullWatches)
 // Start starts a watch. If the kernel refuses it, the watch reports no changes, and Unwatched says why.
 func Start(o Options) *Watch {
 	w := &Watch{o: o, wake: make(chan struct{}, 1), changes: Changes{Paths: layout.Set{}}, writing: map[string]time.Time{}}
+	if o.Off {
+		return w
+	}
 	if !o.Publishes {
 		select {
 		case pullWatches <- struct{}{}:

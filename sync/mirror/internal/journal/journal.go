@@ -1,5 +1,5 @@
 // Package journal records what a mirror has done: the files that it wrote, the directories that it made, changes that are under
-// way, and trigger runs that are due.
+// way, trigger runs that are due, what commands refused, and the last good state.
 //
 // The journal is an append-only file of lines "CRC32C JSON". Append blocks until its line is synced, so a crash can tear only the
 // last line, which Open cuts off. A file that is damaged elsewhere is set aside: the mirror then knows no file as its own, and
@@ -302,6 +302,15 @@ func (j *Journal) EachFile(fn func(path string)) {
 	}
 }
 
+// EachBase is EachFile with the bases.
+func (j *Journal) EachBase(fn func(path string, b plan.Base)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for p, b := range j.state.base {
+		fn(p, b)
+	}
+}
+
 // Dirs returns a copy of the set of directories that the mirror made.
 func (j *Journal) Dirs() layout.Set {
 	j.mu.Lock()
@@ -334,11 +343,16 @@ func (j *Journal) Removed() bool {
 }
 
 // StartOver forgets everything except the changes that triggers have to see.
-func (j *Journal) StartOver() error {
+func (j *Journal) StartOver() error { return j.startOver(func(*state) *state { return newState() }) }
+
+// StartRefill is StartOver for a directory that was lost. It keeps the last good state and the refusals.
+func (j *Journal) StartRefill() error { return j.startOver((*state).lost) }
+
+func (j *Journal) startOver(from func(*state) *state) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	old := j.state
-	j.state = newState()
+	j.state = from(old)
 	j.state.due, j.state.Seq = old.due, old.Seq
 	if err := j.rewrite(); err != nil {
 		j.state = old

@@ -32,7 +32,7 @@ func randomLine(r *rand.Rand, seq *uint64) Record {
 	case 0:
 		return Record{Made: []string{fmt.Sprintf("d%d", r.IntN(3))}}
 	case 1:
-		return Record{Ran: &Ran{fmt.Sprintf("t%d", r.IntN(2)), uint64(r.IntN(int(*seq) + 1))}}
+		return Record{Ran: &Ran{Trigger: fmt.Sprintf("t%d", r.IntN(2)), Seq: uint64(r.IntN(int(*seq) + 1)), Failed: []string{"", "gave up"}[r.IntN(2)]}}
 	case 2:
 		b := plan.Base{Version: version(1 + r.IntN(200)), Hash: plan.Hash{byte(r.IntN(256))}, Size: int64(r.IntN(100))}
 		return Record{Staged: []File{NewFile(path(), "temp", b), NewFile("z", "", b)}}
@@ -245,11 +245,11 @@ func TestOutcomeSettlesWhatWasStaged(t *testing.T) {
 	if !equalLedgers(l, want) {
 		t.Errorf("ledger %+v\nwant   %+v", l, want)
 	}
-	l.seen("t", 1)
+	l.seen(Ran{Trigger: "t", Seq: 1})
 	if len(l.due["t"]) != 2 {
 		t.Error("a run that saw less took a mark away")
 	}
-	l.seen("t", 2)
+	l.seen(Ran{Trigger: "t", Seq: 2})
 	if len(l.due) != 0 {
 		t.Errorf("still due: %v", l.due)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+	"time"
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/layout"
@@ -27,8 +28,13 @@ type Record struct {
 	Back    bool      `json:"back,omitempty"`   // it has to be rolled back
 	Decided bool      `json:"tried,omitempty"`  // it stays, or its rollback is complete
 	Mounts  *[]string `json:"mounts,omitempty"` // all mount points below the root, when they change
-	Base    []File    `json:"base,omitempty"`   // rewritten journal: files
-	Due     []dueMark `json:"due,omitempty"`    // rewritten journal: changes that triggers have not seen
+
+	Refused *Refusals          `json:"refused,omitempty"` // all refusals, when they change
+	Fill    *Fill              `json:"fill,omitempty"`    // before and after the first fill
+	GaveUp  map[string]Failure `json:"gave_up,omitempty"` // rewritten journal: by trigger
+	Good    []goodFile         `json:"good,omitempty"`    // rewritten journal: where the last good state differs from the bases
+	Base    []File             `json:"base,omitempty"`    // rewritten journal: files
+	Due     []DueMark          `json:"due,omitempty"`     // runs that are owed; rewritten journal: all changes that triggers have not seen
 }
 
 // Header identifies the mirror and its directory.
@@ -54,8 +60,10 @@ type File struct {
 	Version string     `json:"version"`
 	Hash    string     `json:"hash"`
 	Size    int64      `json:"size"`
-	Mode    uint16     `json:"mode,omitempty"`   // of the file, in a mirror that pushes
-	Forced  *[3]uint32 `json:"forced,omitempty"` // mode, owner and group, if the file system did not keep the desired ones
+	Mode    uint16     `json:"mode,omitempty"`    // of the file, in a mirror that pushes
+	Forced  *[3]uint32 `json:"forced,omitempty"`  // mode, owner and group, if the file system did not keep the desired ones
+	Expires int64      `json:"expires,omitempty"` // Unix milliseconds
+	MadeOf  string     `json:"made_of,omitempty"` // the values in the text of a template
 }
 
 // Undo says how to roll back one path of a change.
@@ -91,9 +99,11 @@ type Gone struct {
 type Ran struct {
 	Trigger string `json:"trigger"`
 	Seq     uint64 `json:"seq"`
+	Failed  string `json:"failed,omitempty"` // why the run failed, if it was the last attempt
 }
 
-type dueMark struct {
+// DueMark is a change that a trigger has to see.
+type DueMark struct {
 	Trigger string `json:"trigger"`
 	Path    string `json:"path"`
 	Seq     uint64 `json:"seq"`
@@ -103,7 +113,13 @@ type dueMark struct {
 // NewFile returns the record of a file that is staged at temp; "" if it is in place.
 func NewFile(path, temp string, b plan.Base) File {
 	temp = strings.TrimPrefix(temp, layout.Parent(path)+"/")
-	f := File{path, temp, b.Version.String(), base64.RawURLEncoding.EncodeToString(b.Hash[:]), b.Size, uint16(b.Mode), nil}
+	f := File{
+		Path: path, Temp: temp, Version: b.Version.String(), Hash: base64.RawURLEncoding.EncodeToString(b.Hash[:]), Size: b.Size,
+		Mode: uint16(b.Mode), MadeOf: b.MadeOf,
+	}
+	if !b.Expires.IsZero() {
+		f.Expires = b.Expires.UnixMilli()
+	}
 	if b.Forced.Valid {
 		f.Forced = &[3]uint32{uint32(b.Forced.Mode), b.Forced.UID, b.Forced.GID}
 	}
@@ -129,7 +145,10 @@ func (f File) Base() (b plan.Base, err error) {
 		return b, fmt.Errorf("bad hash of %s", f.Path)
 	}
 	copy(b.Hash[:], h)
-	b.Size, b.Mode = f.Size, fs.FileMode(f.Mode)
+	b.Size, b.Mode, b.MadeOf = f.Size, fs.FileMode(f.Mode), f.MadeOf
+	if f.Expires != 0 {
+		b.Expires = time.UnixMilli(f.Expires)
+	}
 	if f.Forced != nil {
 		b.Forced = plan.Attrs{Valid: true, Mode: fs.FileMode(f.Forced[0]), UID: f.Forced[1], GID: f.Forced[2]}
 	}

@@ -12,9 +12,11 @@ import (
 // state is the result of replaying the journal: files written, directories created, trigger runs still due.
 type state struct {
 	Summary
-	base map[string]plan.Base
-	dirs layout.Set
-	due  map[string]map[string]Mark // trigger -> path -> what it has to see
+	base   map[string]plan.Base
+	dirs   layout.Set
+	due    map[string]map[string]Mark // trigger -> path -> what it has to see
+	gaveUp map[string]Failure         // by trigger
+	good   map[string]Good            // see Journal.LastGood
 }
 
 // Summary is the part of the state that concerns the mirror as a whole.
@@ -28,6 +30,8 @@ type Summary struct {
 	PrevGeneration string   // the generation that was live before
 	Mounts         []string // mount points below the root of a mirror that publishes
 	Swap           *Swap    // a swap whose outcome is not recorded yet
+	Refusals       Refusals
+	Fill           Fill
 }
 
 // Mark is a change that a trigger has not seen.
@@ -37,7 +41,9 @@ type Mark struct {
 }
 
 func newState() *state {
-	return &state{base: map[string]plan.Base{}, dirs: layout.Set{}, due: map[string]map[string]Mark{}}
+	return &state{
+		base: map[string]plan.Base{}, dirs: layout.Set{}, due: map[string]map[string]Mark{}, gaveUp: map[string]Failure{}, good: map[string]Good{},
+	}
 }
 
 // apply adds a line. It changes nothing if the line is bad.
@@ -57,6 +63,10 @@ func (l *state) apply(n Record) error {
 			}
 			bases[f.Path] = b
 		}
+	}
+	good, err := parseGood(n.Good)
+	if err != nil {
+		return err
 	}
 	if n.Mirror != nil {
 		l.Header = *n.Mirror
@@ -95,8 +105,9 @@ func (l *state) apply(n Record) error {
 		l.Undo, l.UndoLive = nil, false
 	}
 	if n.Ran != nil {
-		l.seen(n.Ran.Trigger, n.Ran.Seq)
+		l.seen(*n.Ran)
 	}
+	l.applyDuties(n, good)
 	return nil
 }
 
@@ -113,11 +124,13 @@ func (l *state) conclude(o Outcome) {
 			continue
 		}
 		b, _ := f.Base() // apply has looked at it
+		l.changing(f.Path)
 		l.base[f.Path] = b
 		changed[f.Path] = Mark{o.Seq, b.Version.WriteString()}
 	}
 	l.Staged, l.Swap = nil, nil
 	for _, g := range o.Gone {
+		l.changing(g.Path)
 		delete(l.base, g.Path)
 		changed[g.Path] = Mark{o.Seq, g.Write}
 	}
@@ -128,6 +141,9 @@ func (l *state) conclude(o Outcome) {
 		for p, m := range changed {
 			l.mark(t, p, m)
 		}
+	}
+	for p := range changed {
+		l.promote(p)
 	}
 }
 
@@ -148,14 +164,21 @@ func (l *state) mark(trigger, path string, m Mark) {
 	l.due[trigger][path] = m
 }
 
-func (l *state) seen(trigger string, seq uint64) {
-	for p, m := range l.due[trigger] {
-		if m.Seq <= seq {
-			delete(l.due[trigger], p)
+// seen removes the marks of the changes that a run has seen.
+func (l *state) seen(r Ran) {
+	paths := map[string]string{}
+	for p, m := range l.due[r.Trigger] {
+		if m.Seq <= r.Seq {
+			paths[p] = m.Write
+			delete(l.due[r.Trigger], p)
 		}
 	}
-	if len(l.due[trigger]) == 0 {
-		delete(l.due, trigger)
+	if len(l.due[r.Trigger]) == 0 {
+		delete(l.due, r.Trigger)
+	}
+	delete(l.gaveUp, r.Trigger)
+	if r.Failed != "" {
+		l.gaveUp[r.Trigger] = Failure{r.Failed, paths}
 	}
 }
 
@@ -185,7 +208,7 @@ func writeLines(w io.Writer, l *state) (size int64, err error) {
 	}
 	for t, paths := range l.due {
 		for p, m := range paths {
-			add(Record{Due: []dueMark{{t, p, m.Seq, m.Write}}})
+			add(Record{Due: []DueMark{{t, p, m.Seq, m.Write}}})
 		}
 	}
 	if l.Swap == nil && l.Generation != "" {
@@ -200,5 +223,6 @@ func writeLines(w io.Writer, l *state) (size int64, err error) {
 	if len(l.Undo) > 0 {
 		add(Record{Undo: l.Undo, Live: l.UndoLive})
 	}
+	l.writeDuties(add)
 	return size, errors.Join(err, out.Flush())
 }

@@ -23,6 +23,7 @@ type Desired struct {
 	SourceMode uint16      // permission bits of the value; 0: it has none
 	Expires    time.Time   // zero: never
 	KeepsMode  bool        // Mode is only a limit: a file that exists keeps its mode within it
+	MadeOf     string      // the values in the text of a template
 }
 
 // Attrs are the permission bits, owner and group of a file. The zero value stands for none.
@@ -44,6 +45,8 @@ type Base struct {
 	Hash    Hash
 	Size    int64
 	Mode    fs.FileMode // of the file at that moment; 0: not known, or the mirror pulls
+	Expires time.Time   // of the value; zero: never
+	MadeOf  string      // as in Desired
 	Held    bool        // the removal waits for a confirmation
 	Forced  Attrs       // what the file system gave the file, if it did not keep the desired attributes
 }
@@ -96,6 +99,7 @@ type Item struct {
 	Absence          Absence        // of the base's version, if the source does not show it any more
 	Confirmed        bool           // an operator agreed to the removal for all hosts
 	Expires          bool           // the value that is gone had a time to live
+	Expired          bool           // and that time is over
 	RecentlyModified bool           // the file has just changed or is still open, so it is not pushed yet
 	Waited           time.Duration  // how long the local change has been settling
 	ChangedBy        record.Version // the change of the source that marked the path; zero: unknown

@@ -4,7 +4,7 @@
 // The package is pure: it reads no disk, source or clock, and never blocks. Its guarantees:
 //   - An ignored path is never written, removed, published or deleted, in any direction.
 //   - A file is removed only if it has a base, that is, if the mirror wrote or published it.
-//   - Too many removals at once are held, and so is the removal of the last files.
+//   - Too many removals at once are held, and so is the removal of the last files. Values that expired are never held.
 //   - The files of one write of the source stay together.
 package plan
 
@@ -122,6 +122,27 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 		removals, last = r.splitConfirmed(removals)
 		p.Emptied = append(p.Emptied, last...)
 	}
+	p.sortRemovals(removals)
+	return p
+}
+
+// SetChanges replaces the lists of Changes: an item is written if it has a Desired, and removed otherwise.
+func (p *Plan) SetChanges(items []Item) {
+	var removals []Item
+	p.RemoveFirst, p.Write, p.Remove = nil, nil, nil
+	for _, i := range items {
+		if i.HasDesired {
+			p.Write = append(p.Write, i)
+		} else {
+			removals = append(removals, i)
+		}
+	}
+	slices.SortFunc(p.Write, ByVersion)
+	p.sortRemovals(removals)
+}
+
+// sortRemovals adds removals to RemoveFirst if they are in the way of a write, and to Remove otherwise.
+func (p *Plan) sortRemovals(removals []Item) {
 	files, dirs := layout.Set{}, layout.Set{}
 	for _, i := range p.Write {
 		files[i.Path] = true
@@ -136,7 +157,6 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 			p.Remove = append(p.Remove, i)
 		}
 	}
-	return p
 }
 
 // ByVersion compares items in the order in which their files appear.
@@ -149,7 +169,7 @@ func ByVersion(a, b Item) int {
 func (r *Rules) limitRemovals(removals []Item) (free, held []Item) {
 	var more []Item
 	for _, i := range removals {
-		if r.Confirmed[i.Path] || i.Confirmed {
+		if r.Confirmed[i.Path] || i.Confirmed || i.Expired {
 			free = append(free, i)
 		} else if i.Base.Held && r.MaxDelete < 1 {
 			held = append(held, i)

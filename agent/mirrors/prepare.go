@@ -1,0 +1,136 @@
+package mirrors
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/client"
+	"syncagent/agent/config"
+	"syncagent/agent/internal/kv"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror"
+)
+
+// Before a mirror reads the store it may need two things of its agent: that the store has caught up, and what other hosts run. A
+// mirror in the agent and a service ask by the same message, and Set.prepare answers both.
+
+// preparer carries that message to the agent.
+type preparer func(context.Context, *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error)
+
+// prepareBy returns the preparer of a service. An agent that does not know the message, or takes none from this caller, holds up nothing.
+func prepareBy(c *client.Client) preparer {
+	return func(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
+		answer, err := c.Mirrors.ReportMirror(ctx, connect.NewRequest(r))
+		if err == nil {
+			return answer.Msg, nil
+		}
+		e := kv.ErrorOf(err)
+		if e.Code == api.CodeBadRequest || e.Code == api.CodeDenied || e.Code == api.CodeNotFound || connect.CodeOf(err) == connect.CodeUnimplemented {
+			return &apiv1.ReportMirrorResponse{}, nil
+		}
+		return nil, e
+	}
+}
+
+// await implements mirror.Options.Await. An edit from before may be older than what others wrote, and a template must not be rendered
+// from half a store. Nor must the first fill of a directory with waves, which waits for no other host, be a part of the store.
+func (one *Mirror) await(ctx context.Context) error {
+	if steps, _ := one.Waves(); one.mode != string(mirror.ModeBoth) && one.template == nil && len(steps) == 0 {
+		return nil
+	}
+	_, err := one.ask(ctx, &apiv1.ReportMirrorRequest{Prepare: &apiv1.MirrorPreparation{}})
+	return err
+}
+
+// running implements mirror.Options.Running.
+func (one *Mirror) running(ctx context.Context) (differs map[string]record.Version, known bool, err error) {
+	prefixes, settings := []string{one.Mirror.Status().Prefix}, one.waveSettings()
+	if one.template != nil {
+		prefixes = one.template.UsedPaths()
+	}
+	answer, err := one.ask(ctx, &apiv1.ReportMirrorRequest{Prepare: &apiv1.MirrorPreparation{Fill: prefixes}, Waves: settings.Steps, Tests: settings.Tests})
+	if err != nil {
+		return nil, false, err
+	}
+	behind, err := waitingOf(answer.GetBehind())
+	differs = make(map[string]record.Version, len(behind))
+	for _, p := range behind {
+		differs[p.Path] = p.Had
+	}
+	return differs, answer.GetBehindKnown(), err
+}
+
+// ask repeats a message until the agent has caught up. Without an agent the answer is empty.
+func (one *Mirror) ask(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
+	if one.prepare == nil {
+		return &apiv1.ReportMirrorResponse{}, nil
+	}
+	for {
+		answer, err := one.prepare(ctx, r)
+		if err != nil || !answer.GetCatchingUp() {
+			return answer, err
+		}
+	}
+}
+
+// prepareService is prepare with the checks that a caller needs. A service shows no alarms of its agent, so it is told what is missing.
+func (s *Set) prepareService(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
+	if s.o.Store.Policy() == nil {
+		return nil, crdtstore.ErrNoPolicy
+	}
+	if err := config.CheckWaves(r.GetWaves(), 0, 0); err != nil {
+		return nil, &api.Error{Code: api.CodeBadRequest, Message: err.Error()}
+	}
+	if slices.ContainsFunc(r.GetPrepare().GetFill(), func(p string) bool { return p != "/" && record.CheckPath(p) != nil }) {
+		return nil, &api.Error{Code: api.CodeBadRequest, Message: "fill: want prefixes"}
+	}
+	return s.prepare(ctx, r)
+}
+
+// prepare answers when the store has caught up, or after a second with CatchingUp. For a fill it asks other hosts first.
+func (s *Set) prepare(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
+	select {
+	case <-s.o.CatchUp.done:
+	case <-time.After(reportHeld):
+		return &apiv1.ReportMirrorResponse{CatchingUp: true}, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	answer, gate := &apiv1.ReportMirrorResponse{}, s.waves.newGate("", waveSettings{Steps: r.GetWaves(), Tests: r.GetTests()})
+	if gate == nil || len(r.GetPrepare().GetFill()) == 0 {
+		return answer, nil
+	}
+	differs, known := gate.running(ctx, r.GetPrepare().GetFill())
+	for path, had := range differs {
+		answer.Behind = append(answer.Behind, &apiv1.WaitingValue{Path: path, Had: versionText(had)})
+	}
+	answer.BehindKnown = known
+	return answer, ctx.Err() // hosts that were cut short have not said that they run nothing else
+}
+
+// stopped returns the values that a command of the mirror has refused, with the versions that last ran well. If a trigger fails, the
+// files have the refused versions, and only the journal knows the earlier ones.
+func (one *Mirror) stopped() (values []mirror.Planned) {
+	if steps, _ := one.Waves(); len(steps) == 0 || !failing(triggerStatus(one.triggers)) {
+		return one.valuesOf(one.Refused())
+	}
+	good, known := one.LastGood()
+	if known && one.template != nil {
+		return one.valuesSince(good)
+	}
+	for path, had := range good {
+		values = append(values, mirror.Planned{Path: path, Had: had})
+	}
+	return values
+}
+
+// failing reports whether the last run of a trigger failed.
+func failing(triggers []*apiv1.Trigger) bool {
+	return slices.ContainsFunc(triggers, func(t *apiv1.Trigger) bool { return t.GetLastExit() != 0 })
+}

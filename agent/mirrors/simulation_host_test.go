@@ -1,0 +1,211 @@
+package mirrors
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"syncagent/agent/alarm"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/agent/client"
+	"syncagent/agent/config"
+	"syncagent/agent/internal/kv"
+	"syncagent/agent/staging"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+)
+
+// hostKind is how a simulated host keeps the files of /app.
+type hostKind struct {
+	template, both, swap bool
+	check, rollback      bool
+	idle                 bool // it has neither waves nor commands, so it tries nothing
+	service              bool
+}
+
+// simHost is the part of an agent that keeps files, with its service if it has one.
+type simHost struct {
+	hostKind
+	w    *world
+	name string
+	key  record.PublicKey
+	top  string
+	stop func()
+
+	mu  sync.Mutex
+	set *Set // nil: the host is off
+}
+
+func (h *simHost) out() string { return filepath.Join(h.top, "out") }
+
+// simCommand notes the words in the files of the directory $1 in the log $2. It fails for a bad site, and for a crt that is not its key.
+const simCommand = `s=; for f in "$1"/*; do if [ -f "$f" ]; then read -r v <"$f"; s="$s $v"; fi; done; echo $s >>"$2"
+crt="${s#*crt=}"; key="${s#* key=}"; case "$s" in *bad*) exit 1;; esac; [ "${crt%% *}" = "${key%% *}" ]`
+
+// configure writes the settings of the host, and returns them as the agent reads them.
+func (h *simHost) configure() *config.Config {
+	keeper := map[string]any{"prefix": "/app", "dir": h.out()}
+	list := "mirrors"
+	switch {
+	case h.template:
+		source := filepath.Join(h.top, "template")
+		h.w.must(os.WriteFile(source, []byte(`{{range ls "/app"}}{{.Value}} {{end}}`), 0o600))
+		h.w.must(os.MkdirAll(h.out(), 0o755))
+		keeper, list = map[string]any{"source": source, "destination": filepath.Join(h.out(), "all")}, "templates"
+	case h.both:
+		keeper["mode"], keeper["exclude"] = "both", []string{".foreign"}
+	case h.swap:
+		keeper["swap"] = "directory"
+	}
+	if !h.idle {
+		keeper["waves"], keeper["hold"], keeper["rollback"] = []string{"1", "all"}, "2s", h.rollback
+		keeper["on_change"] = []string{"/bin/sh", "-c", simCommand, "sh", h.out(), filepath.Join(h.top, "ran")}
+	}
+	if h.check {
+		keeper["check"] = []string{"/bin/sh", "-c", `set -- "$SYNCAGENT_STAGED" "$1" "$SYNCAGENT_DIR"; ` + simCommand, "sh", filepath.Join(h.top, "checked")}
+	}
+	text, err := json.Marshal(map[string]any{list: []any{keeper}})
+	h.w.must(err)
+	file := filepath.Join(h.top, "syncagent.yaml")
+	h.w.must(os.WriteFile(file, text, 0o600))
+	c, err := config.Check(file)
+	h.w.must(err)
+	c.MissingParts()
+	c.DataDir = filepath.Join(h.top, "data")
+	h.w.must(os.MkdirAll(c.DataDir, 0o700))
+	return &c
+}
+
+// start boots the host. All hosts share one store, of which each has its own view for rollouts.
+func (h *simHost) start() {
+	h.w.must(os.MkdirAll(h.top, 0o700))
+	c, log := h.configure(), h.w.log.With("host", h.name)
+	store, caughtUp := staging.New(h.w.store, h.key, func() bool { return true }, staging.OpenTaken(c.DataDir)), NewCatchUp()
+	var service *Mirror
+	if h.service {
+		service = h.newService(c, store, log)
+		c.Mirrors, c.Templates = nil, nil
+	}
+	set, err := NewSet(c, Options{Store: store, CatchUp: caughtUp, Alarms: alarm.New(log), Log: log, Peers: h.peers, Ask: h.ask, poll: simPoll})
+	h.w.must(err)
+	h.mu.Lock()
+	h.set = set
+	h.mu.Unlock()
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { caughtUp.Run(ctx, store.Policy().Members, h.peers) })
+	running.Go(func() { _ = set.Run(ctx) })
+	if service != nil {
+		running.Go(func() { _ = service.Serve(ctx, &client.Client{Mirrors: agentSocket{set: set}}) })
+	}
+	h.stop = func() {
+		h.mu.Lock()
+		h.set = nil
+		h.mu.Unlock()
+		cancel()
+		running.Wait()
+	}
+}
+
+// newService makes what `syncagent mirror` or `syncagent render --follow` runs.
+func (h *simHost) newService(c *config.Config, store staging.Store, log *slog.Logger) (service *Mirror) {
+	if !h.both {
+		store = store.Files()
+	}
+	source, setup := Source{direct: kv.NewDirect(store)}, Setup{StateDir: filepath.Join(h.top, "state"), Log: log, poll: simPoll}
+	var err error
+	if h.template {
+		service, err = NewTemplate(&c.Templates[0], c.Templates[0].Destination, source, setup)
+	} else {
+		service, err = New(&c.Mirrors[0], source, setup)
+	}
+	h.w.must(err)
+	return service
+}
+
+// agentSocket carries the reports of a service to its agent.
+type agentSocket struct {
+	apiv1connect.MirrorsClient
+	set *Set
+}
+
+func (a agentSocket) ReportMirror(ctx context.Context, r *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
+	if ctx.Err() != nil {
+		return nil, api.Errorf(api.CodeStopping, "the agent stops")
+	}
+	return kv.Respond(a.set.Report(ctx, proto.CloneOf(r.Msg)))
+}
+
+func (h *simHost) running() *Set {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.set
+}
+
+func (h *simHost) peers() (peers []p2p.PeerStatus) {
+	for _, other := range h.w.hosts {
+		if other != h {
+			p := p2p.PeerStatus{Peer: other.key, Name: other.name, Member: true, Connected: other.running() != nil}
+			if p.Connected {
+				p.LastSync = time.Now()
+			}
+			peers = append(peers, p)
+		}
+	}
+	return peers
+}
+
+func (h *simHost) ask(_ context.Context, peer record.PublicKey, question []byte) ([]byte, error) {
+	for _, other := range h.w.hosts {
+		if set := other.running(); other.key == peer && set != nil {
+			return set.Answer(h.key, question), nil
+		}
+	}
+	return nil, errors.New("the host is off")
+}
+
+// state returns the words in the files of the host, sorted.
+func (h *simHost) state() string {
+	files, _ := filepath.Glob(filepath.Join(h.out(), "[a-z]*"))
+	var words []string
+	for _, file := range files {
+		text, _ := os.ReadFile(file)
+		words = append(words, strings.Fields(string(text))...)
+	}
+	return sorted(words)
+}
+
+// saw returns the states that a command of the host has seen: "ran" or "checked".
+func (h *simHost) saw(log string) (states []string) {
+	text, _ := os.ReadFile(filepath.Join(h.top, log))
+	for line := range strings.Lines(string(text)) {
+		states = append(states, sorted(strings.Fields(line)))
+	}
+	return states
+}
+
+func (h *simHost) String() string {
+	text := fmt.Sprintf("%s %+v has %q", h.name, h.hostKind, h.state())
+	if set := h.running(); set != nil {
+		status, _ := set.Status()
+		for _, m := range status {
+			text += fmt.Sprintf(": %s %s %q", m.GetState(), m.GetLastError(), m.GetNotes())
+		}
+	}
+	return text
+}
+
+func sorted(words []string) string { return strings.Join(slices.Sorted(slices.Values(words)), " ") }

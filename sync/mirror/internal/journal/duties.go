@@ -1,0 +1,178 @@
+package journal
+
+import (
+	"maps"
+
+	"syncagent/crdtstore/record"
+)
+
+// This file has the part of the state that decides what a mirror does next, so that a restart changes no decision: what commands
+// refused or gave up on, and the last good state.
+
+// Refusal says that a command refused a state of the directory.
+type Refusal struct {
+	State  string `json:"state"`            // digest of that state
+	Change string `json:"change,omitempty"` // digest of the change that led to it, which has had its turn
+	Why    string `json:"why"`
+	Retry  bool   `json:"retry,omitempty"` // the cause may lie outside the files
+}
+
+// Refusals are the last refusals of the source's state, and of a step on top of the last good state.
+type Refusals struct {
+	Whole Refusal `json:"whole,omitzero"`
+	Part  Refusal `json:"part,omitzero"`
+}
+
+// Any reports whether there is a refusal.
+func (r Refusals) Any() bool { return r != Refusals{} }
+
+// Fill says whether the directory has had its first files.
+type Fill string
+
+// The values of Fill.
+const (
+	Filled    Fill = ""
+	FirstFill Fill = "first"
+	Refill    Fill = "again" // the directory was lost; LastGood returns all that it had
+)
+
+// Good is a path in the last good state.
+type Good struct {
+	Version record.Version // zero: no file
+	MadeOf  string
+}
+
+type goodFile struct {
+	Path    string `json:"path"`
+	Version string `json:"version"`
+	MadeOf  string `json:"made_of,omitempty"`
+}
+
+// Failure says that a trigger gave up on changes. It lasts until the trigger's next run ends.
+type Failure struct {
+	Why   string            `json:"why"`
+	Paths map[string]string `json:"paths"` // path -> write
+}
+
+// NewMarks returns marks that ask a trigger for a run.
+func NewMarks(trigger string, paths []string, seq uint64) []DueMark {
+	marks := make([]DueMark, len(paths))
+	for n, path := range paths {
+		marks[n] = DueMark{Trigger: trigger, Path: path, Seq: seq}
+	}
+	return marks
+}
+
+// DueOf returns a copy of the changes that one trigger has not seen, by path.
+func (j *Journal) DueOf(trigger string) map[string]Mark {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return maps.Clone(j.state.due[trigger])
+}
+
+// GaveUp returns the failures of triggers, by name. The caller must not change their paths.
+func (j *Journal) GaveUp() map[string]Failure {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return maps.Clone(j.state.gaveUp)
+}
+
+// LastGood returns the paths at which the last good state differs from the bases. A base is good once its trial and all its
+// triggers have succeeded.
+func (j *Journal) LastGood() map[string]Good {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	good := maps.Clone(j.state.good)
+	if j.state.Fill == Filled {
+		maps.DeleteFunc(good, func(path string, g Good) bool { return j.state.base[path].Version == g.Version })
+	}
+	return good
+}
+
+// changing keeps the last good version of a path whose base is about to change. A fill has no state before it.
+func (l *state) changing(path string) {
+	if _, kept := l.good[path]; !kept && l.Fill == Filled {
+		l.good[path] = Good{l.base[path].Version, l.base[path].MadeOf}
+	}
+}
+
+// promote makes the base of a path its last good version, unless a command has yet to succeed with it.
+func (l *state) promote(path string) {
+	if l.Fill != Filled || len(l.Undo) > 0 {
+		return
+	}
+	for _, paths := range l.due {
+		if _, due := paths[path]; due {
+			return
+		}
+	}
+	for _, f := range l.gaveUp {
+		if _, failed := f.Paths[path]; failed {
+			return
+		}
+	}
+	delete(l.good, path)
+}
+
+// applyDuties is the part of apply for this file. It comes last.
+func (l *state) applyDuties(n Record, good map[string]Good) {
+	if n.Refused != nil {
+		l.Refusals = *n.Refused
+	}
+	if n.Fill != nil {
+		l.Fill = *n.Fill
+		clear(l.good)
+	}
+	maps.Copy(l.good, good)
+	maps.Copy(l.gaveUp, n.GaveUp)
+	if n.Decided || n.Ran != nil {
+		for path := range l.good {
+			l.promote(path)
+		}
+	}
+}
+
+// parseGood decodes the last good versions in a record.
+func parseGood(files []goodFile) (map[string]Good, error) {
+	good := make(map[string]Good, len(files))
+	for _, f := range files {
+		v, _, err := record.ParseVersion(f.Version)
+		if err != nil {
+			return nil, err
+		}
+		good[f.Path] = Good{v, f.MadeOf}
+	}
+	return good, nil
+}
+
+// writeDuties is the part of writeLines for this file. It comes last.
+func (l *state) writeDuties(add func(Record)) {
+	if l.Refusals.Any() {
+		add(Record{Refused: &l.Refusals})
+	}
+	if l.Fill != Filled {
+		add(Record{Fill: &l.Fill})
+	}
+	if len(l.gaveUp) > 0 {
+		add(Record{GaveUp: l.gaveUp})
+	}
+	for path, g := range l.good {
+		add(Record{Good: []goodFile{{path, g.Version.String(), g.MadeOf}}})
+	}
+}
+
+// lost returns the state after the directory was lost: no files, but the last good state to fill it with, and what was refused.
+func (l *state) lost() *state {
+	next := newState()
+	next.Fill, next.Refusals, next.good = l.Fill, l.Refusals, maps.Clone(l.good)
+	if l.Fill != Filled {
+		return next
+	}
+	next.Fill = Refill
+	for path, b := range l.base {
+		if _, differs := l.good[path]; !differs {
+			next.good[path] = Good{b.Version, b.MadeOf}
+		}
+	}
+	return next
+}

@@ -1,0 +1,126 @@
+package template
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror"
+)
+
+// While the change of a file is held, its mirror may need a text of earlier values: to bring back a file that was lost, or to take
+// a value out that has expired.
+
+// archive is a Store that has earlier versions of values; Fetch is that of a mirror.Source.
+type archive interface {
+	Fetch(ctx context.Context, versions map[string]record.Version, fn func(mirror.File, io.Reader) error) error
+}
+
+// values returns what a rendering was made of.
+func (u *Used) values() mirror.Values {
+	values := make(mirror.Values, len(u.versions)+len(u.prefixes))
+	for path, v := range u.versions {
+		values[path] = v
+	}
+	for prefix := range u.prefixes {
+		values.AddListed(prefix)
+	}
+	return values
+}
+
+// TrackValues implements mirror.Composer.
+func (s *Source) TrackValues() { s.tracks.Store(true) }
+
+// Explain implements mirror.Composer.
+func (s *Source) Explain(ctx context.Context, versions map[string]record.Version) (map[string]mirror.Absence, error) {
+	return s.store.Absences(ctx, versions)
+}
+
+// Compose implements mirror.Composer.
+func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.File, ok bool, err error) {
+	earlier, ok := s.store.(archive)
+	if !ok {
+		return f, false, nil
+	}
+	limited, cancel := context.WithTimeout(ctx, maxTime)
+	defer cancel()
+	next := &rendering{}
+	_, err = s.store.View(limited, func(now Reader) error {
+		next.Result, next.err = s.from(limited, earlierReader{limited, earlier, values, now})
+		return ctx.Err()
+	})
+	if err != nil {
+		return f, false, fmt.Errorf("render %s: %w", s.o.From, err)
+	}
+	next.file = s.fileOf(next)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.composed = next
+	return next.file, next.err == nil, nil
+}
+
+// earlierReader reads the given versions of values, and the present ones of paths on which these do not depend.
+type earlierReader struct {
+	ctx    context.Context
+	store  archive
+	values mirror.Values
+	now    Reader
+}
+
+var errNotKept = errors.New("the store does not have an earlier version any more")
+
+// Get implements Reader.
+func (r earlierReader) Get(path string) (value Value, there bool, err error) {
+	v, pinned := r.values.Get(path)
+	if !pinned {
+		return r.now.Get(path)
+	}
+	if v.IsZero() {
+		return value, false, nil
+	}
+	err = r.read(map[string]record.Version{path: v}, func(found Value) error { value = found; return nil })
+	return value, err == nil, err
+}
+
+// List implements Reader.
+func (r earlierReader) List(prefix string, texts bool, fn func(Value) error) error {
+	left := map[string]record.Version{}
+	for path, v := range r.values {
+		if !v.IsZero() && record.Covers(prefix, path) {
+			left[path] = v
+		}
+	}
+	err := r.now.List(prefix, texts, func(value Value) error {
+		if v, pinned := r.values.Get(value.Path); pinned && v != value.Version {
+			return nil
+		}
+		delete(left, value.Path)
+		return fn(value)
+	})
+	if err != nil {
+		return err
+	}
+	return r.read(left, fn)
+}
+
+// read calls fn for each of the versions.
+func (r earlierReader) read(versions map[string]record.Version, fn func(Value) error) error {
+	missing := len(versions)
+	err := r.store.Fetch(r.ctx, versions, func(f mirror.File, content io.Reader) error {
+		if f.Version != versions[f.Path] {
+			return nil
+		}
+		text, err := io.ReadAll(io.LimitReader(content, MaxText+1))
+		if err != nil {
+			return err
+		}
+		missing--
+		return fn(Value{Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text)})
+	})
+	if err == nil && missing > 0 {
+		return errNotKept
+	}
+	return err
+}
