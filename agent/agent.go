@@ -155,6 +155,9 @@ func (r *running) open() error {
 	}
 	r.rollouts = staging.OpenTaken(c.DataDir)
 	r.rollouts.Log = a.log
+	if err := r.rollouts.Err(); err != nil {
+		a.log.Warn("the record of the rollouts that this host has taken is lost: it may take one again", "error", err)
+	}
 	if why := doctor.RemoteDisk(c.DataDir); why != "" {
 		a.log.Warn(why, "hint", "move it to a local disk")
 	}

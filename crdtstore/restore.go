@@ -15,6 +15,7 @@ import (
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/audit"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/atomicfile"
 )
 
 // ErrNotEmpty means that the directory to restore to is not empty.
@@ -62,7 +63,7 @@ func Restore(ctx context.Context, o Options, b *BackupReader, policies ...[]byte
 	if err := errors.Join(err, s.Close()); err != nil {
 		return Restored{}, err
 	}
-	if err := os.WriteFile(filepath.Join(o.Dir, "peers"), []byte(b.Head.Peers), 0o600); err != nil {
+	if err := atomicfile.Write(filepath.Join(o.Dir, "peers"), []byte(b.Head.Peers), 0o600); err != nil {
 		return Restored{}, err
 	}
 	if err := ownAs(dir, o.Dir); err != nil {

@@ -3,6 +3,9 @@ package staging
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
 	"log/slog"
 	"maps"
 	"os"
@@ -24,7 +27,8 @@ type Taken struct {
 	// Log gets the errors of writing the file; nil: the default logger. Set it before the first use.
 	Log *slog.Logger
 
-	file string
+	file    string
+	readErr error
 
 	mu    sync.Mutex
 	taken map[string]takenRollout // by prefix: what files show now
@@ -44,12 +48,16 @@ type rolloutsFile struct {
 	Left  []string                `json:"left"`
 }
 
-// OpenTaken reads what a host has taken from its data directory.
+// OpenTaken reads what a host has taken from its data directory. If the file cannot be read, it starts empty: see Err.
 func OpenTaken(dataDir string) *Taken {
 	r := &Taken{file: filepath.Join(dataDir, "rollouts.json")}
 	var f rolloutsFile
-	if b, err := os.ReadFile(r.file); err == nil {
-		_ = json.Unmarshal(b, &f) // without it a host only forgets what it left
+	b, err := os.ReadFile(r.file)
+	if err == nil {
+		err = json.Unmarshal(b, &f)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		r.readErr = fmt.Errorf("read %s: %w", r.file, err)
 	}
 	r.taken, r.left = f.Taken, f.Left
 	if r.taken == nil {
@@ -57,6 +65,9 @@ func OpenTaken(dataDir string) *Taken {
 	}
 	return r
 }
+
+// Err returns why OpenTaken could not read the file. A missing file is not an error.
+func (r *Taken) Err() error { return r.readErr }
 
 // take notes that the files of this host show a plan. It returns false if they did before, and then no more.
 func (r *Taken) take(prefix, plan string, at uint64) bool {

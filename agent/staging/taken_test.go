@@ -2,6 +2,7 @@ package staging
 
 import (
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -37,5 +38,22 @@ func TestFailureToSaveIsLogged(t *testing.T) {
 	r.take("/conf", "one", 1)
 	if !strings.Contains(log.String(), "rollouts.json") {
 		t.Errorf("the log does not name the file: %q", log.String())
+	}
+}
+
+func TestUnreadableFileIsReported(t *testing.T) {
+	dir := t.TempDir()
+	if err := OpenTaken(dir).Err(); err != nil {
+		t.Errorf("without a file: %v", err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "rollouts.json"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r := OpenTaken(dir)
+	if err := r.Err(); err == nil || !strings.Contains(err.Error(), "rollouts.json") {
+		t.Errorf("an empty file: %v, want an error that names it", err)
+	}
+	if !r.take("/conf", "one", 1) || OpenTaken(dir).Err() != nil {
+		t.Error("the next rollout does not repair the file")
 	}
 }
