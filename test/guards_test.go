@@ -193,7 +193,7 @@ var guards = []guard{
 	{"modes that do not stick", `b.Forced, err = s.top.Forced(temp, i.Desired.Mode)`, `err = nil`, "TestModeThatDoesNotStickIsReportedAndLeft", ""},
 	{"an owner with another number", `if now != o.ids {`, `if now != o.ids && false {`, "TestOwnerWhoseNumberChangesIsFollowed", "belongs to"},
 	{"an edit keeps the time to live", `i.Desired.SourceMode), i.Desired.Expires`, `i.Desired.SourceMode), time.Time{}`, "TestEditKeepsTheTimeToLive", ""},
-	{"old generations go at the end", `m.dropRetiredAlone(j, statedir.AtOnce)`, ``, "TestOldGenerationsGoWhenTheMirrorStops", ""},
+	{"old generations go at the end", `m.dropRetiredAlone(j, statedir.AtOnce)`, `_ = statedir.AtOnce`, "TestOldGenerationsGoWhenTheMirrorStops", ""},
 
 	// What reaches the operator.
 	{"words in hints", `if word != "" && word[0] != '=' && !strings.ContainsFunc(word, special) {`, `if word != "" {`,

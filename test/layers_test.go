@@ -3,6 +3,7 @@
 package test
 
 import (
+	"bytes"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -26,7 +27,8 @@ const (
 )
 
 // below lists, for every folder that holds packages, what of ours they may import. A folder stands for itself and all
-// below it; the longest match counts. This is the table of ARCHITECTURE.md. Every folder may import the leaves in internal.
+// below it; the longest match counts. This is the table of ARCHITECTURE.md. All but the pure
+// packages may import the leaves in internal.
 var below = map[string][]string{
 	"cmd/syncagent":        {"agent", "agent/alarm", "agent/api", "agent/backup", "agent/certs", "agent/config", "agent/doctor", "agent/keys", "agent/client", "agent/rollout", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "configs", "configs/usertext", "cmd/syncagent", cmdCLI, cmdWriter, "test/process", "agent/mirrors"},
 	cmdCLI:                 {"cmd/syncagent", "agent/api", "agent/client", "agent/config", "acl", "crdtstore/record", "sync/mirror", "configs/usertext"},
@@ -42,8 +44,8 @@ var below = map[string][]string{
 	"agent/doctor":         {"agent/alarm", "agent/api", "agent/certs", "agent/client", "agent/config", "agent/keys", "agent/internal/fleet", "agent/internal/kv", "agent/server/listen", "p2p", "acl", "crdtstore/record"},
 	"agent/internal/host":  {"agent/config"},
 	"agent/internal/kv":    {"agent/internal/kv", "agent/internal/fake", "agent/api", "agent/index", "agent/server/access", "acl", "crdtstore", "crdtstore/record"},
-	"agent/internal/fleet": {"agent/internal/fleet", "agent/internal/fake", "agent/internal/kv", "agent/alarm", "agent/api", "agent/server/access", "acl", "crdtstore", "crdtstore/record", "p2p", "internal/pause", "internal/progress"},
-	"agent/internal/fake":  {"agent/internal/fleet", "agent/internal/kv", "agent/api", "acl", "crdtstore", "crdtstore/record", "p2p", "internal/progress"},
+	"agent/internal/fleet": {"agent/internal/fleet", "agent/internal/fake", "agent/internal/kv", "agent/alarm", "agent/api", "agent/server/access", "acl", "crdtstore", "crdtstore/record", "p2p"},
+	"agent/internal/fake":  {"agent/internal/fleet", "agent/internal/kv", "agent/api", "acl", "crdtstore", "crdtstore/record", "p2p"},
 	"agent/keys":           {"agent/api", "crdtstore/record", "configs/usertext"},
 	"agent/index":          {"agent/api", "crdtstore", "acl", "crdtstore/record"},
 	"agent/mirrors":        {"acl", "agent/alarm", "agent/api", "agent/client", "agent/config", "agent/keys", "agent/rollout", "agent/internal/fleet", "agent/internal/kv", "agent/server/access", "agent/staging", "crdtstore", "p2p", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave"},
@@ -170,6 +172,9 @@ func checkTree(tree fs.FS) (faults []string, err error) {
 				fail(name, "%s", fault)
 			}
 		}
+		if bytes.Contains(src, []byte("config.Alike[")) && !strings.HasSuffix(name, "_test.go") && !strings.HasPrefix(name, "agent/compat_") {
+			fail(name, "config.Alike is only for the types of earlier releases: assign each field by name")
+		}
 		if layerOf(path.Dir(name)) == "" {
 			fail(name, "no Go files in this folder; packages lie in %s", folders())
 		}
@@ -198,7 +203,8 @@ func checkImport(dir string, imp *ast.ImportSpec) string {
 		return err.Error()
 	}
 	if ours, ok := strings.CutPrefix(name, module); ok {
-		if !within(ours, "internal") && !slices.Contains(below[layerOf(dir)], layerOf(ours)) {
+		leaf := within(ours, "internal") && !slices.Contains(pure, dir) // most leaves do I/O
+		if !leaf && !slices.Contains(below[layerOf(dir)], layerOf(ours)) {
 			return fmt.Sprintf("%s may not import %s", dir, ours)
 		}
 		return ""
@@ -269,6 +275,12 @@ func TestLayersReports(t *testing.T) {
 		{"badger in tests of whole agents", "test/e2e/a_test.go", doc + `import _ "github.com/dgraph-io/badger/v4"`, "only crdtstore/disk may import"},
 		{"plan with I/O", "sync/mirror/internal/plan/a.go", doc + `import _ "os"`, "does no I/O, and may not import os"},
 		{"plan with a disk", "sync/mirror/internal/plan/a.go", doc + `import _ "syncagent/sync/mirror/internal/fsys"`, "may not import sync/mirror/internal/fsys"},
+		{"plan with a leaf that writes", "sync/mirror/internal/plan/a.go", doc + `import _ "syncagent/internal/atomicfile"`, "may not import internal/atomicfile"},
+		{"neighbour of the server", "agent/mirrors/a.go", doc + `import _ "syncagent/agent/server"`, "agent/mirrors may not import agent/server"},
+		{"settings with the network", "agent/config/a.go", doc + `import _ "syncagent/p2p"`, "agent/config may not import p2p"},
+		{"store with sync", "crdtstore/a.go", doc + `import _ "syncagent/sync/pause"`, "crdtstore may not import sync/pause"},
+		{"settings by reflection", "agent/mirrors/a.go", doc + `var o = config.Alike[Options](c)`, "assign each field by name"},
+		{"released types by reflection", "agent/compat_a.go", doc + `var o = config.Alike[Options](c)`, ""},
 		{"file in sync", "sync/a.go", doc, "sync/a.go: no Go files in this folder"},
 		{"file in the root", "a.go", doc, "a.go: no Go files in this folder"},
 		{"file in docs", "docs/a.go", doc, "docs/a.go: no Go files in this folder"},
