@@ -86,7 +86,7 @@ func TestDivergenceIsReported(t *testing.T) {
 	eventually(t, both(false), "the alarm ends")
 }
 
-// TestViewsOfOtherRightsAreNotCompared: a member with other read rights, another policy or other blocks has not diverged.
+// TestValuesOfOtherRightsAreNotCompared: a member with other read rights, another policy or other blocks has not diverged.
 func TestValuesOfOtherRightsAreNotCompared(t *testing.T) {
 	hs := cluster(t, 2)
 	a, b := hs[0], hs[1]

@@ -101,7 +101,7 @@ func TestTopicCarriesBlocksOfMembersOnly(t *testing.T) {
 	}
 }
 
-// TestForgedBlocksAreNotRelayed: what a member publishes in the name of another goes no further. An agent forwards what an origin
+// TestForgedBlocksAreNotForwarded: what a member publishes in the name of another goes no further. An agent forwards what an origin
 // publishes itself before it has checked it, so it is not cut off for that.
 func TestForgedBlocksAreNotForwarded(t *testing.T) {
 	ka, kx, kv := testKey(t), testKey(t), testKey(t)
@@ -177,7 +177,7 @@ func TestRemovedMemberHearsNoGossip(t *testing.T) {
 	}
 }
 
-// TestMessageSentToAllIsNotRelayed: only its origin may say that a message needs no forwarding.
+// TestMessageSentToAllIsNotForwarded: only its origin may say that a message needs no forwarding.
 func TestMessageSentToAllIsNotForwarded(t *testing.T) {
 	keys, policy := testMembers(t, 3)
 	a, origin := start(t, "a", newFake(keys[0], policy), Options{}), newFake(keys[1], policy)
@@ -212,7 +212,7 @@ func TestMessageSentToAllIsTaken(t *testing.T) {
 	eventually(t, func() bool { return a.holds("/p") == 1 }, "a takes the block")
 }
 
-// TestBusyAgentAsksForRelaysWhileAMemberIsNotConnected: that member may be reached through the others.
+// TestBusyAgentAsksForForwardingWhileAMemberIsNotConnected: that member may be reached through the others.
 func TestBusyAgentAsksForForwardingWhileAMemberIsNotConnected(t *testing.T) {
 	n := &Node{sessions: map[peer.ID]*session{"b": {role: member}, "pinned": {role: bootstrap}}}
 	three := &fakePolicy{Keys: make([]record.PublicKey, 3)}

@@ -273,7 +273,7 @@ func hostPortOf(t *testing.T, h *agent) string {
 	return ""
 }
 
-// sendTo returns what sends the frames of a parcelWriter.
+// sendTo returns what sends the frames of a codec.ParcelWriter.
 func sendTo(f *codec.Conn) func(raw []byte) error {
 	return func(raw []byte) error { return f.Write(codec.FrameParcels, codec.Compress(raw)) }
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // quote is a text that occurs once in the product's source, so it is found wherever its code moves. If other files have the same
-// text, the quote begins with the name of its file: "p2p/topic.go: TEXT".
+// text, the quote begins with the name of its file: "p2p/gossip_receive.go: TEXT".
 type quote string
 
 var quotedFile = regexp.MustCompile(`^([\w/]+\.go): `)

@@ -46,7 +46,7 @@ func TestPublicStatus(t *testing.T) {
 // shownPage returns the text of the status page.
 func shownPage(t *testing.T, s *apiv1.StatusResponse, names bool) string {
 	t.Helper()
-	v := newPageView(s, nil)
+	v := newPageData(s, nil)
 	v.Names = names
 	html, err := v.render("page")
 	if err != nil {

@@ -103,7 +103,7 @@ func (p *statusPage) handler() http.HandlerFunc {
 			p.events(w, r, sees)
 			return
 		}
-		html, err := p.view(sees).render("page")
+		html, err := p.data(sees).render("page")
 		if err != nil {
 			http.Error(w, "the page cannot be shown", http.StatusInternalServerError)
 			return
@@ -178,7 +178,7 @@ func (p *statusPage) events(w http.ResponseWriter, r *http.Request, sees visibil
 
 // changed renders what differs from what was sent, and notes it there.
 func (p *statusPage) changed(sent map[string][]byte, sees visibility) (map[string]string, error) {
-	v, out := p.view(sees), map[string]string{}
+	v, out := p.data(sees), map[string]string{}
 	for _, name := range pageSections {
 		html, err := v.render(name)
 		if err != nil {
@@ -194,8 +194,8 @@ func (p *statusPage) changed(sent map[string][]byte, sees visibility) (map[strin
 // visibility is what a viewer may see: names of paths, and what can quote values.
 type visibility struct{ names, quotes bool }
 
-// view returns the page for a viewer.
-func (p *statusPage) view(sees visibility) *pageView {
+// data returns the content of the page for a viewer.
+func (p *statusPage) data(sees visibility) *pageData {
 	status := p.service.status()
 	// The page waits for answers as long as `syncagent hosts` does: both have to show the same.
 	hosts := p.hosts.get(hostsEvery, func() []*apiv1.Host { return p.service.AskHosts(p.stop, fleet.DefaultTimeout) })
@@ -205,7 +205,7 @@ func (p *statusPage) view(sees visibility) *pageView {
 	case !sees.quotes:
 		status = api.WithoutQuotes(status)
 	}
-	v, counted := newPageView(status, hosts), p.counted.get(countEvery, p.count)
+	v, counted := newPageData(status, hosts), p.counted.get(countEvery, p.count)
 	v.Names, v.Token, v.Socket = sees.names, p.Token() != "", p.Socket
 	v.Now, v.Started, v.Memory = api.UTC(time.Now()), api.UTC(p.service.started), api.ByteCount(memoryInUse())
 	v.Changes, v.Used = p.changes(sees.names), api.ByteCount(counted.bytes)

@@ -31,7 +31,7 @@ func TestPageView(t *testing.T) {
 		"synced/ok":       {Ready: true, PolicySerial: 1, Peers: []*apiv1.Peer{peer(true, true), peer(false, false)}},
 		"2 alarms/bad":    {Ready: true, PolicySerial: 1, Peers: []*apiv1.Peer{peer(true, true)}, Alarms: []*apiv1.Alarm{{}, {}}},
 	} {
-		if v := newPageView(s, nil); v.State+"/"+v.Level != want || v.Explanation == "" {
+		if v := newPageData(s, nil); v.State+"/"+v.Level != want || v.Explanation == "" {
 			t.Errorf("%s/%s, want %s", v.State, v.Level, want)
 		}
 	}
@@ -79,12 +79,12 @@ func TestPageNamesAlarmsOfOthers(t *testing.T) {
 		"alarm on 2 hosts/bad": {{Name: "web1"}, {Name: "web2", State: ill}, {Name: "web3", State: ill}},
 	} {
 		peers := []*apiv1.Peer{{Connected: true, Equal: true}}
-		v := newPageView(&apiv1.StatusResponse{Ready: true, PolicySerial: 1, Peers: peers}, hosts)
+		v := newPageData(&apiv1.StatusResponse{Ready: true, PolicySerial: 1, Peers: peers}, hosts)
 		if v.State+"/"+v.Level != want {
 			t.Errorf("%s/%s, want %s", v.State, v.Level, want)
 		}
 	}
-	own := newPageView(&apiv1.StatusResponse{Alarms: []*apiv1.Alarm{{}}}, []*apiv1.Host{{Name: "web1", State: ill}, {Name: "web2", State: ill}})
+	own := newPageData(&apiv1.StatusResponse{Alarms: []*apiv1.Alarm{{}}}, []*apiv1.Host{{Name: "web1", State: ill}, {Name: "web2", State: ill}})
 	if own.State != "1 alarm" {
 		t.Errorf("the alarm of this host gives way to %s", own.State)
 	}

@@ -14,20 +14,20 @@ import (
 // View is one state of the store as the files of this host show it.
 type View struct {
 	snapshot
-	store  Store
-	staged map[string]stagedChange // by path
-	taken  []string                // prefixes whose rollout has reached this host
-	loaded map[string]bool         // prefixes whose rollout was looked for; true: there was one within a day
+	store   Store
+	changes map[string]pathChange // by path
+	taken   []string              // prefixes whose rollout has reached this host
+	loaded  map[string]bool       // prefixes whose rollout was looked for; true: there was one within a day
 }
 
-// stagedChange is the change of one path by a rollout.
-type stagedChange struct {
-	at       string         // where the new value lies; empty: the path is removed
+// pathChange is the change of one path by a rollout.
+type pathChange struct {
+	at       string         // the path of the new value; empty: the path is removed
 	replaces record.Version // zero: nothing
 }
 
 func newView(n snapshot, s Store) *View {
-	return &View{snapshot: n, store: s, loaded: map[string]bool{}, staged: map[string]stagedChange{}}
+	return &View{snapshot: n, store: s, loaded: map[string]bool{}, changes: map[string]pathChange{}}
 }
 
 // load takes in the rollout of a prefix, if there is one that has reached this host.
@@ -61,9 +61,9 @@ func (n *View) load(prefix string) error {
 	if err != nil {
 		return nil //nolint:nilerr // a change that nobody can read is none
 	}
-	rights, staged := n.store.Policy(), map[string]stagedChange{}
+	rights, changes := n.store.Policy(), map[string]pathChange{}
 	for _, c := range plan.Changes {
-		path, s := record.Join(prefix, c.Path), stagedChange{}
+		path, s := record.Join(prefix, c.Path), pathChange{}
 		s.replaces, _, err = record.ParseVersion(c.Replaces)
 		if err != nil && c.Replaces != "" {
 			return nil
@@ -82,12 +82,12 @@ func (n *View) load(prefix string) error {
 			n.absent(prefix, nil)
 			return nil
 		}
-		staged[path] = s
+		changes[path] = s
 	}
 	if !n.store.taken.take(prefix, item.Version.String(), n.Number()) {
 		return nil
 	}
-	maps.Copy(n.staged, staged)
+	maps.Copy(n.changes, changes)
 	n.taken = append(n.taken, prefix)
 	return nil
 }
@@ -115,8 +115,8 @@ func (n *View) ByRollout(path string, v record.Version) (bool, error) {
 	if err := n.loadAbove(path); err != nil {
 		return false, err
 	}
-	_, staged, err := n.replaced(path)
-	return staged || err == nil && n.repeats(path, v), err
+	_, changed, err := n.replaced(path)
+	return changed || err == nil && n.repeats(path, v), err
 }
 
 // prefixesOf returns all prefixes that cover a path, the shortest first. The empty path is the root.
@@ -134,8 +134,8 @@ func prefixesOf(path string) []string {
 }
 
 // replaced returns what a rollout puts in place of what the store shows at a path; false if nothing.
-func (n *View) replaced(path string) (s stagedChange, ok bool, err error) {
-	s, ok = n.staged[path]
+func (n *View) replaced(path string) (s pathChange, ok bool, err error) {
+	s, ok = n.changes[path]
 	if !ok {
 		return s, false, nil
 	}
@@ -164,7 +164,7 @@ func (n *View) Get(path string, value bool) (crdtstore.Item, error) {
 }
 
 // value returns the new value of a path as if it stood there.
-func (n *View) value(path string, s stagedChange, value bool) (crdtstore.Item, error) {
+func (n *View) value(path string, s pathChange, value bool) (crdtstore.Item, error) {
 	if s.at == "" {
 		return crdtstore.Item{}, crdtstore.ErrNotFound
 	}
@@ -198,7 +198,7 @@ func (n *View) List(prefix string, values bool, fn func(crdtstore.Item) error) e
 	}
 	n.store.files.Store(new(n.taken))
 	var changed []string
-	for path := range n.staged {
+	for path := range n.changes {
 		if _, ok, err := n.replaced(path); err != nil {
 			return err
 		} else if ok && record.Covers(prefix, path) {
@@ -210,7 +210,7 @@ func (n *View) List(prefix string, values bool, fn func(crdtstore.Item) error) e
 	next := func() error {
 		path := changed[0]
 		changed = changed[1:]
-		item, err := n.value(path, n.staged[path], values)
+		item, err := n.value(path, n.changes[path], values)
 		if errors.Is(err, crdtstore.ErrNotFound) {
 			return nil
 		}
@@ -242,12 +242,12 @@ func (n *View) Outcome(path string, v record.Version, reads bool) (crdtstore.Out
 	if err != nil || outcome != crdtstore.OutcomePending || v.IsZero() {
 		return outcome, err
 	}
-	for _, at := range stagedPaths(path) {
-		staged, err := n.snapshot.Outcome(at, v, reads)
+	for _, at := range rolloutPaths(path) {
+		inRollout, err := n.snapshot.Outcome(at, v, reads)
 		if err != nil {
-			return staged, err
+			return inRollout, err
 		}
-		if staged == crdtstore.OutcomeReplaced {
+		if inRollout == crdtstore.OutcomeReplaced {
 			return crdtstore.OutcomeTakenBack, nil
 		}
 	}
@@ -256,7 +256,7 @@ func (n *View) Outcome(path string, v record.Version, reads bool) (crdtstore.Out
 
 // repeats reports whether the write that put a version ended a rollout of its value: hosts that took the rollout have it already.
 func (n *View) repeats(path string, v record.Version) bool {
-	return slices.ContainsFunc(stagedPaths(path), func(at string) bool {
+	return slices.ContainsFunc(rolloutPaths(path), func(at string) bool {
 		if prefix, _, _ := record.CutRollout(at); !n.loaded[prefix] {
 			return false
 		}
@@ -265,12 +265,12 @@ func (n *View) repeats(path string, v record.Version) bool {
 	})
 }
 
-// stagedPaths returns all paths where a rollout could put a value for a path.
-func stagedPaths(path string) (staged []string) {
+// rolloutPaths returns all paths where a rollout could put a value for a path.
+func rolloutPaths(path string) (paths []string) {
 	for _, prefix := range prefixesOf(path) {
 		if prefix != path {
-			staged = append(staged, rollout.FilePath(prefix, record.Relative(prefix, path)))
+			paths = append(paths, rollout.FilePath(prefix, record.Relative(prefix, path)))
 		}
 	}
-	return staged
+	return paths
 }

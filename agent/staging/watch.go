@@ -37,11 +37,11 @@ func (s Store) Watch(ctx context.Context, o crdtstore.WatchOptions, fn func(crdt
 		}
 		begun := false // a write whose last event has not come
 		err := s.Store.Watch(ctx, inner, func(e crdtstore.Event) error {
-			_, _, staged := record.CutRollout(e.Item.Path)
+			_, _, ofRollout := record.CutRollout(e.Item.Path)
 			switch {
-			case e.Type == crdtstore.EventReset, rollout.Steers(e.Item.Path), staged && begun && !e.More:
+			case e.Type == crdtstore.EventReset, rollout.Steers(e.Item.Path), ofRollout && begun && !e.More:
 				return errRestart
-			case staged:
+			case ofRollout:
 				return nil
 			}
 			begun = e.More

@@ -143,12 +143,3 @@ func OpenDevice(name string) (*os.File, error) {
 	}
 	return w.open(os.O_WRONLY)
 }
-
-// Exposed says how another user can change what is at a path, as File.Exposed does. For a directory that includes its list of names.
-func Exposed(path string) (string, error) {
-	w, err := walk(path, 0)
-	if err != nil {
-		return "", err
-	}
-	return w.exposure(), w.close()
-}

@@ -95,6 +95,15 @@ func TestNothingIsCreatedBehindADanglingLink(t *testing.T) {
 	}
 }
 
+// exposure returns File.Exposed for a path of any type.
+func exposure(path string) (string, error) {
+	w, err := walk(path, 0)
+	if err != nil {
+		return "", err
+	}
+	return w.exposure(), w.close()
+}
+
 func TestExposed(t *testing.T) {
 	top := host(t)
 	must(t, errors.Join(os.WriteFile(top+"/etc/of-app", nil, 0o644), os.Chown(top+"/etc/of-app", app, app)))
@@ -104,7 +113,7 @@ func TestExposed(t *testing.T) {
 		"etc/of-app": "user 1234 owns /etc/of-app", "etc/open": "any user can write /etc/open", "app/by-root/conf/file": "user 1234 owns /app",
 		"open/conf/file": "any user can write /open", "staff/conf/file": "group 50 can write /staff", "tmp": "any user can write /tmp",
 	} {
-		got, err := Exposed(top + "/" + file)
+		got, err := exposure(top + "/" + file)
 		if got = strings.ReplaceAll(got, top, ""); err != nil || got != want {
 			t.Errorf("%s: %q (%v), want %q", file, got, err, want)
 		}
@@ -118,7 +127,7 @@ func TestAccessControlListExposes(t *testing.T) {
 	if err := unix.Setxattr(file, "system.posix_acl_access", []byte(list), 0); err != nil {
 		t.Skip("no access control lists here:", err)
 	}
-	if got, err := Exposed(file); err != nil || !strings.Contains(got, "access control list") {
+	if got, err := exposure(file); err != nil || !strings.Contains(got, "access control list") {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

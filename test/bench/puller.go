@@ -18,7 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 )
 
-// Frames of p2p/frame.go.
+// Frames of p2p/internal/codec/frame.go.
 const (
 	frameHello = 1
 	framePull  = 21

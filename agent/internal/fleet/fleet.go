@@ -31,9 +31,9 @@ type Peers interface {
 	Resume()
 	Paused() bool
 	Addrs() []string
-	// Compare compares what both sides show and may read.
+	// Compare finds the paths at which this host and a peer show different versions, among the paths that both may read.
 	Compare(ctx context.Context, peer record.PublicKey, read func(there bool, entries int)) (p2p.Comparison, error)
-	// Follow asks a peer how far it is until all is at the stage, something holds it up, or ctx ends.
+	// Follow asks a peer for its progress until all versions have reached the stage, one is stuck, or ctx ends.
 	Follow(ctx context.Context, peer record.PublicKey, of []progress.PathVersion, want progress.Stage) (progress.Progress, error)
 	// Waiting returns the hosts that tried to connect and are no members.
 	Waiting() []*apiv1.WaitingHost
@@ -47,13 +47,14 @@ type Mirrors interface {
 	// Confirm agrees to the removals that a mirror holds. If mayWrite is not nil, it does so for all hosts, as far as the caller may
 	// write the paths.
 	Confirm(ctx context.Context, name string, mayWrite func(path string) bool) (*apiv1.ConfirmMirrorResponse, error)
-	// Reset has a halted mirror start anew, and returns what that does; with dryRun it does nothing.
+	// Reset restarts a halted mirror with its directory as it is, and returns the effect on the files. With dryRun it changes nothing.
 	Reset(ctx context.Context, name string, dryRun bool) (*apiv1.ResetMirrorResponse, error)
 	// Ask has mirrors in other processes say how far they are with versions of paths. It waits a quarter of a second at most.
 	Ask(list []progress.PathVersion)
-	// Report takes the report of a mirror in another process, and returns what to ask it.
+	// Report takes the report of a mirror in another process, and returns the questions that wait for that mirror.
 	Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error)
-	// Progress returns how far they are with a path that shows a version, which is a delete's if it is not visible.
+	// Progress returns how far the mirrors are with a version. Shown is the current version of its path; if visible is false, that is
+	// a delete.
 	Progress(placed progress.PathVersion, shown record.Version, visible bool) MirrorProgress
 }
 

@@ -20,7 +20,7 @@ import (
 	"syncagent/p2p"
 )
 
-// Hosts returns how all members are, and what fails there to callers that may read the paths that it can name.
+// Hosts returns the state of all members. A problem that can name paths is included only if the caller may read them.
 func (q *Querier) Hosts(ctx context.Context, r *connect.Request[apiv1.HostsRequest]) (*connect.Response[apiv1.HostsResponse], error) {
 	timeout, err := timeoutOf(r.Msg.GetTimeout(), DefaultTimeout)
 	if err != nil {

@@ -26,7 +26,7 @@ const (
 	questionPaths   = 256    // in one question to a peer
 )
 
-// hostProgress is how far one agent is with those of some versions whose paths it may read.
+// hostProgress is how far one host is with some versions. Only the paths that it may read count.
 type hostProgress struct {
 	key     record.PublicKey
 	name    string
@@ -181,7 +181,8 @@ func (h *hostProgress) message(c *access.Caller, p *acl.Policy) *apiv1.HostProgr
 	return out
 }
 
-// Rollout reports how far all agents are with what this one shows.
+// Rollout reports how far all hosts are with the versions that this host shows below a path. It serves `hosts PATH`; despite its
+// released name, it has nothing to do with package rollout.
 func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutRequest]) (*connect.Response[apiv1.RolloutResponse], error) {
 	timeout, err := timeoutOf(r.Msg.GetTimeout(), DefaultTimeout)
 	if err != nil {
@@ -239,8 +240,8 @@ func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
 	all.Wait()
 }
 
-// shownBelow returns the versions that are shown at and below a prefix, or that of the delete if it is a path whose entry
-// was deleted.
+// shownBelow returns the current versions at and below a prefix. If the prefix is a deleted path, it returns the version of the
+// delete.
 func shownBelow(ctx context.Context, b *kv.Reading) (placed []progress.PathVersion, deleted bool, err error) {
 	err = b.Each(ctx, false, func(i crdtstore.Item) error {
 		if len(placed) == maxRolloutPaths {

@@ -17,7 +17,7 @@ const (
 	maxHostMessage = 1000 // bytes
 )
 
-// Report returns what a member may know of this agent: the bytes of a HostReport.
+// Report returns the encoded HostReport of this agent, without the texts that the asking member may not see.
 func (o Responder) Report(asker record.PublicKey) []byte {
 	p := o.Store.Policy()
 	r := narrowed(o.report(), func(prefix string) bool { return p.MayReadPath(asker, prefix) })
@@ -95,7 +95,7 @@ func shortText(s string) string {
 	}, s)
 }
 
-// narrowed returns a report without the texts that can name paths which somebody may not read.
+// narrowed returns a report without the texts that can name paths which its receiver may not read.
 func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.HostReport {
 	out := &apiv1.HostReport{
 		Ready: r.GetReady(), Entries: r.GetEntries(), MissingEntries: r.GetMissingEntries(), Blocks: r.GetBlocks(),

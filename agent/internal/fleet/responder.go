@@ -27,8 +27,8 @@ type Responder struct {
 	WhyWaiting func(ctx context.Context, host record.PublicKey, of []progress.PathVersion) string
 }
 
-// Progress returns how far this agent is with versions of paths. It is asked again and again, so it waits for nothing but
-// mirrors in other processes, and for these only shortly. The agent itself may ask, too.
+// Progress returns how far this agent is with versions of paths. Hosts poll it, so it waits only for mirrors in other processes, and
+// only briefly. The asker may be this agent.
 func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion, want progress.Stage) progress.Progress {
 	out := progress.Progress{Of: make([]progress.Reached, len(list))}
 	rights := o.Store.Policy()
@@ -80,7 +80,7 @@ func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progr
 	return r, fault, nil
 }
 
-// Listing calls fn for what this agent shows and a member may read, and counts the rest.
+// Listing calls fn for each path that this agent shows and the reader may read, and returns the number of the other paths.
 func (o Responder) Listing(reader record.PublicKey, fn func(progress.PathVersion) error) (withheld int64, err error) {
 	rights := o.Store.Policy()
 	snap, err := o.Store.Snapshot()

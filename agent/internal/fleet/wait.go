@@ -197,14 +197,14 @@ func (q *Querier) place(paths []string, text string) ([]progress.PathVersion, er
 	return placed, nil
 }
 
-// goal is what a Wait is for: that many of some hosts at a stage, or without a number all that can get there.
+// goal ends a Wait: count of the hosts have reached the stage. Without a count, all hosts that can reach it must do so.
 type goal struct {
 	stage progress.Stage
 	of    []*hostProgress
 	count int
 }
 
-// choose finds the hosts that somebody named.
+// choose finds the hosts that the request names.
 func choose(all []*hostProgress, names []string, p *acl.Policy) (chosen []*hostProgress, err error) {
 	known, aliases := make([]acl.Identity, len(all)), make([]string, len(all))
 	for i, h := range all {

@@ -11,7 +11,7 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// Direct makes calls of the service KV inside the agent, for its own mirrors. Methods are those of the same name in package client.
+// Direct makes calls of the service KV inside the agent, for its own mirrors. Its methods match the ones in package client.
 //
 // It needs no server and no listener. Limits and rules for callers do not apply, and nothing is counted or logged. The store alone
 // judges: what the agent may not read is absent, not denied. ErrorOf says what the errors mean. It is safe for concurrent use.
@@ -22,7 +22,7 @@ func NewDirect(s Store) *Direct {
 	return &Direct{&Service{Options: Options{Store: s}, stop: context.Background(), direct: true}}
 }
 
-// Entries calls fn for what a request of KV.List returns.
+// Entries calls fn for each entry that KV.List would return, and returns the cursor of the list.
 func (d *Direct) Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*apiv1.Entry) error) (cursor string, err error) {
 	err = d.service.ListTo(access.WithCaller(ctx, access.AsAgent("agent")), r, func(m *apiv1.ListResponse) error {
 		if m.GetCursor() != "" {
@@ -47,7 +47,7 @@ func (d *Direct) Download(ctx context.Context, path, version string) (*apiv1.Ent
 	return EntryOf(&item, nil), d.service.Store.Content(&item), nil
 }
 
-// Known reports whether the agent knows versions, of any number.
+// Known reports whether the agent knows each of the versions. Unlike KV.Known, it takes any number of them.
 func (d *Direct) Known(ctx context.Context, versions []*apiv1.KnownRequest_Version) ([]*apiv1.KnownResponse_Answer, error) {
 	return d.service.known(ctx, d.service.Store.Policy(), versions)
 }

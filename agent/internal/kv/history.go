@@ -86,8 +86,8 @@ func (l *Labels) past(i *crdtstore.Item) *apiv1.Entry {
 	return e
 }
 
-// Restore serves the way back to an earlier version: a new write with the same value, and its mode unless more users
-// could read the value by that than now. An expiry is not taken over: it may have passed, and the new write is another one.
+// Restore writes the value of an earlier version again, as a new version. The old mode comes back too, unless it would let more users
+// read the value than the current mode does. The old expiry does not come back, because it may have passed.
 func (s *Service) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreRequest]) (*connect.Response[apiv1.WriteResponse], error) {
 	path := r.Msg.GetPath()
 	if r.Msg.GetVersion() == "" {

@@ -72,7 +72,7 @@ func (b *Reading) Each(ctx context.Context, values bool, fn func(crdtstore.Item)
 	return b.List(b.Prefix, values, b.seen(ctx, fn))
 }
 
-// named calls fn for those of the paths that are shown and can be read.
+// named calls fn for each of the paths that has a value which the caller may read.
 func (b *Reading) named(paths []string, values bool, fn func(crdtstore.Item) error) error {
 	for _, path := range paths {
 		if err := record.CheckPath(path); err != nil {

@@ -17,7 +17,7 @@ import (
 
 // Clock and Relay are for clients that sign their writes themselves. This agent judges a write by its author's rights, and can
 // neither forge nor change it. So both are open to all callers: the rights of the one that passes a write on do not count, and
-// the time reveals of a path only that somebody's clock runs ahead.
+// the time reveals nothing about a path except that the clock of its last author runs ahead.
 
 // Clock returns the time that a client must sign a write of these paths with.
 func (s *Service) Clock(_ context.Context, r *connect.Request[apiv1.ClockRequest]) (*connect.Response[apiv1.ClockResponse], error) {

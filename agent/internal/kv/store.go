@@ -38,7 +38,7 @@ type Store interface {
 	History() crdtstore.History
 	// Measure measures the history again. History returns the last result.
 	Measure(ctx context.Context) (crdtstore.History, error)
-	// Compact returns how many bytes went from this host.
+	// Compact drops replaced and deleted values, and returns how many bytes that freed on this host.
 	Compact(ctx context.Context) (dropped int64, err error)
 	Compacting() crdtstore.CompactProgress
 	ResetClock(ctx context.Context) (crdtstore.ClockReset, error)

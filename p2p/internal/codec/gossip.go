@@ -63,7 +63,7 @@ func ParseGossip(b []byte) (*Gossip, error) {
 	return g, nil
 }
 
-// matchEntries refuses stubs, and entries that the block does not name: agents forward only what somebody signed.
+// matchEntries refuses stubs, and entries that the block does not name: agents forward only signed data.
 func matchEntries(block *record.Block, entries []*record.Received) error {
 	if len(entries) == 0 {
 		return nil

@@ -63,13 +63,13 @@ func (r *Blocks) NotGossiped(ds []record.Digest) []record.Digest {
 // History says how the blocks of a gossip message reached this agent before.
 type History struct {
 	Repeated int             // gossiped by the same peer
-	Spread   int             // delivered otherwise, or of the peer itself: others may still lack them
+	Spread   int             // came without gossip, or the peer is their origin: others may still lack them
 	Unknown  []record.Digest // not remembered
 	Complete bool            // all blocks of the last spreadFor are remembered
 }
 
-// Look returns how blocks that a peer gossips reached this agent before. Those that another peer gossiped are counted nowhere,
-// and count as gossiped by this one from now on.
+// Look returns how the blocks of a peer's gossip message reached this agent before. A block that another peer gossiped first is in no
+// field of the result. It is attributed to this peer from now on, so that a second copy from it counts as Repeated.
 func (r *Blocks) Look(blocks []*record.Block, from peer.ID) (s History) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

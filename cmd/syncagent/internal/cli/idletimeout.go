@@ -32,10 +32,10 @@ func (p idleTimeout) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer, nil
 }
 
-// timedBody is the body of an answer. Its timer runs while somebody waits for the next piece.
+// timedBody is the body of an answer. Its timer runs while a Read waits for the next piece.
 type timedBody struct {
 	io.ReadCloser
-	ctx    context.Context //nolint:containedctx // that of the request
+	ctx    context.Context //nolint:containedctx // the request's context
 	cancel context.CancelCauseFunc
 	late   *time.Timer
 	limit  time.Duration

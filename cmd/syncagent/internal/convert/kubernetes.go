@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v2"
 )
 
-// object of Kubernetes: one that holds values, or a list of them. YAML reads a number without quotes as it is written.
+// kubeObject is an object of Kubernetes that holds values, or a list of them. YAML reads a number without quotes as it is written.
 type kubeObject struct {
 	Kind       string            `json:"kind" yaml:"kind"`
 	Metadata   kubeMeta          `json:"metadata" yaml:"metadata"`

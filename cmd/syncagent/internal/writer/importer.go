@@ -20,7 +20,7 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// shown is what an import compares of a path in the store. Zero: nothing.
+// shown describes the current value of a path, as far as an import compares it. The zero value means that the path has none.
 type shown struct {
 	sum  [sha256.Size]byte
 	mode uint32
@@ -156,8 +156,8 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 	return i.put(ctx, path, v)
 }
 
-// selects reports whether a value is one to import. Like a mirror, an import leaves out the files of version control and of tools, and
-// those of mirrors.
+// selects reports whether a value is to be imported. Like a mirror, an import leaves out the files of version control, tools and
+// mirrors.
 func (i *Importer) selects(ctx context.Context, v *convert.Value) bool {
 	name := strings.TrimPrefix(v.Name, "/")
 	if !i.filter.Takes(name) || strings.Contains("/"+name, "/.syncagent") {
@@ -294,8 +294,8 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 
 var errUnchanged = errors.New("the store shows it already")
 
-// unlessInForce reads a large value, and returns errUnchanged at its end if the hash of its chunk list is sum: by that the store identifies
-// large values.
+// unlessSame reads a large value, and returns errUnchanged at its end if the store has the same value. The store identifies a large
+// value by the hash of its chunk list, which is sum.
 type unlessSame struct {
 	io.Reader
 	sum  [sha256.Size]byte

@@ -100,7 +100,7 @@ func findHosts(ctx context.Context, env *cli.Env, names []string) (ids []string,
 	return ids, nil
 }
 
-// write is what one atomic write changed.
+// write records the paths that one atomic write changed.
 type write struct {
 	version string
 	paths   []string

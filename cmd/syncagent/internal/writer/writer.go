@@ -28,7 +28,7 @@ const (
 	maxBatchSlotBytes = 440 << 10 // what the paths cost in a block
 )
 
-// slotBytes is what one path costs in a block: the entry's ID, and a tag for each of its segments.
+// slotBytes returns the size of one path in a block: the entry's ID, and a tag for each of its segments.
 func slotBytes(path string) int { return 33 + 16*strings.Count(path, "/") }
 
 // Options are the options that all writing commands share.
@@ -117,7 +117,7 @@ func (w *Writer) Restore(ctx context.Context, request *apiv1.RestoreRequest) (*a
 // PutOps returns the operations of a write that has one put.
 func PutOps(put *apiv1.PutRequest) []*apiv1.Op { return []*apiv1.Op{{Op: &apiv1.Op_Put{Put: put}}} }
 
-// Change is Announce and Add. With --dry-run it adds nothing.
+// Change prints a change as Announce does, and adds it to the next write. With --dry-run it only prints.
 func (w *Writer) Change(ctx context.Context, verb, path string, size int, op *apiv1.Op) error {
 	w.Announce(verb, path)
 	if w.DryRun {

@@ -18,10 +18,10 @@ import (
 // Filter holds parsed patterns. The zero value selects everything.
 type Filter struct {
 	include, exclude [][]string
-	named            [][]string // those of include that name what LeftOut leaves out
+	named            [][]string // include patterns that ask for paths which are left out by default
 }
 
-// Names reports whether a pattern takes a relative path that LeftOut leaves out.
+// Names reports whether an include pattern asks for a path that is left out by default (see LeftOut).
 func (f *Filter) Names(rel string) bool { return matchAny(f.named, strings.Split(rel, "/")) }
 
 // ErrForeign is the error of a pattern in a syntax of other programs.
@@ -150,7 +150,8 @@ func reaches(pattern, dir []string) bool {
 	return true
 }
 
-// LeavesOut reports whether LeftOut names a path, and no include pattern asks for it or, for a directory, for a path in it.
+// LeavesOut reports whether a path is left out by default (see LeftOut), and no include pattern overrides that. A directory is kept if
+// any pattern asks for such a path, since the path may be in it.
 func (f *Filter) LeavesOut(rel string, dir bool) bool {
 	return LeftOut(rel) != "" && !(dir && len(f.named) > 0) && !matchAny(f.named, strings.Split(rel, "/"))
 }

@@ -32,12 +32,13 @@ var leftOutLiterals = sync.OnceValue(func() (literals []string) {
 })
 
 // tempEnd finds the temporary names of rsync (.NAME.Ab3dE9) and sed (sedAb3dE9). An ending that reads like a word or a number,
-// as in .env.docker, .env.webApp or .env.host01, is somebody's choice.
+// as in .env.docker, .env.webApp or .env.host01, was chosen by a user.
 var tempEnd = sync.OnceValues(func() (name, chosen *regexp.Regexp) {
 	return regexp.MustCompile(`^(?:\..+\.|sed)([0-9A-Za-z]{6})$`), regexp.MustCompile(`^(?:(?:[A-Z]?[a-z]+)*|[A-Z]*)[0-9]*$|^[0-9a-z]*$`)
 })
 
-// LeftOut returns a relative path up to its first name that is not published; "" if it has none.
+// LeftOut finds the first segment of a relative path that is not published by default, such as .git or a temporary file of an editor.
+// It returns the path up to that segment, or "" if there is none.
 func LeftOut(rel string) string {
 	begin := 0
 	for end, c := range rel + "/" {

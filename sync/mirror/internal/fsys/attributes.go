@@ -92,8 +92,8 @@ func setMode(acl []byte, mode fs.FileMode) {
 	})
 }
 
-// ModeFromACL returns the permission bits of a file with an access control list. Stat shows the most that the list gives
-// anybody in place of the group's; false: it has no list.
+// ModeFromACL returns the permission bits of a file from its access control list; ok is false if it has none. Stat is no help here: in
+// place of the group's bits it shows the list's mask.
 func ModeFromACL(f File) (mode fs.FileMode, ok bool) {
 	open, isFile := f.(*os.File)
 	if !isFile {
@@ -144,7 +144,8 @@ func InheritanceOf(d Dir) Inheritance {
 	return passed
 }
 
-// CopyDirAttrs gives a directory the mode and extended attributes of another one, and its owner and group where these are -1.
+// CopyDirAttrs copies the mode and the extended attributes of one directory to another, and sets its owner and group. An owner or
+// group of -1 is copied as well.
 func CopyDirAttrs(from, to Dir, owner, group int) error {
 	was, err := from.Stat()
 	is, failed := to.Stat()

@@ -243,7 +243,7 @@ func TestOutcomeSettlesWhatWasStaged(t *testing.T) {
 	want.dirs["d"] = true
 	want.due["t"] = map[string]Mark{"good": {2, b.Version.WriteString()}, "old": {2, "w"}}
 	if !equalLedgers(l, want) {
-		t.Errorf("ledger %+v\nwant   %+v", l, want)
+		t.Errorf("state %+v\nwant  %+v", l, want)
 	}
 	l.seen(Ran{Trigger: "t", Seq: 1})
 	if len(l.due["t"]) != 2 {

@@ -64,7 +64,7 @@ func (r *Rules) decideByDirection(i Item) action {
 	return a
 }
 
-// action is what is to be done about a path.
+// action is the decision about one path.
 type action uint8
 
 const (
@@ -78,7 +78,7 @@ const (
 	conflict        // both sides have an edit
 	await           // it would go, but the source may only be behind
 	release         // it has a base, but is not the mirror's: only the base goes
-	retain          // it would go, but nobody deleted it: it stays until somebody agrees
+	retain          // the source lacks it, but it was not deleted: it stays until an operator confirms
 )
 
 // decidePull is the policy of a mirror that pulls. What is wanted is written, over whatever has the name, unless local changes
@@ -120,7 +120,7 @@ func decidePush(i Item, restore bool, preserve bool) action {
 		return keep
 	case !i.HasBase:
 		return nothing
-	case i.RemoteChange() && i.Absence != Withdrawn: // somebody else wrote it since
+	case i.RemoteChange() && i.Absence != Withdrawn: // another author wrote it since
 		return forget
 	}
 	return drop
@@ -130,7 +130,7 @@ func decidePush(i Item, restore bool, preserve bool) action {
 func decideBoth(i Item, preserve bool) action {
 	local, remote := i.localChange(preserve), i.RemoteChange()
 	switch {
-	case !local && !remote: // a mode that somebody set here stays
+	case !local && !remote: // a mode that was set on this host stays
 		return nothing
 	case !local && i.HasDesired:
 		return write

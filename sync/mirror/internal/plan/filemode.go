@@ -27,19 +27,19 @@ func ModeOf(file fs.FileMode, old uint16) uint16 {
 // stricter reports whether a mode lets fewer others read, write or run a file than another one, and nobody more.
 func stricter(mode, than fs.FileMode) bool { return than&^mode&0o077 != 0 && mode&^than&0o077 == 0 }
 
-// chmodded reports whether somebody changed only the mode of a file since it was last equal to the source.
+// chmodded reports whether only the mode of a file has changed since it was last equal to the source.
 func (i *Item) chmodded() bool {
 	return i.HasBase && i.OnDisk.SameAsBase && i.Base.Mode != 0 && i.OnDisk.Mode != i.Base.Mode
 }
 
-// NewMode returns the mode that the path gets from the file; 0 means that it keeps its mode, or gets usual if it is new. With
-// preserve any mode counts that a user chose. Otherwise only a stricter one does: a key must not become readable on other hosts.
+// NewMode returns the mode to publish with the file. 0 means that the path keeps its mode, or gets the usual mode if it is new. With
+// preserve, any mode that a user chose is published. Otherwise only a stricter mode is: a key must not become readable on other hosts.
 func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
 	old := i.Desired.Mode
 	if !i.HasDesired {
 		old = usual
 	}
-	// A file that was written anew has a later time than the version, and its mode may be that of the umask.
+	// A file that was rewritten has a later time than the version, and its mode may come from the umask.
 	chosen := i.chmodded() && !i.OnDisk.ModTime.After(time.UnixMilli(i.Base.Version.HLC.Milli()))
 	switch {
 	case i.OnDisk.Mode == old, i.OnDisk.Forced.Valid:

@@ -28,7 +28,7 @@ func (d *Dirs) Add(path, name string) {
 	}
 }
 
-// Overlap returns the name of a path that was added and is, contains, or lies in this one; "" if there is none.
+// Overlap returns the name of an added path that equals this one, or is above or below it; "" if there is none.
 func (d *Dirs) Overlap(path string) string {
 	if below, ok := d.above[path]; ok {
 		return below

@@ -48,7 +48,7 @@ type marker struct {
 type HaltError struct {
 	Dir     string
 	Reason  string
-	Journal string // file without which the mirror starts anew, as the owner of nothing there
+	Journal string // removing this file resets the mirror, which then owns no file in Dir
 	Behind  string // where Dir leads if it is a symbolic link
 }
 

@@ -12,7 +12,8 @@ import (
 	"syncagent/sync/mirror/internal/layout"
 )
 
-// WriterOf returns the marker of a mirror that can write a file, or nothing. The path must be absolute and without links.
+// WriterOf finds a mirror that can write a file, and returns the path of its marker; "" if there is none. The path of the file must be
+// absolute and without links.
 func WriterOf(file string) string {
 	markers := []string{filepath.Join(filepath.Dir(file), fsys.SharedOS(filepath.Base(file)).NameOnDisk(layout.Marker))}
 	for at := file; at != filepath.Dir(at); at = filepath.Dir(at) {

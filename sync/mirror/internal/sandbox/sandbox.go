@@ -109,7 +109,7 @@ func readSpec(r io.Reader) (v Spec) {
 	return v
 }
 
-// mount makes the mounts. All names are those of entries below open directories, so that no link leads out of them.
+// mount makes the mounts. It names only entries of open directories, so that no link leads out of them.
 func (v *Spec) mount() {
 	dir := v.openDir()
 	next := mustValue(dir.OpenRoot(v.Next))

@@ -33,7 +33,7 @@ func (t *Tree) Stage(temp string, w plan.Desired, r io.Reader) (f fsys.File, b p
 	if err == nil {
 		err = fsys.SetAttrs(f, t.owner, t.group, w.Mode)
 	}
-	if err == nil && w.Version.HLC != 0 { // that of a template tells no time
+	if err == nil && w.Version.HLC != 0 { // a template's version has no time
 		err = d.Touch(layout.Name(temp), w.Version.HLC.Time())
 	}
 	if err != nil {
@@ -44,8 +44,8 @@ func (t *Tree) Stage(temp string, w plan.Desired, r io.Reader) (f fsys.File, b p
 	return f, b, nil
 }
 
-// KeepOwner gives a new file the owner and group of the file that it replaces, where the mirror has none. If the process may not
-// do that, the file stays its own, unless that would lock out the readers of the old file.
+// KeepOwner gives a new file the owner and group of the file that it replaces, unless the mirror sets them. If the process may not do
+// that, it is an error only for a mode that would lock out the readers of the old file.
 func (t *Tree) KeepOwner(path string, f fsys.File, mode fs.FileMode) error {
 	info, err := t.Lstat(path)
 	if err != nil || !info.Mode().IsRegular() {
@@ -155,7 +155,8 @@ func (t *Tree) MakeDir(dir string) error {
 	return d.SetAttrs(t.owner, t.group, DirMode)
 }
 
-// IsPlainDir reports whether a directory has nothing that MakeDir would not give it again.
+// IsPlainDir reports whether a directory has the mode, owner and attributes that MakeDir would give it. Then nothing is lost if it
+// is removed and made again.
 func (t *Tree) IsPlainDir(dir string) bool {
 	up, err := t.Open(layout.Parent(dir))
 	if err != nil {
@@ -263,7 +264,7 @@ func (t *Tree) Sync() error {
 	for _, dir := range slices.Sorted(maps.Keys(t.unsynced)) {
 		d, err := t.Open(dir)
 		if errors.Is(err, fs.ErrNotExist) || IsObstacle(err) {
-			delete(t.unsynced, dir) // somebody took it away: there is nothing of ours to keep
+			delete(t.unsynced, dir) // it was removed, so nothing is left to sync
 			continue
 		}
 		if err != nil {
@@ -277,8 +278,8 @@ func (t *Tree) Sync() error {
 	return nil
 }
 
-// Sweep removes temporary files that a crash left in a directory. With made it also sets mode and owner of the directory if
-// the crash came before that.
+// Sweep removes the temporary files that a crash left in a directory. Made says that the mirror created the directory: if the crash
+// came before its mode and owner were set, Sweep sets them.
 func (t *Tree) Sweep(dir string, made bool) error {
 	d, err := t.Open(dir)
 	if errors.Is(err, fs.ErrNotExist) || IsObstacle(err) {

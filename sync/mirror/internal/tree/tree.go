@@ -102,8 +102,8 @@ func (t *Tree) Open(dir string) (fsys.Dir, error) {
 	return d, nil
 }
 
-// OpenDir opens one entry of a directory, if it is a directory itself. OpenDir alone would follow a link that stays inside, so
-// OpenDir compares the entry with what was opened. That also notices if somebody replaces the entry in between.
+// OpenDir opens an entry of a directory, and fails unless the entry is a directory itself. fsys.Dir.OpenDir would follow a link that
+// stays inside, so the opened directory is compared with the entry. That also detects an entry that is replaced in between.
 func OpenDir(up fsys.Dir, entry string) (fsys.Dir, error) {
 	before, err := up.Lstat(entry)
 	switch {

@@ -58,8 +58,8 @@ var pagePolicy = sync.OnceValue(func() string {
 		hash("page.css"), hash("page.js"))
 })
 
-// pageView is what the page shows: a status that has nothing which the viewer may not see, and what else is on the page.
-type pageView struct {
+// pageData is the content of the status page. Its status has only the parts that the viewer may see.
+type pageData struct {
 	*apiv1.StatusResponse
 	Names  bool // of paths are shown
 	Token  bool // there is one that lets them be shown
@@ -91,7 +91,7 @@ type pagePrefix struct {
 type pageChange struct{ Time, What, Path, By, Size string }
 
 // render returns the page, or one of pageSections. Direction marks in paths and errors are spelled out.
-func (v *pageView) render(name string) ([]byte, error) {
+func (v *pageData) render(name string) ([]byte, error) {
 	var b bytes.Buffer
 	if err := pageTemplate().ExecuteTemplate(&b, name, v); err != nil {
 		return nil, fmt.Errorf("render %s: %w", name, err)
@@ -99,9 +99,9 @@ func (v *pageView) render(name string) ([]byte, error) {
 	return []byte(printable.Text(b.String())), nil
 }
 
-// newPageView puts a status, and what the members answered, this agent first, into words.
-func newPageView(s *apiv1.StatusResponse, hosts []*apiv1.Host) *pageView {
-	v := &pageView{StatusResponse: s, Free: api.ByteCount(s.GetDiskFree() >> 20 << 20)}
+// newPageData puts a status, and what the members answered, this agent first, into words.
+func newPageData(s *apiv1.StatusResponse, hosts []*apiv1.Host) *pageData {
+	v := &pageData{StatusResponse: s, Free: api.ByteCount(s.GetDiskFree() >> 20 << 20)}
 	v.judge()
 	if len(hosts) > 0 {
 		own := pageHost{Name: hosts[0].GetName(), ID: hosts[0].GetPeerId(), Version: hosts[0].GetVersion(), Serial: s.GetPolicySerial()}
@@ -109,7 +109,7 @@ func newPageView(s *apiv1.StatusResponse, hosts []*apiv1.Host) *pageView {
 		v.Hosts = append(v.Hosts, own)
 	}
 	for _, p := range s.GetPeers() {
-		row := peerView(p)
+		row := peerRow(p)
 		if i := slices.IndexFunc(hosts, func(h *apiv1.Host) bool { return h.GetPeerId() == row.ID }); i > 0 {
 			row.describe(hosts[i])
 		}
@@ -142,7 +142,7 @@ func newPageView(s *apiv1.StatusResponse, hosts []*apiv1.Host) *pageView {
 }
 
 // judge says in one word how the agent is, whether that is good, and what the word means.
-func (v *pageView) judge() {
+func (v *pageData) judge() {
 	equal := 0
 	for _, p := range v.GetPeers() {
 		if p.GetConnected() {
@@ -173,7 +173,7 @@ func (v *pageView) judge() {
 	}
 }
 
-func peerView(p *apiv1.Peer) pageHost {
+func peerRow(p *apiv1.Peer) pageHost {
 	v := pageHost{Name: fleet.PeerName(p), ID: p.GetPeerId(), Version: p.GetVersion(), Addr: p.GetAddr(), State: "away", Level: "warn"}
 	if !p.GetConnected() {
 		return v
