@@ -64,6 +64,7 @@ chaos: ## SEEDS (10000) simulated histories, partitions in virtual time, ROUNDS 
 	$(GO) test ./crdtstore -timeout 0 -run '^TestG2_G3_G4_RandomHistories$$' -v -seeds=1000
 	$(GO) test ./test/virtual -timeout 0 -v -schedules=300 -largest=10 -agents=100
 	$(GO) test ./sync/mirror -timeout 0 -run '^Test(G8|Model)' -v -mirror.every=1 -mirror.images=200 -mirror.long=10m -mirror.rounds=20
+	$(GO) test ./agent/mirrors -timeout 0 -run '^TestG14_SimulatedHosts$$' -hosts.seeds=200
 	$(GO) test ./test/e2e -timeout 0 -run ThreeHostsEdit -v -both=2m
 	$(GO) test ./test/chaos -timeout 0 -v -rounds=$(ROUNDS)
 

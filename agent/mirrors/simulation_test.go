@@ -40,7 +40,7 @@ import (
 
 var (
 	simSeed  = flag.Uint64("hosts.seed", 1, "first seed of the simulation of hosts")
-	simSeeds = flag.Uint64("hosts.seeds", 2, "number of seeds")
+	simSeeds = flag.Uint64("hosts.seeds", 1, "number of seeds")
 	simLog   = flag.Bool("hosts.log", false, "print the logs of the simulated hosts")
 )
 

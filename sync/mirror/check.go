@@ -64,7 +64,7 @@ func (s *session) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if err := s.completeNext(p, files); err != nil {
 		return fmt.Errorf("stage unchanged files: %w", err)
 	}
-	if err := s.check(ctx, p, files); err != nil || s.stepper.refused != "" {
+	if err := s.check(ctx, p, files); err != nil || s.stepper.Refused != "" {
 		return err
 	}
 	if err := s.rollback.oweIfForced(p, files); err != nil {
@@ -138,7 +138,7 @@ func (s *session) clearNext() {
 
 // check runs Options.Check on the directory as it would be. If that fails, the step is refused.
 func (s *session) check(ctx context.Context, p plan.Plan, files []staged) error {
-	if len(s.m.o.Check) == 0 || s.stepper.step.forced {
+	if len(s.m.o.Check) == 0 || s.stepper.Forced() {
 		return nil
 	}
 	r := s.runCheck(ctx, p, files)
@@ -146,9 +146,9 @@ func (s *session) check(ctx context.Context, p plan.Plan, files []staged) error 
 		return ctx.Err()
 	}
 	s.m.o.Log.Warn("check refused a change", "dir", s.m.o.Dir, "exit", r.Exit, "error", r.Err, "took", r.Took)
-	refusal := s.stepper.newRefusal(fmt.Sprintf("the check refused it: %v", r.Err))
+	refusal := s.stepper.NewRefusal(fmt.Sprintf("the check refused it: %v", r.Err))
 	s.m.lastOutput = commandOutput{refusal.Why, tail(r.Output), time.Now()}
-	return s.stepper.refuse(refusal, journal.Record{})
+	return s.stepper.Refuse(refusal, journal.Record{})
 }
 
 // stagingPath returns the absolute path of the directory with the staged files.
@@ -171,7 +171,7 @@ func (s *session) completeNext(p plan.Plan, files []staged) error {
 		if err != nil {
 			return err
 		}
-	case len(s.m.o.Check) == 0, s.stepper.step.forced:
+	case len(s.m.o.Check) == 0, s.stepper.Forced():
 		return nil // nobody looks
 	default:
 		s.j.EachFile(func(path string) { stay[path] = true })
@@ -223,7 +223,7 @@ func (s *session) withoutFailedWrites(p plan.Plan) (rest plan.Plan, dropped bool
 	if last == "" {
 		return p, false
 	}
-	why[record.ID{}], s.stepper.step.incomplete = last, true
+	why[record.ID{}], s.stepper.Incomplete = last, true
 	p.DropChanges(func(i plan.Item) bool {
 		reason, yes := why[i.WriteID()]
 		if _, failed := s.failing[i.Path]; yes && !failed {

@@ -54,8 +54,13 @@ func (w *desiredFiles) put(f File, dirty func(string)) {
 		w.refused[rel] = why
 		return
 	}
+	w.set(rel, w.of(f), dirty)
+}
+
+// set is put for a relative path that the mirror takes.
+func (w *desiredFiles) set(rel string, d plan.Desired, dirty func(string)) {
 	_, had := w.files[rel]
-	w.files[rel] = w.of(f)
+	w.files[rel] = d
 	dirty(rel)
 	if !had {
 		w.count(rel, 1, dirty)

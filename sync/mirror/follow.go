@@ -60,7 +60,7 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 		s.failing[p] = "it changes all the time"
 	}
 	err = s.result()
-	if output := s.stepper.output(); err != nil && output != "" {
+	if output := s.output(); err != nil && output != "" {
 		err = fmt.Errorf("%w: %s", err, output)
 	}
 	return err
@@ -124,8 +124,8 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			retry.Stop()
 		}
 		var expired <-chan time.Time
-		if !s.stepper.nextExpiry.IsZero() {
-			expired = time.After(time.Until(s.stepper.nextExpiry))
+		if !s.stepper.NextExpiry.IsZero() {
+			expired = time.After(time.Until(s.stepper.NextExpiry))
 		}
 	wait:
 		select {
@@ -143,24 +143,24 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			}
 			return synced, fmt.Errorf("watch %s: %w", s.m.o.Prefix, err)
 		case <-box.wake:
-			if s.filler.pinned {
+			if s.stepper.Pinned {
 				return synced, errStartAgain
 			}
 			s.m.o.Triggers.Changing(ctx)
 			s.take(box)
-			s.stepper.retry, failures = true, 0 // it may be the repair
+			s.stepper.Retry, failures = true, 0 // it may be the repair
 		case <-s.m.wake:
 			// the next plan looks at what was confirmed, or has its turn
 		case <-s.local.Wake():
 			s.takeLocal()
 		case <-retry.C:
 			s.takeLocal()
-			s.stepper.retry = true
+			s.stepper.Retry = true
 			for p := range s.failing {
 				s.mark(p)
 			}
 		case <-recheck.C:
-			if s.filler.pinned || s.filler.fillHeld != "" { // other hosts may have moved on
+			if s.stepper.Pinned || s.stepper.FillHeld != "" { // other hosts may have moved on
 				return synced, errStartAgain
 			}
 			s.m.findReplaced()

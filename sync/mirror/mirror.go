@@ -20,7 +20,7 @@
 //
 // A change can be checked before it goes live and tried afterwards, see Options.Check and Options.Trial. Then everything
 // that a pass has to do is one change, which is staged as a whole. While a change is refused, or waits for other hosts, the directory
-// stays at its last good state; step.go says what applies on top of that, and fill.go how an empty directory gets such a state.
+// stays at its last good state; package step says what applies on top of that, and how an empty directory gets such a state.
 // Refusals and runs that are owed are in the journal, so a restart changes no decision.
 //
 // A wanted path replaces whatever has its name, except a directory that holds more than empty directories. The names of
@@ -57,6 +57,7 @@
 //	statedir   old files beside the journal
 //	twins      paths that share a file because the file system ignores case
 //	mounts     file systems that come and go below the root
+//	step       chooses what of a plan is carried out: all of it, or what applies on top of the last good state
 //	displaced  files of others that a rollout replaces
 //	dirwatch   reports local changes
 //	sandbox    shows a check the new files under their real names
@@ -64,7 +65,7 @@
 // ignore.go finds the paths that a mirror leaves alone, and owner.go follows owner and group.
 //
 // Features that only some mirrors use have files of their own: publishing (push*.go, local.go), checks (check.go), rollback
-// (rollback.go, owed.go), directory swaps (swap*.go), waves (waves.go) and templates (compose.go).
+// (rollback.go, owed.go), directory swaps (swap*.go) and waves (waves.go).
 // recover.go finishes what a crash interrupted, and
 // recover_adopt.go takes over a directory whose journal is lost.
 //
@@ -91,6 +92,7 @@ import (
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/rootdir"
 	"syncagent/sync/mirror/internal/statedir"
+	"syncagent/sync/mirror/internal/step"
 	"syncagent/sync/trigger"
 )
 
@@ -130,7 +132,6 @@ type runState struct {
 	verified map[string]plan.Fingerprint
 	feedback map[string]feedback    // by path
 	tooLarge map[string]refusedFile // by path
-	cleared  map[string]Planned     // by path, the last change that the waves let through
 	series   series
 
 	lastOutput  commandOutput // of the last refusal
@@ -141,11 +142,10 @@ type runState struct {
 
 // shared is what callers and Run hand each other.
 type shared struct {
-	wake           chan struct{} // receives after Confirm, Decide, Reset and RetryNow
-	waitsChanged   chan struct{} // receives when another change waits
-	filled         atomic.Bool   // a first change is live, although it may be on trial
-	waitsForNobody atomic.Bool   // see WaitNoMore
-	unmarked       atomic.Uint64 // inode of a directory that the last session left because only the marker was gone
+	wake     chan struct{} // receives after Confirm, Decide, Reset and RetryNow
+	gate     *step.Gate
+	filled   atomic.Bool   // a first change is live, although it may be on trial
+	unmarked atomic.Uint64 // inode of a directory that the last session left because only the marker was gone
 
 	mu        sync.Mutex
 	journal   *journal.Journal     // nil until it is open
@@ -155,8 +155,7 @@ type shared struct {
 	held      layout.Set // paths whose removal is held at present
 	confirmed layout.Set // paths whose removal somebody agreed to
 	reset     bool       // somebody wants it to start anew
-	pending   pendingChange
-	owedFails string // why the run of Options.Trial that is owed failed; empty: none did
+	owedFails string     // why the run of Options.Trial that is owed failed; empty: none did
 }
 
 // State is one word about a mirror.

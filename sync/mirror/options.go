@@ -18,6 +18,7 @@ import (
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/rootdir"
 	"syncagent/sync/mirror/internal/statedir"
+	"syncagent/sync/mirror/internal/step"
 	"syncagent/sync/mirror/internal/tree"
 	"syncagent/sync/trigger"
 )
@@ -59,7 +60,7 @@ type Options struct {
 	Timeout time.Duration // of Check and Trial; 0 means 30 s
 	// Waves say how many hosts may have a change, and Hold how long they must have been well with it before others follow. The mirror
 	// only knows that a change waits until Decide lets it go live. The first fill of a directory does not wait, nor does Once,
-	// nor what step.go names. Empty: nothing waits.
+	// nor an expiry, a revocation, a rollout or the repair of a file. Empty: nothing waits.
 	Waves []string
 	Hold  time.Duration
 	// Running returns, before a first fill with Waves, the paths at which other hosts run another version than the source shows, with
@@ -106,8 +107,9 @@ func New(src Source, o Options) (*Mirror, error) {
 		runState: runState{
 			verified: map[string]plan.Fingerprint{}, feedback: map[string]feedback{}, tooLarge: map[string]refusedFile{},
 		},
-		shared: shared{wake: make(chan struct{}, 1), waitsChanged: make(chan struct{}, 1)},
+		shared: shared{wake: make(chan struct{}, 1)},
 	}
+	m.gate = step.NewGate(m.wake)
 	m.journalPath = statedir.JournalPath(o.StateDir, filepath.Join(o.Dir, o.File))
 	if o.File != "" {
 		m.disk = fsys.SharedOS(o.File)

@@ -66,7 +66,7 @@ func (rb *rollback) runOwed(ctx context.Context) error {
 // afterPass runs the command if a run is owed, and either the files have changed or it is time for a retry.
 func (rb *rollback) afterPass(ctx context.Context) error {
 	defer func() { rb.ran = false }()
-	if rb.ran || !rb.s.stepper.retry && len(rb.s.changes) == 0 {
+	if rb.ran || !rb.s.stepper.Retry && len(rb.s.changes) == 0 {
 		return nil
 	}
 	return rb.runOwed(ctx)
@@ -74,9 +74,8 @@ func (rb *rollback) afterPass(ctx context.Context) error {
 
 // beforeRetry runs the command on the old files before a step is tried again whose rollback did not help. If it succeeds now, the
 // service is back, and another failure of the step is the fault of its files.
-func (rb *rollback) beforeRetry(ctx context.Context, st step) error {
-	rb.recovered = false
-	if _, again := rb.s.stepper.recordedRefusal(st); !again || st.forced || len(rb.owed()) == 0 {
+func (rb *rollback) beforeRetry(ctx context.Context) error {
+	if len(rb.owed()) == 0 {
 		return nil
 	}
 	err := rb.runOwed(ctx)

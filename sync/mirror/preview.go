@@ -54,7 +54,7 @@ func (m *Mirror) Preview(ctx context.Context) ([]Step, error) {
 
 // preview returns what a mirror with this journal would do; takeOver and renew are as in rootdir.Options.
 func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, renew bool) ([]Step, error) {
-	s := m.newSession(j)
+	s := m.newSession(j, true)
 	s.publisher.settleFor = 0
 	if _, err := s.list(ctx); err != nil {
 		return nil, err

@@ -135,7 +135,7 @@ func TestWatchKnowsOpenFiles(t *testing.T) {
 	b.write("old", "x")
 	b.write("logs/skipped", "x")
 	b.opt.Exclude = []string{"*.log", "logs"}
-	s := b.mirror().newSession(nil)
+	s := b.mirror().newSession(nil, true)
 	s.watchLocal()
 	defer s.local.Close()
 	is := func(rel string, open bool) {

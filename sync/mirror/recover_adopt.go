@@ -19,7 +19,7 @@ func (s *session) begin() error {
 		return err
 	}
 	n := journal.Record{Mirror: &h}
-	if s.guarded() && s.j.Summary().Fill == journal.Filled {
+	if s.stepper.Guarded && s.j.Summary().Fill == journal.Filled {
 		n.Fill = new(journal.FirstFill)
 	}
 	if s.root.HadMarker {

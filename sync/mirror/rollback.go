@@ -34,7 +34,7 @@ type rollback struct {
 }
 
 // onTrial reports whether the step that is under way may be rolled back.
-func (rb *rollback) onTrial() bool { return len(rb.s.m.o.Trial) > 0 && !rb.s.stepper.step.forced }
+func (rb *rollback) onTrial() bool { return len(rb.s.m.o.Trial) > 0 && !rb.s.stepper.Forced() }
 
 // visiblePaths returns the paths whose files a change replaces, adds or removes.
 func visiblePaths(p plan.Plan, files []staged) (paths []string) {
@@ -165,9 +165,9 @@ func (rb *rollback) conclude(ctx context.Context) error {
 // is at fault, and stays refused. Otherwise a service may not be up yet, and the change is tried again.
 func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, paths []string, r trigger.Result) error {
 	s := rb.s
-	refusal, back := s.stepper.newRefusal(fmt.Sprintf("it was rolled back: %v", r.Err)), rb.owe(paths)
+	refusal, back := s.stepper.NewRefusal(fmt.Sprintf("it was rolled back: %v", r.Err)), rb.owe(paths)
 	back.Back = true
-	if err := s.stepper.refuse(refusal, back); err != nil {
+	if err := s.stepper.Refuse(refusal, back); err != nil {
 		return err
 	}
 	if err := rb.undo(trial); err != nil {
@@ -183,9 +183,9 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, paths []st
 	if rb.failure != "" {
 		refusal.Why += fmt.Sprintf("; on the files before it, the command failed too: %s; it is tried again", rb.failure)
 	}
-	refusal.Retry = rb.failure != "" && !rb.recovered || s.stepper.step.incomplete
+	refusal.Retry = rb.failure != "" && !rb.recovered || s.stepper.Incomplete
 	s.m.lastOutput = commandOutput{refusal.Why, tail(r.Output), time.Now()}
-	return s.stepper.refuse(refusal, journal.Record{})
+	return s.stepper.Refuse(refusal, journal.Record{})
 }
 
 // try runs Options.Trial for changed paths.

@@ -11,13 +11,13 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/dirwatch"
-	"syncagent/sync/mirror/internal/displaced"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/mounts"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/rootdir"
+	"syncagent/sync/mirror/internal/step"
 	"syncagent/sync/mirror/internal/tree"
 	"syncagent/sync/trigger"
 )
@@ -42,12 +42,8 @@ type session struct {
 
 	owner *ownership
 
-	once      bool // it is that of Once
-	usesWaves bool // changes wait for their turn
-
 	findings
-	stepper     *stepper
-	filler      *filler
+	stepper     *step.Stepper
 	publisher   *publisher
 	generations *generations
 	rollback    *rollback
@@ -63,7 +59,6 @@ type findings struct {
 	retained       map[string]string // nobody deleted it, and the source does not show it -> what is known
 	drifted        map[string]string // the file differs from the source, and that is only reported -> how
 	taken          map[string]string // its file belongs to a template or to another path -> to which
-	refusedPaths   layout.Set        // those of failing whose change a command refused
 	loose          layout.Set        // public files whose mode the file system does not keep
 	emptied        []plan.Item       // those of held that were all files of the directory
 	lostAttributes map[string]string // files that have lost extended attributes -> which
@@ -72,7 +67,6 @@ type findings struct {
 // forget takes a path out before it is looked at again.
 func (f *findings) forget(path string) {
 	delete(f.failing, path)
-	delete(f.refusedPaths, path)
 	delete(f.held, path)
 	delete(f.retained, path)
 	delete(f.drifted, path)
@@ -85,8 +79,7 @@ var errStartAgain = errors.New("the mirror has to start again")
 
 // open lists the source, locks the root and finishes what a crash interrupted.
 func (m *Mirror) open(ctx context.Context, j *journal.Journal, once bool) (s *session, cursor string, err error) {
-	s = m.newSession(j)
-	s.once, s.usesWaves = once, len(m.o.Waves) > 0 && !once
+	s = m.newSession(j, once)
 	// The source comes first: if it is not there, nothing is made.
 	cursor, err = s.list(ctx)
 	if err != nil {
@@ -103,12 +96,12 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, once bool) (s *se
 	} else {
 		err = s.noteRoot()
 	}
-	for _, step := range []func() error{
+	for _, next := range []func() error{
 		s.generations.openLive, recovery{s}.run, func() error { return s.rollback.conclude(ctx) }, s.generations.convert, s.generations.retireOthers,
-		func() error { return s.filler.beginFill(ctx) },
+		func() error { return s.stepper.BeginFill(ctx) },
 	} {
 		if err == nil {
-			err = step()
+			err = next()
 		}
 	}
 	if err == nil {
@@ -123,14 +116,13 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, once bool) (s *se
 	return s, cursor, nil
 }
 
-func (m *Mirror) newSession(j *journal.Journal) *session {
+func (m *Mirror) newSession(j *journal.Journal, once bool) *session {
 	s := &session{m: m, j: j, dirty: map[string]record.Version{}}
-	s.stepper = &stepper{s: s, retry: true, refusedNow: map[string]bool{}, displaced: displaced.Files{State: m.state()}}
-	s.filler = &filler{s: s}
+	s.stepper = s.newStepper(once)
 	s.owner = &ownership{s: s}
 	s.owner.ids, s.owner.unknown = m.lookUpOwner()
 	s.findings = findings{
-		taken: map[string]string{}, loose: layout.Set{}, refusedPaths: layout.Set{},
+		taken: map[string]string{}, loose: layout.Set{},
 		failing: map[string]string{}, held: layout.Set{}, retained: map[string]string{}, drifted: map[string]string{}, lostAttributes: map[string]string{},
 	}
 	s.publisher = &publisher{
@@ -233,15 +225,15 @@ func (s *session) pass(ctx context.Context) (err error) {
 			st.State = StateSyncing
 		}
 	})
-	s.before, s.stepper.confirmed, s.stepper.nextExpiry = max(s.m.series.filesBefore(), s.j.FileCount()), confirmed, time.Time{}
-	var tried attempts
+	s.before = max(s.m.series.filesBefore(), s.j.FileCount())
+	s.stepper.BeginPass(confirmed)
 	for more := true; more; {
 		p, err := s.plan(ctx, confirmed)
 		if err == nil {
 			err = s.settle(ctx, &p)
 		}
 		if err == nil {
-			more, err = s.stepper.advance(ctx, p, &tried)
+			more, err = s.stepper.Advance(ctx, p)
 		}
 		if err != nil {
 			return err
@@ -255,10 +247,12 @@ func (s *session) pass(ctx context.Context) (err error) {
 	if s.m.swaps() || s.full { // a mirror that has stopped swapping has old generations for a while
 		s.m.dropRetired(s.j, s.root.Dir, s.m.grace)
 	}
-	s.full, s.stepper.retry = false, false
-	clear(s.stepper.refusedNow)
-	err = s.filler.endFill()
+	s.full = false
+	again, err := s.stepper.EndPass()
 	s.report()
+	if again && err == nil {
+		return errStartAgain
+	}
 	return err
 }
 
@@ -276,7 +270,7 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 	for _, i := range p.Settling {
 		s.publisher.settling[i.Path] = time.Now().Add(-i.Waited)
 	}
-	if err := errors.Join(s.hold(p), s.stepper.learn(p.InSync)); err != nil {
+	if err := errors.Join(s.hold(p), s.stepper.Learn(p.InSync)); err != nil {
 		return err
 	}
 	for _, i := range p.Drifted {
@@ -285,7 +279,13 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 			s.drifted[i.Path] = driftReason(s.m.o.Mode, i)
 		}
 	}
-	if s.m.sink == nil || s.filler.pinned { // a pinned session does not know what the source shows
+	if s.stepper.Guarded { // these files are gone already, whatever becomes of the change
+		if err := s.removeFiles(nil, p.Forget); err != nil {
+			return err
+		}
+		p.Forget = nil
+	}
+	if s.m.sink == nil || s.stepper.Pinned { // a pinned session does not know what the source shows
 		return nil
 	}
 	s.publisher.pauseFeedback(p)
@@ -300,7 +300,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	for _, i := range s.emptied { // a new file ends that
 		s.mark(i.Path)
 	}
-	if s.guarded() { // a change is all that is pending
+	if s.stepper.Guarded { // a change is all that is pending
 		for p := range s.failing {
 			s.mark(p)
 		}
@@ -313,8 +313,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 		return plan.Plan{}, err
 	}
 	paths := slices.Sorted(maps.Keys(s.dirty)) // neighbours share open directories
-	s.stepper.causes, err = s.stepper.findCauses(ctx, paths)
-	if err != nil {
+	if err := s.stepper.FindCauses(ctx, paths); err != nil {
 		return plan.Plan{}, err
 	}
 	var general error
@@ -325,7 +324,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 			i := plan.Item{Path: path, ChangedBy: s.dirty[path]}
 			i.Desired, i.HasDesired = s.desired.at(path)
 			i.Base, i.HasBase = s.j.Base(path)
-			i.Absence, i.Confirmed = s.stepper.causes[path].forPlan()
+			s.stepper.Explain(&i)
 			i.Waited = time.Since(s.publisher.waitingSince(path))
 			delete(s.publisher.settling, path)
 			s.forget(path)
@@ -345,8 +344,6 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 			if s.m.sink != nil && i.OnDisk.SameAsBase && i.Base.Mode == 0 {
 				s.j.LearnMode(path, i.OnDisk.Mode)
 			}
-			i.Expired = !i.HasDesired && s.stepper.causes[path] == Expired
-			i.Expires = i.Expired || !i.HasDesired && !i.Base.Expires.IsZero()
 			i.RecentlyModified = s.publisher.isRecent(i, missing)
 			if !yield(i) {
 				return

@@ -9,6 +9,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/step"
 )
 
 // File is one path as the source shows it, without its content.
@@ -129,22 +130,34 @@ const (
 	Late      = Absence(plan.Late)      // the source is behind and may still show it: its store was lost, or another agent was asked
 	Withdrawn = Absence(plan.Withdrawn) // nobody deleted it, but this host may not read the path any more
 	Never     = Absence(plan.Never)     // only of the zero version: nothing was ever written at the path
-	Confirmed = Never + 1               // Gone, and somebody confirmed for all hosts that the file goes, however many others go with it
-	// The others are Gone with a cause, which decides whether the step from the version may be held back; see step.go.
-	Expired   = Confirmed + 1 // its time is over
-	Revoked   = Confirmed + 2 // the policy does not allow it any more
-	Rollout   = Confirmed + 3 // the path shows something else because of a rollout
-	TakenBack = Confirmed + 4 // Confirmed: it was the version of a rollout, which was taken back
-	Accepted  = Confirmed + 5 // Confirmed, and all hosts are to take what the path shows, whatever their commands say
+	Confirmed = Absence(step.Confirmed) // Gone, and somebody confirmed for all hosts that the file goes, however many others go with it
+	// The others are Gone with a cause, which decides whether the step from the version may be held back.
+	Expired   = Absence(step.Expired)   // its time is over
+	Revoked   = Absence(step.Revoked)   // the policy does not allow it any more
+	Rollout   = Absence(step.Rollout)   // the path shows something else because of a rollout
+	TakenBack = Absence(step.TakenBack) // Confirmed: it was the version of a rollout, which was taken back
+	Accepted  = Absence(step.Accepted)  // Confirmed, and all hosts are to take what the path shows, whatever their commands say
 )
 
-// void reports whether the version must not stay on any disk.
-func (a Absence) void() bool { return a == Expired || a == Revoked }
-
-// forPlan returns the reason as the plan takes it, and whether the removal was confirmed for all hosts.
-func (a Absence) forPlan() (reason plan.Absence, confirmed bool) {
-	if a >= Confirmed {
-		return plan.Gone, a == Confirmed || a == TakenBack || a == Accepted
-	}
-	return plan.Absence(a), false
+// Composer is a Source with one file, Options.File, that is made of values of a store: a template. The file's version tells nothing
+// about those values, so File.MadeOf names them, and the journal keeps that. The last good state is then a set of values, and a step
+// on top of it is another text.
+type Composer interface {
+	// TrackValues asks for File.MadeOf, and for a Change whenever that differs. New calls it if the mirror can hold a change back.
+	TrackValues()
+	// Explain is Source.Absences for values.
+	Explain(ctx context.Context, versions map[string]record.Version) (map[string]Absence, error)
+	// Compose makes the file of these values in place of the present ones. Fetch has its content until the next call. It returns
+	// false if there is no such file, for instance because the store does not have one of the versions any more.
+	Compose(ctx context.Context, values Values) (f File, ok bool, err error)
 }
+
+// composer returns the source as a Composer; nil if it is none.
+func (m *Mirror) composer() Composer {
+	c, _ := m.src.(Composer)
+	return c
+}
+
+// Values are the versions that a file is made of, by path; a zero version says that the path had no value. Get also knows the prefixes
+// that were listed, see AddListed.
+type Values = step.Values

@@ -12,6 +12,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/step"
 )
 
 // maxProblems is how many paths Status names.
@@ -90,9 +91,9 @@ func (s *session) pathFaults(reasons map[string]string) map[string]pathFault {
 	for p := range s.held {
 		faults[p] = pathFault{reason: "its removal is held, with too many others"}
 	}
-	for p, next := range s.stepper.pending.waiting() {
-		if s.stepper.pending.decision.Held {
-			faults[p] = pathFault{HeldBack + s.stepper.pending.decision.Why, next.Version}
+	for p, next := range s.stepper.Pending.Waiting() {
+		if s.stepper.Pending.Decision.Held {
+			faults[p] = pathFault{HeldBack + s.stepper.Pending.Decision.Why, next.Version}
 		}
 	}
 	return faults
@@ -108,7 +109,7 @@ func (s *session) report() {
 	if len(s.held)+len(s.retained) > 0 {
 		state = StateHeld
 	}
-	waiting, turn := len(s.stepper.pending.waiting()), s.stepper.pending.decision
+	waiting, turn := len(s.stepper.Pending.Waiting()), s.stepper.Pending.Decision
 	if waiting > 0 && turn.Held {
 		state, why = StateHeld, strings.TrimPrefix(why+"; ", "; ")+HeldBack+turn.Why
 	}
@@ -119,14 +120,14 @@ func (s *session) report() {
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults(reasons)
 	changed := len(s.changes) > 0
 	files, notes := s.j.FileCount(), s.notes()
-	if s.filler.fillHeld == "" {
+	if s.stepper.FillHeld == "" {
 		s.m.filled.Store(true)
 	}
 	s.m.setStatus(func(st *Status) {
 		if why != "" && why != st.LastError {
 			s.m.o.Log.Warn("mirror is not equal to its prefix", "dir", s.m.o.Dir, "state", string(state), "error", why)
 		}
-		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.stepper.output(), problems
+		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.output(), problems
 		for _, n := range notes {
 			if !slices.Contains(st.Notes, n) {
 				s.m.o.Log.Warn("mirror", "dir", s.m.o.Dir, "note", n)
@@ -155,8 +156,8 @@ func (s *session) notes() (notes []string) {
 		notes = append(notes, fmt.Sprintf("%d symbolic links or devices are not published, first %s: publish the files that they lead to, "+
 			"or exclude them", n, first))
 	}
-	if s.filler.fillHeld != "" {
-		notes = append(notes, "the directory stays empty until the present values may go live: "+s.filler.fillHeld)
+	if s.stepper.FillHeld != "" {
+		notes = append(notes, "the directory stays empty until the present values may go live: "+s.stepper.FillHeld)
 	}
 	if s.unwatched != "" {
 		notes = append(notes, "changes in some directories are found once a minute only: "+s.unwatched)
@@ -231,7 +232,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		p.Failed = owedFails(owed)
 	}
 	if b, _ := j.Base(rel); b.MadeOf != "" {
-		p.MadeOf = ParseValues(b.MadeOf).shown()
+		p.MadeOf = step.ParseValues(b.MadeOf).Shown()
 	}
 	p.Missing = state == StateHalted || !m.inPlace(j, rel)
 	if p.Fault == "" && j.Summary().Header.ID != "" && !m.marked() {

@@ -1,12 +1,11 @@
 package mirror
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/internal/pause"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/step"
 )
 
 // Turn says what to do about the change that waits, see Options.Waves.
@@ -25,45 +24,26 @@ type Planned struct {
 	Had     record.Version // of the file now; zero: the mirror has none there
 }
 
-// pendingChange is the change that is not live because it waits for its turn or was refused. The zero value is none.
-type pendingChange struct {
-	files    map[string]Planned // by relative path
-	refused  bool
-	decision Turn // about exactly these versions
-}
-
-// is reports whether a change has the same versions.
-func (c *pendingChange) is(files map[string]Planned) bool {
-	return maps.EqualFunc(c.files, files, func(a, b Planned) bool { return a.Version == b.Version })
-}
-
-// waiting returns the files that wait for their turn.
-func (c *pendingChange) waiting() map[string]Planned {
-	if c.refused {
-		return nil
-	}
-	return c.files
-}
-
 // Waiting returns the change that waits for its turn at this moment, in no order.
-func (m *Mirror) Waiting() []Planned {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Collect(maps.Values(m.pending.waiting()))
-}
+func (m *Mirror) Waiting() []Planned { return planned(m.gate.Pending().Waiting()) }
 
 // Refused returns the change that the check or the trial refused, for as long as the source shows it, in no order.
 func (m *Mirror) Refused() []Planned {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !m.pending.refused {
-		return nil
+	if p := m.gate.Pending(); p.Refused {
+		return planned(p.Files)
 	}
-	return slices.Collect(maps.Values(m.pending.files))
+	return nil
+}
+
+func planned(files map[string]step.Planned) (list []Planned) {
+	for _, p := range files {
+		list = append(list, Planned(p))
+	}
+	return list
 }
 
 // Waits receives after Waiting or Refused has changed.
-func (m *Mirror) Waits() <-chan struct{} { return m.waitsChanged }
+func (m *Mirror) Waits() <-chan struct{} { return m.gate.Changed }
 
 // Waves returns Options.Waves and Options.Hold.
 func (m *Mirror) Waves() (steps []string, hold time.Duration) { return m.o.Waves, m.o.Hold }
@@ -74,77 +54,43 @@ func (m *Mirror) Commands() (check, run bool) {
 }
 
 // WaitNoMore has changes go live at once from now on, as nobody can decide about them.
-func (m *Mirror) WaitNoMore() {
-	m.waitsForNobody.Store(true)
-	pause.Wake(m.wake)
-}
+func (m *Mirror) WaitNoMore() { m.gate.Open() }
 
 // Decide says what to do about a change that Waiting or Refused returned. It does nothing if the mirror has another change by now.
 // Only a confirmation overrides a refusal, or an earlier decision to take the change.
 func (m *Mirror) Decide(change []Planned, t Turn) {
-	files := make(map[string]Planned, len(change))
+	files := make(map[string]step.Planned, len(change))
 	for _, p := range change {
-		files[record.Relative(m.o.Prefix, p.Path)] = p
+		files[record.Relative(m.o.Prefix, p.Path)] = step.Planned(p)
 	}
-	t.Confirmed = t.Confirmed && t.Take
+	m.gate.Decide(files, step.Turn(t))
+}
+
+// LastGood returns the paths at which the last good state of the directory differs from the source, with their versions in that
+// state; a zero version is no file. A version is good once the trial and all triggers have succeeded with it. For a Composer it
+// returns all values of the last good text instead. It returns false if the mirror has no such state, or does not follow the source.
+func (m *Mirror) LastGood() (versions map[string]record.Version, known bool) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	c := &m.pending
-	if len(files) > 0 && c.is(files) && c.decision != t && (t.Confirmed || !c.refused && !c.decision.Take) {
-		c.decision = t
-		pause.Wake(m.wake)
+	j, state := m.journal, m.status.State
+	m.mu.Unlock()
+	if j == nil || j.Summary().Fill != journal.Filled || state == StateStarting || state == StateFailing || state == StateHalted {
+		return nil, false
 	}
-}
-
-// turn returns the decision about the change in a plan, and shows the change to Waiting or Refused if it may not go live. A change
-// keeps its turn when it is tried again. If anything is added to it, all of it waits.
-func (sp *stepper) turn(all parts, digest string, refused bool) Turn {
-	s := sp.s
-	files, cleared := make(map[string]Planned, len(all.change)), true
-	for _, i := range all.change {
-		files[i.Path] = Planned{Path: s.desired.absolute(i.Path), Version: nextVersion(i), Had: i.Base.Version}
-		had, ok := s.m.cleared[i.Path]
-		cleared = cleared && ok && had.Version == nextVersion(i)
-	}
-	now := s.j.Summary()
-	free := !s.usesWaves || s.m.waitsForNobody.Load() || s.filler.fills || cleared || now.Refusals.Whole.Change == digest
-
-	s.m.mu.Lock()
-	defer s.m.mu.Unlock()
-	t := Turn{Why: "it has just come"}
-	if s.m.pending.is(files) && len(files) > 0 {
-		t = s.m.pending.decision
-	}
-	switch {
-	case all.accepted:
-		t = Turn{Take: true, Confirmed: true}
-	case free && !t.Confirmed:
-		t = Turn{Take: true}
-	}
-	next := pendingChange{files, refused, t}
-	if t.Confirmed || t.Take && !refused {
-		s.m.cleared, next = files, pendingChange{}
-		if s.m.pending.refused && s.m.pending.is(files) { // it counts as refused until it has succeeded
-			next = pendingChange{files: files, refused: true}
+	good := j.LastGood()
+	if m.composer() != nil {
+		g, differs := good[m.o.File]
+		if !differs {
+			b, _ := j.Base(m.o.File)
+			g.MadeOf = b.MadeOf
 		}
+		return step.ParseValues(g.MadeOf).Shown(), g.MadeOf != ""
 	}
-	sp.pending = next
-	s.m.setPendingLocked(next)
-	return t
-}
-
-// clearPending says that no change waits or is refused.
-func (sp *stepper) clearPending() {
-	s := sp.s
-	s.m.mu.Lock()
-	defer s.m.mu.Unlock()
-	sp.pending = pendingChange{}
-	s.m.setPendingLocked(sp.pending)
-}
-
-func (m *Mirror) setPendingLocked(c pendingChange) {
-	if !maps.Equal(m.pending.files, c.files) || m.pending.refused != c.refused {
-		pause.Wake(m.waitsChanged)
+	versions = map[string]record.Version{}
+	for _, p := range m.gate.Pending().Files {
+		versions[p.Path] = p.Had
 	}
-	m.pending = c
+	for path, g := range good {
+		versions[record.Join(m.o.Prefix, path)] = g.Version
+	}
+	return versions, true
 }

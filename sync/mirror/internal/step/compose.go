@@ -1,4 +1,4 @@
-package mirror
+package step
 
 import (
 	"context"
@@ -8,25 +8,13 @@ import (
 	"strings"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/plan"
 )
 
-// Composer is a Source with one file, Options.File, that is made of values of a store: a template. The file's version tells nothing
-// about those values, so File.MadeOf names them, and the journal keeps that. The last good state is then a set of values, and a step
-// on top of it is another text.
+// Composer is a mirror.Composer, as steps see it.
 type Composer interface {
-	// TrackValues asks for File.MadeOf, and for a Change whenever that differs. New calls it if the mirror can hold a change back.
-	TrackValues()
-	// Explain is Source.Absences for values.
-	Explain(ctx context.Context, versions map[string]record.Version) (map[string]Absence, error)
-	// Compose makes the file of these values in place of the present ones. Fetch has its content until the next call. It returns
-	// false if there is no such file, for instance because the store does not have one of the versions any more.
-	Compose(ctx context.Context, values Values) (f File, ok bool, err error)
-}
-
-// composer returns the source as a Composer; nil if it is none.
-func (m *Mirror) composer() Composer {
-	c, _ := m.src.(Composer)
-	return c
+	Explain(ctx context.Context, versions map[string]record.Version) (map[string]Cause, error)
+	Compose(ctx context.Context, values Values) (d plan.Desired, ok bool, err error)
 }
 
 // Values are the versions that a file is made of, by path; a zero version says that the path had no value. A key that ends in a
@@ -44,7 +32,7 @@ func ParseValues(text string) Values {
 	return values
 }
 
-// String returns the form for File.MadeOf. Equal values have equal forms.
+// String returns the form for plan.Desired.MadeOf. Equal values have equal forms.
 func (v Values) String() string {
 	texts := make(map[string]string, len(v))
 	for path, version := range v {
@@ -72,8 +60,8 @@ func (v Values) Get(path string) (record.Version, bool) {
 	}
 }
 
-// shown returns the paths that had a value.
-func (v Values) shown() map[string]record.Version {
+// Shown returns the paths that had a value.
+func (v Values) Shown() map[string]record.Version {
 	shown := maps.Clone(v)
 	maps.DeleteFunc(shown, func(_ string, version record.Version) bool { return version.IsZero() })
 	return shown
@@ -81,12 +69,11 @@ func (v Values) shown() map[string]record.Version {
 
 // onTop returns the values had, with those steps to the present ones that wait for nobody. Moved reports whether there was such a
 // step, and accepted whether an operator accepted all others.
-func (sp *stepper) onTop(ctx context.Context, had Values) (values Values, moved, accepted bool, err error) {
-	s := sp.s
-	now := ParseValues(s.desired.files[s.m.o.File].MadeOf)
+func (s *Stepper) onTop(ctx context.Context, had Values) (values Values, moved, accepted bool, err error) {
+	now := ParseValues(s.desired(s.File).MadeOf)
 	differs := map[string]record.Version{}
 	for _, some := range []Values{had, now} {
-		for path := range some.shown() {
+		for path := range some.Shown() {
 			was, read := had.Get(path)
 			if is, reads := now.Get(path); read && reads && was != is {
 				differs[path] = was
@@ -96,7 +83,7 @@ func (sp *stepper) onTop(ctx context.Context, had Values) (values Values, moved,
 	if len(differs) == 0 {
 		return had, false, false, nil
 	}
-	causes, err := s.m.composer().Explain(ctx, differs)
+	causes, err := s.Composer.Explain(ctx, differs)
 	if err != nil {
 		return nil, false, false, fmt.Errorf("ask why values have changed: %w", err)
 	}
@@ -120,45 +107,42 @@ func (sp *stepper) onTop(ctx context.Context, had Values) (values Values, moved,
 
 // divideComposed finds the step on top of the last good state for a composed file whose change may not go live. Commands can refuse
 // that step: a list from which all values have expired may do more harm than one that is out of date.
-func (sp *stepper) divideComposed(ctx context.Context, all *parts) error {
-	s := sp.s
+func (s *Stepper) divideComposed(ctx context.Context, all *parts) error {
 	if len(all.change) == 0 || all.change[0].Base.MadeOf == "" {
 		return nil
 	}
 	i := all.change[0]
-	values, moved, accepted, err := sp.onTop(ctx, ParseValues(i.Base.MadeOf))
+	values, moved, accepted, err := s.onTop(ctx, ParseValues(i.Base.MadeOf))
 	all.accepted = accepted
-	if err != nil || !moved && !sp.isLost(i) {
+	if err != nil || !moved && !s.isLost(i) {
 		return err
 	}
-	f, ok, err := s.m.composer().Compose(ctx, values)
+	f, ok, err := s.Composer.Compose(ctx, values)
 	switch {
 	case err != nil || !ok:
 	case f.Version == i.Desired.Version:
 		all.change, all.exempt = nil, all.change
-	case f.Version != i.Base.Version || sp.isLost(i):
-		i.Desired = s.desired.of(f)
-		err = s.observe(&i) // it finds the mode
+	case f.Version != i.Base.Version || s.isLost(i):
+		i.Desired = f
 		all.lastGood = append(all.lastGood, i)
 	}
 	return err
 }
 
 // pinComposed is pin for a composed file.
-func (fl *filler) pinComposed(ctx context.Context, had Values) error {
-	s := fl.s
-	values, _, _, err := s.stepper.onTop(ctx, had)
+func (s *Stepper) pinComposed(ctx context.Context, had Values) error {
+	values, _, _, err := s.onTop(ctx, had)
 	if err != nil {
 		return err
 	}
-	f, ok, err := s.m.composer().Compose(ctx, values)
+	f, ok, err := s.Composer.Compose(ctx, values)
 	switch {
 	case err != nil:
 	case !ok:
-		fl.holdFill("its last good text cannot be made of the values that the store still has")
-	case f.Version != s.desired.files[s.m.o.File].Version:
-		s.desired.put(f, s.mark)
-		fl.pinned = true
+		s.holdFill("its last good text cannot be made of the values that the store still has")
+	case f.Version != s.desired(s.File).Version:
+		s.Dir.Pin(s.File, f)
+		s.Pinned = true
 	}
 	return err
 }

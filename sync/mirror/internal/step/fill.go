@@ -1,0 +1,146 @@
+package step
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// An empty directory has no state to stay at: it is new, or it was in memory and the host has rebooted. So its first fill waits for
+// no turn. But the source may show a change that waves hold, or that a command refused. The fill therefore takes the first of:
+//
+//  1. the last good state of other hosts with the same waves;
+//  2. the last good state that the journal has kept, if the mirror has waves or the source's state was refused;
+//  3. the state of the source.
+//
+// For the first two the session is pinned: its desired files are that state, and it ends when the directory has them. The next
+// session finds the rest of the source as a change like any other. If the source lacks a version of the state, the mirror writes
+// nothing, and all of the source waits for its turn.
+
+// BeginFill chooses the state for a first fill, if the directory needs one.
+func (s *Stepper) BeginFill(ctx context.Context) error {
+	now := s.Journal.Summary()
+	s.fills = now.Fill != journal.Filled
+	if !s.fills || s.Once || !s.Guarded {
+		return nil
+	}
+	if s.Waves && s.Running != nil {
+		differs, known, err := s.Running(ctx)
+		if err != nil {
+			return fmt.Errorf("ask what other hosts run: %w", err)
+		}
+		if known {
+			return s.pinOthers(ctx, differs)
+		}
+	}
+	s.mayGoBack = now.Fill == journal.Refill
+	if s.mayGoBack && (s.Waves || now.Refusals.Any()) {
+		s.mayGoBack = false
+		return s.pinOwn(ctx)
+	}
+	return nil
+}
+
+// pinOthers pins the session to the source, except for the paths at which other hosts run other versions.
+func (s *Stepper) pinOthers(ctx context.Context, differs map[string]record.Version) error {
+	if len(differs) == 0 {
+		return nil
+	}
+	if s.Composer != nil {
+		values := ParseValues(s.desired(s.File).MadeOf)
+		maps.Copy(values, differs)
+		return s.pinComposed(ctx, values)
+	}
+	versions := map[string]record.Version{}
+	for path, v := range differs {
+		if rel := s.relative(path); record.Covers(s.Prefix, path) && s.Takes(rel) {
+			versions[rel] = v
+		}
+	}
+	return s.pin(ctx, versions)
+}
+
+// pinOwn pins the session to the state that the directory had before it was lost.
+func (s *Stepper) pinOwn(ctx context.Context) error {
+	good := s.Journal.LastGood()
+	if s.Composer != nil {
+		if madeOf := good[s.File].MadeOf; madeOf != "" {
+			return s.pinComposed(ctx, ParseValues(madeOf))
+		}
+		return nil
+	}
+	versions := map[string]record.Version{}
+	for _, path := range s.Dir.DesiredPaths() {
+		versions[path] = record.Version{}
+	}
+	for path, g := range good {
+		if s.Takes(path) {
+			versions[path] = g.Version
+		}
+	}
+	return s.pin(ctx, versions)
+}
+
+// pin replaces desired files by other versions; a zero version is no file. What is exempt from waves stays as the source shows it.
+func (s *Stepper) pin(ctx context.Context, versions map[string]record.Version) error {
+	asked := map[string]record.Version{}
+	for path, v := range versions {
+		if s.desired(path).Version != v {
+			asked[s.absolute(path)] = v
+		}
+	}
+	causes, err := s.Dir.Causes(ctx, asked)
+	if err != nil {
+		return err
+	}
+	var without []string
+	earlier := map[string]record.Version{}
+	for abs, v := range asked {
+		path, why := s.relative(abs), causes[abs]
+		switch {
+		case partOf(why, v, s.desired(path).Version) != partChange:
+		case v.IsZero(), why.void(), why == Withdrawn:
+			without = append(without, path)
+		default:
+			earlier[path] = v
+		}
+	}
+	files, err := s.Dir.Describe(ctx, earlier)
+	if err != nil {
+		return err
+	}
+	for _, path := range slices.Sorted(maps.Keys(earlier)) {
+		if _, ok := files[path]; !ok {
+			s.holdFill("no host that was asked has the last good version of " + s.absolute(path) + " any more")
+			return nil
+		}
+	}
+	for _, path := range without {
+		s.Dir.Pin(path, plan.Desired{})
+	}
+	for path, d := range files {
+		s.Dir.Pin(path, d)
+	}
+	s.Pinned = len(without)+len(files) > 0
+	return nil
+}
+
+// holdFill has the first fill wait for its turn like a change.
+func (s *Stepper) holdFill(why string) { s.fills, s.FillHeld = false, why }
+
+// endFill records after a pass that the directory is filled.
+func (s *Stepper) endFill() (again bool, err error) {
+	switch {
+	case s.Journal.Summary().Fill == journal.Filled, s.Dir.Outdated(), len(s.Pending.Waiting()) > 0, s.tried.stopped && s.Pinned:
+		return false, nil
+	case s.tried.stopped && s.mayGoBack:
+		return true, nil
+	}
+	s.fills, s.FillHeld = false, ""
+	return s.Pinned, s.Journal.Append(journal.Record{Fill: new(journal.Filled)})
+}

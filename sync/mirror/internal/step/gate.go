@@ -1,0 +1,133 @@
+package step
+
+import (
+	"maps"
+	"sync"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+)
+
+// Turn is mirror.Turn.
+type Turn struct {
+	Take      bool
+	Confirmed bool
+	Held      bool
+	Why       string
+}
+
+// Planned is mirror.Planned.
+type Planned struct {
+	Path    string
+	Version record.Version
+	Had     record.Version
+}
+
+// Pending is the change that is not live because it waits for its turn or was refused. The zero value is none. Nobody changes Files.
+type Pending struct {
+	Files    map[string]Planned // by relative path
+	Refused  bool
+	Decision Turn // about exactly these versions
+}
+
+// Waiting returns the files that wait for their turn.
+func (p Pending) Waiting() map[string]Planned {
+	if p.Refused {
+		return nil
+	}
+	return p.Files
+}
+
+// is reports whether a change has the same versions.
+func (p Pending) is(files map[string]Planned) bool {
+	return len(files) > 0 && maps.EqualFunc(p.Files, files, func(a, b Planned) bool { return a.Version == b.Version })
+}
+
+// Gate is where a change waits until somebody decides about it. It outlives the sessions of a mirror.
+type Gate struct {
+	Changed chan struct{} // receives after Pending has other files, or they were refused
+	decided chan struct{}
+
+	mu      sync.Mutex
+	open    bool
+	pending Pending
+	cleared map[string]Planned // the last change that was let through
+}
+
+// NewGate returns a Gate that wakes decided after each decision.
+func NewGate(decided chan struct{}) *Gate {
+	return &Gate{Changed: make(chan struct{}, 1), decided: decided}
+}
+
+// Pending returns the change that is not live.
+func (g *Gate) Pending() Pending {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.pending
+}
+
+// Open lets every change through from now on.
+func (g *Gate) Open() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.open = true
+	pause.Wake(g.decided)
+}
+
+// Decide is mirror.Mirror.Decide.
+func (g *Gate) Decide(files map[string]Planned, t Turn) {
+	t.Confirmed = t.Confirmed && t.Take
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p := &g.pending
+	if p.is(files) && p.Decision != t && (t.Confirmed || !p.Refused && !p.Decision.Take) {
+		p.Decision = t
+		pause.Wake(g.decided)
+	}
+}
+
+// ask returns the decision about a change, and what is pending from now on. Own is the caller's decision; the zero value is none. What
+// is left of a change that was let through passes again. If anything is added to it, all of it waits.
+func (g *Gate) ask(files map[string]Planned, refused bool, own Turn) (Turn, Pending) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	t := Turn{Why: "it has just come"}
+	if g.pending.is(files) {
+		t = g.pending.Decision
+	}
+	if !t.Confirmed && (own.Take || g.open || g.hasCleared(files)) {
+		t = Turn{Take: true, Confirmed: own.Confirmed}
+	}
+	next := Pending{files, refused, t}
+	if t.Confirmed || t.Take && !refused {
+		g.cleared, next = files, Pending{}
+		if g.pending.Refused && g.pending.is(files) { // it counts as refused until it has succeeded
+			next = Pending{Files: files, Refused: true}
+		}
+	}
+	g.set(next)
+	return t, next
+}
+
+func (g *Gate) hasCleared(files map[string]Planned) bool {
+	for path, next := range files {
+		if had, ok := g.cleared[path]; !ok || had.Version != next.Version {
+			return false
+		}
+	}
+	return true
+}
+
+// clear says that no change is pending.
+func (g *Gate) clear() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.set(Pending{})
+}
+
+func (g *Gate) set(p Pending) {
+	if !maps.Equal(g.pending.Files, p.Files) || g.pending.Refused != p.Refused {
+		pause.Wake(g.Changed)
+	}
+	g.pending = p
+}

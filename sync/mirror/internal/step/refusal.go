@@ -1,0 +1,106 @@
+package step
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/hex"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// A command refuses a state of the directory, not a path: it cannot say which file is at fault. So the journal names a refusal by
+// a digest of all versions in that state, and of the commands. Any change of the source or of the commands leads to another state,
+// which is tried at once. A restart does not.
+
+// digest is a hash of a set of versions, whatever their order.
+type digest [sha256.Size]byte
+
+// toggle adds a version to the set, or takes it out again.
+func (d *digest) toggle(path string, v record.Version) {
+	sum := sha256.Sum256([]byte(path + "\x00" + v.String()))
+	subtle.XORBytes(d[:], d[:], sum[:])
+}
+
+// digestState names the state that the directory has after these writes and removals.
+func (s *Stepper) digestState(items []plan.Item) string {
+	d := digest(sha256.Sum256([]byte(s.Commands)))
+	next := make(map[string]bool, len(items))
+	for _, i := range items {
+		next[i.Path] = true
+		if i.HasDesired {
+			d.toggle(i.Path, i.Desired.Version)
+		}
+	}
+	s.Journal.EachBase(func(path string, b plan.Base) {
+		if !next[path] {
+			d.toggle(path, b.Version)
+		}
+	})
+	return hex.EncodeToString(d[:])
+}
+
+// digestChange names a change; it is empty for none.
+func digestChange(items []plan.Item) string {
+	if len(items) == 0 {
+		return ""
+	}
+	var d digest
+	for _, i := range items {
+		d.toggle(i.Path, nextVersion(i))
+	}
+	return hex.EncodeToString(d[:])
+}
+
+// recordedRefusal returns the refusal of the state that a step leads to; false if there is none.
+func (s *Stepper) recordedRefusal(st step) (journal.Refusal, bool) {
+	all := s.Journal.Summary().Refusals
+	if !all.Any() || len(st.items) == 0 {
+		return journal.Refusal{}, false
+	}
+	state := s.digestState(st.items)
+	if all.Whole.State == state {
+		return all.Whole, true
+	}
+	return all.Part, all.Part.State == state
+}
+
+// refusalOf returns why a step is not to be taken in this pass; empty if it may be.
+func (s *Stepper) refusalOf(st step) string {
+	r, refused := s.recordedRefusal(st)
+	if !refused || r.Retry && s.Retry && !s.refusedNow[r.State] {
+		return ""
+	}
+	return r.Why
+}
+
+// NewRefusal returns a refusal of the step that is under way. After a crash that is the state which the directory has.
+func (s *Stepper) NewRefusal(why string) journal.Refusal {
+	return journal.Refusal{State: s.digestState(s.step.items), Change: s.step.change, Why: why, Retry: true}
+}
+
+// Refuse records that the step under way was refused, in one line with n.
+func (s *Stepper) Refuse(r journal.Refusal, n journal.Record) error {
+	before := s.Journal.Summary().Refusals
+	all := before
+	if s.step.whole {
+		all.Whole = r
+	} else {
+		all.Part = r
+	}
+	s.Refused, s.refusedNow[r.State] = r.Why, true
+	if all == before && !n.Back {
+		return nil
+	}
+	n.Refused = &all
+	return s.Journal.Append(n)
+}
+
+// clearRefusals forgets what was refused.
+func (s *Stepper) clearRefusals() error {
+	if !s.Journal.Summary().Refusals.Any() {
+		return nil
+	}
+	return s.Journal.Append(journal.Record{Refused: &journal.Refusals{}})
+}

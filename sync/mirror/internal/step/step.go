@@ -1,0 +1,383 @@
+// Package step chooses how the directory of a mirror moves from one state to the next. Usually a step is the whole plan, and ends at
+// the state of the source. If waves hold the change, or a command refused it, the directory stays at its last good state, and smaller
+// steps apply on top of that:
+//
+//	part     what is in it                                              waits for waves  commands can refuse it
+//	change   all other differences from the source; never split         yes              yes
+//	exempt   rollouts, confirmed removals, the value before a           no               yes
+//	         revoked one
+//	duties   expired and revoked files go, lost files come back, a      no               no
+//	         rollout that was taken back is undone
+//
+// A step includes the parts below its own. Duties lead to a state that is known to be good, or remove what must not stay on any
+// disk. No command can refuse them, nor a change that an operator accepted.
+//
+// A Stepper decides, and keeps its decisions in the journal. It reaches source and disk only through Directory, and blocks as that
+// does. One goroutine uses it; the Gate is safe for concurrent use.
+package step
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// Directory is the mirror's side: its source, and its files. Paths are relative unless a comment says otherwise.
+type Directory interface {
+	// Desired returns what the source shows at a path, and DesiredPaths all paths that it shows.
+	Desired(path string) (plan.Desired, bool)
+	DesiredPaths() []string
+	// Pin replaces what is desired at a path; the zero value is no file.
+	Pin(path string, d plan.Desired)
+	// Causes returns why the source does not show these versions, by the source's paths.
+	Causes(ctx context.Context, versions map[string]record.Version) (map[string]Cause, error)
+	// Describe returns those of the versions that the source still has.
+	Describe(ctx context.Context, versions map[string]record.Version) (map[string]plan.Desired, error)
+	// SameContent returns the paths whose file has the content of the desired version.
+	SameContent(ctx context.Context, items []plan.Item) (layout.Set, error)
+	// BeforeRetry is called before a step that was refused is applied again.
+	BeforeRetry(ctx context.Context) error
+	// Apply carries out a plan. If a command refuses it, Apply calls Stepper.Refuse.
+	Apply(ctx context.Context, p plan.Plan) error
+	// Outdated reports whether the source lacked a version in this pass, so that another pass follows.
+	Outdated() bool
+	// Mark has a path compared again. Fail records why it is not as wanted, unless it is in place or has a reason already.
+	Mark(path string)
+	Fail(path, why string)
+}
+
+// Options are the settings of a mirror that decide about its steps.
+type Options struct {
+	Dir      Directory
+	Composer Composer // nil: the source shows values as they are
+	Journal  *journal.Journal
+	Gate     *Gate
+
+	Prefix, File string
+	Takes        func(path string) bool
+	Direction    plan.Direction
+	RestoreDrift bool
+	Waves        bool   // changes wait for their turn
+	Guarded      bool   // a change can wait or be refused
+	Once         bool   // the session ends when everything is done
+	Commands     string // names the commands that can refuse a change
+	// Running is mirror.Options.Running.
+	Running func(ctx context.Context) (differs map[string]record.Version, known bool, err error)
+}
+
+// Stepper chooses and takes the steps of one session. A pass is BeginPass, then FindCauses and Advance until no more follows, then
+// EndPass.
+type Stepper struct {
+	Options
+	Retry      bool      // this pass tries again what failed for a cause outside the files; the caller sets it
+	Incomplete bool      // some files of the step under way cannot be written, so commands see another state; Apply sets it
+	Refused    string    // why the last step was refused; empty: it was not
+	Pending    Pending   // as of the last plan
+	NextExpiry time.Time // of a file that stays at its last good version; zero: none
+	Pinned     bool      // the desired files are not those of the source, see fill.go
+	FillHeld   string    // why the first fill waits for its turn; empty: it does not
+
+	fills     bool // the next step is the first fill, and waits for no turn
+	mayGoBack bool // the journal has a last good state, which is tried if the source's is refused
+
+	causes     map[string]Cause // of the last plan, by path
+	confirmed  layout.Set       // removals that an operator agreed to before this pass
+	step       step             // that is under way
+	tried      attempts
+	refusedNow map[string]bool // digests of the states that were refused in this pass
+}
+
+// New returns a Stepper whose first pass is a retry.
+func New(o Options) *Stepper { return &Stepper{Options: o, Retry: true, refusedNow: map[string]bool{}} }
+
+// BeginPass starts a pass, with the removals that an operator has agreed to.
+func (s *Stepper) BeginPass(confirmed layout.Set) {
+	s.confirmed, s.tried, s.NextExpiry = confirmed, attempts{}, time.Time{}
+}
+
+// EndPass ends a pass. With again, the next step needs a new session: its desired files are other ones.
+func (s *Stepper) EndPass() (again bool, err error) {
+	s.Retry = false
+	clear(s.refusedNow)
+	return s.endFill()
+}
+
+// Forced reports whether no command may refuse the step that is under way.
+func (s *Stepper) Forced() bool { return s.step.forced }
+
+func (s *Stepper) absolute(path string) string { return record.Join(s.Prefix, path) }
+func (s *Stepper) relative(path string) string { return record.Relative(s.Prefix, path) }
+
+// desired returns what the source shows at a path; the zero value for no file.
+func (s *Stepper) desired(path string) plan.Desired {
+	d, _ := s.Dir.Desired(path)
+	return d
+}
+
+// part is a row of the table in the package comment.
+type part uint8
+
+const (
+	partChange part = iota
+	partExempt
+	partDuty
+)
+
+// partOf says where the step from one version of a path to another belongs. A zero version is no file.
+func partOf(why Cause, had, next record.Version) part {
+	switch {
+	case why == TakenBack, why.void() && next.IsZero():
+		return partDuty
+	case why == Confirmed, why == Rollout, why == Revoked && next.Compare(had) < 0:
+		return partExempt
+	}
+	return partChange
+}
+
+// parts are the writes and removals of a plan, by part.
+type parts struct {
+	change, exempt, duties []plan.Item
+	accepted               bool // an operator accepted all of change for all hosts
+	// lastGood are steps for paths that stay at their last good state, in place of their items in change and exempt. They are
+	// duties, except for a composed file.
+	lastGood []plan.Item
+}
+
+// step is what one call of apply is meant to do.
+type step struct {
+	items  []plan.Item
+	forced bool   // no command can refuse it
+	whole  bool   // it ends at the state of the source
+	change string // digest of the change in it
+}
+
+// attempts is what one pass has tried so far. It tries each kind of step once.
+type attempts struct {
+	whole, exempt bool
+	refusal       string // why the whole step was refused
+	stopped       bool   // the pass left something undone because of a refusal
+}
+
+// mayStayBehind reports whether the next step may be less than the whole plan. Only then is the source asked why paths have changed.
+func (s *Stepper) mayStayBehind() bool {
+	return s.Waves || s.Guarded && s.Journal.Summary().Refusals.Any()
+}
+
+// Advance takes the next step of a plan. It reports whether another step may follow, which needs a new plan.
+func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err error) {
+	tried := &s.tried
+	if !s.Guarded {
+		return false, s.applyStep(ctx, p, step{items: p.Changes()})
+	}
+	all, err := s.divide(ctx, p.Changes())
+	if err != nil {
+		return false, err
+	}
+	whole := step{whole: true, change: digestChange(all.change), items: p.Changes()}
+	refusal := tried.refusal
+	if refusal == "" {
+		refusal = s.refusalOf(whole)
+	}
+	turn := s.turn(all, whole.change, refusal != "")
+	whole.forced = turn.Confirmed || len(all.change)+len(all.exempt) == 0
+	goes := whole.forced || turn.Take && refusal == "" && !tried.whole
+
+	exempt, duties := all.partialSteps(s.Composer != nil)
+	// After a refusal the whole step is likely to fail again, and a rollout must not be blamed for that.
+	first := !goes || !whole.forced && s.Journal.Summary().Refusals.Any()
+	if len(exempt.items) > 0 && len(all.change) > 0 && first && !tried.exempt && s.refusalOf(exempt) == "" {
+		tried.exempt = true
+		return true, s.applyPart(ctx, p, exempt)
+	}
+	if goes {
+		tried.whole = true
+		tried.refusal, err = s.applyWhole(ctx, p, whole)
+		return tried.refusal != "", err
+	}
+	if err := s.applyPart(ctx, p, duties); err != nil {
+		return false, err
+	}
+	s.leaveBehind(all, refusal, exempt)
+	return false, nil
+}
+
+// partialSteps returns the steps that stay on top of the last good state. Exempt is empty if it would be no more than duties.
+func (all *parts) partialSteps(composed bool) (exempt, duties step) {
+	duties = step{forced: true, items: slices.Concat(all.duties, all.lastGood)}
+	if composed { // its text may be one that no command has seen
+		return step{items: duties.items}, step{forced: true, items: all.duties}
+	}
+	if len(all.exempt) == 0 {
+		return step{}, duties
+	}
+	moves := make(map[string]bool, len(all.exempt))
+	for _, i := range all.exempt {
+		moves[i.Path] = true
+	}
+	others := slices.DeleteFunc(slices.Clone(duties.items), func(i plan.Item) bool { return moves[i.Path] })
+	return step{items: append(others, all.exempt...)}, duties
+}
+
+// divide sorts the writes and removals of a plan into parts.
+func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err error) {
+	accepted := 0
+	for _, i := range items {
+		in := partOf(s.causes[i.Path], i.Base.Version, nextVersion(i))
+		switch {
+		case i.HasBase && i.Base.Version == nextVersion(i) && i.HasDesired, in == partDuty:
+			all.duties = append(all.duties, i)
+		case in == partExempt, s.confirmed[i.Path]:
+			all.exempt = append(all.exempt, i)
+		default:
+			all.change = append(all.change, i)
+			if s.causes[i.Path] == Accepted {
+				accepted++
+			}
+		}
+	}
+	all.accepted = accepted > 0 && accepted == len(all.change)
+	switch {
+	case !s.mayStayBehind(), s.fills:
+	case s.Composer != nil:
+		err = s.divideComposed(ctx, &all)
+	default:
+		all.lastGood, err = s.keepLastGood(ctx, slices.Concat(all.change, all.exempt))
+	}
+	return all, err
+}
+
+// nextVersion returns the version that a write or removal leads to; zero for a removal.
+func nextVersion(i plan.Item) record.Version {
+	if !i.HasDesired {
+		return record.Version{}
+	}
+	return i.Desired.Version
+}
+
+// isLost reports whether the file of an item is gone or changed, and the mirror has to bring it back.
+func (s *Stepper) isLost(i plan.Item) bool {
+	intact := i.OnDisk.Kind == plan.Regular && i.OnDisk.SameAsBase
+	return i.HasBase && !i.Base.Adopted() && !intact && s.Direction == plan.Pull && s.RestoreDrift
+}
+
+// keepLastGood returns the duties for paths whose next version may not go live. A file whose version expired or was revoked goes,
+// unless the next version only renews it. A lost file is written again with the version that it had, if the source still has that.
+func (s *Stepper) keepLastGood(ctx context.Context, items []plan.Item) (duties []plan.Item, err error) {
+	var void []plan.Item
+	lost := map[string]record.Version{}
+	for _, i := range items {
+		switch {
+		case s.causes[i.Path].void() && i.OnDisk.Kind == plan.Regular && (i.OnDisk.SameAsBase || s.Direction == plan.Pull):
+			void = append(void, i)
+		case s.isLost(i):
+			lost[i.Path] = i.Base.Version
+		}
+	}
+	renewed, err := s.Dir.SameContent(ctx, void)
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range void {
+		i.HasDesired = renewed[i.Path]
+		duties = append(duties, i)
+	}
+	had, err := s.Dir.Describe(ctx, lost)
+	for _, i := range items {
+		if f, ok := had[i.Path]; ok {
+			i.Desired, i.HasDesired = f, true
+			duties = append(duties, i)
+		}
+	}
+	return duties, err
+}
+
+// applyWhole brings the directory to the state of the source. It returns why a command refused that.
+func (s *Stepper) applyWhole(ctx context.Context, p plan.Plan, whole step) (refusal string, err error) {
+	if _, again := s.recordedRefusal(whole); again && !whole.forced {
+		if err := s.Dir.BeforeRetry(ctx); err != nil {
+			return "", err
+		}
+	}
+	if err := s.applyStep(ctx, p, whole); err != nil || s.Refused != "" {
+		return s.Refused, err
+	}
+	s.Pending = Pending{}
+	s.Gate.clear()
+	if s.Pinned || s.Dir.Outdated() {
+		return "", nil
+	}
+	return "", s.clearRefusals()
+}
+
+// applyPart takes a step that leaves a part of the plan undone. All paths are looked at again.
+func (s *Stepper) applyPart(ctx context.Context, p plan.Plan, st step) error {
+	all := p.Changes()
+	p.SetChanges(st.items)
+	err := s.applyStep(ctx, p, st)
+	for _, i := range all {
+		if b, _ := s.Journal.Base(i.Path); b.Version != nextVersion(i) {
+			s.Dir.Mark(i.Path)
+		}
+	}
+	return err
+}
+
+// applyStep carries out a plan, which has the items of the step. It sets s.Refused.
+func (s *Stepper) applyStep(ctx context.Context, p plan.Plan, st step) error {
+	s.step, s.Refused, s.Incomplete = st, "", false
+	defer func() { s.step = step{} }()
+	return s.Dir.Apply(ctx, p)
+}
+
+// leaveBehind records why paths stay at their last good state, and when the first of their files expires. Paths that only wait for
+// their turn stay dirty.
+func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
+	refuse := func(items []plan.Item, why string) {
+		if why == "" {
+			return
+		}
+		for _, i := range items {
+			s.Dir.Fail(i.Path, why)
+			s.tried.stopped = true
+		}
+	}
+	if len(all.change) > 0 && len(all.exempt) > 0 {
+		refuse(all.exempt, s.refusalOf(exempt))
+	}
+	refuse(slices.Concat(all.change, all.exempt), refusal)
+	for _, i := range slices.Concat(all.change, all.exempt) {
+		if at := i.Base.Expires; at.After(time.Now()) && (s.NextExpiry.IsZero() || at.Before(s.NextExpiry)) {
+			s.NextExpiry = at
+		}
+	}
+	restored := make(map[string]bool, len(all.lastGood))
+	for _, i := range all.lastGood {
+		restored[i.Path] = true
+	}
+	for _, i := range all.change {
+		if s.isLost(i) && !restored[i.Path] && !s.causes[i.Path].void() {
+			s.Dir.Fail(i.Path, "the file is lost, its last good version is not in the store any more, and the next one has to wait")
+		}
+	}
+}
+
+// turn returns the decision about the change in a plan. A change keeps its turn when it is tried again, also after a restart.
+func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
+	files := make(map[string]Planned, len(all.change))
+	for _, i := range all.change {
+		files[i.Path] = Planned{Path: s.absolute(i.Path), Version: nextVersion(i), Had: i.Base.Version}
+	}
+	switch {
+	case all.accepted:
+		t = Turn{Take: true, Confirmed: true}
+	case !s.Waves, s.fills, s.Journal.Summary().Refusals.Whole.Change == digest:
+		t = Turn{Take: true}
+	}
+	t, s.Pending = s.Gate.ask(files, refused, t)
+	return t
+}
