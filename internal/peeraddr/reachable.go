@@ -7,6 +7,7 @@ import (
 
 // Expand turns listen addresses into addresses to send to other hosts. An unspecified IP address stands for all addresses of this
 // host. Link-local addresses are left out, and loopback addresses too if there are others.
+// Of more than MaxPerPeer addresses, those that others are likely to reach come first.
 func Expand(listen []ma.Multiaddr) []ma.Multiaddr {
 	addrs, err := manet.ResolveUnspecifiedAddresses(listen, nil)
 	if err != nil {
@@ -24,6 +25,9 @@ func Expand(listen []ma.Multiaddr) []ma.Multiaddr {
 	}
 	if len(good) == 0 {
 		return loopback
+	}
+	if len(good) > MaxPerPeer {
+		sortByRank(good, hostRanks())
 	}
 	return good
 }

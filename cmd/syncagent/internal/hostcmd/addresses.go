@@ -107,14 +107,16 @@ func anyRemote(addresses []string) bool {
 	})
 }
 
-// bootstrapAddresses returns the addresses in a token: this agent's first, then those that it bootstraps from itself.
+// bootstrapAddresses returns the addresses in a token: this agent's first, then those that it bootstraps from itself. If not all
+// fit, each kind gets half of the room.
 func bootstrapAddresses(cfg config.Config) (addresses []string) {
 	if key, err := keys.Load(cfg.IdentityFile()); err == nil { // without a key, only the others are listed
 		for _, a := range cfg.Addresses() {
 			addresses = append(addresses, withPeer(a, record.KeyOf(key).String()))
 		}
 	}
-	addresses = append(addresses, cfg.Bootstrap...)
+	own := min(len(addresses), max(acl.MaxBootstrap/2, acl.MaxBootstrap-len(cfg.Bootstrap)))
+	addresses = append(addresses[:own], cfg.Bootstrap...)
 	return addresses[:min(len(addresses), acl.MaxBootstrap)]
 }
 
