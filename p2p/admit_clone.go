@@ -68,7 +68,8 @@ func (ad *admission) runsAt(ctx context.Context, a ma.Multiaddr) bool {
 	for range originalTries {
 		id, _, err := ad.n.dialer.findPeer(ctx, a)
 		dial, ok := errors.AsType[*net.OpError](err)
-		if id != "" || err == nil || ok && dial.Op == "dial" { // in the last case nobody takes connections there
+		_, noAddress := errors.AsType[*net.DNSError](err)
+		if id != "" || err == nil || noAddress || ok && dial.Op == "dial" { // in the last case nobody takes connections there
 			return id == ad.n.self.PeerID()
 		}
 		if !pause.For(ctx, time.Second) {

@@ -80,12 +80,12 @@ func (ad *admission) handshakeAsMember(ctx context.Context, s sec.SecureConn) er
 // handshakeWith says who this host is to a member that takes it for a stranger, and exchanges policies with it. If p is empty, any peer at the
 // address will do.
 func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
-	ctx, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
-	defer cancel()
 	places, err := ad.n.dialer.resolve(ctx, a)
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
+	defer cancel()
 	err = fmt.Errorf("%s has no address", a)
 	for _, place := range places {
 		s, dialErr := nethost.Secured(ctx, ad.n.key, place, nethost.ProtoStranger)

@@ -44,18 +44,19 @@ const (
 // Its goroutines are run, and one for each attempt. It takes no other lock while it holds mu.
 type dialer struct {
 	n      *Node
-	wake   pause.Signal                                                      // a peer may have to be dialled
-	lookup func(ctx context.Context, network, host string) ([]net.IP, error) // the system's resolver, except in tests
+	wake   pause.Signal   // a peer may have to be dialled
+	lookup nethost.Lookup // the system's resolver, except in tests
 
 	mu       sync.Mutex
 	needed   map[record.PublicKey]int // peers that callers wait for, and how many do
 	failures map[peer.ID]string       // why peers could not be reached
+	leftQUIC map[peer.ID]time.Time    // see preferTCP
 }
 
 func newDialer(n *Node) *dialer {
 	return &dialer{
 		n: n, wake: pause.NewSignal(), lookup: net.DefaultResolver.LookupIP,
-		needed: map[record.PublicKey]int{}, failures: map[peer.ID]string{},
+		needed: map[record.PublicKey]int{}, failures: map[peer.ID]string{}, leftQUIC: map[peer.ID]time.Time{},
 	}
 }
 
@@ -161,7 +162,10 @@ func (d *dialer) wanted(tried *attempts) []candidate {
 	maps.DeleteFunc(tried.states, func(_ string, st *dialState) bool { return !st.busy && time.Since(st.last) > dialForget })
 	var out []candidate
 	for _, t := range d.n.gate.bootstrap() {
-		if !d.n.isConnected(t.Peer()) {
+		// All addresses of a peer are dialled in one attempt, in which TCP goes first.
+		if i := slices.IndexFunc(out, func(c candidate) bool { return t.ID != "" && c.ID == t.ID }); i >= 0 {
+			out[i].addrs = append(out[i].addrs, t.Addr)
+		} else if !d.n.isConnected(t.Peer()) {
 			out = append(out, candidate{t, []ma.Multiaddr{t.Addr}, tried.state(t.Text)})
 		}
 	}
@@ -217,13 +221,33 @@ func (d *dialer) dial(ctx context.Context, c candidate) dialResult {
 		d.n.host.Peerstore().ClearAddrs(r.id) // or those that it still knows would be dialled, too
 		addrs = byTCP
 	}
-	ctx, cancel := context.WithTimeout(ctx, nethost.DialTimeout)
-	defer cancel()
-	r.err = d.n.host.Connect(ctx, peer.AddrInfo{ID: r.id, Addrs: addrs})
+	r.err = nethost.Connect(ctx, d.n.host, d.lookup, r.id, addrs)
 	if d.n.isConnected(r.id) {
 		r.err = nil // the peer dialled us meanwhile, or is too busy to say which protocols it has
+		d.preferTCP(ctx, r.id, addrs)
 	}
 	return r
+}
+
+// preferTCP closes a new connection by QUIC if TCP would serve better, so that both sides dial again. It does so once in dialForget:
+// QUIC may win again, or TCP may carry a handshake and no more.
+func (d *dialer) preferTCP(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) {
+	for _, c := range d.n.host.Network().ConnsToPeer(id) {
+		if !nethost.BetterByTCP(ctx, d.n.key, c, addrs) {
+			continue
+		}
+		d.mu.Lock()
+		maps.DeleteFunc(d.leftQUIC, func(_ peer.ID, at time.Time) bool { return time.Since(at) > dialForget })
+		_, lately := d.leftQUIC[id]
+		if !lately {
+			d.leftQUIC[id] = time.Now()
+		}
+		d.mu.Unlock()
+		if !lately {
+			d.n.log.Debug("connection by QUIC closed, TCP passes too", "peer", id)
+			_ = c.Close()
+		}
+	}
 }
 
 // findPeer returns the first peer that answers at an address without peer ID, and where. It is this agent only if no other one
@@ -298,17 +322,13 @@ func (d *dialer) noteDialError(id peer.ID, err error) {
 // resolve returns host:port for IP addresses of a TCP address, which may have a host name. Their order is random, so that a later
 // attempt asks others.
 func (d *dialer) resolve(ctx context.Context, a ma.Multiaddr) ([]string, error) {
-	if len(a) < 2 {
-		return nil, fmt.Errorf("address %s: no host and port", a)
-	}
-	ctx, cancel := context.WithTimeout(ctx, nethost.ConnectTimeout)
-	defer cancel()
-	network := map[string]string{"dns4": "ip4", "dns6": "ip6"}[a[0].Protocol().Name]
-	ips, err := d.lookup(ctx, cmp.Or(network, "ip"), a[0].Value())
-	rand.Shuffle(len(ips), func(i, j int) { ips[i], ips[j] = ips[j], ips[i] })
+	addrs, err := d.lookup.Resolve(ctx, a)
 	var places []string
-	for _, ip := range ips[:min(len(ips), maxPlaces)] {
-		places = append(places, net.JoinHostPort(ip.String(), a[1].Value()))
+	for _, a := range addrs[:min(len(addrs), maxPlaces)] {
+		if len(a) < 2 {
+			return nil, fmt.Errorf("address %s: no host and port", a)
+		}
+		places = append(places, net.JoinHostPort(a[0].Value(), a[1].Value()))
 	}
 	return places, err
 }

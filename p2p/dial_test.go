@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -93,9 +94,14 @@ func TestAddressesTravel(t *testing.T) {
 func TestNewAddressesAreTold(t *testing.T) {
 	hs := cluster(t, 3)
 	moved := ma.StringCast("/ip4/192.0.2.7/tcp/7424")
-	known := func(by, of *agent) bool {
-		r, _ := by.node.book.Get(of.self.PeerID())
-		return slices.ContainsFunc(r.Addrs, moved.Equal)
+	first := map[*agent][]byte{}
+	for _, h := range hs {
+		r, _ := h.node.book.Get(h.self.PeerID())
+		first[h] = r.Signed
+	}
+	known := func(by, of *agent) bool { // or a still later record: an owner that gets this one back signs its real addresses again
+		r, ok := by.node.book.Get(of.self.PeerID())
+		return ok && !bytes.Equal(r.Signed, first[of])
 	}
 	sign := func(of *agent) []byte {
 		b, err := addrbook.Open("")

@@ -45,7 +45,7 @@ func (n *Node) closeOlder(ctx context.Context, c network.Conn) {
 // accept what is written for long, or block a stream that is being opened.
 func (n *Node) closeSilent() {
 	for _, s := range n.members() {
-		if silent := s.silentFor(); silent >= limits.Silent+s.answersWithin() {
+		if silent := s.silentFor(); s.line.Dead(silent, limits.Silent+s.answersWithin()) {
 			n.log.Info("peer is silent, connection closed", "peer", s.id, "for", silent.Round(time.Second))
 			s.touch() // once
 			go n.closePeer(s.id)

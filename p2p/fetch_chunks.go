@@ -3,11 +3,13 @@ package p2p
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"
 )
 
@@ -19,15 +21,33 @@ const chunkPeers = 4 // asked at the same time
 // chunkLoop asks one peer for chunks whenever its signal is notified.
 func (fe *fetcher) chunkLoop(ctx context.Context, s *session) {
 	for s.chunkSignal.Wait(ctx) {
-		err := fe.chunkPeers.Do(ctx, func() error { return fe.fetchChunks(ctx, s) })
+		t := fe.beginChunks(ctx, s)
+		if t == nil {
+			return
+		}
+		err := fe.fetchChunks(ctx, s, t)
+		t.End()
 		if err != nil && ctx.Err() == nil {
 			fe.n.log.Debug("chunks not fetched", "peer", s.id, "err", err)
 		}
 	}
 }
 
+// beginChunks waits until fewer than chunkPeers are asked, and none of them is slow. It returns nil if ctx ends first.
+func (fe *fetcher) beginChunks(ctx context.Context, s *session) *flow.Transfer {
+	for fe.chunks.Wait(ctx, fe.n.querier.race) && ctx.Err() == nil {
+		brief, cancel := context.WithTimeout(ctx, flow.CheckEvery) // those that are asked may turn slow, and have to be passed
+		err := fe.chunkPeers.Enter(brief)
+		cancel()
+		if err == nil {
+			return fe.chunks.Begin(&s.line, fe.chunkPeers.Leave)
+		}
+	}
+	return nil
+}
+
 // fetchChunks asks one peer for chunks as long as it may have some that are wanted.
-func (fe *fetcher) fetchChunks(ctx context.Context, s *session) (err error) {
+func (fe *fetcher) fetchChunks(ctx context.Context, s *session, t *flow.Transfer) (err error) {
 	asked := fe.n.replica.ChunkWants(s.key, limits.Chunks) // and not yet answered, in order
 	if len(asked) == 0 {
 		return nil
@@ -43,14 +63,18 @@ func (fe *fetcher) fetchChunks(ctx context.Context, s *session) (err error) {
 		err = errors.Join(err, writers.Wait())
 		done(err)
 	}()
+	sent := map[record.ChunkWant]bool{} // on a slow line, the replica wants a chunk again before it has come
 	for unsent := asked; len(asked) > 0 && ctx.Err() == nil; {
 		if len(unsent) > 0 {
 			if err := f.Write(codec.FrameChunkWants, codec.EncodeChunkWants(unsent)); err != nil {
 				return err
 			}
+			for _, w := range unsent {
+				sent[w] = true
+			}
 			unsent = nil
 		}
-		_, payload, err := f.Next(limits.Stall, codec.FrameChunk)
+		_, payload, err := t.Next(f, codec.FrameChunk)
 		if err != nil {
 			return err
 		}
@@ -61,8 +85,9 @@ func (fe *fetcher) fetchChunks(ctx context.Context, s *session) (err error) {
 		want := asked[0]
 		asked = asked[1:]
 		writers.Go(func() error { return fe.takeChunk(ctx, s, want, a) })
-		if len(asked) <= limits.Chunks/2 {
+		if len(asked) <= limits.Chunks/2 && !t.Crowded() {
 			unsent = fe.n.replica.ChunkWants(s.key, limits.Chunks-len(asked))
+			unsent = slices.DeleteFunc(unsent, func(w record.ChunkWant) bool { return sent[w] })
 			asked = append(asked, unsent...)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"
 )
 
@@ -27,11 +28,13 @@ const (
 
 // fetcher asks peers for the entries and chunks that the replica wants, and answers their requests.
 //
-// Its goroutines are run, and one entryLoop and one chunkLoop for each member. It has no lock: the replica knows what was asked of whom.
+// Its goroutines are run, and one entryLoop and one chunkLoop for each member. Only the lanes have locks: the replica knows
+// what was asked of whom. It offers a want again after some seconds, so nothing is asked for while a slow transfer may be bringing it.
 type fetcher struct {
-	n          *Node
-	wake       pause.Signal     // the replica wants entries or chunks
-	chunkPeers limits.Semaphore // held for each peer that is asked for chunks
+	n               *Node
+	wake            pause.Signal     // the replica wants entries or chunks
+	chunkPeers      limits.Semaphore // held for each peer that is asked for chunks, until it is passed
+	entries, chunks flow.Lane
 }
 
 func newFetcher(n *Node) *fetcher {
@@ -80,6 +83,10 @@ func (fe *fetcher) entryLoop(ctx context.Context, s *session) {
 		if early > 0 && !pause.For(ctx, early) { // not skipped: the notification may be for wants that came since
 			return
 		}
+		// A sync brings entries, too.
+		if !fe.n.syncer.lane.Wait(ctx, fe.n.querier.race) || !fe.entries.Wait(ctx, fe.n.querier.race) {
+			return
+		}
 		wants := fe.n.replica.Wants(s.key, wantsAtOnce)
 		if len(wants) == 0 {
 			continue
@@ -103,6 +110,8 @@ func (fe *fetcher) entryLoop(ctx context.Context, s *session) {
 
 // fetch asks one peer for these entries, and for more as long as any are wanted and it has some of them.
 func (fe *fetcher) fetch(ctx context.Context, s *session, wants []record.Want) (found bool, err error) {
+	t := fe.entries.Begin(&s.line, func() {})
+	defer t.End()
 	f, done, err := fe.n.openStream(ctx, s, protoEntry)
 	if err != nil {
 		return false, err
@@ -112,20 +121,23 @@ func (fe *fetcher) fetch(ctx context.Context, s *session, wants []record.Want) (
 		if err := f.Write(codec.FrameWants, codec.EncodeWants(wants)); err != nil {
 			return found, err
 		}
-		here, err := fe.readAnswers(ctx, s, f, wants)
+		here, err := fe.readAnswers(ctx, s, t, f, wants)
 		if err != nil || here == 0 {
 			return found, err
 		}
 		found = true
+		if t.Crowded() {
+			break
+		}
 		wants = fe.n.replica.Wants(s.key, wantsAtOnce)
 	}
 	return found, nil
 }
 
 // readAnswers reads the answers to wants and hands those of each frame to the replica.
-func (fe *fetcher) readAnswers(ctx context.Context, s *session, f *codec.Conn, wants []record.Want) (here int, err error) {
+func (fe *fetcher) readAnswers(ctx context.Context, s *session, t *flow.Transfer, f *codec.Conn, wants []record.Want) (here int, err error) {
 	for len(wants) > 0 {
-		_, payload, err := f.Next(limits.Stall, codec.FrameAnswers)
+		_, payload, err := t.Next(f, codec.FrameAnswers)
 		if err != nil {
 			return here, err
 		}

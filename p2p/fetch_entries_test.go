@@ -97,6 +97,7 @@ func (r askedReplica) Wants(peer record.PublicKey, limit int) []record.Want {
 func TestNotificationDuringBackOffIsNotLost(t *testing.T) {
 	r := askedReplica{newFake(testKey(t), nil), make(chan struct{}, 1)}
 	n := &Node{replica: r}
+	n.syncer = newSyncer(n)
 	s := &session{fetchSignal: pause.NewSignal()}
 	s.fetchRetry.after = time.Now().Add(50 * time.Millisecond)
 	s.fetchSignal.Notify()

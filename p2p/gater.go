@@ -21,6 +21,11 @@ const (
 	hangUpsToLog = 3
 	joinTime     = 3 * time.Second // a host with an invitation is a member by then, and nobody has to admit it
 	maxHangUps   = 1024            // peers whose hang-ups are counted
+
+	// A connection that lasts for muteAfter without a hello may be on a path that drops large packets: an earlier release completes the
+	// handshake of TCP with small ones. QUIC finds the size that passes, so for muteFor only QUIC is dialled.
+	muteAfter = 10 * time.Second
+	muteFor   = 10 * time.Second
 )
 
 // role is what a peer may do here. A higher one includes the lower ones.
@@ -47,6 +52,7 @@ type gater struct {
 type hangUps struct {
 	count    int
 	refusing time.Time // since when it has done so hangUpsToLog times; zero: it has not
+	mute     time.Time // when its last connection ended that was mute
 }
 
 // admits reports whether anybody may connect now.
@@ -110,7 +116,8 @@ func (g *gater) setHangUps(p peer.ID, change func(count int) int) (count int) {
 	if len(g.hangUps) >= maxHangUps {
 		clear(g.hangUps)
 	}
-	h := hangUps{count, g.hangUps[p].refusing}
+	h := g.hangUps[p]
+	h.count = count
 	if count < hangUpsToLog {
 		h.refusing = time.Time{}
 	} else if h.refusing.IsZero() {
@@ -118,6 +125,16 @@ func (g *gater) setHangUps(p peer.ID, change func(count int) int) (count int) {
 	}
 	g.hangUps[p] = h
 	return count
+}
+
+// noteMute notes that the connection which hungUp has just counted was mute.
+func (g *gater) noteMute(p peer.ID) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if h, counted := g.hangUps[p]; counted {
+		h.mute = time.Now()
+		g.hangUps[p] = h
+	}
 }
 
 // resetHangUps ends the count of hungUp.
@@ -181,7 +198,9 @@ func (g *gater) pin(addr string, id peer.ID) {
 
 func (g *gater) InterceptPeerDial(p peer.ID) bool { return g.role(p) != stranger }
 
-func (g *gater) InterceptAddrDial(peer.ID, ma.Multiaddr) bool { return true }
+func (g *gater) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {
+	return time.Since(g.refusals(p).mute) > muteFor || peeraddr.Transport(a) != "tcp"
+}
 
 func (g *gater) InterceptAccept(network.ConnMultiaddrs) bool { return g.admits() }
 

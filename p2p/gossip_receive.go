@@ -42,7 +42,7 @@ func (br *broadcaster) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
 		pubsub.WithFloodPublish(true),
 		// The peer filter alone is not enough: flood publishing and floodsub peers bypass it. Nothing is sent to a peer whose
 		// subscription was never read.
-		pubsub.WithAppSpecificRpcInspector(func(p peer.ID, _ *pubsub.RPC) error { return br.memberOnly(p) }),
+		pubsub.WithAppSpecificRpcInspector(func(p peer.ID, _ *pubsub.RPC) error { return br.inspect(p) }),
 		pubsub.WithPeerFilter(func(p peer.ID, _ string) bool { return br.memberOnly(p) == nil }),
 		pubsub.WithSubscriptionFilter(pubsub.WrapLimitSubscriptionFilter(
 			pubsub.NewAllowlistSubscriptionFilter(br.topicName()), 4)),
@@ -65,6 +65,14 @@ func (br *broadcaster) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
 		return nil, fmt.Errorf("join topic: %w", err)
 	}
 	return t, nil
+}
+
+// inspect is called for everything that a peer gossips, also for duplicates, which validate never sees.
+func (br *broadcaster) inspect(p peer.ID) error {
+	if s := br.n.session(p); s != nil {
+		s.line.Completed()
+	}
+	return br.memberOnly(p)
 }
 
 func (br *broadcaster) memberOnly(p peer.ID) error {

@@ -13,7 +13,7 @@ import (
 
 // Answering returns the agent that answers at host:port, by TCP or, if network is "udp", by QUIC. The key is of the asking agent.
 func Answering(ctx context.Context, key ed25519.PrivateKey, network, to string) (record.PublicKey, error) {
-	ctx, cancel := context.WithTimeout(ctx, nethost.ConnectTimeout)
+	ctx, cancel := context.WithTimeout(ctx, nethost.DialTimeout)
 	defer cancel()
 	priv, err := crypto.UnmarshalEd25519PrivateKey(key)
 	if err != nil {

@@ -9,12 +9,16 @@ func uptime() time.Duration { return time.Since(started) }
 
 func (n *Node) agentMilli() int64 { return max(n.replica.AgentTime().UnixMilli(), 0) }
 
-// noteTime notes a peer's agent time, which it sent half a round trip ago.
+// noteTime notes a peer's agent time, which it sent half a round trip ago. On a slow line it may have been queued for minutes,
+// so there an earlier reading is better.
 func (n *Node) noteTime(s *session, milli int64) {
 	theirs := time.UnixMilli(min(max(milli, 0), 1<<48))
+	queued := s.line.Slow()
 	s.mu.Lock()
-	s.clockBase = theirs.Add(s.rtt/2 - uptime())
-	s.mu.Unlock()
+	defer s.mu.Unlock()
+	if !queued || s.clockBase.IsZero() {
+		s.clockBase = theirs.Add(s.rtt/2 - uptime())
+	}
 }
 
 // skew returns a peer's agent time minus ours at this moment: ours may have been set since the peer sent its own. The caller

@@ -32,7 +32,7 @@ func (n *Node) handle(ctx context.Context, proto protocol.ID, least role, serve 
 		defer n.handlers.Done()
 		stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
 		defer stop()
-		err := n.accept(ctx, s, st, proto, least, serve)
+		err := n.accept(ctx, s, s.line.Patient(st), proto, least, serve)
 		if err == nil || errors.Is(err, io.EOF) {
 			_ = st.Close()
 			return
@@ -95,7 +95,7 @@ func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f
 		}
 		_ = st.Close() // what was written is still sent
 	}
-	f = codec.NewConn(st, n.takeFrame(ctx, s))
+	f = codec.NewConn(s.line.Patient(st), n.takeFrame(ctx, s))
 	err = f.Write(codec.FrameHello, n.hello(proto != protoEntry).Encode())
 	if err != nil {
 		done(err)

@@ -11,6 +11,7 @@ import (
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"
 )
 
@@ -26,11 +27,12 @@ var errDelayed = errors.New("some blocks were put off, their peer opens too many
 
 // synced is what a sync brought.
 type synced struct {
+	transfer *flow.Transfer
 	blocks   int              // new ones
 	delayed  int              // left out for now
 	early    int              // entries since the last new block, which a next one should name
 	lastNew  time.Duration    // uptime when the last new one came
-	sliceEnd time.Duration    // uptime from when on another peer may be next
+	began    time.Duration    // uptime
 	missing  []record.Digest  // named by those that came
 	note     codec.DigestNote // the peer's, after its last answer
 	unknown  uint32           // how many of our heads the peer lacks
@@ -38,8 +40,8 @@ type synced struct {
 }
 
 // sync runs one sync as the asking side. It fetches the blocks of a gap, or everything that the peer has and we lack.
-func (sy *syncer) sync(ctx context.Context, s *session, gaps []record.Digest) (r synced, err error) {
-	r = synced{missing: sy.n.broadcaster.seen.NotGossiped(gaps), lastNew: uptime(), sliceEnd: uptime() + syncSlice}
+func (sy *syncer) sync(ctx context.Context, s *session, t *flow.Transfer, gaps []record.Digest) (r synced, err error) {
+	r = synced{transfer: t, missing: sy.n.broadcaster.seen.NotGossiped(gaps), lastNew: uptime(), began: uptime()}
 	began := sy.n.replica.AgentTime()
 	if gaps != nil && len(r.missing) == 0 {
 		return r, nil
@@ -192,10 +194,8 @@ func (sy *syncer) noteStored(ctx context.Context, s *session, stored delivery, r
 		sy.n.o.Alarm(AlarmInvalid, fmt.Sprintf("%s sent invalid data: %v", s.id, got.Invalid))
 		return fmt.Errorf("invalid data: %w", got.Invalid)
 	}
-	if r.blocks > 0 && uptime() > r.sliceEnd {
-		if other, _ := sy.waitsLongest(time.Now(), s); other != nil {
-			return errSliceOver
-		}
+	if after := uptime() - r.began; r.blocks > 0 && after > syncSlice && r.transfer.Interruptible(got.New > 0) && sy.shouldYield(s, after) {
+		return errSliceOver
 	}
 	return nil
 }
@@ -206,7 +206,7 @@ func (sy *syncer) readAnswer(ctx context.Context, s *session, f *codec.Conn, r *
 	var vector []record.Position
 	vectors := 0
 	for {
-		kind, payload, err := f.Next(limits.Stall, codec.FrameVector, codec.FrameParcels, codec.FrameHeads, codec.FrameDone)
+		kind, payload, err := r.transfer.Next(f, codec.FrameVector, codec.FrameParcels, codec.FrameHeads, codec.FrameDone)
 		if err != nil {
 			return err
 		}

@@ -19,6 +19,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"
 )
 
@@ -405,7 +406,7 @@ func TestHeadsComeOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := new(Node).syncer.readAnswer(t.Context(), &session{}, f, &synced{}, nil); !errors.Is(err, codec.ErrInvalid) {
+		if err := newSyncer(&Node{}).readAnswer(t.Context(), &session{}, f, &synced{transfer: new(flow.Lane).Begin(new(flow.Line), func() {})}, nil); !errors.Is(err, codec.ErrInvalid) {
 			t.Errorf("after heads of %d bytes twice: %v", len(heads), err)
 		}
 	}

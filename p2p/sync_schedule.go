@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"
 )
 
@@ -27,6 +30,7 @@ const (
 	syncRetryMax  = 30 * time.Second
 	gapDelay      = 20 * time.Millisecond // missing blocks may be on their way
 	syncSlice     = 2 * time.Second       // a sync that has brought blocks ends after that if other peers wait for theirs
+	sameSlice     = 30 * time.Second      // the same if they have the same blocks
 )
 
 // errSliceOver ends a sync in favour of another peer. The blocks that came are stored, and the next sync brings the rest.
@@ -35,11 +39,12 @@ var errSliceOver = errors.New("another peer is next")
 // syncer fetches the blocks that this host lacks, and serves those that its peers lack. A sync is the guarantee: it brings everything
 // that gossip lost.
 //
-// Its goroutine is run, which starts a reader for each answer; requests are served on the goroutines of their streams. It has no lock:
-// its state for each peer is a syncState, under the lock of the session.
+// Its goroutines are run, one for each sync, and a reader for each answer; requests are served on the goroutines of their streams. Only
+// lane has a lock. The state for each peer is a syncState, under the lock of the session.
 type syncer struct {
 	n       *Node
 	wake    pause.Signal                        // a session may need a sync
+	lane    flow.Lane                           // the syncs that hold up the next one
 	changed atomic.Int64                        // uptime when the replica got its last block
 	latest  atomic.Pointer[[32]byte]            // its digest then
 	past    *lru.Cache[[32]byte, time.Duration] // the digests before, each with the uptime until which it was ours
@@ -54,6 +59,7 @@ func newSyncer(n *Node) *syncer {
 // make a gap. Both wait for syncRetry; a gap then waits for gapDelay, and a sync, unless it is urgent, until no new blocks
 // come. The gap is asked for first.
 type syncState struct {
+	syncing    bool // a sync is under way, and no other may begin
 	syncDue    bool // its digest differs from ours
 	urgent     bool // do not wait for quiet
 	dueSince   time.Time
@@ -116,25 +122,50 @@ func (sy *syncer) noteGap(s *session, missing []record.Digest) {
 	sy.wake.Notify()
 }
 
-// run fetches what we lack from one peer at a time, because peers mostly have the same blocks. Each gets a slice of time, so
-// that a slow one does not hold up the others.
+// run fetches what we lack from one peer at a time, because peers mostly have the same blocks. Each gets a slice of time, so that one
+// with much to send does not hold up the others. One that is slow continues beside them, if this host's line has room.
 func (sy *syncer) run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
 	for ctx.Err() == nil {
 		s, gaps, next := sy.nextSync(time.Now())
 		if s == nil {
 			sy.wake.WaitOr(ctx, time.After(next))
 			continue
 		}
-		r, err := sy.sync(ctx, s, gaps)
-		if ctx.Err() == nil {
-			sy.noteSync(s, r, err)
+		released := make(chan struct{})
+		t := sy.lane.Begin(&s.line, func() { close(released) })
+		running.Go(func() {
+			defer sy.wake.Notify()
+			defer t.End()
+			r, err := sy.sync(ctx, s, t, gaps)
+			if ctx.Err() == nil {
+				sy.noteSync(s, r, err)
+			}
+		})
+		sy.await(ctx, released)
+	}
+}
+
+// await returns when the present sync has ended or was passed.
+func (sy *syncer) await(ctx context.Context, released <-chan struct{}) {
+	tick := time.NewTicker(flow.CheckEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-released:
+			return
+		case <-tick.C:
+			if other, _ := sy.waitsLongest(time.Now(), sy.n.members()); other != nil {
+				sy.lane.Check(ctx, sy.n.querier.race)
+			}
 		}
 	}
 }
 
 // nextSync returns the next session to sync with and the blocks to ask it for, or how long to wait before looking again.
 func (sy *syncer) nextSync(now time.Time) (pick *session, gaps []record.Digest, next time.Duration) {
-	pick, next = sy.waitsLongest(now, nil)
+	pick, next = sy.waitsLongest(now, sy.n.members())
 	if pick == nil {
 		return nil, nil, next
 	}
@@ -144,19 +175,16 @@ func (sy *syncer) nextSync(now time.Time) (pick *session, gaps []record.Digest, 
 	if gaps == nil {
 		pick.syncDue, pick.urgent = false, false
 	}
-	pick.lastStart = now
+	pick.syncing, pick.lastStart = true, now
 	return pick, gaps, 0
 }
 
-// waitsLongest returns the session, except other, whose sync is due and whose last sync began longest ago. If there is none, it
+// waitsLongest returns the session whose sync is due and whose last sync began longest ago. If there is none, it
 // returns how long to wait for the first.
-func (sy *syncer) waitsLongest(now time.Time, other *session) (pick *session, next time.Duration) {
+func (sy *syncer) waitsLongest(now time.Time, among []*session) (pick *session, next time.Duration) {
 	next = time.Minute
 	var since time.Time
-	for _, s := range sy.n.members() {
-		if s == other {
-			continue
-		}
+	for _, s := range among {
 		s.mu.Lock()
 		ready, due := s.readyAt(now, sy.holdsAllOf, sy.quietFor())
 		last := s.lastStart
@@ -172,9 +200,32 @@ func (sy *syncer) waitsLongest(now time.Time, other *session) (pick *session, ne
 	return pick, next
 }
 
+// shouldYield reports whether a sync that has run for so long should end in favour of another peer. One with the same digest can
+// wait longer: it would send the same blocks, and on a long line each change of the peer costs seconds.
+func (sy *syncer) shouldYield(s *session, after time.Duration) bool {
+	others := sy.n.members()
+	if digest, known := s.peerDigest(); known && after < sameSlice {
+		others = slices.DeleteFunc(others, func(other *session) bool {
+			theirs, _ := other.peerDigest()
+			return theirs == digest
+		})
+	}
+	other, _ := sy.waitsLongest(time.Now(), others)
+	return other != nil
+}
+
+// peerDigest returns the last digest of a peer's blocks, and whether it has sent one.
+func (s *session) peerDigest() (digest [32]byte, known bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.digest, s.hasDigest
+}
+
 // readyAt reports whether a sync with the peer is due, and from when on it may begin. The caller holds the session's lock.
 func (s *session) readyAt(now time.Time, had func([32]byte) bool, quiet time.Duration) (ready time.Time, due bool) {
 	switch {
+	case s.syncing:
+		return ready, false
 	case len(s.gaps) > 0:
 		return later(s.syncRetry.after, s.dueSince.Add(gapDelay)), true
 	case !s.syncDue:
@@ -217,6 +268,7 @@ func (sy *syncer) noteSync(s *session, r synced, err error) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.syncing = false
 	if errors.Is(err, errSliceOver) {
 		s.requestSync(true)
 		return

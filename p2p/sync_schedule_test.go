@@ -179,3 +179,17 @@ func TestDigestOfAMomentAgoNeedsNoSync(t *testing.T) {
 		}
 	})
 }
+
+func TestSyncYieldsLaterToAPeerWithTheSameBlocks(t *testing.T) {
+	busy := &session{role: member, peerState: peerState{hasDigest: true, digest: [32]byte{1}, syncState: syncState{syncing: true}}}
+	other := &session{role: member, peerState: peerState{hasDigest: true, digest: [32]byte{1}}}
+	other.requestSync(true)
+	sy := newSyncer(&Node{replica: newFake(testKey(t), nil), sessions: map[peer.ID]*session{"busy": busy, "other": other}})
+	if sy.shouldYield(busy, syncSlice) || !sy.shouldYield(busy, sameSlice) {
+		t.Error("a peer with the same blocks does not wait for sameSlice")
+	}
+	other.digest[0]++
+	if !sy.shouldYield(busy, syncSlice) {
+		t.Error("a peer with other blocks waits")
+	}
+}

@@ -21,14 +21,22 @@ func (n *Node) throttle(ctx context.Context, s *session, bytes int) {
 	}
 }
 
+// signs are the greetings and signs of life.
+var signs = []byte{
+	codec.FrameHello, codec.FrameDigest, codec.FramePing, codec.FramePong, codec.FramePeers, codec.FrameShown, codec.FrameArriving,
+}
+
 // takeFrame returns the hook for each frame from a peer. It throttles the peer and unpacks the payload. Some greetings and signs of
 // life always pass: a peer over its limit is slow, not dead.
 func (n *Node) takeFrame(ctx context.Context, s *session) func(kind byte, payload []byte) ([]byte, error) {
 	return func(kind byte, payload []byte) ([]byte, error) {
 		s.touch()
+		if kind != codec.FrameArriving { // it says that a frame is not complete
+			s.line.Completed()
+		}
 		bytes := codec.HeaderSize + len(payload)
 		n.received.Add(int64(bytes))
-		if (kind == codec.FrameHello || kind >= codec.FrameDigest && kind <= codec.FrameShown) && bytes <= codec.SmallPayload && n.limits.Of(s.id).AllowSign() {
+		if slices.Contains(signs, kind) && bytes <= codec.SmallPayload && n.limits.Of(s.id).AllowSign() {
 			return payload, nil
 		}
 		n.throttle(ctx, s, bytes)

@@ -9,9 +9,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/internal/pause"
+	"syncagent/p2p/internal/nethost"
 )
 
-// tickLoop does what is due from time to time: it closes dead connections, reports divergence, tells members what we have and show,
+// tickLoop does what is due from time to time: it measures lines, closes dead connections, reports divergence, tells members what we have and show,
 // and listens on addresses that came up.
 func (n *Node) tickLoop(ctx context.Context) {
 	sent := n.replica.BlockDigest()
@@ -20,6 +21,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 	diverged := "" // the message of the alarm
 	for pause.For(ctx, hintEvery) {
 		n.reconcile(ctx)
+		n.sampleLines()
 		n.closeSilent()
 		if message := n.divergence(); message != diverged {
 			diverged = message
@@ -47,6 +49,21 @@ func (n *Node) tickLoop(ctx context.Context) {
 				return id == n.self.PeerID() || n.gate.role(id) != stranger || n.Paused() || slices.Contains(n.admission.absentPeers(), id)
 			})
 			n.addrs.unsaved.Notify()
+		}
+	}
+}
+
+// sampleLines counts the bytes that have come from each peer, and tells a peer whose frame is still arriving.
+func (n *Node) sampleLines() {
+	full := n.syncer.lane.Full() || n.fetcher.entries.Full() || n.fetcher.chunks.Full()
+	for _, s := range n.allSessions() {
+		var received uint64
+		for _, c := range n.host.Network().ConnsToPeer(s.id) {
+			received += nethost.Received(c)
+		}
+		s.line.SetCrowded(full)
+		if s.line.Sample(received) {
+			s.arrivingSignal.Notify()
 		}
 	}
 }

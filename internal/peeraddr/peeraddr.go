@@ -10,6 +10,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
@@ -20,6 +21,10 @@ const (
 	// MaxPerPeer is how many addresses of one peer are kept and dialled.
 	MaxPerPeer = 16
 )
+
+// LookupTimeout is the time for looking up a name. It is no part of the time for a connection: the system's resolver waits five
+// seconds for each name server that is down, and again for each search domain.
+const LookupTimeout = 30 * time.Second
 
 // Target is a parsed bootstrap or announce address.
 type Target struct {

@@ -68,7 +68,7 @@ const (
 	Addresses   = 64      // address records that wait to be sent to it | other members send them
 )
 
-// How long we wait for it.
+// How long we wait for it. Slow is not dead: these times count from its last progress, see package p2p/internal/flow.
 const (
 	Hello     = 5 * time.Second  // for its greeting | the stream is closed
 	Frame     = 15 * time.Second // for the rest of a frame, or until it reads one | the stream is closed
@@ -78,4 +78,11 @@ const (
 	Compare   = 30 * time.Second // for a step of a comparison | the comparison fails
 	Silent    = 5 * time.Second  // for a sign of life | it is pinged
 	Dead      = 3 * time.Second  // for the answer to a ping, and longer if the last one took long | its connections are closed
+)
+
+// What counts as progress.
+const (
+	LeastBytes = 2 << 10          // bytes on a stream, after which its time starts again | the stream is closed when its time is over
+	Queued     = 5 * time.Minute  // how long a stream may wait while only other bytes of the connection move | the same
+	Lull       = 30 * time.Second // how long a slow line may carry nothing | the times above apply
 )

@@ -8,6 +8,7 @@
 package virtual
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
@@ -25,6 +26,7 @@ import (
 type network struct {
 	sim  simnet.Simnet
 	sent []atomic.Int64 // bytes, by agent
+	slow map[int]int    // bits a second, by agent, from its next start on
 
 	mu    sync.Mutex
 	cut   map[link]bool
@@ -87,7 +89,7 @@ func (e *endpoint) WriteTo(b []byte, to net.Addr) (int, error) {
 
 // options put agent i's QUIC on this network.
 func (w *network) options(i int) []quicreuse.Option {
-	rate := simnet.LinkSettings{BitsPerSecond: 100_000_000}
+	rate := simnet.LinkSettings{BitsPerSecond: cmp.Or(w.slow[i], 100_000_000)}
 	udp := quicreuse.OverrideListenUDP(func(_ string, a *net.UDPAddr) (net.PacketConn, error) {
 		return &endpoint{w.sim.NewEndpoint(a, simnet.NodeBiDiLinkSettings{Downlink: rate, Uplink: rate}), w, i}, nil
 	})

@@ -40,6 +40,7 @@ func NewConn(s Stream, onRead func(kind byte, payload []byte) ([]byte, error)) *
 }
 
 // Read waits up to idle for the next frame, or without a limit if idle is zero. The payload has to follow within limits.Frame.
+// The Stream may extend both times while it sees progress.
 func (f *Conn) Read(idle time.Duration) (kind byte, payload []byte, err error) {
 	if err := f.AwaitHello(); err != nil {
 		return 0, nil, err
@@ -122,8 +123,8 @@ func noEOF(err error) error {
 	return err
 }
 
-// Write sends one frame, whose payload is given in parts. It blocks on the flow control of the stream, at most for
-// limits.Frame.
+// Write sends one frame, whose payload is given in parts. It blocks on the flow control of the stream, for
+// limits.Frame unless the Stream extends that.
 func (f *Conn) Write(kind byte, payload ...[]byte) error {
 	size := 0
 	for _, part := range payload {

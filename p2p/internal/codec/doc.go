@@ -11,12 +11,13 @@
 // more time to send blocks, entries or chunks. The side that opens a stream asks, the other one answers:
 //
 //	policy   have (hashes)          -> policies that the asker lacks, have; then the asker sends those that the other lacks
-//	sync     peers, digest, texts, shown, ping -> digest, pong             control stream, kept open
+//	sync     peers, digest, texts, shown, arriving, ping -> digest, pong   control stream, kept open
 //	sync     vector*, pull          -> vector*, parcels*, done (digest)    what the asker lacks
 //	sync     ask (block digests)    -> parcels*, done                      these blocks and some ancestors
 //	sync     heads                  -> heads, done (with a count: how many of the asker's heads are unknown)
 //	sync     progress               -> progress                            how far the other is with some versions
 //	sync     report, ping           -> report, pong                        the state of the other, or its answer to the payload; older agents send pong only
+//	sync     echo (padding), ping   -> echo (padding), pong                to try the line; older agents send pong only
 //	sync     compare                -> compare, or listed*, done           what differs between the two
 //	relay    near (members)         -> near                                to which of them the other is connected
 //	relay    relay (member)         -> a secure connection to that member, which carries a sync stream for questions

@@ -29,6 +29,8 @@ const (
 	FrameEarly byte = 16
 	// FrameTexts has a digest of the policy texts that the sender has. Earlier agents do not send it.
 	FrameTexts byte = 17
+	// FrameArriving says that part of a frame from the receiver has come within the last second. Earlier agents do not send it.
+	FrameArriving byte = 18
 
 	FrameVector  byte = 20 // sync streams
 	FramePull    byte = 21
@@ -41,6 +43,7 @@ const (
 	FrameCompare  byte = 28
 	FrameListed   byte = 29
 	FrameReport   byte = 50
+	FrameEcho     byte = 54
 
 	FrameNear    byte = 51 // relay streams
 	FrameRelay   byte = 52

@@ -135,3 +135,10 @@ func EncodeKeys(keys []record.PublicKey) []byte { return encodeList(keys, MaxFra
 func ParseKeys(b []byte) ([]record.PublicKey, error) {
 	return parseList[record.PublicKey](b, MaxFrame/32)
 }
+
+// EchoSize is the payload of an echo. It is more than a jumbo frame, and less than a new connection sends without waiting for an
+// acknowledgement.
+const EchoSize = 12 << 10
+
+// Padding returns EchoSize bytes that mean nothing.
+func Padding() []byte { return make([]byte, EchoSize) }

@@ -15,6 +15,9 @@ import (
 func Cause(err error) string {
 	dial, ok := errors.AsType[*swarm.DialError](err)
 	if !ok || len(dial.DialErrors) == 0 {
+		if lookup, ok := errors.AsType[*net.DNSError](err); ok {
+			return lookup.Error()
+		}
 		if timedOut(err) {
 			return ""
 		}

@@ -1,8 +1,8 @@
 // Package nethost puts the libp2p host together: transports, security and resource limits. It also makes the short connections
 // that go past the host: probes for who answers at an address, and the handshake of hosts that are no members.
 //
-// It knows neither members nor messages: the caller's gater decides who may connect. Probe, ProbeQUIC and Secured block on the
-// network until their context ends.
+// It knows neither members nor messages: the caller's gater decides who may connect. Connect, Resolve, BetterByTCP, the probes and Secured
+// block on the network, at most until their context ends.
 package nethost
 
 import (
@@ -13,6 +13,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,13 +24,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/core/transport"
 	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	"github.com/libp2p/go-libp2p/p2p/host/peerstore/pstoremem"
 	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
-	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	connmgrimpl "github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
@@ -76,7 +78,8 @@ func New(key crypto.PrivKey, gate connmgr.ConnectionGater, version string, metri
 	}
 	h, err := basichost.NewHost(sw, &basichost.HostOpts{
 		EventBus: bus, ConnManager: conns, UserAgent: "syncagent/" + version, EnablePing: true,
-		EnableMetrics: metrics != nil, PrometheusRegisterer: metrics,
+		NegotiationTimeout: limits.Lull, // the name of a protocol may be queued behind data
+		EnableMetrics:      metrics != nil, PrometheusRegisterer: metrics,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("make libp2p host: %w", err)
@@ -118,15 +121,18 @@ func newSwarm(key crypto.PrivKey, gate connmgr.ConnectionGater, resources networ
 	return swarm.NewSwarm(id, peers, bus, options...)
 }
 
-// tcpFirst has a peer dialled by QUIC only if TCP does not connect within a moment. A large sync by QUIC takes half as much processor
-// time again on both sides, as each packet passes through the program. QUIC connects hosts where only UDP passes, and two that can
-// dial but not be dialled.
+// headStart is how long TCP is dialled alone. Its handshakes take two round trips more than that of QUIC, and a satellite has 600 ms.
+const headStart = 2500 * time.Millisecond
+
+// tcpFirst has a peer dialled by QUIC only if TCP does not connect within headStart. A large sync by QUIC takes half as much processor
+// time again on both sides, as each packet passes through the program. On a long line that loses packets it takes three
+// times as long. QUIC connects hosts where only UDP or only small packets pass, and two that can dial but not be dialled.
 func tcpFirst(addrs []ma.Multiaddr) []network.AddrDelay {
 	byTCP, byQUIC := peeraddr.ByTransport(addrs)
 	ranked := swarm.DefaultDialRanker(byTCP)
 	later := time.Duration(0)
 	for _, a := range ranked {
-		later = max(later, a.Delay+swarm.PublicTCPDelay)
+		later = max(later, a.Delay+headStart)
 	}
 	for _, a := range swarm.DefaultDialRanker(byQUIC) {
 		ranked = append(ranked, network.AddrDelay{Addr: a.Addr, Delay: later + a.Delay})
@@ -134,13 +140,14 @@ func tcpFirst(addrs []ma.Multiaddr) []network.AddrDelay {
 	return ranked
 }
 
-// muxers carry the streams of a connection by TCP.
-var muxers = []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
+// padded is the list of muxers that the handshake of Noise carries, filled up by one that nobody takes. The handshake then needs full
+// packets, so on a path that drops those it fails and leaves the peer to QUIC, which finds the size that passes.
+var padded = append(slices.Clip(muxers), upgrader.StreamMuxer{ID: protocol.ID("/" + strings.Repeat("-", 1500))})
 
 // addTransports adds TCP, with Noise and yamux, and QUIC. TCP has no TLS, whose certificates depend on the clocks of both sides.
 // Earlier releases ask for TLS first, and then take Noise.
 func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionGater, resources network.ResourceManager, metrics prometheus.Registerer, more []quicreuse.Option, meet MeetStranger) error {
-	overNoise, err := noise.New(noise.ID, key, muxers)
+	overNoise, err := noise.New(noise.ID, key, padded)
 	if err != nil {
 		return err
 	}
@@ -148,7 +155,7 @@ func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionG
 	if err != nil {
 		return err
 	}
-	up, err := upgrader.New([]sec.SecureTransport{overNoise, strangers}, muxers, nil, resources, gate)
+	up, err := upgrader.New([]sec.SecureTransport{countingSecurity{overNoise}, strangers}, muxers, nil, resources, gate)
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ import (
 // The time limits of an attempt to connect.
 const (
 	DialTimeout    = 15 * time.Second // for a host that answers: the transports give up one that says nothing after 5 s
-	ConnectTimeout = 3 * time.Second  // for a connection: a host that takes one has DialTimeout to answer on it
+	connectTimeout = 3 * time.Second  // for a connection: a host that takes one has DialTimeout to answer on it
 )
 
 // Probe returns the ID of the peer that answers at host:port by TCP, by a handshake that accepts any identity. It proves only
@@ -68,7 +68,7 @@ func Secured(ctx context.Context, key crypto.PrivKey, to string, proto protocol.
 	if err != nil {
 		return nil, err
 	}
-	d := net.Dialer{Timeout: ConnectTimeout}
+	d := net.Dialer{Timeout: connectTimeout}
 	c, err := d.DialContext(ctx, "tcp", to)
 	if err != nil {
 		return nil, err

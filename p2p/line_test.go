@@ -1,0 +1,244 @@
+package p2p
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/nethost"
+)
+
+// line is a path by TCP to an agent. A test may change it while it is in use.
+type line struct {
+	addr   string       // that leads to the agent over it
+	pause  atomic.Int64 // nanoseconds for each 1,000 bytes from the agent
+	narrow atomic.Bool  // large packets vanish, and with them all that follows
+}
+
+func lineTo(t *testing.T, h *agent) *line {
+	t.Helper()
+	to := hostPortOf(t, h)
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	t.Cleanup(func() { _ = listener.Close() })
+	l := &line{addr: must(manet.FromNetAddr(listener.Addr())).String() + "/p2p/" + h.self.String()}
+	go func() {
+		for {
+			near, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			far, err := net.Dial("tcp", to)
+			if err != nil {
+				_ = near.Close()
+				continue
+			}
+			go l.carry(far, near, new(atomic.Int64))
+			go l.carry(near, far, &l.pause)
+		}
+	}()
+	return l
+}
+
+func (l *line) carry(to, from net.Conn, pause *atomic.Int64) {
+	defer to.Close()
+	packet := make([]byte, 1460)
+	for {
+		n, err := from.Read(packet)
+		if l.narrow.Load() && n == len(packet) {
+			_, _ = io.Copy(io.Discard, from)
+			return
+		}
+		time.Sleep(time.Duration(pause.Load() * int64(n) / 1000))
+		if _, failed := to.Write(packet[:n]); failed != nil || err != nil {
+			return
+		}
+	}
+}
+
+// overLine starts two members. Only b can dial, over the line.
+func overLine(t *testing.T) (a, b *agent, l *line) {
+	t.Helper()
+	keys, policy := testMembers(t, 2)
+	a = start(t, "a", newFake(keys[0], policy), Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+	l = lineTo(t, a)
+	b = start(t, "b", newFake(keys[1], policy), Options{Listen: []string{}, Bootstrap: []string{l.addr}})
+	eventually(t, func() bool {
+		peers := b.node.Peers()
+		return len(peers) == 1 && peers[0].RTT > 0
+	}, "they have exchanged a ping")
+	return a, b, l
+}
+
+// TestSlowTCPIsNotDead: no stream of the connection gets a byte for ten seconds, because yamux hands over whole pieces.
+func TestSlowTCPIsNotDead(t *testing.T) {
+	t.Parallel()
+	a, b, l := overLine(t)
+	here, there := b.node.session(a.self.PeerID()), a.node.session(b.self.PeerID())
+	l.pause.Store(int64(time.Second / 3))
+	value := make([]byte, 40_000)
+	_, _ = rand.Read(value)
+	a.put(value, "/large")
+	eventually(t, func() bool { return equal(a, b)() || b.node.session(a.self.PeerID()) != here }, "the value comes")
+	if b.node.session(a.self.PeerID()) != here || a.node.session(b.self.PeerID()) != there {
+		t.Error("the connection was closed")
+	}
+	if failed := count(t, b.node.stats.syncs.WithLabelValues("failed")); failed > 0 {
+		t.Errorf("%d syncs failed", failed)
+	}
+}
+
+func TestEchoNeedsLargePackets(t *testing.T) {
+	t.Parallel()
+	a, b, l := overLine(t)
+	if err := b.node.Echo(t.Context(), a.self); err != nil {
+		t.Error(err)
+	}
+	if err := b.node.Echo(t.Context(), record.KeyOf(testKey(t))); !errors.Is(err, ErrNotConnected) {
+		t.Errorf("with a host that is not connected: %v", err)
+	}
+	l.narrow.Store(true)
+	if err := b.node.Echo(t.Context(), a.self); err == nil || errors.Is(err, ErrLineBusy) {
+		t.Errorf("on a path that drops large packets: %v", err)
+	}
+}
+
+// TestPathThatDropsLargePacketsIsLeftToQUIC: a connection by TCP would carry nothing there.
+func TestPathThatDropsLargePacketsIsLeftToQUIC(t *testing.T) {
+	t.Parallel()
+	keys, policy := testMembers(t, 2)
+	a := start(t, "a", newFake(keys[0], policy), Options{})
+	b := start(t, "b", newFake(keys[1], policy), Options{Listen: []string{}})
+	l := lineTo(t, a)
+	l.narrow.Store(true)
+	_, byQUIC := peeraddr.ByTransport(a.node.addrs.own())
+	addrs := append(byQUIC, addrInfo(t, l.addr).Addrs...)
+	eventually(t, func() bool {
+		return a.node.gate.admits() && nethost.Connect(t.Context(), b.node.host, nil, a.self.PeerID(), addrs) == nil
+	}, "they connect")
+	for _, c := range b.node.host.Network().ConnsToPeer(a.self.PeerID()) {
+		if peeraddr.Transport(c.RemoteMultiaddr()) != "quic" {
+			t.Errorf("connected by %s", c.RemoteMultiaddr())
+		}
+	}
+}
+
+func TestQUICIsDialledAfterAMuteConnection(t *testing.T) {
+	g := &gater{n: &Node{}, hangUps: map[peer.ID]hangUps{}}
+	byTCP, byQUIC := ma.StringCast("/ip4/127.0.0.1/tcp/1"), ma.StringCast("/ip4/127.0.0.1/udp/1/quic-v1")
+	synctest.Test(t, func(t *testing.T) {
+		g.hungUp("b")
+		g.noteMute("b")
+		if g.InterceptAddrDial("b", byTCP) || !g.InterceptAddrDial("b", byQUIC) || !g.InterceptAddrDial("c", byTCP) {
+			t.Error("it is not TCP to that peer that is left out")
+		}
+		time.Sleep(muteFor + time.Second)
+		if !g.InterceptAddrDial("b", byTCP) {
+			t.Error("a peer without QUIC is never dialled again")
+		}
+	})
+}
+
+// TestLookupHasItsOwnTime: the resolver asks the second name server after five seconds, and the third after ten.
+func TestLookupHasItsOwnTime(t *testing.T) {
+	keys, policy := testMembers(t, 2)
+	a := start(t, "a", newFake(keys[0], policy), Options{})
+	n := must(New(Options{Key: keys[1], Network: testNetwork}))
+	defer n.Close()
+	n.replica = newFake(keys[1], policy)
+	n.gate.opened.Store(true)
+	n.dialer.lookup = func(ctx context.Context, _, name string) ([]net.IP, error) {
+		if name == "never.test" {
+			<-ctx.Done()
+			if !errors.Is(ctx.Err(), context.Canceled) {
+				t.Error("an IP address was dialled only after the lookup")
+			}
+		}
+		if end, _ := ctx.Deadline(); ctx.Err() != nil || time.Until(end) <= nethost.DialTimeout {
+			return nil, &net.DNSError{Name: name, IsTimeout: true}
+		}
+		return []net.IP{net.IPv4(127, 0, 0, 1)}, nil
+	}
+	byTCP, _ := peeraddr.ByTransport(a.node.addrs.own())
+	plain := byTCP[0]
+	named := func(name string) ma.Multiaddr {
+		return ma.StringCast(strings.Replace(plain.String(), "/ip4/127.0.0.1", "/dns/"+name, 1))
+	}
+	eventually(t, a.node.gate.admits, "a runs")
+	for name, c := range map[string]candidate{
+		"with an ID":           {Target: peeraddr.Target{ID: a.self.PeerID()}, addrs: []ma.Multiaddr{named("late.test")}},
+		"without":              {Target: peeraddr.Target{Addr: named("late.test")}},
+		"beside an IP address": {Target: peeraddr.Target{ID: a.self.PeerID()}, addrs: []ma.Multiaddr{named("never.test"), plain}},
+	} {
+		c.dialState = new(dialState)
+		if r := n.dialer.dial(t.Context(), c); r.err != nil {
+			t.Errorf("%s: %v", name, r.err)
+		}
+		n.closePeer(a.self.PeerID())
+		n.host.Peerstore().ClearAddrs(a.self.PeerID())
+	}
+	if err := n.admission.handshakeWith(t.Context(), "", named("late.test")); err != nil {
+		t.Errorf("handshake of a stranger: %v", err)
+	}
+}
+
+// farByUDP returns an address that leads to a QUIC address with a round trip of 120 ms, for one client.
+func farByUDP(t *testing.T, to ma.Multiaddr) ma.Multiaddr {
+	t.Helper()
+	server := must(manet.ToNetAddr(to[:2]))
+	wire := must(net.ListenPacket("udp", "127.0.0.1:0"))
+	t.Cleanup(func() { _ = wire.Close() })
+	go func() {
+		var client net.Addr
+		for {
+			packet := make([]byte, 1500)
+			n, from, err := wire.ReadFrom(packet)
+			if err != nil {
+				return
+			}
+			next := client
+			if from.String() != server.String() {
+				client, next = from, server
+			}
+			time.AfterFunc(60*time.Millisecond, func() { _, _ = wire.WriteTo(packet[:n], next) })
+		}
+	}()
+	return slices.Concat(must(manet.FromNetAddr(wire.LocalAddr())), to[2:])
+}
+
+// TestLongLineIsLeftToTCP: a connection by QUIC is closed for it, but not again and again.
+func TestLongLineIsLeftToTCP(t *testing.T) {
+	t.Parallel()
+	keys, policy := testMembers(t, 2)
+	a := start(t, "a", newFake(keys[0], policy), Options{})
+	b := must(New(Options{Key: keys[1], Network: testNetwork})) // it does not run, so it dials only for the test
+	defer b.Close()
+	b.replica = newFake(keys[1], policy)
+	b.gate.opened.Store(true)
+	eventually(t, a.node.gate.admits, "a runs")
+	byTCP, byQUIC := peeraddr.ByTransport(a.node.addrs.own())
+	far, id := []ma.Multiaddr{farByUDP(t, byQUIC[0])}, a.self.PeerID()
+	for _, stays := range []bool{false, true} {
+		b.host.Peerstore().ClearAddrs(id)
+		if err := nethost.Connect(t.Context(), b.host, nil, id, far); err != nil {
+			t.Fatal(err)
+		}
+		b.dialer.preferTCP(t.Context(), id, byTCP)
+		if b.isConnected(id) != stays {
+			t.Errorf("the connection stays: %t", !stays)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package p2p
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/flow"
+)
+
+// ErrLineBusy is returned by Echo if the answer did not come in time while other data was moving on the line.
+var ErrLineBusy = errors.New("its line is slow, and busy with other data")
+
+// Echo exchanges several full packets with a connected member, in both directions. A connection alone proves less: its handshake also
+// passes a path that drops large packets. An agent of an earlier release confirms the packets with a small one.
+func (n *Node) Echo(ctx context.Context, member record.PublicKey) error {
+	s := n.memberSession(member)
+	if s == nil {
+		return n.dialer.unreachableError(member)
+	}
+	_, err := n.querier.ask(ctx, s, protoSync, codec.FrameEcho, codec.Padding())
+	switch {
+	case errors.Is(err, errUnknown):
+		return nil
+	case err != nil && s.line.Slow():
+		return ErrLineBusy
+	default:
+		return err
+	}
+}
+
+// race is a flow.Race with a random member.
+func (q *querier) race(ctx context.Context, busy []*flow.Line) (rate float64) {
+	others := slices.DeleteFunc(q.n.members(), func(s *session) bool { return slices.Contains(busy, &s.line) })
+	if len(others) == 0 {
+		return 0
+	}
+	began := time.Now()
+	answer, err := q.ask(ctx, others[0], protoSync, codec.FrameEcho, nil)
+	switch {
+	case errors.Is(err, errUnknown):
+		return math.Inf(1) // an earlier release cannot show that there is room, and must not wait for a slow peer either
+	case err != nil:
+		return 0
+	default:
+		return float64(len(answer)) / time.Since(began).Seconds()
+	}
+}
+
+// serveEcho answers Echo and race.
+func (q *querier) serveEcho(ctx context.Context, s *session, f *codec.Conn) error {
+	q.n.throttle(ctx, s, codec.EchoSize)
+	return f.Write(codec.FrameEcho, codec.Padding())
+}
