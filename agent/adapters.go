@@ -16,6 +16,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/index"
+	"syncagent/agent/internal/fleet"
 	"syncagent/agent/server"
 	"syncagent/agent/server/access"
 	"syncagent/agent/server/listen"
@@ -26,6 +27,8 @@ import (
 
 // ownNetwork is a p2p.Node as package fleet needs it.
 type ownNetwork struct{ *p2p.Node }
+
+var _ fleet.Echoer = ownNetwork{}
 
 func (n ownNetwork) Peers() []*apiv1.Peer {
 	list := n.Node.Peers()

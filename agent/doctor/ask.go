@@ -51,7 +51,9 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 	d.state(s)
 	d.disk(s.GetDiskFree(), true)
 	d.alarms(s)
-	d.peers(s, answering(ctx, client, s.GetPeers()))
+	hosts := askHosts(ctx, client)
+	d.peers(s, answering(hosts))
+	d.exchange(hosts)
 	d.clocks(s.GetPeers())
 	d.mirrors(s)
 	if s.GetPolicySerial() == 0 {
@@ -113,17 +115,19 @@ func alarmHint(a *apiv1.Alarm, mirrors []*apiv1.Mirror) string {
 		"add ReadWritePaths=-%[2]s under [Service] with systemctl edit syncagent; systemctl restart syncagent", shell.Quote(dir), dir)
 }
 
-// answering returns the keys of the peers that the agent reaches over others.
-func answering(ctx context.Context, client *client.Client, peers []*apiv1.Peer) (over map[string]bool) {
-	if !slices.ContainsFunc(peers, func(p *apiv1.Peer) bool { return !p.GetConnected() }) {
-		return nil
-	}
-	r, err := client.Fleet.Hosts(ctx, connect.NewRequest(&apiv1.HostsRequest{}))
+// askHosts has the agent ask all members for their state, and exchange large packets with some.
+func askHosts(ctx context.Context, client *client.Client) []*apiv1.Host {
+	r, err := client.Fleet.Hosts(ctx, connect.NewRequest(&apiv1.HostsRequest{Echo: true}))
 	if err != nil {
 		return nil // an older agent
 	}
+	return r.Msg.GetHosts()
+}
+
+// answering returns the keys of the hosts that the agent reaches, directly or over others.
+func answering(hosts []*apiv1.Host) (over map[string]bool) {
 	over = map[string]bool{}
-	for _, h := range r.Msg.GetHosts() {
+	for _, h := range hosts {
 		over[h.GetPeerId()] = h.GetState() != apiv1.HostState_HOST_STATE_AWAY
 	}
 	return over
@@ -137,6 +141,7 @@ func (d *diagnosis) peers(s *apiv1.StatusResponse, over map[string]bool) {
 	for _, p := range peers {
 		if p.GetConnected() {
 			connected++
+			d.connected = true
 		}
 		switch {
 		case over[p.GetPeerId()] && !p.GetConnected():
@@ -165,6 +170,30 @@ func (d *diagnosis) peers(s *apiv1.StatusResponse, over map[string]bool) {
 	if n := s.GetMissingEntries(); n > 0 {
 		d.warn("entries", "they arrive when a host that has them is connected", "%d entries have not arrived yet", n)
 	}
+}
+
+// exchange reports whether large packets passed between the agent and its peers. A connection does not prove that.
+func (d *diagnosis) exchange(hosts []*apiv1.Host) {
+	names := map[apiv1.Echo][]string{}
+	for _, h := range hosts {
+		names[h.GetEcho()] = append(names[h.GetEcho()], h.GetName())
+	}
+	passed, busy, failed := names[apiv1.Echo_ECHO_PASSED], names[apiv1.Echo_ECHO_BUSY], names[apiv1.Echo_ECHO_FAILED]
+	if len(passed) > 0 {
+		d.ok("exchange", "large packets pass between this host and %s", strings.Join(passed, ", "))
+	}
+	if len(busy) > 0 {
+		d.warn("exchange", "wait until the hosts have caught up", "the line to %s is slow, and full of data", strings.Join(busy, ", "))
+	}
+	if len(failed) == 0 {
+		return
+	}
+	report := d.fail
+	if len(passed)+len(busy) > 0 { // this host still gets all data
+		report = d.warn
+	}
+	report("exchange", "if the agent there is running well, the network drops large packets: lower the MTU of the interface",
+		"connected, but large packets get no answer from %s", strings.Join(failed, ", "))
 }
 
 // clocks checks the largest difference to the clock of a peer.

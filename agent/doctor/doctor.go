@@ -1,8 +1,8 @@
 // Package doctor examines a host for what keeps its agent from working, or will.
 //
 // Diagnose returns one Finding for each check, with a hint where something is wrong. It looks at the configuration and its
-// files, asks the agent that runs with them, and tries each bootstrap address, all at the same time. It changes nothing and
-// needs no running agent. It takes as long as the slowest bootstrap address, at most some seconds.
+// files, asks the agent that runs with them, has it exchange large packets with some peers, and tries all bootstrap addresses. It
+// changes nothing and needs no running agent. It takes some seconds, and up to a minute if name servers or peers hang.
 package doctor
 
 import (
@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"time"
 
@@ -45,7 +46,7 @@ type Finding struct {
 }
 
 // Diagnose looks at the configuration, its files and, by client, at the agent that runs with them. It changes nothing.
-// version is that of the caller. It takes as long as the slowest bootstrap address, at most some seconds.
+// version is that of the caller.
 func Diagnose(ctx context.Context, c config.Config, client *client.Client, version string) []Finding {
 	d := diagnosis{config: c, version: version}
 	if key, err := keys.Load(c.IdentityFile()); err == nil {
@@ -58,16 +59,17 @@ func Diagnose(ctx context.Context, c config.Config, client *client.Client, versi
 	if !d.askAgent(ctx, client) {
 		d.disk(freeBytes(c.DataDir))
 	}
-	d.bootstrap(ctx, reach)
+	d.bootstrap(ctx, reacher{net.DefaultResolver.LookupIP}.reach)
 	return d.findings
 }
 
 // diagnosis gathers findings.
 type diagnosis struct {
-	config   config.Config
-	version  string
-	identify func(ctx context.Context, network, address string) (record.PublicKey, error) // nil: cannot tell
-	findings []Finding
+	config    config.Config
+	version   string
+	identify  func(ctx context.Context, network, address string) (record.PublicKey, error) // nil: cannot tell
+	connected bool                                                                         // the agent has a connection to a peer
+	findings  []Finding
 }
 
 func (d *diagnosis) ok(check, format string, args ...any) {

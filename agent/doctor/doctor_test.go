@@ -184,11 +184,11 @@ func TestDoctorBootstrap(t *testing.T) {
 	c := config.Default()
 	c.Bootstrap = []string{"db1:7424", "/dns4/db2/tcp/7424", "/ip6/::1/udp/7424/quic-v1/p2p/12D3", "[::1]:7424"}
 	d := diagnosis{config: c}
-	d.bootstrap(t.Context(), func(_ context.Context, network, address string) error {
+	d.bootstrap(t.Context(), func(_ context.Context, network, address string) (string, error) {
 		if address == "db1:7424" && network == "tcp" {
-			return nil
+			return address, nil
 		}
-		return errors.New(network + " " + address)
+		return "", errors.New(network + " " + address)
 	})
 	want := []string{
 		"warn db1:7424 answers by TCP only (UDP: udp db1:7424)", "fail /dns4/db2/tcp/7424 does not answer (TCP: tcp db2:7424)",
@@ -199,11 +199,11 @@ func TestDoctorBootstrap(t *testing.T) {
 		t.Errorf("%s", got)
 	}
 	d = diagnosis{config: c}
-	d.bootstrap(t.Context(), func(_ context.Context, network, _ string) error {
+	d.bootstrap(t.Context(), func(_ context.Context, network, address string) (string, error) {
 		if network == "tcp" {
-			return errors.New("timeout")
+			return "", errors.New("timeout")
 		}
-		return nil
+		return address, nil
 	})
 	if got := d.text("bootstrap"); !strings.Contains(got, "fail db1:7424 answers by UDP only (TCP: timeout)") || !strings.Contains(got, "answers by UDP\n") {
 		t.Errorf("%s", got)
@@ -240,12 +240,12 @@ func TestDoctorReachesNobody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := reach(t.Context(), "udp", mute.LocalAddr().String()); err == nil {
+	if err := knock(t.Context(), "udp", mute.LocalAddr().String()); err == nil {
 		t.Error("a port that never answers is reached")
 	}
 	_ = mute.Close()
 	for _, network := range []string{"udp", "tcp"} {
-		if err := reach(t.Context(), network, mute.LocalAddr().String()); err == nil {
+		if err := knock(t.Context(), network, mute.LocalAddr().String()); err == nil {
 			t.Errorf("a closed %s port is reached", network)
 		}
 	}

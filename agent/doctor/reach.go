@@ -1,15 +1,19 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"syncagent/internal/peeraddr"
 )
 
 // reached is what became of one attempt to reach a bootstrap address.
@@ -19,40 +23,78 @@ type reached struct {
 	other   string // the agent that answered, if the address names another one
 }
 
-// bootstrap checks whether somebody answers at each bootstrap address, all at the same time: by the transport that it
+// reachFunc returns the IP address and port at which somebody answers for host:port.
+type reachFunc func(ctx context.Context, network, address string) (at string, err error)
+
+// bootstrap checks whether an agent answers at each bootstrap address, all at the same time: by the transport that it
 // names, and at host:port by TCP, which is needed there, and by UDP, which is used where TCP does not pass.
-func (d *diagnosis) bootstrap(ctx context.Context, reach func(ctx context.Context, network, address string) error) {
-	results := make([][]reached, len(d.config.Bootstrap))
+func (d *diagnosis) bootstrap(ctx context.Context, reach reachFunc) {
+	targets := d.config.Bootstrap
+	results := make([][]reached, len(targets))
 	var all sync.WaitGroup
-	for i, target := range d.config.Bootstrap {
+	for i, target := range targets {
 		networks, address := dialTarget(target)
 		results[i] = make([]reached, len(networks))
 		for j, network := range networks {
 			all.Go(func() {
-				r := reached{network: network, err: reach(ctx, network, address)}
-				if _, id, named := strings.Cut(target, "/p2p/"); named && r.err == nil {
-					r.other = d.otherAgent(ctx, network, address, id)
+				at, err := reach(ctx, network, address)
+				results[i][j] = reached{network: network, err: err}
+				if err == nil && j == 0 {
+					results[i][j] = d.greet(ctx, network, at, peerOf(target))
 				}
-				results[i][j] = r
 			})
 		}
 	}
 	all.Wait()
-	for i, target := range d.config.Bootstrap {
-		d.reached(target, results[i])
+
+	// A token has all addresses of its host, also those of bridges for containers. One that leads to the host is enough.
+	found := map[string]bool{}
+	for i, target := range targets {
+		if id := peerOf(target); id != "" && results[i][0].err == nil && results[i][0].other == "" {
+			found[id] = true
+		}
+	}
+	var spare []string
+	for i, target := range targets {
+		if found[peerOf(target)] && results[i][0].err != nil {
+			address, _, _ := strings.Cut(target, "/p2p/")
+			spare = append(spare, address)
+		} else {
+			d.reached(target, results[i])
+		}
+	}
+	if len(spare) > maxSpare {
+		spare = append(spare[:maxSpare], fmt.Sprintf("and %d more", len(spare)-maxSpare))
+	}
+	if len(spare) > 0 {
+		d.warn("bootstrap", "this does no harm; leave them out of bootstrap, or let them through firewalls",
+			"no answer at further addresses of hosts that do answer: %s", strings.Join(spare, ", "))
 	}
 }
 
-// otherAgent returns who answers at an address if it is known to be another agent than id.
-func (d *diagnosis) otherAgent(ctx context.Context, network, address, id string) string {
+// maxSpare is how many needless addresses a finding names.
+const maxSpare = 4
+
+// peerOf returns the peer ID that a bootstrap address names, or "".
+func peerOf(target string) string {
+	_, id, _ := strings.Cut(target, "/p2p/")
+	return id
+}
+
+// greet makes a handshake at an address that answers, because any program can take a connection. id may be empty.
+func (d *diagnosis) greet(ctx context.Context, network, at, id string) reached {
+	r := reached{network: network}
 	if d.identify == nil {
-		return ""
+		return r
 	}
-	k, err := d.identify(ctx, network, address)
-	if err != nil || k.String() == id {
-		return ""
+	k, err := d.identify(ctx, network, at)
+	switch {
+	case err != nil:
+		r.err = fmt.Errorf("the port is open, but no agent completes a handshake there: %w", err)
+	case id != "" && k.String() != id:
+		r.other = k.String()
 	}
-	return k.String()
+	return r
 }
 
 // reached reports one address. The first transport is the one that is needed.
@@ -65,6 +107,10 @@ func (d *diagnosis) reached(target string, results []reached) {
 			faults = append(faults, fmt.Sprintf("%s: %v", name, r.err))
 		}
 	}
+	unreachable := d.fail
+	if d.connected { // it has found the network, and knows the addresses of the members
+		unreachable = d.warn
+	}
 	switch {
 	case results[0].other != "":
 		d.warn("bootstrap", "hosts with containers often have one address in common, such as 172.17.0.1: leave it out of bootstrap, or correct it",
@@ -75,10 +121,10 @@ func (d *diagnosis) reached(target string, results []reached) {
 		d.warn("bootstrap", "let UDP to that port through firewalls, or leave it: agents use it only where TCP does not pass", "%s answers by %s only (%s)",
 			target, strings.Join(answers, " and "), strings.Join(faults, "; "))
 	case len(answers) > 0:
-		d.fail("bootstrap", "let TCP to that port through firewalls: an address without a peer ID is asked by TCP who it is", "%s answers by %s only (%s)",
+		unreachable("bootstrap", "let TCP to that port through firewalls: an address without a peer ID is asked by TCP who it is", "%s answers by %s only (%s)",
 			target, strings.Join(answers, " and "), strings.Join(faults, "; "))
 	default:
-		d.fail("bootstrap", "is an agent running there, is the name right, does a firewall let TCP and UDP through?", "%s does not answer (%s)",
+		unreachable("bootstrap", "is an agent running there, is the name right, does a firewall let TCP and UDP through?", "%s does not answer (%s)",
 			target, strings.Join(faults, "; "))
 	}
 }
@@ -95,10 +141,40 @@ func dialTarget(target string) (networks []string, address string) {
 
 const reachTimeout = 3 * time.Second
 
-// reach reports whether somebody answers at an address. For UDP it begins QUIC with a version that nobody speaks: every
+// reacher tries addresses as the agent does.
+type reacher struct {
+	lookup func(ctx context.Context, network, host string) ([]net.IP, error)
+}
+
+// reach is a reachFunc. It tries the IP addresses of a name at the same time, after a lookup that has its own time.
+func (r reacher) reach(ctx context.Context, network, address string) (at string, err error) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return "", err
+	}
+	lookupCtx, cancel := context.WithTimeout(ctx, peeraddr.LookupTimeout)
+	defer cancel()
+	ips, err := r.lookup(lookupCtx, "ip", host)
+	if err != nil {
+		return "", err
+	}
+	ips = ips[:min(len(ips), peeraddr.MaxPerPeer)]
+	errs := make([]error, len(ips))
+	var all sync.WaitGroup
+	for i, ip := range ips {
+		all.Go(func() { errs[i] = knock(ctx, network, net.JoinHostPort(ip.String(), port)) })
+	}
+	all.Wait()
+	if i := slices.Index(errs, nil); i >= 0 {
+		return net.JoinHostPort(ips[i].String(), port), nil
+	}
+	return "", cmp.Or(append(errs, errors.New("the name has no address"))...)
+}
+
+// knock reports whether somebody answers at an IP address and port. For UDP it begins QUIC with a version that nobody speaks: every
 // QUIC server answers with the versions that it does (RFC 9000, section 6). It leaves no trace there. A handshake would, as that of a
 // host that waits for admission or keeps hanging up.
-func reach(ctx context.Context, network, address string) error {
+func knock(ctx context.Context, network, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	var dialer net.Dialer

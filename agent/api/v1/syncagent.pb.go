@@ -260,6 +260,61 @@ func (DifferenceReason) EnumDescriptor() ([]byte, []int) {
 	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{3}
 }
 
+// Echo is the outcome of an exchange of large packets with a member.
+type Echo int32
+
+const (
+	// It was not tried.
+	Echo_ECHO_UNSPECIFIED Echo = 0
+	Echo_ECHO_PASSED      Echo = 1
+	// It did not end in time, but other data was moving on the line.
+	Echo_ECHO_BUSY   Echo = 2
+	Echo_ECHO_FAILED Echo = 3
+)
+
+// Enum value maps for Echo.
+var (
+	Echo_name = map[int32]string{
+		0: "ECHO_UNSPECIFIED",
+		1: "ECHO_PASSED",
+		2: "ECHO_BUSY",
+		3: "ECHO_FAILED",
+	}
+	Echo_value = map[string]int32{
+		"ECHO_UNSPECIFIED": 0,
+		"ECHO_PASSED":      1,
+		"ECHO_BUSY":        2,
+		"ECHO_FAILED":      3,
+	}
+)
+
+func (x Echo) Enum() *Echo {
+	p := new(Echo)
+	*p = x
+	return p
+}
+
+func (x Echo) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Echo) Descriptor() protoreflect.EnumDescriptor {
+	return file_agent_api_v1_syncagent_proto_enumTypes[4].Descriptor()
+}
+
+func (Echo) Type() protoreflect.EnumType {
+	return &file_agent_api_v1_syncagent_proto_enumTypes[4]
+}
+
+func (x Echo) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Echo.Descriptor instead.
+func (Echo) EnumDescriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{4}
+}
+
 // HostState is the first of these that holds.
 type HostState int32
 
@@ -307,11 +362,11 @@ func (x HostState) String() string {
 }
 
 func (HostState) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[4].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[5].Descriptor()
 }
 
 func (HostState) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[4]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[5]
 }
 
 func (x HostState) Number() protoreflect.EnumNumber {
@@ -320,7 +375,7 @@ func (x HostState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HostState.Descriptor instead.
 func (HostState) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{4}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{5}
 }
 
 type WaveTest int32
@@ -363,11 +418,11 @@ func (x WaveTest) String() string {
 }
 
 func (WaveTest) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[5].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[6].Descriptor()
 }
 
 func (WaveTest) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[5]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[6]
 }
 
 func (x WaveTest) Number() protoreflect.EnumNumber {
@@ -376,7 +431,7 @@ func (x WaveTest) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveTest.Descriptor instead.
 func (WaveTest) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{5}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{6}
 }
 
 type Rule_By int32
@@ -418,11 +473,11 @@ func (x Rule_By) String() string {
 }
 
 func (Rule_By) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[6].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[7].Descriptor()
 }
 
 func (Rule_By) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[6]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[7]
 }
 
 func (x Rule_By) Number() protoreflect.EnumNumber {
@@ -477,11 +532,11 @@ func (x WaveAnswer_Kind) String() string {
 }
 
 func (WaveAnswer_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[7].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[8].Descriptor()
 }
 
 func (WaveAnswer_Kind) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[7]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[8]
 }
 
 func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
@@ -6236,7 +6291,9 @@ func (x *DownloadResponse) GetData() []byte {
 type HostsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How long to wait for those that do not answer; absent: 3 seconds.
-	Timeout       *durationpb.Duration `protobuf:"bytes,1,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	Timeout *durationpb.Duration `protobuf:"bytes,1,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// Afterwards exchange large packets with up to three connected members, which takes up to 15 seconds. See Host.echo.
+	Echo          bool `protobuf:"varint,2,opt,name=echo,proto3" json:"echo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6276,6 +6333,13 @@ func (x *HostsRequest) GetTimeout() *durationpb.Duration {
 		return x.Timeout
 	}
 	return nil
+}
+
+func (x *HostsRequest) GetEcho() bool {
+	if x != nil {
+		return x.Echo
+	}
+	return false
 }
 
 type HostsResponse struct {
@@ -6337,6 +6401,7 @@ type Host struct {
 	Report *HostReport `protobuf:"bytes,7,opt,name=report,proto3" json:"report,omitempty"`
 	// The names of the invitations by which it came; empty: the policy names it.
 	Invitations   []string `protobuf:"bytes,8,rep,name=invitations,proto3" json:"invitations,omitempty"`
+	Echo          Echo     `protobuf:"varint,9,opt,name=echo,proto3,enum=syncagent.v1.Echo" json:"echo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6425,6 +6490,13 @@ func (x *Host) GetInvitations() []string {
 		return x.Invitations
 	}
 	return nil
+}
+
+func (x *Host) GetEcho() Echo {
+	if x != nil {
+		return x.Echo
+	}
+	return Echo_ECHO_UNSPECIFIED
 }
 
 // HostReport is what an agent tells another member about itself.
@@ -8415,11 +8487,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\tR\aversion\"Q\n" +
 	"\x10DownloadResponse\x12)\n" +
 	"\x05entry\x18\x01 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"C\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"W\n" +
 	"\fHostsRequest\x123\n" +
-	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"9\n" +
+	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x12\n" +
+	"\x04echo\x18\x02 \x01(\bR\x04echo\"9\n" +
 	"\rHostsResponse\x12(\n" +
-	"\x05hosts\x18\x01 \x03(\v2\x12.syncagent.v1.HostR\x05hosts\"\xfe\x01\n" +
+	"\x05hosts\x18\x01 \x03(\v2\x12.syncagent.v1.HostR\x05hosts\"\xa6\x02\n" +
 	"\x04Host\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x18\n" +
@@ -8428,7 +8501,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x12\x16\n" +
 	"\x06behind\x18\x06 \x01(\x03R\x06behind\x120\n" +
 	"\x06report\x18\a \x01(\v2\x18.syncagent.v1.HostReportR\x06report\x12 \n" +
-	"\vinvitations\x18\b \x03(\tR\vinvitations\"\x9a\x03\n" +
+	"\vinvitations\x18\b \x03(\tR\vinvitations\x12&\n" +
+	"\x04echo\x18\t \x01(\x0e2\x12.syncagent.v1.EchoR\x04echo\"\x9a\x03\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -8577,7 +8651,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x1dDIFFERENCE_REASON_UNSPECIFIED\x10\x00\x12!\n" +
 	"\x1dDIFFERENCE_REASON_NOT_ARRIVED\x10\x01\x12\x1f\n" +
 	"\x1bDIFFERENCE_REASON_NOT_SHOWN\x10\x02\x12\x1c\n" +
-	"\x18DIFFERENCE_REASON_PASSED\x10\x03*\x93\x01\n" +
+	"\x18DIFFERENCE_REASON_PASSED\x10\x03*M\n" +
+	"\x04Echo\x12\x14\n" +
+	"\x10ECHO_UNSPECIFIED\x10\x00\x12\x0f\n" +
+	"\vECHO_PASSED\x10\x01\x12\r\n" +
+	"\tECHO_BUSY\x10\x02\x12\x0f\n" +
+	"\vECHO_FAILED\x10\x03*\x93\x01\n" +
 	"\tHostState\x12\x1a\n" +
 	"\x16HOST_STATE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fHOST_STATE_AWAY\x10\x01\x12\x15\n" +
@@ -8654,299 +8733,301 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 	return file_agent_api_v1_syncagent_proto_rawDescData
 }
 
-var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
 var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 109)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(EventType)(0),                     // 1: syncagent.v1.EventType
 	(DifferenceKind)(0),                // 2: syncagent.v1.DifferenceKind
 	(DifferenceReason)(0),              // 3: syncagent.v1.DifferenceReason
-	(HostState)(0),                     // 4: syncagent.v1.HostState
-	(WaveTest)(0),                      // 5: syncagent.v1.WaveTest
-	(Rule_By)(0),                       // 6: syncagent.v1.Rule.By
-	(WaveAnswer_Kind)(0),               // 7: syncagent.v1.WaveAnswer.Kind
-	(*Rule)(nil),                       // 8: syncagent.v1.Rule
-	(*Entry)(nil),                      // 9: syncagent.v1.Entry
-	(*PutRequest)(nil),                 // 10: syncagent.v1.PutRequest
-	(*DeleteRequest)(nil),              // 11: syncagent.v1.DeleteRequest
-	(*Op)(nil),                         // 12: syncagent.v1.Op
-	(*BatchRequest)(nil),               // 13: syncagent.v1.BatchRequest
-	(*WriteResponse)(nil),              // 14: syncagent.v1.WriteResponse
-	(*ManyRequest)(nil),                // 15: syncagent.v1.ManyRequest
-	(*ManyResponse)(nil),               // 16: syncagent.v1.ManyResponse
-	(*WriteResult)(nil),                // 17: syncagent.v1.WriteResult
-	(*HistoryRequest)(nil),             // 18: syncagent.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 19: syncagent.v1.HistoryResponse
-	(*KnownRequest)(nil),               // 20: syncagent.v1.KnownRequest
-	(*KnownResponse)(nil),              // 21: syncagent.v1.KnownResponse
-	(*WaitRequest)(nil),                // 22: syncagent.v1.WaitRequest
-	(*WaitResponse)(nil),               // 23: syncagent.v1.WaitResponse
-	(*HostProgress)(nil),               // 24: syncagent.v1.HostProgress
-	(*RolloutRequest)(nil),             // 25: syncagent.v1.RolloutRequest
-	(*RolloutResponse)(nil),            // 26: syncagent.v1.RolloutResponse
-	(*RestoreRequest)(nil),             // 27: syncagent.v1.RestoreRequest
-	(*ClockRequest)(nil),               // 28: syncagent.v1.ClockRequest
-	(*ClockResponse)(nil),              // 29: syncagent.v1.ClockResponse
-	(*RelayRequest)(nil),               // 30: syncagent.v1.RelayRequest
-	(*Condition)(nil),                  // 31: syncagent.v1.Condition
-	(*GetRequest)(nil),                 // 32: syncagent.v1.GetRequest
-	(*GetResponse)(nil),                // 33: syncagent.v1.GetResponse
-	(*ListRequest)(nil),                // 34: syncagent.v1.ListRequest
-	(*ListResponse)(nil),               // 35: syncagent.v1.ListResponse
-	(*CountRequest)(nil),               // 36: syncagent.v1.CountRequest
-	(*CountResponse)(nil),              // 37: syncagent.v1.CountResponse
-	(*WatchRequest)(nil),               // 38: syncagent.v1.WatchRequest
-	(*WatchResponse)(nil),              // 39: syncagent.v1.WatchResponse
-	(*Event)(nil),                      // 40: syncagent.v1.Event
-	(*StatusRequest)(nil),              // 41: syncagent.v1.StatusRequest
-	(*StatusResponse)(nil),             // 42: syncagent.v1.StatusResponse
-	(*OwnHistory)(nil),                 // 43: syncagent.v1.OwnHistory
-	(*CompactRequest)(nil),             // 44: syncagent.v1.CompactRequest
-	(*CompactResponse)(nil),            // 45: syncagent.v1.CompactResponse
-	(*ProgressRequest)(nil),            // 46: syncagent.v1.ProgressRequest
-	(*ProgressResponse)(nil),           // 47: syncagent.v1.ProgressResponse
-	(*Index)(nil),                      // 48: syncagent.v1.Index
-	(*Alarm)(nil),                      // 49: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 50: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 51: syncagent.v1.Mirror
-	(*Trigger)(nil),                    // 52: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 53: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 54: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 55: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 56: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 57: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 58: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 59: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 60: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 61: syncagent.v1.ConfirmMirrorRequest
-	(*ConfirmMirrorResponse)(nil),      // 62: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 63: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 64: syncagent.v1.IDResponse
-	(*ReloadRequest)(nil),              // 65: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 66: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 67: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 68: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 69: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 70: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 71: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 72: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 73: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 74: syncagent.v1.ShowResponse
-	(*ApplyRequest)(nil),               // 75: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 76: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 77: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 78: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 79: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 80: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 81: syncagent.v1.PreviewResponse
-	(*LivePaths)(nil),                  // 82: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 83: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 84: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 85: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 86: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 87: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 88: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 89: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 90: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 91: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 92: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 93: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 94: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 95: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 96: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 97: syncagent.v1.Host
-	(*HostReport)(nil),                 // 98: syncagent.v1.HostReport
-	(*WaveQuestion)(nil),               // 99: syncagent.v1.WaveQuestion
-	(*WaveAnswer)(nil),                 // 100: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 101: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 102: syncagent.v1.ReportMirrorRequest
-	(*MirrorPreparation)(nil),          // 103: syncagent.v1.MirrorPreparation
-	(*WaitingValue)(nil),               // 104: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 105: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 106: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 107: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 108: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 109: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 110: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 111: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 112: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 113: syncagent.v1.WaitingHost
-	nil,                                // 114: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 115: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 116: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 117: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 118: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 119: google.protobuf.MethodOptions
+	(Echo)(0),                          // 4: syncagent.v1.Echo
+	(HostState)(0),                     // 5: syncagent.v1.HostState
+	(WaveTest)(0),                      // 6: syncagent.v1.WaveTest
+	(Rule_By)(0),                       // 7: syncagent.v1.Rule.By
+	(WaveAnswer_Kind)(0),               // 8: syncagent.v1.WaveAnswer.Kind
+	(*Rule)(nil),                       // 9: syncagent.v1.Rule
+	(*Entry)(nil),                      // 10: syncagent.v1.Entry
+	(*PutRequest)(nil),                 // 11: syncagent.v1.PutRequest
+	(*DeleteRequest)(nil),              // 12: syncagent.v1.DeleteRequest
+	(*Op)(nil),                         // 13: syncagent.v1.Op
+	(*BatchRequest)(nil),               // 14: syncagent.v1.BatchRequest
+	(*WriteResponse)(nil),              // 15: syncagent.v1.WriteResponse
+	(*ManyRequest)(nil),                // 16: syncagent.v1.ManyRequest
+	(*ManyResponse)(nil),               // 17: syncagent.v1.ManyResponse
+	(*WriteResult)(nil),                // 18: syncagent.v1.WriteResult
+	(*HistoryRequest)(nil),             // 19: syncagent.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 20: syncagent.v1.HistoryResponse
+	(*KnownRequest)(nil),               // 21: syncagent.v1.KnownRequest
+	(*KnownResponse)(nil),              // 22: syncagent.v1.KnownResponse
+	(*WaitRequest)(nil),                // 23: syncagent.v1.WaitRequest
+	(*WaitResponse)(nil),               // 24: syncagent.v1.WaitResponse
+	(*HostProgress)(nil),               // 25: syncagent.v1.HostProgress
+	(*RolloutRequest)(nil),             // 26: syncagent.v1.RolloutRequest
+	(*RolloutResponse)(nil),            // 27: syncagent.v1.RolloutResponse
+	(*RestoreRequest)(nil),             // 28: syncagent.v1.RestoreRequest
+	(*ClockRequest)(nil),               // 29: syncagent.v1.ClockRequest
+	(*ClockResponse)(nil),              // 30: syncagent.v1.ClockResponse
+	(*RelayRequest)(nil),               // 31: syncagent.v1.RelayRequest
+	(*Condition)(nil),                  // 32: syncagent.v1.Condition
+	(*GetRequest)(nil),                 // 33: syncagent.v1.GetRequest
+	(*GetResponse)(nil),                // 34: syncagent.v1.GetResponse
+	(*ListRequest)(nil),                // 35: syncagent.v1.ListRequest
+	(*ListResponse)(nil),               // 36: syncagent.v1.ListResponse
+	(*CountRequest)(nil),               // 37: syncagent.v1.CountRequest
+	(*CountResponse)(nil),              // 38: syncagent.v1.CountResponse
+	(*WatchRequest)(nil),               // 39: syncagent.v1.WatchRequest
+	(*WatchResponse)(nil),              // 40: syncagent.v1.WatchResponse
+	(*Event)(nil),                      // 41: syncagent.v1.Event
+	(*StatusRequest)(nil),              // 42: syncagent.v1.StatusRequest
+	(*StatusResponse)(nil),             // 43: syncagent.v1.StatusResponse
+	(*OwnHistory)(nil),                 // 44: syncagent.v1.OwnHistory
+	(*CompactRequest)(nil),             // 45: syncagent.v1.CompactRequest
+	(*CompactResponse)(nil),            // 46: syncagent.v1.CompactResponse
+	(*ProgressRequest)(nil),            // 47: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 48: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 49: syncagent.v1.Index
+	(*Alarm)(nil),                      // 50: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 51: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 52: syncagent.v1.Mirror
+	(*Trigger)(nil),                    // 53: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 54: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 55: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 56: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 57: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 58: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 59: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 60: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 61: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 62: syncagent.v1.ConfirmMirrorRequest
+	(*ConfirmMirrorResponse)(nil),      // 63: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 64: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 65: syncagent.v1.IDResponse
+	(*ReloadRequest)(nil),              // 66: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 67: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 68: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 69: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 70: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 71: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 72: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 73: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 74: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 75: syncagent.v1.ShowResponse
+	(*ApplyRequest)(nil),               // 76: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 77: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 78: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 79: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 80: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 81: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 82: syncagent.v1.PreviewResponse
+	(*LivePaths)(nil),                  // 83: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 84: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 85: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 86: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 87: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 88: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 89: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 90: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 91: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 92: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 93: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 94: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 95: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 96: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 97: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 98: syncagent.v1.Host
+	(*HostReport)(nil),                 // 99: syncagent.v1.HostReport
+	(*WaveQuestion)(nil),               // 100: syncagent.v1.WaveQuestion
+	(*WaveAnswer)(nil),                 // 101: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 102: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 103: syncagent.v1.ReportMirrorRequest
+	(*MirrorPreparation)(nil),          // 104: syncagent.v1.MirrorPreparation
+	(*WaitingValue)(nil),               // 105: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 106: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 107: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 108: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 109: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 110: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 111: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 112: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 113: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 114: syncagent.v1.WaitingHost
+	nil,                                // 115: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 116: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 117: syncagent.v1.KnownResponse.Answer
+	(*timestamppb.Timestamp)(nil),      // 118: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 119: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 120: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
-	6,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	117, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	117, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	118, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	10,  // 4: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
-	11,  // 5: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
-	12,  // 6: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
-	13,  // 7: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
-	17,  // 8: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
-	14,  // 9: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	87,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
-	9,   // 11: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	114, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	115, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	116, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	118, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	7,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
+	118, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	118, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	119, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	11,  // 4: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
+	12,  // 5: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
+	13,  // 6: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
+	14,  // 7: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
+	18,  // 8: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
+	15,  // 9: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
+	88,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	10,  // 11: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
+	115, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	116, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	117, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	119, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 16: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
-	24,  // 17: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
+	25,  // 17: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 18: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	118, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	24,  // 20: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	92,  // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	31,  // 22: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	9,   // 23: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
-	9,   // 24: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	40,  // 25: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	119, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	25,  // 20: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	93,  // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	32,  // 22: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	10,  // 23: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	10,  // 24: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	41,  // 25: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
 	1,   // 26: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	9,   // 27: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	49,  // 28: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	50,  // 29: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	51,  // 30: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	52,  // 31: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	48,  // 32: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	43,  // 33: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	117, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	43,  // 35: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	117, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	50,  // 37: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	117, // 38: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	79,  // 39: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	117, // 40: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	83,  // 41: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	82,  // 42: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	9,   // 43: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	9,   // 44: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	117, // 45: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	86,  // 46: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	9,   // 47: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	90,  // 48: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	10,  // 27: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	50,  // 28: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	51,  // 29: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	52,  // 30: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	53,  // 31: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	49,  // 32: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	44,  // 33: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	118, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	44,  // 35: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	118, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	51,  // 37: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	118, // 38: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	80,  // 39: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	118, // 40: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	84,  // 41: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	83,  // 42: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	10,  // 43: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	10,  // 44: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	118, // 45: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	87,  // 46: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	10,  // 47: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	91,  // 48: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
 	2,   // 49: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
 	3,   // 50: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	10,  // 51: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	30,  // 52: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	92,  // 53: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	9,   // 54: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	118, // 55: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	97,  // 56: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	4,   // 57: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	98,  // 58: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	49,  // 59: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	113, // 60: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	100, // 61: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	104, // 62: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	7,   // 63: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	101, // 64: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	104, // 65: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	51,  // 66: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	52,  // 67: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	110, // 68: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	108, // 69: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	104, // 70: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	104, // 71: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	103, // 72: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	109, // 73: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	107, // 74: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	105, // 75: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	104, // 76: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	59,  // 77: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	60,  // 78: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	87,  // 79: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	113, // 80: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	117, // 81: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	9,   // 82: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	119, // 83: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	8,   // 84: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	10,  // 85: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	32,  // 86: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	34,  // 87: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	36,  // 88: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	11,  // 89: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	13,  // 90: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	38,  // 91: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	18,  // 92: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	22,  // 93: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	27,  // 94: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	28,  // 95: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	30,  // 96: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	91,  // 97: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	93,  // 98: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	25,  // 99: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	20,  // 100: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	41,  // 101: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	53,  // 102: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	55,  // 103: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	57,  // 104: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	63,  // 105: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	65,  // 106: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	61,  // 107: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	88,  // 108: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	67,  // 109: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	69,  // 110: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	71,  // 111: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	59,  // 112: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	102, // 113: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	15,  // 114: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	44,  // 115: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	46,  // 116: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	95,  // 117: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	111, // 118: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	73,  // 119: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	75,  // 120: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	77,  // 121: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	80,  // 122: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	84,  // 123: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	14,  // 124: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	33,  // 125: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	35,  // 126: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	37,  // 127: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	14,  // 128: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	14,  // 129: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	39,  // 130: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	19,  // 131: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	23,  // 132: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	14,  // 133: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	29,  // 134: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	14,  // 135: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	14,  // 136: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	94,  // 137: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	26,  // 138: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	21,  // 139: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	42,  // 140: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	54,  // 141: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	56,  // 142: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	58,  // 143: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	64,  // 144: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	66,  // 145: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	62,  // 146: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	89,  // 147: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	68,  // 148: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	70,  // 149: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	72,  // 150: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	60,  // 151: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	106, // 152: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	16,  // 153: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	45,  // 154: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	47,  // 155: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	96,  // 156: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	112, // 157: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	74,  // 158: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	76,  // 159: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	78,  // 160: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	81,  // 161: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	85,  // 162: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	124, // [124:163] is the sub-list for method output_type
-	85,  // [85:124] is the sub-list for method input_type
-	84,  // [84:85] is the sub-list for extension type_name
-	83,  // [83:84] is the sub-list for extension extendee
-	0,   // [0:83] is the sub-list for field type_name
+	11,  // 51: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	31,  // 52: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	93,  // 53: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	10,  // 54: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	119, // 55: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	98,  // 56: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	5,   // 57: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	99,  // 58: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	4,   // 59: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	50,  // 60: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	114, // 61: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	101, // 62: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	105, // 63: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	8,   // 64: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	102, // 65: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	105, // 66: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	52,  // 67: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	53,  // 68: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	111, // 69: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	109, // 70: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	105, // 71: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	105, // 72: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	104, // 73: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	110, // 74: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	108, // 75: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	106, // 76: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	105, // 77: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	60,  // 78: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	61,  // 79: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	88,  // 80: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	114, // 81: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	118, // 82: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	10,  // 83: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	120, // 84: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	9,   // 85: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	11,  // 86: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	33,  // 87: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	35,  // 88: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	37,  // 89: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	12,  // 90: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	14,  // 91: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	39,  // 92: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	19,  // 93: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	23,  // 94: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	28,  // 95: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	29,  // 96: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	31,  // 97: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	92,  // 98: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	94,  // 99: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	26,  // 100: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	21,  // 101: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	42,  // 102: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	54,  // 103: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	56,  // 104: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	58,  // 105: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	64,  // 106: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	66,  // 107: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	62,  // 108: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	89,  // 109: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	68,  // 110: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	70,  // 111: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	72,  // 112: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	60,  // 113: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	103, // 114: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	16,  // 115: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	45,  // 116: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	47,  // 117: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	96,  // 118: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	112, // 119: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	74,  // 120: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	76,  // 121: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	78,  // 122: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	81,  // 123: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	85,  // 124: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	15,  // 125: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	34,  // 126: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	36,  // 127: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	38,  // 128: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	15,  // 129: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	15,  // 130: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	40,  // 131: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	20,  // 132: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	24,  // 133: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	15,  // 134: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	30,  // 135: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	15,  // 136: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	15,  // 137: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	95,  // 138: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	27,  // 139: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	22,  // 140: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	43,  // 141: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	55,  // 142: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	57,  // 143: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	59,  // 144: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	65,  // 145: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	67,  // 146: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	63,  // 147: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	90,  // 148: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	69,  // 149: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	71,  // 150: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	73,  // 151: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	61,  // 152: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	107, // 153: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	17,  // 154: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	46,  // 155: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	48,  // 156: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	97,  // 157: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	113, // 158: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	75,  // 159: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	77,  // 160: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	79,  // 161: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	82,  // 162: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	86,  // 163: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	125, // [125:164] is the sub-list for method output_type
+	86,  // [86:125] is the sub-list for method input_type
+	85,  // [85:86] is the sub-list for extension type_name
+	84,  // [84:85] is the sub-list for extension extendee
+	0,   // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -8974,7 +9055,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
-			NumEnums:      8,
+			NumEnums:      9,
 			NumMessages:   109,
 			NumExtensions: 1,
 			NumServices:   8,

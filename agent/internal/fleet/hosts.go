@@ -30,6 +30,9 @@ func (q *Querier) Hosts(ctx context.Context, r *connect.Request[apiv1.HostsReque
 	hosts := SeenBy(q.AskHosts(ctx, timeout), func(prefix string) bool {
 		return c.Control || p != nil && c.MayRead(p, prefix)
 	})
+	if line, ok := q.own.Peers.(Echoer); ok && r.Msg.GetEcho() {
+		q.echo(ctx, line, hosts)
+	}
 	invitations := map[string][]string{}
 	for _, g := range p.Guests() {
 		for _, i := range g.By {

@@ -75,3 +75,34 @@ web2 host_state_alarm ""
 		t.Errorf("for a reader of less: %s", all)
 	}
 }
+
+func (n *reportingNetwork) Echo(ctx context.Context, peer record.PublicKey) error {
+	_, err := n.Report(ctx, peer)
+	return err
+}
+
+// TestHostsEcho: large packets are exchanged on request only, and only with connected hosts.
+func TestHostsEcho(t *testing.T) {
+	for _, tc := range []struct {
+		echo bool
+		db1  error
+		want string
+	}{
+		{false, nil, "[ECHO_UNSPECIFIED ECHO_UNSPECIFIED ECHO_UNSPECIFIED ECHO_UNSPECIFIED]"},
+		{true, p2p.ErrLineBusy, "[ECHO_UNSPECIFIED ECHO_BUSY ECHO_UNSPECIFIED ECHO_PASSED]"},
+		{true, errors.New("no answer"), "[ECHO_UNSPECIFIED ECHO_FAILED ECHO_UNSPECIFIED ECHO_PASSED]"},
+	} {
+		s := newHost(t, &reportingNetwork{errs: map[string]error{"db1": tc.db1}})
+		r, err := s.Hosts(access.WithCaller(t.Context(), access.AsAgent("agent")), connect.NewRequest(&apiv1.HostsRequest{Echo: tc.echo}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []apiv1.Echo
+		for _, h := range r.Msg.GetHosts() { // this one, db1, db2 which is away, web2
+			got = append(got, h.GetEcho())
+		}
+		if fmt.Sprint(got) != tc.want {
+			t.Errorf("got %v, want %s", got, tc.want)
+		}
+	}
+}

@@ -29,9 +29,9 @@ func Doctor(env *cli.Env) *cobra.Command {
 		SuggestFor: []string{"diagnose", "debug", "validate", "verify", "compare", "cmp"},
 		Short:      "Find out what is wrong here, or why a peer has other data",
 		Long: `Check for common problems: the configuration, keys and their modes, the agent and its alarms, the
-disk, every bootstrap address over TCP or UDP, clocks, the policy, mirrors and triggers. This
-changes nothing. Each problem comes with a hint on how to fix it. The exit code is 1 if a check
-failed, and 0 if there are only warnings.
+disk, every bootstrap address over TCP or UDP, an exchange of large packets with some peers,
+clocks, the policy, mirrors and triggers. This changes nothing. Each problem comes with a hint on
+how to fix it. The exit code is 1 if a check failed, and 0 if there are only warnings.
 
 With PEER, compare this agent with that one: blocks, policies and clocks, and the version of every
 path that both may read. For each path that differs, the output says why one side is behind: the

@@ -1,0 +1,101 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/config"
+	"syncagent/crdtstore/record"
+)
+
+// TestDoctorPassesAHealthyHost: addresses that the host does not need are no failure.
+func TestDoctorPassesAHealthyHost(t *testing.T) {
+	first := record.PublicKey{1}
+	named := func(ip string) string { return "/ip4/" + ip + "/tcp/1/p2p/" + first.String() }
+	many := []string{named("192.0.2.1")}
+	for i := range 30 {
+		many = append(many, named(fmt.Sprint("198.18.0.", i)))
+	}
+	for name, tc := range map[string]struct {
+		bootstrap []string
+		connected bool
+		want      []string // the start of each finding
+	}{
+		"a bridge of the first host":  {[]string{named("172.17.0.1"), named("192.0.2.1")}, false, []string{"ok /ip4/192.0.2.1", "warn no answer at further"}},
+		"many addresses":              {many, false, []string{"ok /ip4/192.0.2.1", "warn no answer at further"}},
+		"the first host is gone":      {[]string{named("192.0.2.9")}, true, []string{"warn /ip4/192.0.2.9"}},
+		"and no other one is known":   {[]string{named("192.0.2.9")}, false, []string{"fail /ip4/192.0.2.9"}},
+		"only another agent answers":  {[]string{named("192.0.2.2"), named("192.0.2.9")}, false, []string{"warn /ip4/192.0.2.2", "fail /ip4/192.0.2.9"}},
+		"another program on the port": {[]string{"/ip4/192.0.2.3/tcp/1"}, false, []string{"fail /ip4/192.0.2.3/tcp/1 does not answer (TCP: the port is open"}},
+	} {
+		agents := map[string]record.PublicKey{"192.0.2.1:1": first, "192.0.2.2:1": {2}, "192.0.2.3:1": {}}
+		d := diagnosis{config: config.Config{Bootstrap: tc.bootstrap}, connected: tc.connected}
+		d.identify = func(_ context.Context, _, at string) (record.PublicKey, error) {
+			if agents[at] == (record.PublicKey{}) {
+				return record.PublicKey{}, errors.New("EOF")
+			}
+			return agents[at], nil
+		}
+		d.bootstrap(t.Context(), func(_ context.Context, _, address string) (string, error) {
+			if _, open := agents[address]; !open {
+				return "", errors.New("timeout")
+			}
+			return address, nil
+		})
+		if got := strings.Split(d.text("bootstrap"), "\n"); !slices.EqualFunc(got, tc.want, strings.HasPrefix) {
+			t.Errorf("%s: %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+// TestDoctorWaitsForTheSecondNameServer: the resolver asks it after five seconds.
+func TestDoctorWaitsForTheSecondNameServer(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	r := reacher{func(ctx context.Context, _, _ string) ([]net.IP, error) {
+		if end, _ := ctx.Deadline(); time.Until(end) < 6*time.Second {
+			return nil, context.DeadlineExceeded
+		}
+		return []net.IP{net.IPv4(127, 0, 0, 1)}, nil
+	}}
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	if at, err := r.reach(t.Context(), "tcp", "seed.test:"+port); err != nil || at != l.Addr().String() {
+		t.Errorf("reached %q, %v", at, err)
+	}
+}
+
+func TestDoctorExchange(t *testing.T) {
+	const passed, busy, failed = apiv1.Echo_ECHO_PASSED, apiv1.Echo_ECHO_BUSY, apiv1.Echo_ECHO_FAILED
+	for want, outcomes := range map[string][]apiv1.Echo{
+		"":          {apiv1.Echo_ECHO_UNSPECIFIED},
+		"ok":        {passed, passed},
+		"ok warn":   {passed, failed},
+		"warn":      {busy},
+		"warn warn": {busy, failed},
+		"fail":      {failed, failed},
+	} {
+		var hosts []*apiv1.Host
+		for _, o := range outcomes {
+			hosts = append(hosts, &apiv1.Host{Name: "web2", Echo: o})
+		}
+		var d diagnosis
+		d.exchange(hosts)
+		var got []string
+		for _, f := range d.findings {
+			got = append(got, string(f.Severity))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%v: %v, want %s", outcomes, d.findings, want)
+		}
+	}
+}
