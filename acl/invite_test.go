@@ -121,6 +121,20 @@ func TestInvitedHosts(t *testing.T) {
 	}
 }
 
+func TestGuestsTakeNoRoomInTheText(t *testing.T) {
+	seen := []record.Sighting{admission("invitation", "new", 1), life("new", "web", 1)}
+	guests := policy(t, invitingText).WithHosts(testNetwork, seen, Observer{Now: day(2)}).GuestLines()
+	text := header(1) + fill(invitingText)
+	text += strings.Repeat("\n", MaxText-len(text))
+	all, err := ParseWithGuests([]byte(text), guests)
+	if err != nil || all.AliasOf(key("new")) == "" {
+		t.Fatalf("a text of the full size: %v", err)
+	}
+	if _, err := ParseWithGuests([]byte(text+"#\n"), guests); err == nil {
+		t.Error("a text over the limit was taken")
+	}
+}
+
 // TestAdopt: a guest is found by its own name and by that in the policy, and gets lines that make it what it is.
 func TestAdopt(t *testing.T) {
 	seen := []record.Sighting{

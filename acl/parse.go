@@ -13,7 +13,11 @@ import (
 
 // Parse reads a policy text. Signature lines at its end are left out of account: ParseSigned reads them.
 // The error is a SyntaxErrors with up to 100 faults.
-func Parse(text []byte) (*File, error) {
+func Parse(text []byte) (*File, error) { return ParseWithGuests(text, "") }
+
+// ParseWithGuests is Parse for a text followed by the result of Policy.GuestLines. Those lines do not count against MaxText: invited hosts
+// take no room in the text, however many there have been.
+func ParseWithGuests(text []byte, guests string) (*File, error) {
 	body, _ := split(text)
 	p := parser{
 		file:    &File{},
@@ -27,7 +31,7 @@ func Parse(text []byte) (*File, error) {
 		p.fail(0, "use groups and shorter lists of kept versions", "%d bytes, the limit is %d", len(body), MaxText)
 		return nil, p.faults
 	}
-	for rest := string(body); rest != "" && len(p.faults) < maxFaults; {
+	for rest := string(body) + guests; rest != "" && len(p.faults) < maxFaults; {
 		p.num++
 		p.raw, rest = nextLine(rest)
 		p.line()

@@ -23,7 +23,7 @@ func (env *Env) Policy(ctx context.Context) (*Policy, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := acl.Parse([]byte(string(signed.Text) + r.GetGuests()))
+	all, err := acl.ParseWithGuests(signed.Text, r.GetGuests())
 	return &Policy{Signed: signed, All: all}, err
 }
 
