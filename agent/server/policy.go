@@ -19,11 +19,13 @@ import (
 )
 
 func (s *service) Show(ctx context.Context, _ *connect.Request[apiv1.ShowRequest]) (*connect.Response[apiv1.ShowResponse], error) {
-	texts, p := s.Store.Policies(), s.Store.Policy()
-	if p == nil || len(texts) == 0 {
-		return nil, crdtstore.ErrNoPolicy
+	p := s.Store.Policy()
+	for _, text := range s.Store.Policies() { // it is the first, unless a newer one has arrived since the line above
+		if signed, err := acl.ParseSigned(text); err == nil && p != nil && signed.Hash == p.Hash() {
+			return connect.NewResponse(&apiv1.ShowResponse{Signed: text, Serial: p.Serial(), Hash: hashOf(p), Guests: p.GuestLines()}), nil
+		}
 	}
-	return connect.NewResponse(&apiv1.ShowResponse{Signed: texts[0], Serial: p.Serial(), Hash: hashOf(p), Guests: p.GuestLines()}), nil
+	return nil, crdtstore.ErrNoPolicy
 }
 
 func (s *service) Apply(ctx context.Context, r *connect.Request[apiv1.ApplyRequest]) (*connect.Response[apiv1.ApplyResponse], error) {
