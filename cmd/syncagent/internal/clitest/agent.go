@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -46,7 +47,7 @@ func (f *Agent) Listen(socket string) (*http.Server, error) {
 	mux := http.NewServeMux()
 	mux.Handle(apiv1connect.NewKVHandler(f))
 	mux.Handle(apiv1connect.NewAgentHandler(f))
-	s := &http.Server{Handler: mux}
+	s := &http.Server{Handler: mux, ReadHeaderTimeout: time.Minute}
 	go s.Serve(l) //nolint:errcheck // it ends with the test
 	return s, nil
 }

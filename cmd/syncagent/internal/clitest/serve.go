@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"syncagent/agent/api/v1/apiv1connect"
 )
@@ -17,7 +18,7 @@ func Serve(t *testing.T, handler http.Handler) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &http.Server{Handler: handler}
+	s := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}
 	go s.Serve(l) //nolint:errcheck // it ends with the test
 	t.Cleanup(func() { _ = s.Close() })
 	return socket
