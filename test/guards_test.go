@@ -223,6 +223,7 @@ var guards = []guard{
 	{"values that drip in", `c.left = min(c.left-time.Since(began)+time.Duration(bytes)*time.Second/minRate, c.timeout)`,
 		`c.left = c.timeout + time.Duration(bytes) + time.Since(began)`, "TestUploadThatDrips", ""},
 	{"root's own quota", `if access.CallerOf(ctx).Privileged {`, `if access.CallerOf(ctx).Privileged && false {`, "TestRootHasItsOwnQuota", "root is locked out"},
+	{"status passes the limit of requests", `spare = spareStatuses`, `spare = 0`, "TestStatusSaysWhoHoldsTheRequests", "no status"},
 	{"root replaces the connections of users", `case user.privileged && !other.privileged:`, `case false:`, "TestUsersShareConnections", "root gets in among"},
 	{"users share connections", `if weight > highest {`, `if weight > highest && user.privileged {`, "TestUsersShareConnections", "another gets half"},
 	{"credentials pass the limit", `if l.takes(c) {`, `if !l.admit(c, &l.conns) || l.takes(c) {`, "TestCredentialComesThroughAFullSocket", "the service starts with"},

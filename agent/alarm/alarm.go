@@ -130,6 +130,11 @@ func (a *Alarms) List() []Alarm {
 	return list
 }
 
+// Passing returns an alarm that is found out when somebody asks, and that is too short-lived for the list and the log.
+func Passing(code, subject, message string, since time.Time) *apiv1.Alarm {
+	return &apiv1.Alarm{Code: code, Subject: subject, Since: timestamppb.New(since), Message: message, Hint: hintOf(code)}
+}
+
 // Messages returns the active alarms as the API has them, the oldest first.
 func (a *Alarms) Messages() []*apiv1.Alarm {
 	var list []*apiv1.Alarm

@@ -12,6 +12,7 @@ const (
 	CodeNoMember  = "no-member"
 	CodeBadPolicy = "bad-policy"
 	CodeEntryLost = "entry-lost"
+	CodeBusy      = "api-busy"
 	CodeClosed    = p2p.AlarmClosed
 )
 
@@ -83,6 +84,8 @@ var Kinds = []Kind{
 		"if this host replaces the other one, stop the agent there; otherwise give it a new identity, or a test copy its own network: see /usr/share/doc/syncagent/docs/recovery.md", false},
 	{"identity-reused", "another agent has a block of this agent that is missing in this store: the store was rolled back, or two hosts use this identity",
 		"if the disk of this host was restored, restart the agent: it has its writes back from the others; if two hosts use the identity, stop one, remove its identity.key, and run syncagent join there again", true},
+	{CodeBusy, "callers hold all requests or watches that the limits allow, so further ones are refused; only `syncagent status` on that host shows this",
+		"stop the program of the caller that the message names, or raise the limit", false},
 	{"trigger-files", "a file in triggers_dir is invalid; the other triggers run", "correct the files that the message names; the agent then reads them again", false},
 	{"trigger-failed", "a command that runs after a change failed; it is repeated at growing intervals, as often as `retries` allows",
 		"syncagent status on that host shows the end of its output", false},

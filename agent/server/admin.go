@@ -23,6 +23,7 @@ type service struct {
 	Options
 	*fleet.Querier
 	started time.Time
+	busy    func() []*apiv1.Alarm // the limits of the server that are used up
 }
 
 // ready reports whether the agent can take requests of all kinds.
@@ -92,6 +93,7 @@ func (s *service) Reload(ctx context.Context, _ *connect.Request[apiv1.ReloadReq
 // Status describes the agent: in full to callers that may control it, to others without names of paths.
 func (s *service) Status(ctx context.Context, _ *connect.Request[apiv1.StatusRequest]) (*connect.Response[apiv1.StatusResponse], error) {
 	r, c := s.status(), access.CallerOf(ctx)
+	r.Alarms = append(r.Alarms, s.busy()...)
 	switch {
 	case !c.Control:
 		r = publicStatus(r)

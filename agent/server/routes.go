@@ -1,14 +1,12 @@
 package server
 
 import (
-	"context"
 	"errors"
 	"io"
 	"net/http"
 	"net/http/pprof"
 	"path"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -112,12 +110,17 @@ func (s *Server) limited(next http.Handler) http.Handler {
 		if r.URL.Path == apiv1connect.KVWatchProcedure || isRawWatch(r) {
 			room, open = &quota.watches, s.metrics.watches.Add
 		}
-		if !room.enter() {
+		spare := 0
+		if r.URL.Path == apiv1connect.AgentStatusProcedure {
+			spare = spareStatuses
+		}
+		leave := room.admit(access.CallerOf(r.Context()).Name, spare)
+		if leave == nil {
 			s.metrics.requests.WithLabelValues("refused", string(api.CodeBusy)).Inc()
 			refuse(w, r, errBusy)
 			return
 		}
-		defer room.leave()
+		defer leave()
 		open(1)
 		defer open(-1)
 		next.ServeHTTP(w, withDeadlines(w, r, s.timeout))
@@ -151,37 +154,6 @@ func (s *Server) raw(w http.ResponseWriter, r *http.Request, serve func(http.Res
 		panic(http.ErrAbortHandler)
 	}
 }
-
-// errBusy refuses what a limit has no room for.
-var errBusy error = &api.Error{Code: api.CodeBusy, Message: "too many requests at once", Hint: api.CodeBusy.Hint()}
-
-// quota is what a class of callers may have under way.
-type quota struct{ requests, watches limit }
-
-// quotaOf returns the quota of the caller. Root has its own, so that no user can keep the operator or a mirror's service out.
-func (s *Server) quotaOf(ctx context.Context) *quota {
-	if access.CallerOf(ctx).Privileged {
-		return &s.privileged
-	}
-	return &s.others
-}
-
-// limit bounds how many are inside at once. It may change meanwhile: those inside stay. The zero value lets nobody in.
-// It is safe for concurrent use.
-type limit struct{ most, inside atomic.Int64 }
-
-func (l *limit) set(most int) { l.most.Store(int64(most)) }
-
-// enter reports whether there was room. Every successful enter needs a leave.
-func (l *limit) enter() bool {
-	if l.inside.Add(1) <= l.most.Load() {
-		return true
-	}
-	l.leave()
-	return false
-}
-
-func (l *limit) leave() { l.inside.Add(-1) }
 
 const profilePrefix = "/debug/pprof"
 

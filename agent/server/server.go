@@ -70,7 +70,7 @@ type Server struct {
 	logRequests atomic.Bool
 }
 
-// New returns a server whose streams end when stop does. It refuses all requests before Use.
+// New returns a server whose streams end when stop does. Before Use it answers nothing but Status.
 func New(stop context.Context, o Options) *Server {
 	valuesOf := func(store kv.Store) *kv.Service {
 		return kv.New(stop, kv.Options{Store: store, Self: o.Self, Network: o.Network, Indexes: o.Indexes, Now: o.Now, LimitRead: limitRead})
@@ -79,7 +79,7 @@ func New(stop context.Context, o Options) *Server {
 		log: o.Log, registry: o.Registry, metrics: newMetrics(o.Registry), timeout: requestTimeout,
 		values: valuesOf(o.Store), files: valuesOf(o.Files), stop: stop,
 	}
-	s.service = &service{Options: o, Querier: fleet.NewQuerier(o.Members, o.Name, o.Version, s.values), started: time.Now()}
+	s.service = &service{Options: o, Querier: fleet.NewQuerier(o.Members, o.Name, o.Version, s.values), started: time.Now(), busy: s.busy}
 	s.challenges.set(maxChallenges)
 	s.page = newStatusPage(stop, s.service, o.Page)
 	o.Registry.MustRegister(collector{s.service})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/access"
 )
@@ -114,11 +116,10 @@ func TestRootHasItsOwnQuota(t *testing.T) {
 	}
 	events(t, held, 1)
 	s.others.requests.enter() // a request that does not end
-	status := connect.NewRequest(&apiv1.StatusRequest{})
-	if _, err := user.Agent.Status(t.Context(), status); err == nil || kv.ErrorOf(err).Code != api.CodeBusy {
+	if _, err := user.KV.Put(t.Context(), put("/a", "")); err == nil || kv.ErrorOf(err).Code != api.CodeBusy {
 		t.Errorf("a user beyond the limit: %v", err)
 	}
-	if _, err := s.client.Agent.Status(t.Context(), connect.NewRequest(&apiv1.StatusRequest{})); err != nil {
+	if _, err := s.client.KV.Put(t.Context(), put("/a", "")); err != nil {
 		t.Errorf("root is locked out: %v", err)
 	}
 	own, err := s.client.KV.Watch(t.Context(), connect.NewRequest(watch))
@@ -126,6 +127,36 @@ func TestRootHasItsOwnQuota(t *testing.T) {
 		t.Fatal(err)
 	}
 	events(t, own, 1)
+}
+
+func TestStatusSaysWhoHoldsTheRequests(t *testing.T) {
+	s := startServer(t, func(s *Server) { s.Use(Settings{Requests: 3, Watches: 1}) })
+	busy := func(c apiv1connect.AgentClient) (messages []string) {
+		r, err := c.Status(t.Context(), connect.NewRequest(&apiv1.StatusRequest{}))
+		if err != nil {
+			t.Fatalf("no status: %v", err)
+		}
+		for _, a := range r.Msg.GetAlarms() {
+			messages = append(messages, a.GetCode()+" "+a.GetSubject()+": "+a.GetMessage())
+		}
+		return messages
+	}
+	for q, asker := range map[*quota]apiv1connect.AgentClient{&s.privileged: s.client.Agent, &s.others: s.clientOf(t, access.AsAgent("uid 7")).Agent} {
+		for range spareStatuses { // slow calls of Status take no place of another caller
+			defer q.requests.admit("uid 9", spareStatuses)()
+		}
+		held := []func(){q.requests.admit("uid 8", 0), q.requests.admit("uid 9", 0), q.requests.admit("uid 9", spareStatuses)}
+		if q.requests.admit("uid 9", spareStatuses) != nil {
+			t.Error("calls of Status have no limit")
+		}
+		if got := busy(asker); !slices.Equal(got, []string{"api-busy limits.requests: all 3 are in use: uid 9 holds 2, uid 8 holds 1"}) {
+			t.Errorf("when full: %q", got)
+		}
+		held[0]()
+		if got := busy(asker); len(got) > 0 {
+			t.Errorf("with a free place: %q", got)
+		}
+	}
 }
 
 func TestConnectJSON(t *testing.T) {
