@@ -12,29 +12,56 @@ import (
 // Write replaces the file, or creates it. It writes name.new, syncs it, renames it and syncs the directory. The temporary name is
 // fixed, so crashes leave at most one such file; in return, only one writer may use a name at a time.
 func Write(name string, data []byte, mode fs.FileMode) error {
+	return write(anywhere{}, name, data, mode)
+}
+
+// WriteIn is Write for a file in an open directory, which nobody can redirect meanwhile.
+func WriteIn(dir *os.Root, name string, data []byte, mode fs.FileMode) error {
+	return write(dir, name, data, mode)
+}
+
+// place resolves the names of files.
+type place interface {
+	OpenFile(name string, flag int, mode fs.FileMode) (*os.File, error)
+	Rename(from, to string) error
+	Remove(name string) error
+}
+
+// anywhere is the place of ordinary paths.
+type anywhere struct{}
+
+func (anywhere) OpenFile(name string, flag int, mode fs.FileMode) (*os.File, error) {
+	return os.OpenFile(name, flag, mode)
+}
+func (anywhere) Rename(from, to string) error { return os.Rename(from, to) }
+func (anywhere) Remove(name string) error     { return os.Remove(name) }
+
+func write(in place, name string, data []byte, mode fs.FileMode) error {
 	temp := name + ".new"
 	// A file left by a crash may have another mode, and a link there must not be followed.
-	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := in.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	f, err := in.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(data)
 	err = errors.Join(err, f.Sync(), f.Close())
 	if err == nil {
-		err = os.Rename(temp, name)
+		err = in.Rename(temp, name)
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(temp))
+		return errors.Join(err, in.Remove(temp))
 	}
-	return SyncDir(filepath.Dir(name))
+	return syncDir(in, filepath.Dir(name))
 }
 
 // SyncDir makes the creation, renaming and removal of files in a directory durable.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
+func SyncDir(dir string) error { return syncDir(anywhere{}, dir) }
+
+func syncDir(in place, dir string) error {
+	d, err := in.OpenFile(dir, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}

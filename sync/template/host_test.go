@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 )
 
@@ -102,6 +103,13 @@ func TestTemplatesFollowNoLinkOfAnotherUser(t *testing.T) {
 	}
 	_, asSource := renderFile(t, link+"/secret", Consul)
 	_, asFile := renderFile(t, writeFile(t, dir+"/t", `{{ file "`+link+`/secret" }}`), Consul)
+	version := record.Version{HLC: 1, Write: record.ID{1}}
+	if err := remember(dir+"/etc/used", map[string]record.Version{"/a": version}); err != nil || len(remembered(dir+"/etc/used")) != 1 {
+		t.Fatalf("nothing is remembered: %v", err)
+	}
+	if len(remembered(link+"/used")) > 0 {
+		t.Error("the state is read behind the link")
+	}
 	_, asDestination := Behind(link + "/secret")
 	for use, err := range map[string]error{"source": asSource, "file": asFile, "destination": asDestination} {
 		if !strings.Contains(fmt.Sprint(err), "user 1234 could lead it anywhere") {

@@ -11,7 +11,6 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -27,6 +26,7 @@ import (
 const (
 	maxTime   = 30 * time.Second // for one rendering
 	pollEvery = 3 * time.Second  // look at files of this host, and try again what failed
+	maxMemory = 256 << 20        // bytes of Options.Memory: maxValues paths with their versions
 )
 
 // Store is what templates are rendered from: that of an agent, or its API. It is safe for concurrent use.
@@ -389,8 +389,8 @@ func MemoryFile(dir, destination string) string {
 // remembered reads what remember wrote. What cannot be read is forgotten: it matters only if the store was lost, too.
 func remembered(file string) map[string]record.Version {
 	versions, texts := map[string]record.Version{}, map[string]string{}
-	b, err := os.ReadFile(file)
-	if err != nil || json.Unmarshal(b, &texts) != nil {
+	f, err := readFile(file, maxMemory)
+	if err != nil || json.Unmarshal([]byte(f.text), &texts) != nil {
 		return versions
 	}
 	for path, text := range texts {
@@ -411,11 +411,15 @@ func remember(file string, versions map[string]record.Version) error {
 	if err != nil || file == "" {
 		return err
 	}
-	if old, err := os.ReadFile(file); err == nil && string(old) == string(b) {
+	if old, err := readFile(file, maxMemory); err == nil && old.text == string(b) {
 		return nil
 	}
 	if err := safepath.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	return atomicfile.Write(file, b, 0o600)
+	dir, err := safepath.OpenRoot(filepath.Dir(file))
+	if err != nil {
+		return err
+	}
+	return errors.Join(atomicfile.WriteIn(dir, filepath.Base(file), b, 0o600), dir.Close())
 }
