@@ -84,8 +84,11 @@ func ToTar(w io.Writer, zipped bool) Writer {
 
 func (t tarWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	h := &tar.Header{Typeflag: tar.TypeReg, Name: name, Size: e.GetSize(), Mode: int64(modeOf(e)), ModTime: writtenAt(e)}
-	if e.Mode == nil {
+	switch {
+	case e.Mode == nil:
 		h.PAXRecords = map[string]string{"comment": NoMode}
+	case h.Mode == 0o775, h.Mode == 0o777:
+		h.PAXRecords = map[string]string{"comment": chosenMode}
 	}
 	if err := t.tar.WriteHeader(h); err != nil {
 		return err

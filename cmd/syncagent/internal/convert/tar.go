@@ -17,6 +17,9 @@ import (
 // NoMode is the comment of a file in an archive whose value has no mode. Other programs ignore comments.
 const NoMode = "syncagent: no mode"
 
+// chosenMode is the comment of a file whose mode an import would take for that of a umask or of a disk.
+const chosenMode = "syncagent: chosen mode"
+
 const tarBlock = 512
 
 func isTar(s *start) bool {
@@ -74,8 +77,11 @@ func readArchive(in io.Reader, fn func(*Value) error) error {
 // member returns a file of an archive, or nil for a record that is none.
 func member(t *tar.Reader, h *tar.Header) *Value {
 	v := &Value{Name: path.Clean("/" + h.Name)[1:], File: h.FileInfo().Mode()}
-	if h.PAXRecords["comment"] == NoMode {
+	switch h.PAXRecords["comment"] {
+	case NoMode:
 		v.File = 0
+	case chosenMode:
+		v.Mode = new(uint32(v.File.Perm()))
 	}
 	// git archive gives every file to root, under the umask 002. Only the archive of a commit has a header that names git.
 	v.FromGit = h.Uname == "root" && h.Gname == "root" && (v.File == 0o664 || v.File == 0o775)

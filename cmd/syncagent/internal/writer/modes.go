@@ -19,6 +19,8 @@ import (
 func modeFor(v *convert.Value, old uint32) *uint32 {
 	mode := uint32(mirror.ModeOf(v.File, 0))
 	switch {
+	case v.Mode != nil && v.File != 0: // an export
+		return v.Mode
 	case v.Secret && old == 0:
 		mode = 0o600
 	case v.FromGit && old != 0:
