@@ -176,8 +176,17 @@ var guards = []guard{
 		"TestG8_StateThatAnotherUserControlsIsRefused", "a link to it"},
 	{"links above a new directory of a mirror", `return safepath.MkdirAll(path, mode)`, `return os.MkdirAll(path, mode)`,
 		"TestG8_StateThatAnotherUserControlsIsRefused", "behind the link"},
-	{"state that others can write", `.Uid != 0 || info.Mode()&0o022 != 0) {`, `.Uid != 0 && false) {`,
+	{"state that others can write", `err == nil && othersCanWrite(dir, info) {`, `err == nil && othersCanWrite(dir, info) && false {`,
 		"TestG8_StateThatAnotherUserControlsIsRefused", "another owner"},
+	{"state that a group can write", `return listed || stat.Gid != 0`, `return listed`, "TestG8_StateThatAnotherUserControlsIsRefused", "open to a group"},
+	{"the state of a template", `f, err := readFile(file, maxMemory)`, `f, err := readFile(func() string { s, _ := filepath.EvalSymlinks(file); return s }(), maxMemory)`,
+		"TestTemplatesFollowNoLinkOfAnotherUser", "behind the link"},
+	{"a template that the patterns take", `err != nil || f.Takes(path) || `, `err != nil || f == nil || `, "TestWriterOfFollowsThePatterns", "counts as safe"},
+	{"a marker that denies what the mirror writes", `if !m.Reach.covers(reach) {`, `if false {`, "TestMirrorWritesNothingThatItsMarkerDenies", "outdated marker"},
+	{"a file that the link to a directory replaces", `i = plan.Item{Path: name}`, `_ = name`, "TestSwapKeepsTheFileThatADirectoryReplaces", "kept are"},
+	{"old generations in an open state directory", `if s.allPass(s.dir, 0o011) && `, `if false && `, "TestOldGenerationIsNoMoreExposed", "everybody can read"},
+	{"generations in the directory of a removed service", `root.Readlink(layout.LiveLink); unknown == nil {`, `root.Readlink(layout.LiveLink); unknown != nil {`,
+		"TestDropGenerationsLeavesOnlyTheLiveFiles", "left are"},
 	{"ignored paths stay on both sides", `case i.Ignored && i.HasBase:`, `case i.HasBase && i.Ignored:
 		return r.decideByDirection(i)
 	case false:`, "TestRenderedFileIsNeverPublished", ""},

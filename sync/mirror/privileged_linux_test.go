@@ -85,6 +85,7 @@ func TestG8_StateThatAnotherUserControlsIsRefused(t *testing.T) {
 		"a link above it": func(state, victim string) { linkOfStranger(t, filepath.Dir(state), victim) },
 		"a link to it":    func(state, victim string) { linkOfStranger(t, state, victim) },
 		"another owner":   func(state, _ string) { must(t, os.Chown(state, stranger, stranger)) },
+		"open to a group": func(state, _ string) { must(t, os.Chown(state, 0, stranger), os.Chmod(state, 0o770)) },
 		"open to all":     func(state, _ string) { must(t, os.Chmod(state, 0o777)) },
 	} {
 		b, victim := newBench(t), t.TempDir()
@@ -100,4 +101,13 @@ func TestG8_StateThatAnotherUserControlsIsRefused(t *testing.T) {
 			t.Errorf("%s: behind the link: %v", name, left)
 		}
 	}
+}
+
+func TestStateThatRootMadeWithUmask002IsTaken(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	b := newBench(t)
+	must(t, os.Mkdir(b.state, 0o700), os.Chown(b.state, 0, 0), os.Chmod(b.state, 0o775))
+	b.src.write(put("/p/a", "1"))
+	b.mustOnce()
 }

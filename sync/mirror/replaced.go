@@ -9,6 +9,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/statedir"
 	"syncagent/sync/mirror/internal/tree"
@@ -21,10 +22,12 @@ type keeper struct {
 	s     *session
 	dir   string // name beside the journal; empty: none is made yet
 	files []savedFile
+	saved layout.Set // their paths
 }
 
 type savedFile struct {
 	path   string
+	item   string         // the path that replaces it: the same, or one below it
 	inRoot bool           // it was in the root, not in the live generation
 	was    fs.FileInfo    // before it was saved
 	by     record.Version // that is to replace it
@@ -61,11 +64,16 @@ func (k *keeper) keepForeign(f staged, kept *tree.Tree) error {
 	if f.temp == "" || f.item.HasBase && !f.item.Base.Adopted() {
 		return nil
 	}
-	from := s.tree
+	from, i := s.tree, plan.Item{Path: f.item.Path, Base: f.base, HasBase: true}
 	if s.m.swaps() && f.item.OnDisk.Kind == plan.Absent { // a link will take the place of what is in the root
 		from = s.top
+		if name := layout.First(i.Path); name != i.Path {
+			i = plan.Item{Path: name}
+		}
 	}
-	i := plan.Item{Path: f.item.Path, Base: f.base, HasBase: true}
+	if k.saved[i.Path] {
+		return nil
+	}
 	err := from.Observe(&i)
 	target := ""
 	if err == nil && i.OnDisk.Kind == plan.Other {
@@ -85,7 +93,8 @@ func (k *keeper) keepForeign(f staged, kept *tree.Tree) error {
 		err = from.Save(i.Path, kept, i.Path)
 	}
 	if err == nil {
-		k.files = append(k.files, savedFile{i.Path, from == s.top, was, f.base.Version})
+		k.files = append(k.files, savedFile{i.Path, f.item.Path, from == s.top, was, f.base.Version})
+		k.saved[i.Path] = true
 	}
 	return err
 }
@@ -93,7 +102,7 @@ func (k *keeper) keepForeign(f staged, kept *tree.Tree) error {
 // openDir opens the directory of this pass.
 func (k *keeper) openDir() (fsys.Dir, error) {
 	if k.dir == "" {
-		k.dir = k.s.m.state().NewReplaced()
+		k.dir, k.saved = k.s.m.state().NewReplaced(), layout.Set{}
 	}
 	return k.s.m.state().Make(k.dir)
 }
@@ -104,6 +113,7 @@ func (k *keeper) conclude(complete bool) {
 	s := k.s
 	dir, files := k.dir, k.files
 	k.dir, k.files = "", nil
+	clear(k.saved)
 	if dir == "" {
 		return
 	}
@@ -122,7 +132,7 @@ func (k *keeper) conclude(complete bool) {
 // isReplaced reports whether the journal or the disk says that a saved file has left its path.
 func (k *keeper) isReplaced(f savedFile) bool {
 	s := k.s
-	if base, _ := s.j.Base(f.path); base.Version == f.by {
+	if base, _ := s.j.Base(f.item); base.Version == f.by {
 		return true
 	}
 	from := s.tree

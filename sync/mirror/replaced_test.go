@@ -138,3 +138,18 @@ func TestFailingChangeLeavesNoCopies(t *testing.T) {
 		t.Errorf("kept are %q", got)
 	}
 }
+
+func TestSwapKeepsTheFileThatADirectoryReplaces(t *testing.T) {
+	t.Parallel()
+	b := swapBench(t)
+	b.write("conf", "1")
+	must(t, os.Symlink("/elsewhere", b.path("ssl")))
+	b.src.write(put("/p/conf/a", "1"), put("/p/conf/b", "2"), put("/p/ssl/key", "3"))
+	b.mustOnce()
+	b.src.write(put("/p/conf/c", "4"))
+	b.mustOnce()
+	b.expectSeen(map[string]string{"conf/a": "1", "conf/b": "2", "conf/c": "4", "ssl/key": "3"})
+	if got := slices.Sorted(slices.Values(b.keptFiles())); !slices.Equal(got, []string{"1", fs.ModeSymlink.String()}) {
+		t.Errorf("kept are %q", got)
+	}
+}

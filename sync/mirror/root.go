@@ -87,10 +87,11 @@ func (m *Mirror) shareThere(j *journal.Journal) float64 {
 
 // rootOptions returns how to open the mirror's directory as it was last.
 func (m *Mirror) rootOptions(j *journal.Journal) rootdir.Options {
-	return rootdir.Options{
-		FS: m.disk, Path: m.o.Dir, Prefix: m.o.Prefix, Header: j.Summary().Header, Journal: m.journalPath,
-		Push: m.o.Mode == ModePush,
+	reach := rootdir.Reach{Push: m.o.Mode == ModePush}
+	if m.o.File == "" { // else the name of the marker says it
+		reach.Include, reach.Exclude = m.filter.Patterns()
 	}
+	return rootdir.Options{FS: m.disk, Path: m.o.Dir, Prefix: m.o.Prefix, Header: j.Summary().Header, Journal: m.journalPath, Reach: reach}
 }
 
 // openRoot opens the mirror's directory. If the mirror is to start anew, it forgets first what it wrote.

@@ -17,8 +17,8 @@ import (
 )
 
 // A generation that is not live any more is kept beside the journal, so that no command finds old files below the mirror's
-// directory. Programs that have it open go on reading there. It can only move within one mount: otherwise it stays where it is
-// if a rollback may need it, or if no command runs.
+// directory. Programs that have it open go on reading there. It can only move within one mount, and to a place that is as
+// private: otherwise it stays where it is if a rollback may need it, or if no command runs.
 
 // retire takes a generation away that is not live any more. Its modification time says since when, also for the next start.
 func (g *generations) retire(dir string) {
@@ -36,7 +36,7 @@ func (g *generations) retire(dir string) {
 	if err := g.unshare(dir); err != nil {
 		s.m.o.Log.Warn("files of a replaced generation are still shared with the live one", "dir", s.m.o.Dir, "generation", dir, "error", err)
 	}
-	moved := s.m.state().With(func(state fsys.Dir) error { return s.root.Dir.Rename(dir, state, s.m.state().Name(dir)) })
+	moved := s.m.state().TakeGeneration(s.root.Dir, s.m.o.Dir, dir)
 	if moved != nil && !s.m.o.Triggers.Empty() && len(s.m.o.Trial) == 0 { // it goes before the commands run
 		if err := s.top.ClearDir(dir); err != nil {
 			s.m.o.Log.Warn("an old generation cannot be removed", "dir", s.m.o.Dir, "generation", dir, "error", err)
@@ -119,9 +119,26 @@ func (m *Mirror) dropRetiredAlone(j *journal.Journal, grace time.Duration) {
 	m.dropRetired(j, dir, grace)
 }
 
-// DropGenerations removes the old generations that the mirror of dir has left in its state directory. They may hold deleted secrets,
-// and a mirror that was killed has not removed them. Call it when that mirror has stopped for good. The live files stay.
+// DropGenerations removes the old generations that the mirror of dir has left there and in its state directory, and the files of a change
+// that it did not finish. They may hold deleted secrets, and a mirror that was killed has not removed them. Call it when that mirror
+// has stopped for good. The live files stay.
 func DropGenerations(stateDir, dir string) error {
 	state := statedir.Of(fsys.OS{}, statedir.JournalPath(stateDir, filepath.Clean(dir)))
-	return state.DropGenerations(nil, statedir.AtOnce, nil)
+	err := state.With(func(d fsys.Dir) error { return d.RemoveAll(state.Name(layout.PrevDir)) })
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	err = errors.Join(err, state.DropGenerations(nil, statedir.AtOnce, nil))
+	root, gone := fsys.OS{}.OpenDir(dir)
+	if gone != nil { // or it is a single file, or behind a link of another user
+		return err
+	}
+	defer root.Close()                    //nolint:errcheck // opened for reading
+	if fsys.Locked(root, layout.Marker) { // another mirror has it, or none
+		return err
+	}
+	if live, unknown := root.Readlink(layout.LiveLink); unknown == nil {
+		err = errors.Join(err, state.DropGenerations(root, statedir.AtOnce, layout.NewSet(live)))
+	}
+	return errors.Join(err, root.RemoveAll(layout.NextDir))
 }

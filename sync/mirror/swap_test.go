@@ -382,3 +382,42 @@ func TestOldGenerationsGoWhenTheMirrorStops(t *testing.T) {
 	}
 	b.expectSeen(map[string]string{"a": "1"})
 }
+
+// privateRoot returns a bench whose directory only its owner may enter, and whose state directory everybody may. It has an old
+// generation.
+func privateRoot(t *testing.T) *bench {
+	t.Helper()
+	b := swapBench(t)
+	top := filepath.Dir(b.dir)
+	must(t, os.Mkdir(b.dir, 0o700), os.Mkdir(b.state, 0o700), os.Chmod(b.state, 0o755), os.Chmod(top, 0o755), os.Chmod(filepath.Dir(top), 0o755))
+	for at := top; at != "/"; at = filepath.Dir(at) {
+		if info, err := os.Stat(at); err != nil || info.Mode()&0o011 == 0 {
+			t.Skip("temporary directories are private")
+		}
+	}
+	b.src.write(put("/p/a", "1"), put("/p/secret", "1"))
+	b.mustOnce()
+	b.src.write(del("/p/secret"))
+	b.mustOnce()
+	return b
+}
+
+func TestOldGenerationIsNoMoreExposed(t *testing.T) {
+	t.Parallel()
+	b := privateRoot(t)
+	if found, _ := filepath.Glob(b.state + "/*/secret"); len(found) > 0 {
+		t.Errorf("everybody can read %s", found)
+	}
+}
+
+func TestDropGenerationsLeavesOnlyTheLiveFiles(t *testing.T) {
+	t.Parallel()
+	b := privateRoot(t)
+	backup := b.mirror().state().Path(b.mirror().state().Name(layout.PrevDir))
+	b.write(layout.NextDir+"/secret", "1")
+	must(t, os.Mkdir(backup, 0o700), os.WriteFile(backup+"/secret", nil, 0o600), DropGenerations(b.state, b.dir))
+	if found, _ := filepath.Glob(filepath.Dir(b.dir) + "/*/*/secret"); len(found) > 0 {
+		t.Errorf("left are %s", found)
+	}
+	b.expectSeen(map[string]string{"a": "1"})
+}

@@ -61,6 +61,17 @@ func New(include, exclude []string, roots ...string) (f *Filter, err error) {
 	return f, nil
 }
 
+// Patterns returns patterns from which New makes the same selection without roots.
+func (f *Filter) Patterns() (include, exclude []string) {
+	texts := func(patterns [][]string) (list []string) {
+		for _, segments := range patterns {
+			list = append(list, "/"+strings.Join(segments, "/"))
+		}
+		return list
+	}
+	return texts(f.include), texts(f.exclude)
+}
+
 // Only returns a filter that selects one name in the root.
 func Only(name string) *Filter { return &Filter{include: [][]string{{Escape(name)}}} }
 

@@ -316,13 +316,32 @@ func OpenState(d FS, path string) (Dir, error) {
 		return dir, err
 	}
 	info, err := dir.Stat()
-	if err == nil && (info.Sys().(*syscall.Stat_t).Uid != 0 || info.Mode()&0o022 != 0) {
+	if err == nil && othersCanWrite(dir, info) {
 		err = fmt.Errorf("other users than root can write the state directory %s: give it to root with mode 0700, or choose another one", path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, dir.Close())
 	}
 	return dir, nil
+}
+
+// othersCanWrite reports whether others than root can write a directory. As in package safepath, the group root is trusted: a umask
+// of 002 lets it write.
+func othersCanWrite(dir Dir, info fs.FileInfo) bool {
+	stat := info.Sys().(*syscall.Stat_t)
+	if stat.Uid != 0 || info.Mode()&0o002 != 0 {
+		return true
+	}
+	if info.Mode()&0o020 == 0 {
+		return false
+	}
+	f, err := dir.Open(".", os.O_RDONLY, 0)
+	if err != nil {
+		return true
+	}
+	defer f.Close() //nolint:errcheck // read only
+	_, listed := ModeFromACL(f)
+	return listed || stat.Gid != 0
 }
 
 // SyncDir makes changes of a directory's names durable.

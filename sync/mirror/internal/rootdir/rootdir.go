@@ -41,8 +41,11 @@ const markerComment = "# "
 type marker struct {
 	ID     string `json:"id"`
 	Prefix string `json:"prefix"`
-	Push   bool   `json:"push,omitempty"` // see Options.Push
+	Reach
 }
+
+// maxMarker is how much of a marker every release reads.
+const maxMarker = 4096
 
 // HaltError says why a directory cannot be used until an operator acts.
 type HaltError struct {
@@ -68,7 +71,7 @@ type Options struct {
 	Header       journal.Header // of the journal; without an ID the directory is made, or what is there taken over
 	Journal      string         // its path, for messages
 	TakeOver     bool           // also the directory of another mirror that does not run
-	Push         bool           // the mirror only publishes, so no other host can change its files
+	Reach        Reach          // for the marker
 	Renew        bool           // make the marker of the journal again
 	ReadOnly     bool           // change nothing, and take no lock
 }
@@ -225,8 +228,14 @@ func (r *Root) openMarker() (err error) {
 		_ = f.Close() // nothing was written
 		return err
 	}
-	if (old || m.Push != r.Push) && !r.ReadOnly && r.makeMarker(m.ID) == nil { // where we may not write, it stays as it is
-		return errors.Join(f.Close(), r.openMarker())
+	if reach := r.Reach.recorded(r.Prefix); (old || !m.Reach.equal(reach)) && !r.ReadOnly {
+		err := r.makeMarker(m.ID)
+		if err == nil {
+			return errors.Join(f.Close(), r.openMarker())
+		}
+		if !m.Reach.covers(reach) { // else it stays as it is: we may not write here
+			return errors.Join(fmt.Errorf("record the new mode or patterns in %s: %w", layout.Marker, err), f.Close())
+		}
 	}
 	r.marker, r.ID = f, m.ID
 	return nil
@@ -270,7 +279,7 @@ func readMarker(f fsys.File, before fs.FileInfo, prefix string) (m marker, old b
 	if !fsys.SameFile(before, opened) {
 		return m, false, tree.ErrChanged
 	}
-	b, err := io.ReadAll(io.LimitReader(f, 4096))
+	b, err := io.ReadAll(io.LimitReader(f, maxMarker))
 	if err != nil {
 		return m, false, err
 	}
@@ -286,7 +295,7 @@ func readMarker(f fsys.File, before fs.FileInfo, prefix string) (m marker, old b
 
 // makeMarker puts a marker in place, with a new ID if none is given.
 func (r *Root) makeMarker(id string) error {
-	text, err := json.Marshal(marker{cmp.Or(id, layout.RandomHex(16)), r.Prefix, r.Push})
+	text, err := json.Marshal(marker{cmp.Or(id, layout.RandomHex(16)), r.Prefix, r.Reach.recorded(r.Prefix)})
 	if err != nil {
 		return err
 	}

@@ -6,35 +6,84 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"syncagent/internal/safepath"
+	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 )
 
+// Reach says which files other hosts can change through a mirror. The zero value means all.
+type Reach struct {
+	Push    bool     `json:"push,omitempty"`    // none: the mirror only publishes
+	Include []string `json:"include,omitempty"` // see filter.Patterns
+	Exclude []string `json:"exclude,omitempty"`
+}
+
+// recorded returns what a marker says of the reach: no patterns that are of no use, or that a marker cannot hold.
+func (r Reach) recorded(prefix string) Reach {
+	const roomForID = 100
+	text, err := json.Marshal(marker{Prefix: prefix, Reach: r})
+	var read marker
+	if r.Push || err != nil || len(text) > maxMarker-roomForID || json.Unmarshal(text, &read) != nil || !read.equal(r) {
+		return Reach{Push: r.Push}
+	}
+	return r
+}
+
+func (r Reach) equal(o Reach) bool {
+	return r.Push == o.Push && slices.Equal(r.Include, o.Include) && slices.Equal(r.Exclude, o.Exclude)
+}
+
+// covers reports whether r is sure to have every file of o.
+func (r Reach) covers(o Reach) bool { return o.Push || r.equal(Reach{}) || r.equal(o) }
+
+// has reports whether other hosts can change the file at a path below root.
+func (r Reach) has(root, path string) bool {
+	if r.Push {
+		return false
+	}
+	if _, err := os.Lstat(filepath.Join(root, strings.ToUpper(layout.Marker))); err == nil {
+		return true // the file system ignores case, and patterns do not
+	}
+	f, err := filter.New(r.Include, r.Exclude)
+	return err != nil || f.Takes(path) || strings.HasPrefix(path, layout.OwnPrefix) // such as a generation
+}
+
 // WriterOf finds a mirror that can write a file, and returns the path of its marker; "" if there is none. The path of the file must be
 // absolute and without links.
 func WriterOf(file string) string {
-	markers := []string{filepath.Join(filepath.Dir(file), fsys.SharedOS(filepath.Base(file)).NameOnDisk(layout.Marker))}
-	for at := file; at != filepath.Dir(at); at = filepath.Dir(at) {
-		markers = append(markers, filepath.Join(filepath.Dir(at), layout.Marker))
+	if own := filepath.Join(filepath.Dir(file), fsys.MarkerOf(filepath.Base(file))); exists(own) {
+		return own
 	}
-	for _, name := range markers {
-		if _, err := os.Lstat(name); err == nil && !onlyPublishes(name) {
+	for at := file; at != filepath.Dir(at); at = filepath.Dir(at) {
+		root := filepath.Dir(at)
+		name, path := filepath.Join(root, layout.Marker), strings.TrimPrefix(file[len(root):], "/")
+		if exists(name) && reachIn(name).has(root, path) {
 			return name
 		}
 	}
 	return ""
 }
 
-// onlyPublishes reports whether a marker can be read, and says that its mirror writes no files.
-func onlyPublishes(name string) bool {
+func exists(name string) bool {
+	_, err := os.Lstat(name)
+	return err == nil
+}
+
+// reachIn returns the reach in a marker, and that of all files if it cannot be read.
+func reachIn(name string) Reach {
 	f, err := safepath.Open(name)
 	if err != nil {
-		return false
+		return Reach{}
 	}
 	defer f.Close() //nolint:errcheck // opened for reading
-	text, err := io.ReadAll(io.LimitReader(f, 4096))
+	text, err := io.ReadAll(io.LimitReader(f, maxMarker))
 	var m marker
-	return err == nil && json.Unmarshal(bytes.TrimPrefix(text, []byte(markerComment)), &m) == nil && m.Push
+	if err != nil || json.Unmarshal(bytes.TrimPrefix(text, []byte(markerComment)), &m) != nil {
+		return Reach{}
+	}
+	return m.Reach
 }

@@ -79,6 +79,28 @@ func (s State) Make(entry string) (made fsys.Dir, err error) {
 	return made, err
 }
 
+// ErrExposes is the error of TakeGeneration if users could read the files in the state directory who cannot in the root.
+var ErrExposes = errors.New("the state directory is open to more users than the mirror's directory")
+
+// TakeGeneration moves a generation here from the root, which is at rootPath. It keeps its mode, so that programs can go on reading
+// it: only the directories above protect it.
+func (s State) TakeGeneration(root fsys.Dir, rootPath, generation string) error {
+	if s.allPass(s.dir, 0o011) && !s.allPass(rootPath, 0o001) {
+		return ErrExposes
+	}
+	return s.With(func(dir fsys.Dir) error { return root.Rename(generation, dir, s.Name(generation)) })
+}
+
+// allPass reports whether a directory and all above it have one of these permission bits.
+func (s State) allPass(dir string, bits fs.FileMode) bool {
+	for dir = fsys.Resolve(dir); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if info, err := s.disk.Lstat(dir); err != nil || info.Mode()&bits == 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // NewReplaced returns a name for a new directory of replaced files. If the present second is taken, it has the next free one.
 func (s State) NewReplaced() string {
 	for at := time.Now(); ; at = at.Add(time.Second) {
