@@ -81,7 +81,7 @@ type fullHead struct {
 
 const (
 	maxWaiting  = 50_000           // writes in the head: 2 MiB. The entries of further ones are left out
-	judgingWait = 30 * time.Second // that a backup waits for the rows to follow a new policy
+	judgingWait = 30 * time.Second // that a backup waits for rows that should follow a new policy, and make no progress
 )
 
 // Backup writes the state of this moment to w while the store continues to work. The caller fills in name, token and
@@ -135,16 +135,21 @@ func (s *Store) Backup(ctx context.Context, reader record.PublicKey, head Backup
 
 // judgedSnapshot returns a snapshot whose rows follow the policy in force. The digest of another one would prove nothing.
 func (s *Store) judgedSnapshot(ctx context.Context) (*Snapshot, error) {
-	waiting, cancel := context.WithTimeout(ctx, judgingWait)
-	defer cancel()
-	for {
+	var place record.Tag
+	for moved := time.Now(); ; {
 		n, err := s.Snapshot()
 		if err != nil || !n.judge || n.policy == nil {
 			return n, err
 		}
 		n.Close()
-		if !pause.For(waiting, 10*time.Millisecond) {
-			return nil, cmp.Or(ctx.Err(), errors.New("back up: the agent is still applying a new policy to its values; try again later"))
+		if n.counters.Place != place {
+			place, moved = n.counters.Place, time.Now()
+		}
+		if time.Since(moved) > judgingWait {
+			return nil, errors.New("back up: the agent cannot apply a new policy to its values; syncagent status says why")
+		}
+		if !pause.For(ctx, 10*time.Millisecond) {
+			return nil, ctx.Err()
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -184,5 +185,22 @@ func TestChunkThatCannotBeStoredRaisesAnAlarm(t *testing.T) {
 	b.fetchChunks(a)
 	if b.get("/p/x") != value || b.alarmed("not-stored") {
 		t.Errorf("the disk takes chunks again: b shows %.10q, alarm %q", b.get("/p/x"), b.alarmText("not-stored"))
+	}
+}
+
+// TestSegmentThatMayNotBeStoredRaisesAnAlarm: the agent would otherwise exit at every large write of another host.
+func TestSegmentThatMayNotBeStoredRaisesAnAlarm(t *testing.T) {
+	t.Parallel()
+	_, a, _, _ := three(t, 1)
+	var allowed atomic.Bool
+	a.disk.chunks.before = func() error {
+		if allowed.Swap(a.alarmed("not-stored")) {
+			return nil
+		}
+		return &fs.PathError{Op: "open", Path: "segment", Err: syscall.EACCES}
+	}
+	a.putMany("/p", 50)
+	if len(a.values()) != 50 || a.alarmed("not-stored") {
+		t.Errorf("%d values, alarm %q", len(a.values()), a.alarmText("not-stored"))
 	}
 }

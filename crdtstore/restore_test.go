@@ -6,10 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/record"
 )
 
@@ -335,4 +338,40 @@ func (nd *node) flipIn(text string) {
 		}
 	}
 	nd.t.Fatalf("%q is in no file", text)
+}
+
+// However long a large store takes to apply a policy, a backup waits for it.
+func TestG15_BackupWaitsForASlowPolicy(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNet(t, 1)
+		a := n.start("a", nil)
+		a.apply(n.openPolicy())
+		for _, prefix := range []string{"/p/1", "/p/2", "/p/3"} {
+			var ops []Op
+			for i := range 500 {
+				ops = append(ops, Op{Path: fmt.Sprint(prefix, "/", i)})
+			}
+			a.batch(ops...)
+		}
+		a.stop()
+		o := n.options("a")
+		o.kv, o.chunks = slowCommits{a.disk}, a.disk.chunks
+		a = n.run("a", o)
+		defer a.stop()
+		if err := a.SetPolicy(t.Context(), n.policy(hosts, "* peer", "a / read")); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		if _, err := a.Backup(t.Context(), a.self, BackupHead{}, io.Discard, nil); err != nil || time.Since(began) <= judgingWait {
+			t.Errorf("after %s: %v", time.Since(began), err)
+		}
+	})
+}
+
+type slowCommits struct{ *memKV }
+
+func (s slowCommits) Commit(r *disk.Rows) error {
+	<-time.After(judgingWait * 2 / 5)
+	return s.memKV.Commit(r)
 }

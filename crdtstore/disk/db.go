@@ -133,6 +133,9 @@ func startBadger(g *guard, memtable int64, log *slog.Logger) (*badger.DB, error)
 	}
 	if causedBy(err, syscall.ENOSPC) || causedBy(err, syscall.EDQUOT) {
 		err = fmt.Errorf("%w: %w", ErrFull, err)
+		if OutOfInodes(dir) {
+			err = fmt.Errorf("no free inodes (df -i): %w", err)
+		}
 	}
 	return nil, fmt.Errorf("open store %s: %w", dir, err)
 }

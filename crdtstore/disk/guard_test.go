@@ -148,3 +148,19 @@ func TestOneFlippedBitIsUndone(t *testing.T) {
 		}
 	}
 }
+
+// TestCloseEndsIfNoFileCanBeMade, as on a disk without inodes: badger tries again without end.
+func TestCloseEndsIfNoFileCanBeMade(t *testing.T) {
+	db, r := openTestBadger(t, filepath.Join(t.TempDir(), "store")), NewRows()
+	r.Set([]byte("row"), []byte("in the log"))
+	if err := errors.Join(db.Commit(r), os.Rename(db.dir, db.dir+".away")); err != nil {
+		t.Fatal(err)
+	}
+	if err := db.Close(); !errors.Is(err, ErrLeftOpen) {
+		t.Errorf("close: %v", err)
+	}
+	if err := os.Rename(db.dir+".away", db.dir); err != nil {
+		t.Fatal(err)
+	}
+	<-db.closed
+}

@@ -70,7 +70,7 @@ func (db *DB) spend(r *Rows) error {
 // mergePatience is how long Close waits for a merge of tables: badger would unmap them under it, and the process would crash.
 const mergePatience = 5 * time.Second
 
-// Close writes the logs to tables. If there is no space for that, badger would wait without end, and a merge of a large store
+// Close writes the logs to tables. If there is no space or inode for that, badger would wait without end, and a merge of a large store
 // takes longer than a stop may: then Close returns ErrLeftOpen, and the directory must stay locked until the process ends.
 // What was synced is safe.
 func (db *DB) Close() error {
@@ -94,6 +94,9 @@ func (db *DB) Close() error {
 			}
 			return nil
 		case <-look.C:
+			if err := probeFile(db.dir); err != nil {
+				return fmt.Errorf("no table can be made: %w: %w", err, ErrLeftOpen)
+			}
 			if waitingTables.any(db.dir) {
 				return fmt.Errorf("the disk is full, or a table is damaged: %w", ErrLeftOpen)
 			}
@@ -143,10 +146,16 @@ const aboutToMerge = "LOG Compact. Added"
 // v4.9 takes the table for one that was not needed, and drops its rows.
 func awaitFile(dir string) {
 	waitingTables.await(dir, func() bool {
-		f, err := os.CreateTemp(dir, "probe-")
-		if err != nil {
-			return errors.Is(err, fs.ErrNotExist) // the DB was removed
-		}
-		return errors.Join(f.Close(), os.Remove(f.Name())) == nil
+		err := probeFile(dir)
+		return err == nil || errors.Is(err, fs.ErrNotExist) // the DB was removed
 	})
+}
+
+// probeFile fails unless a file can be made in dir.
+func probeFile(dir string) error {
+	f, err := os.CreateTemp(dir, "probe-")
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Close(), os.Remove(f.Name()))
 }

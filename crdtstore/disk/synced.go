@@ -18,6 +18,9 @@ type syncs struct{ written, synced atomic.Uint64 }
 // wasSynced reports whether the flaw at byte at of a log lies in a transaction that was synced. last is the timestamp of the entry
 // before the flaw, or 0.
 func wasSynced(log []byte, at int, last uint64) bool {
+	if !bytes.Contains(log[at:], syncMark) { // mostly zeros, which this passes fastest
+		return false
+	}
 	end := len(bytes.TrimRight(log, "\x00"))
 	var flawed uint64 // the flaw begins in this transaction or an earlier one; 0: not known yet
 	if last != 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"syscall"
 	"time"
 
@@ -75,11 +76,11 @@ func (l *Loop) commit(r *disk.Rows) error {
 func (l *Loop) awaitRoom(store func() error) error {
 	for waited := false; ; waited = true {
 		err := store()
-		full := errors.Is(err, disk.ErrFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-		if full || waited {
+		refused := errors.Is(err, disk.ErrFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, fs.ErrPermission)
+		if refused || waited {
 			l.Refusals.Note(err, l.Clock.Milli())
 		}
-		if !full || l.ending == nil {
+		if !refused || l.ending == nil {
 			return err
 		}
 		l.diskIsFull()
