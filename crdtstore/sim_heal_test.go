@@ -118,6 +118,20 @@ func (s *sim) admitAll() {
 	}
 }
 
+// omitRevocations gives the first host a policy that revokes the second one, and then one without any revocation. They count all the same.
+func (s *sim) omitRevocations() {
+	n := s.nodes[0]
+	for _, revoked := range []bool{true, false} {
+		p := s.policy.changed()
+		p.serial = max(p.serial, n.rights().serial+1)
+		clear(p.revoked)
+		p.revoked[1] = revoked
+		s.publish(p)
+		n.offer(p.text)
+		n.drive()
+	}
+}
+
 // converge lets everybody talk to everybody until the hosts are as the oracle says.
 func (s *sim) converge(patient bool) {
 	problem := ""

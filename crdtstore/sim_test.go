@@ -226,6 +226,7 @@ func (s *sim) run() {
 	for _, n := range s.unrevoked() {
 		n.checkCopies()
 	}
+	s.omitRevocations()
 	s.close()
 }
 
