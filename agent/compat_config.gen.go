@@ -241,6 +241,8 @@ type MirrorConfig struct {
 	MaxDelete Share `yaml:"max_delete" example:"50%" flag:"<PART> of the files that may be removed at once, such as 0.2 or 20%; 1 means all"`
 	// run before a change goes live; if it fails the old files stay
 	Check []string `yaml:"check" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
+	// put the files in place for the check, and take them back if it fails: for sudo, docker exec and containers
+	CheckInPlace bool `yaml:"check_in_place" example:"true" flag:"put the files in place for --check, and take them back if it fails"`
 	// run after it is live; default: nothing. A plain string is run by the shell
 	OnChange []string `yaml:"on_change" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
 	// if on_change fails, bring back the files before the change
@@ -325,6 +327,8 @@ type TemplateConfig struct {
 	// on_change: [systemctl, reload-or-restart, haproxy]
 	// run before a change goes live; if it fails the old files stay
 	Check []string `yaml:"check" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
+	// put the files in place for the check, and take them back if it fails: for sudo, docker exec and containers
+	CheckInPlace bool `yaml:"check_in_place" example:"true" flag:"put the files in place for --check, and take them back if it fails"`
 	// run after it is live; default: nothing. A plain string is run by the shell
 	OnChange []string `yaml:"on_change" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
 	// if on_change fails, bring back the files before the change

@@ -60,6 +60,8 @@ type MirrorConfig struct {
 type ChangeConfig struct {
 	// run before a change goes live; if it fails the old files stay
 	Check []string `yaml:"check" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
+	// put the files in place for the check, and take them back if it fails: for sudo, docker exec and containers
+	CheckInPlace bool `yaml:"check_in_place" example:"true" flag:"put the files in place for --check, and take them back if it fails"`
 	// run after it is live; default: nothing. A plain string is run by the shell
 	OnChange []string `yaml:"on_change" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
 	// if on_change fails, bring back the files before the change
@@ -227,6 +229,9 @@ func (m *MirrorConfig) checkFiles(k *check, key string) {
 func (c *ChangeConfig) check(k *check, key string) {
 	if c.Rollback && len(c.OnChange) == 0 {
 		k.add(key+".rollback", "there is no on_change whose failure could be seen")
+	}
+	if c.CheckInPlace && len(c.Check) == 0 {
+		k.add(key+".check_in_place", "there is no check to run")
 	}
 	checkCommand(k, key+".check", c.Check)
 	checkCommand(k, key+".on_change", c.OnChange)

@@ -130,7 +130,7 @@ func mirrorStatus(title, mode string, s mirror.Status) *apiv1.Mirror {
 	return &apiv1.Mirror{
 		Name: title, Prefix: s.Prefix, Dir: s.Dir, Mode: mode, State: string(s.State),
 		Files: int64(s.Files), Pending: int64(s.Pending), LastError: s.LastError, LastOutput: s.LastOutput, Replaced: s.Replaced,
-		Notes: s.Notes, Rollouts: takesRollouts(mode),
+		Notes: s.Notes, Unchecked: s.Unchecked, Rollouts: takesRollouts(mode),
 	}
 }
 
@@ -162,6 +162,7 @@ var alarmingStates = []mirror.State{mirror.StateHalted, mirror.StateHeld, mirror
 const (
 	alarmState         = "mirror-" // before a state
 	alarmGone          = "mirror-gone"
+	alarmUnchecked     = "mirror-unchecked"
 	alarmTriggerFiles  = "trigger-files"
 	alarmTriggerFailed = "trigger-failed"
 )
@@ -200,7 +201,7 @@ func (s *Set) updateAlarms() {
 		one.addAlarms(now, s.raised)
 	}
 	s.services.addAlarms(now, s.raised, time.Now())
-	codes := []string{alarmGone, alarmTriggerFiles, alarmTriggerFailed}
+	codes := []string{alarmGone, alarmUnchecked, alarmTriggerFiles, alarmTriggerFailed}
 	for _, bad := range alarmingStates {
 		codes = append(codes, alarmState+string(bad))
 	}
@@ -215,6 +216,7 @@ func (s *Set) updateAlarms() {
 func (one *Mirror) addAlarms(now, before alarmTexts) {
 	status := one.Status()
 	now.addState(one.title, status.State, status.LastError, before)
+	now.add(alarmUnchecked, one.title, status.Unchecked)
 	now.add(alarmTriggerFiles, one.title, one.triggerErr)
 	triggers := one.triggers.Status()
 	if i := slices.IndexFunc(triggers, func(t trigger.Status) bool { return t.LastError != "" }); i >= 0 {

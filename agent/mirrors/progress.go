@@ -126,6 +126,8 @@ func stageOf(title string, s mirror.Progress, failed string, q question) fleet.M
 		return at(progress.StageNone, fmt.Sprintf("mirror %s: %s", title, s.Fault))
 	case !there || !current || s.Trial:
 		return at(progress.StageNone, "")
+	case s.Unchecked:
+		return at(progress.StageNone, "mirror "+title+": its check could not see the new files; set check_in_place there")
 	case failed != "":
 		return at(progress.StageMirrored, failed)
 	case slices.Contains(s.Due, trigger.Unread):

@@ -78,6 +78,9 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 			status.State, status.LastError = mirror.StateStarting, ""
 		}
 		r.Mirror, r.Triggers = mirrorStatus("", one.mode, status), triggerStatus(one.triggers)
+		if r.Tests == 0 { // the agent has not said that it knows revision 1
+			r.Mirror.Unchecked = ""
+		}
 		r.Include, r.Exclude = one.Patterns()
 		if one.template != nil {
 			r.Uses = one.template.UsedPaths()

@@ -349,6 +349,7 @@ func (s *services) addAlarms(found, before alarmTexts, now time.Time) {
 			found.add(alarmGone, name, one.status.GetLastError())
 		}
 		found.addState(name, mirror.State(one.status.GetState()), one.status.GetLastError(), before)
+		found.add(alarmUnchecked, name, one.status.GetUnchecked())
 		for _, t := range one.triggers {
 			if t.GetLastExit() != 0 {
 				found.add(alarmTriggerFailed, name, fmt.Sprintf("run command: exit status %d", t.GetLastExit()))
@@ -408,7 +409,7 @@ func (s *services) witnesses(of []progress.PathVersion) (all []witness) {
 		for _, p := range of {
 			f, a := fileState{Progress: mirror.Progress{Missing: true}, mirrored: one.takes(p.Path)}, one.answers[p.Path]
 			if one.gone.IsZero() && a.GetVersion() == p.Version.String() {
-				f = fileState{progressOf(a.MirrorAnswer), a.GetTriggerFault(), !a.GetLeftOut()}
+				f = fileState{one.progressOf(a.MirrorAnswer), a.GetTriggerFault(), !a.GetLeftOut()}
 			}
 			w.files = append(w.files, f)
 		}
@@ -471,7 +472,7 @@ func (s *services) progress(q question) (all fleet.MirrorProgress) {
 			holds = one.takes(q.Path)
 			at.Fault = "mirror " + name + ": " + one.status.GetLastError()
 		} else if a.MirrorAnswer != nil && a.GetVersion() == q.Version.String() {
-			at = withDetail(stageOf(name, progressOf(a.MirrorAnswer), a.GetTriggerFault(), q), scopeOf(one.Mode, one.Prefix))
+			at = withDetail(stageOf(name, one.progressOf(a.MirrorAnswer), a.GetTriggerFault(), q), scopeOf(one.Mode, one.Prefix))
 		}
 		if holds && (!q.rollouts || one.Rollouts) {
 			all = slowest(all, at)
@@ -480,13 +481,14 @@ func (s *services) progress(q question) (all fleet.MirrorProgress) {
 	return all
 }
 
-func progressOf(a *apiv1.MirrorAnswer) mirror.Progress {
+func (one *service) progressOf(a *apiv1.MirrorAnswer) mirror.Progress {
 	version := func(text string) record.Version {
 		v, _, _ := record.ParseVersion(text) // empty is none
 		return v
 	}
 	return mirror.Progress{
 		Version: version(a.GetFileVersion()), Missing: a.GetMissing(), Trial: a.GetTrial(), Due: a.GetDue(), Fault: a.GetFault(), FaultOf: version(a.GetFaultVersion()),
+		Unchecked: one.status.GetUnchecked() != "",
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/progress"
 )
 
 func report(dir, mode string) *apiv1.ReportMirrorRequest {
@@ -124,6 +125,28 @@ func TestServiceOfTwoProcesses(t *testing.T) {
 	}
 	if list, _ := s.status(); len(list) != 1 || list[0].GetState() != "ok" {
 		t.Errorf("it is back: %v", list)
+	}
+}
+
+func TestServiceWhoseCheckSawOldFilesIsNotUpToDate(t *testing.T) {
+	t.Parallel()
+	s, err := newServices(nil, "", quiet())
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, v := report("/d", "pull"), at(1)
+	r.Answers = []*apiv1.MirrorAnswer{{Path: "/p/a", Version: v.String(), FileVersion: v.String()}}
+	for _, why := range []string{"no mount namespace", ""} {
+		r.Mirror.Unchecked = why
+		if _, err := s.take(r, nil, nil); err != nil {
+			t.Fatal(err)
+		}
+		found := alarmTexts{}
+		s.addAlarms(found, nil, time.Now())
+		p := s.progress(question{PathVersion: progress.PathVersion{Path: "/p/a", Version: v}, shown: v, visible: true})
+		if found[alarmUnchecked]["/d"] != why || (p.Stage >= progress.StageMirrored) != (why == "") || strings.Contains(p.Fault, "check_in_place") != (why != "") {
+			t.Errorf("%q: alarms %v, progress %+v", why, found, p)
+		}
 	}
 }
 

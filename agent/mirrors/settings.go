@@ -38,6 +38,7 @@ func mirrorOptions(mc *config.MirrorConfig, s Setup, kind string) (mirror.Option
 		Swap:         mirror.Swap(mc.Swap),
 		MaxDelete:    float64(mc.MaxDelete),
 		Check:        s.argv(mc.Check),
+		CheckInPlace: mc.CheckInPlace,
 		Timeout:      time.Duration(mc.Timeout),
 		Waves:        mc.Waves,
 		Hold:         time.Duration(mc.Hold),

@@ -280,8 +280,8 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 	if oldestRefused >= 0 && memory.failedBefore(e.change[oldestRefused].Version, e.change) {
 		return false
 	}
-	for i, p := range e.change {
-		e.add(w, p.Path, outcomes[i], memory)
+	for i := range e.change {
+		e.add(w, i, outcomes[i], memory)
 	}
 	if slices.Contains(outcomes, queued) && o.Host != (wave.ID{}) && !e.obstacle.Refused {
 		e.obstacle = o
@@ -299,13 +299,15 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 	return true
 }
 
-// add counts the outcome of one path, and measures for how long it has been well.
-func (e *evidence) add(w *witness, path string, o outcome, memory *gateMemory) {
+// add counts the outcome of one path of the change, and measures for how long it has been well. A mirror whose check could not see the
+// files proves nothing, but its other commands can still stop the change.
+func (e *evidence) add(w *witness, i int, o outcome, memory *gateMemory) {
 	if o == untested {
 		return
 	}
+	path := e.change[i].Path
 	e.seen[o] = true
-	if w.gate.Tests&e.tests == e.tests {
+	if w.gate.Tests&e.tests == e.tests && !w.files[i].Unchecked {
 		e.proves[path] = true
 	}
 	taken := memory.Taken[path]

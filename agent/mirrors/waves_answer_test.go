@@ -74,6 +74,7 @@ func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
 		{"the files were edited, confirmed or first filled there", func(a *asked) { a.memory.overruled("/d") }, apart},
 		{"it mirrors one of the paths", func(a *asked) { a.files[1].mirrored = false }, partly},
 		{"it has no command", func(a *asked) { a.gate.Tests = testsMirror | testsCheck }, partly},
+		{"its check saw the old files", func(a *asked) { a.files[0].Unchecked = true }, partly},
 		{"it is a template", func(a *asked) { a.gate.Tests = testsTemplate | testsCommand }, partly},
 		{"a command is due", func(a *asked) { a.files[0].Due = []string{"t"} }, wave.Answer{Kind: wave.Tries}},
 		{"it may be rolled back", func(a *asked) { a.files[0].Trial = true }, wave.Answer{Kind: wave.Tries}},

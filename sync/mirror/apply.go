@@ -146,6 +146,9 @@ func (s *session) recordOutcome(n journal.Record, o journal.Outcome, files []sta
 	for _, g := range o.Gone {
 		changes = append(changes, trigger.Change{Path: s.desired.absolute(g.Path), Write: g.Write})
 	}
+	if s.checker.withholds {
+		s.checker.withheld, changes = append(s.checker.withheld, changes...), nil
+	}
 	for _, c := range changes {
 		for _, t := range s.m.o.Triggers.Covering(c.Path) {
 			if !slices.Contains(o.Due, t) {

@@ -6,18 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/sync/mirror/internal/fsys"
-	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
-	"syncagent/sync/mirror/internal/sandbox"
 	"syncagent/sync/mirror/internal/tree"
 	"syncagent/sync/trigger"
 )
@@ -64,28 +57,27 @@ func (s *session) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if err := s.completeNext(p, files); err != nil {
 		return fmt.Errorf("stage unchanged files: %w", err)
 	}
-	if err := s.check(ctx, p, files); err != nil || s.stepper.Refused != "" {
+	if err := s.checker.checkStaged(ctx, p, files); err != nil || s.stepper.Refused != "" {
 		return err
 	}
 	if err := s.rollback.oweIfForced(p, files); err != nil {
 		return err
 	}
-	if s.m.swaps() {
-		return s.generations.goLive(ctx, p, files)
+	goLive := s.generations.goLive
+	if !s.m.swaps() {
+		if err := s.rollback.backUp(p, files); err != nil {
+			return err
+		}
+		if rest, dropped := s.withoutFailedWrites(p); dropped {
+			return s.applyAllOrNothing(ctx, rest)
+		}
+		goLive = s.replace
 	}
-	if err := s.rollback.backUp(p, files); err != nil {
+	defer s.checker.withhold(ctx)()
+	if err := goLive(p, files); err != nil {
 		return err
 	}
-	if rest, dropped := s.withoutFailedWrites(p); dropped {
-		return s.applyAllOrNothing(ctx, rest)
-	}
-	if err := s.replace(p, files); err != nil {
-		return err
-	}
-	if len(s.j.Summary().Undo) == 0 {
-		return nil
-	}
-	if err := s.j.Append(journal.Record{Live: true}); err != nil {
+	if err := s.checker.checkPlaced(ctx, p); err != nil {
 		return err
 	}
 	return s.rollback.conclude(ctx)
@@ -136,30 +128,6 @@ func (s *session) clearNext() {
 	}
 }
 
-// check runs Options.Check on the directory as it would be. If that fails, the step is refused.
-func (s *session) check(ctx context.Context, p plan.Plan, files []staged) error {
-	if len(s.m.o.Check) == 0 || s.stepper.Forced() {
-		return nil
-	}
-	r := s.runCheck(ctx, p, files)
-	if r.Err == nil || ctx.Err() != nil {
-		return ctx.Err()
-	}
-	s.m.o.Log.Warn("check refused a change", "dir", s.m.o.Dir, "exit", r.Exit, "error", r.Err, "took", r.Took)
-	refusal := s.stepper.NewRefusal(fmt.Sprintf("the check refused it: %v", r.Err))
-	s.m.lastOutput = commandOutput{refusal.Why, tail(r.Output), time.Now()}
-	return s.stepper.Refuse(refusal, journal.Record{})
-}
-
-// stagingPath returns the absolute path of the directory with the staged files.
-func (m *Mirror) stagingPath() string {
-	name := layout.NextDir
-	if d, ok := m.disk.(fsys.OS); ok {
-		name = d.NameOnDisk(name)
-	}
-	return m.o.Dir + "/" + name
-}
-
 // completeNext links the unchanged files into the staging directory.
 func (s *session) completeNext(p plan.Plan, files []staged) error {
 	from, stay := "", layout.Set{}
@@ -171,7 +139,7 @@ func (s *session) completeNext(p plan.Plan, files []staged) error {
 		if err != nil {
 			return err
 		}
-	case len(s.m.o.Check) == 0, s.stepper.Forced():
+	case !s.checker.staged():
 		return nil // nobody looks
 	default:
 		s.j.EachFile(func(path string) { stay[path] = true })
@@ -232,106 +200,4 @@ func (s *session) withoutFailedWrites(p plan.Plan) (rest plan.Plan, dropped bool
 		return yes
 	})
 	return p, true
-}
-
-// stagedVariable names the directory with all files after the change.
-const stagedVariable = "SYNCAGENT_STAGED"
-
-const maxProgram = 64 << 20 // bytes of a file that a check runs; more is no program
-
-// runCheck runs Options.Check, which sees the staged files under their real names, unless it compares both.
-func (s *session) runCheck(ctx context.Context, p plan.Plan, files []staged) trigger.Result {
-	c := trigger.Command{Args: s.m.o.Check, Timeout: s.m.o.Timeout}
-	changed := p.Changes()
-	var paths []string // as the store names them
-	for _, i := range changed {
-		paths = append(paths, s.desired.absolute(i.Path)+"\n")
-	}
-	slices.Sort(paths)
-	stdin := []byte(strings.Join(paths, ""))
-	env := []string{
-		stagedVariable + "=" + s.m.stagingPath(), "SYNCAGENT_PREFIX=" + s.m.o.Prefix, "SYNCAGENT_DIR=" + s.m.o.Dir,
-		"SYNCAGENT_CHANGED=" + strconv.Itoa(len(changed)),
-	}
-	s.m.sawOldFiles = ""
-	if s.compares(c) {
-		return s.m.run(ctx, c, stdin, env)
-	}
-	v, err := s.sandboxSpec(p, files)
-	if err == nil {
-		var r trigger.Result
-		r, err = s.runInSandbox(ctx, c, v, stdin, env)
-		if err == nil {
-			return r
-		}
-	}
-	if !mentions(c, stagedVariable) {
-		s.m.sawOldFiles = err.Error()
-	}
-	return s.m.run(ctx, c, stdin, env)
-}
-
-// runInSandbox runs a command that sees the change in place. An error means that the command did not run.
-func (s *session) runInSandbox(ctx context.Context, c trigger.Command, v sandbox.Spec, stdin []byte, env []string) (r trigger.Result, err error) {
-	if os.Geteuid() != 0 && mentions(c, "sudo") {
-		return r, errors.New("it uses sudo, which does not work there")
-	}
-	stdin, err = v.Encode(stdin)
-	if err != nil {
-		return r, err
-	}
-	c.Via = sandbox.Launcher()
-	r = s.m.run(ctx, c, stdin, env)
-	if err := sandbox.Failure(r.Exit, r.Output); err != nil {
-		return r, err
-	}
-	if notStarted, ok := errors.AsType[*fs.PathError](r.Err); ok {
-		return r, notStarted.Err
-	}
-	return r, nil
-}
-
-// sandboxSpec describes the change for the sandbox.
-func (s *session) sandboxSpec(p plan.Plan, files []staged) (v sandbox.Spec, err error) {
-	v = sandbox.Spec{Dir: s.m.o.Dir, Next: layout.Name(s.m.stagingPath()), Live: s.j.Summary().Generation}
-	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
-		v.Gone = append(v.Gone, i.Path)
-	}
-	for _, f := range files {
-		if f.temp != "" {
-			v.Put = append(v.Put, f.item.Path)
-		}
-	}
-	if v.Live == "" {
-		return v, nil
-	}
-	next, err := s.top.Open(layout.NextDir)
-	if err != nil {
-		return v, err
-	}
-	for i, path := range v.Gone {
-		v.Gone[i] = layout.First(path)
-	}
-	v.Gone = slices.DeleteFunc(v.Gone, func(n string) bool { _, err := next.Lstat(n); return err == nil })
-	v.Put = nil
-	entries, err := next.Entries()
-	for _, e := range entries {
-		if !s.generations.isLink(e.Name()) {
-			v.Put = append(v.Put, e.Name())
-		}
-	}
-	return v, err
-}
-
-// compares reports whether a command looks at the staged files and at those that are there. `nginx -t -p $SYNCAGENT_STAGED` does not:
-// it means the new files, also where they include others by absolute names.
-func (s *session) compares(c trigger.Command) bool {
-	return slices.ContainsFunc(c.Texts(maxProgram), func(text string) bool {
-		return strings.Contains(text, stagedVariable) && (strings.Contains(text, "SYNCAGENT_DIR") || strings.Contains(text, s.m.o.Dir))
-	})
-}
-
-// mentions reports whether a word stands in a command, or in a file that it names.
-func mentions(c trigger.Command, word string) bool {
-	return slices.ContainsFunc(c.Texts(maxProgram), func(text string) bool { return strings.Contains(text, word) })
 }

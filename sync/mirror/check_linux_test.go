@@ -120,23 +120,68 @@ func TestCheckOfStagedFilesSeesTheOldOnesInPlace(t *testing.T) {
 	b.mustOnce()
 }
 
-func TestStatusSaysThatACheckSawTheOldFiles(t *testing.T) {
+// A check may read a directory with all below it, as Apache's Include does.
+func TestCheckSeesEachFileOnce(t *testing.T) {
+	t.Parallel()
+	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
+		for _, inPlace := range []bool{false, true} {
+			b := newBench(t)
+			b.opt.Swap, b.opt.CheckInPlace = swap, inPlace
+			seen := b.dir + ".seen"
+			// It finds the variable as a compiled program does, without naming it.
+			b.opt.Check = shell(`(grep -rh Listen '` + b.dir + `' | sort; cat "$(printenv SYNCAGENT_"STAGED")/a") > '` + seen + `'`)
+			for _, step := range []struct{ path, text, want string }{
+				{"/p/a", "Listen 1\n", "Listen 1\nListen 1\n"},
+				{"/p/d/b", "Listen 2\n", "Listen 1\nListen 2\nListen 1\n"},
+				{"/p/a", "Listen 3\n", "Listen 2\nListen 3\nListen 3\n"},
+			} {
+				b.src.write(put(step.path, step.text))
+				m := b.mirror()
+				err := m.Once(t.Context())
+				skipWithoutView(t, m)
+				if got, _ := os.ReadFile(seen); err != nil || string(got) != step.want {
+					t.Errorf("swap %s, in place %t: the check saw %q, want %q: %v", swap, inPlace, got, step.want, err)
+				}
+			}
+		}
+	}
+}
+
+func TestBlindCheckHasNotPassed(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
-	b.src.write(put("/p/a", "1"))
 	b.opt.Check = []string{"true"}
-	m := b.mirror()
-	run := m.run
-	m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
-		if len(c.Via) > 0 {
-			return trigger.Result{Exit: sandbox.ExitFailed, Output: []byte(sandbox.Launcher()[1] + "no room"), Err: errors.New("exit status 125")}
+	unchecked := func(sandboxWorks bool) bool {
+		t.Helper()
+		m := b.mirror()
+		m.run = func(_ context.Context, c trigger.Command, _ []byte, _ []string) trigger.Result {
+			if len(c.Via) > 0 && !sandboxWorks {
+				return trigger.Result{Exit: sandbox.ExitFailed, Output: []byte(sandbox.Launcher()[1] + "no room"), Err: errors.New("exit status 125")}
+			}
+			return trigger.Result{}
 		}
-		return run(ctx, c, stdin, env)
+		if err := m.Once(t.Context()); err != nil {
+			t.Error(err)
+		}
+		s := m.Status()
+		p, _ := m.Progress("/p/a")
+		if p.Unchecked != (strings.Contains(s.Unchecked, "no room") && strings.Contains(s.Unchecked, "check_in_place") && len(s.Notes) == 1) {
+			t.Errorf("%+v, %+v", p, s)
+		}
+		return p.Unchecked
 	}
-	if err := m.Once(t.Context()); err != nil {
-		t.Error(err)
+	b.src.write(put("/p/a", "1"))
+	if !unchecked(false) || !unchecked(true) {
+		t.Error("the check counts as passed, at once or after a restart")
 	}
-	if notes := m.Status().Notes; len(notes) != 1 || !strings.Contains(notes[0], "saw the old files") || !strings.Contains(notes[0], "no room") {
-		t.Errorf("notes %q", notes)
+	b.src.write(put("/p/a", "2"))
+	if unchecked(true) {
+		t.Error("a check that saw the files does not count")
+	}
+	b.src.write(put("/p/a", "3"))
+	unchecked(false)
+	b.opt.CheckInPlace = true
+	if unchecked(false) {
+		t.Error("the setting that the alarm names does not end it")
 	}
 }

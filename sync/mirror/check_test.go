@@ -7,10 +7,20 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"syncagent/sync/trigger"
 )
 
 // shell returns the arguments that run a script.
 func shell(script string) []string { return []string{"/bin/sh", "-c", script} }
+
+// expectShown compares the files that a program finds in the root, also through links.
+func (b *bench) expectShown(want string) {
+	b.t.Helper()
+	if got := stateOf(b.dir); got != want {
+		b.t.Errorf("the directory shows %s, want %s", got, want)
+	}
+}
 
 func TestCheckSeesTheWholeAndKeepsTheOldFiles(t *testing.T) {
 	t.Parallel()
@@ -71,6 +81,66 @@ func TestRefusedChangeGoesWithTheNext(t *testing.T) {
 	eventually(t, "both are there", func() bool { return m.Status().State == StateOK && m.Status().Files == 2 })
 	if seen, err := os.ReadFile(log); err != nil || strings.Contains("\n"+string(seen), "\nb\n") {
 		t.Errorf("the check saw %q, %v", seen, err)
+	}
+}
+
+func TestCheckInPlaceComesBeforeAllOtherCommands(t *testing.T) {
+	t.Parallel()
+	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
+		b := newBench(t)
+		log := b.dir + ".log"
+		logs := func(who string) string { return "echo " + who + " $(cat '" + b.path("a") + "') >> '" + log + "'" }
+		b.opt.Swap, b.opt.CheckInPlace = swap, true
+		b.opt.Check, b.opt.Trial = shell(logs("check")+`; ! grep -q bad "$SYNCAGENT_STAGED/a"`), shell(logs("trial"))
+		once := func(changes ...op) error {
+			b.opt.Triggers = trigger.New(trigger.Options{Specs: []trigger.Spec{{Name: "t", Path: "/p", Command: logs("trigger"), Timeout: time.Minute}}})
+			b.src.write(changes...)
+			m := b.mirror()
+			m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+				c.Via = nil // as a daemon, which sees the disk as it is
+				return runCommand(ctx, c, stdin, env)
+			}
+			return m.Once(t.Context())
+		}
+		if err := once(put("/p/a", "1"), put("/p/b", "2")); err != nil {
+			t.Fatal(err)
+		}
+		if err := once(put("/p/a", "bad"), del("/p/b"), put("/p/c", "3")); !errors.Is(err, ErrIncomplete) {
+			t.Errorf("%s: %v", swap, err)
+		}
+		b.expectShown("a=1 b=2")
+		if err := once(put("/p/a", "4")); err != nil {
+			t.Error(err)
+		}
+		b.expectShown("a=4 c=3")
+		if got, _ := os.ReadFile(log); string(got) != "check 1\ntrial 1\ntrigger 1\ncheck bad\ncheck 4\ntrial 4\ntrigger 4\n" {
+			t.Errorf("%s: the commands ran so:\n%s", swap, got)
+		}
+	}
+}
+
+func TestCheckInPlaceThatACrashCutOffHasNotPassed(t *testing.T) {
+	t.Parallel()
+	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
+		b := newBench(t)
+		b.opt.Swap = swap
+		b.src.write(put("/p/a", "1"))
+		b.mustOnce()
+		b.src.write(put("/p/a", "2"))
+		b.opt.Check, b.opt.CheckInPlace = []string{"false"}, true
+		ctx, cancel := context.WithCancel(t.Context())
+		m := b.mirror()
+		m.run = func(context.Context, trigger.Command, []byte, []string) trigger.Result {
+			cancel()
+			return trigger.Result{}
+		}
+		if err := m.Once(ctx); !errors.Is(err, context.Canceled) {
+			t.Fatal(err)
+		}
+		if err := b.once(); !errors.Is(err, ErrIncomplete) {
+			t.Errorf("%s: %v", swap, err)
+		}
+		b.expectShown("a=1")
 	}
 }
 

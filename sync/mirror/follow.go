@@ -81,7 +81,7 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 	defer func() { err = errors.Join(err, s.close()) }()
 	ctx, cancel := context.WithCancel(ctx)
 	box, ended := newInbox(), make(chan error, 1)
-	box.complete = m.o.Triggers.Complete
+	box.complete, s.inbox = m.o.Triggers.Complete, box
 	go func() { ended <- m.src.Watch(ctx, m.o.Prefix, cursor, box.put) }()
 	defer func() {
 		cancel()
@@ -240,6 +240,16 @@ func (b *inbox) take() map[string]Change {
 	ready := b.ready
 	b.ready, b.done = map[string]Change{}, false
 	return ready
+}
+
+// changing says that files change until placed is called, although nothing may have come. The inbox may be nil.
+func (b *inbox) changing() {
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.done = false
 }
 
 // placed says that what was taken is in place.

@@ -61,10 +61,11 @@
 //	displaced  files of others that a rollout replaces
 //	dirwatch   reports local changes
 //	sandbox    shows a check the new files under their real names
+//	check      runs a check, and says whether it could see the change
 //
 // ignore.go finds the paths that a mirror leaves alone, and owner.go follows owner and group.
 //
-// Features that only some mirrors use have files of their own: publishing (push*.go, local.go), checks (check.go), rollback
+// Features that only some mirrors use have files of their own: publishing (push*.go, local.go), checks (check*.go), rollback
 // (rollback.go, owed.go), directory swaps (swap*.go) and waves (waves.go).
 // recover.go finishes what a crash interrupted, and
 // recover_adopt.go takes over a directory whose journal is lost.
@@ -134,10 +135,9 @@ type runState struct {
 	tooLarge map[string]refusedFile // by path
 	series   series
 
-	lastOutput  commandOutput // of the last refusal
-	sawOldFiles string        // why the last check saw the old files under their names
-	ranAt       time.Time     // when Options.Trial last ran
-	ranFor      time.Duration
+	lastOutput commandOutput // of the last refusal
+	ranAt      time.Time     // when Options.Trial last ran
+	ranFor     time.Duration
 }
 
 // shared is what callers and Run hand each other.
@@ -182,6 +182,7 @@ type Status struct {
 	LastOutput  string    // of the check or trial that refused a change, up to an hour ago; the last 1,000 bytes
 	Problems    []Problem // at most 20, in order of the paths
 	Replaced    string    // where files are kept that were there before the mirror; empty: nowhere
+	Unchecked   string    // why the check could not see the files that it last judged; empty: it could
 	Notes       []string  // what to know although nothing failed
 	LastChange  time.Time // when files last changed
 	LastCheck   time.Time // when everything was last compared
@@ -310,6 +311,7 @@ func (m *Mirror) begin(j *journal.Journal) {
 	m.mu.Lock()
 	m.journal = j
 	m.mu.Unlock()
+	m.showBlind(j)
 	for name, f := range j.GaveUp() {
 		var changes []trigger.Change
 		for path, write := range f.Paths {

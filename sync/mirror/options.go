@@ -54,6 +54,8 @@ type Options struct {
 	// Check is a program and its arguments that looks at changes before they go live, in a directory of its own that
 	// holds all files after the change. If it fails the old files stay, and it is tried again later.
 	Check []string
+	// CheckInPlace puts the files in place for Check. If it fails they are taken back, and neither Trial nor a trigger runs.
+	CheckInPlace bool
 	// Trial is a program and its arguments that runs after a change went live. If it fails the files before the change
 	// come back, it runs once more for them, and the change is not tried again before the source or the commands change.
 	Trial   []string
@@ -165,6 +167,9 @@ func withDefaults(o Options) Options {
 
 // canHoldBack reports whether a change may have to wait, or may be refused.
 func (o *Options) canHoldBack() bool { return len(o.Waves)+len(o.Check)+len(o.Trial) > 0 }
+
+// rollsBack reports whether a change may be taken back when its files are in place.
+func (o *Options) rollsBack() bool { return len(o.Trial) > 0 || o.CheckInPlace && len(o.Check) > 0 }
 
 // check refuses unknown values and options that contradict each other.
 func (o *Options) check() error {

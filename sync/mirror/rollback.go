@@ -34,7 +34,15 @@ type rollback struct {
 }
 
 // onTrial reports whether the step that is under way may be rolled back.
-func (rb *rollback) onTrial() bool { return len(rb.s.m.o.Trial) > 0 && !rb.s.stepper.Forced() }
+func (rb *rollback) onTrial() bool { return rb.s.m.o.rollsBack() && !rb.s.stepper.Forced() }
+
+func undoPaths(trial []journal.Undo) []string {
+	paths := make([]string, len(trial))
+	for n, t := range trial {
+		paths[n] = t.Path
+	}
+	return paths
+}
 
 // visiblePaths returns the paths whose files a change replaces, adds or removes.
 func visiblePaths(p plan.Plan, files []staged) (paths []string) {
@@ -140,10 +148,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 	if !live {
 		return rb.undo(trial)
 	}
-	paths := make([]string, len(trial))
-	for n, t := range trial {
-		paths[n] = t.Path
-	}
+	paths := undoPaths(trial)
 	if len(s.m.o.Trial) > 0 { // else the configuration changed in between: what is there stays
 		r := rb.try(ctx, paths)
 		if ctx.Err() != nil {
@@ -170,13 +175,10 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, paths []st
 	if err := s.stepper.Refuse(refusal, back); err != nil {
 		return err
 	}
-	if err := rb.undo(trial); err != nil {
+	if err := rb.takeBack(trial); err != nil {
 		return err
 	}
 	s.m.o.Log.Error("a change was rolled back", "dir", s.m.o.Dir, "paths", len(trial))
-	for _, path := range paths {
-		s.mark(path)
-	}
 	if err := rb.runOwed(ctx); err != nil {
 		return err
 	}
@@ -200,6 +202,15 @@ func (rb *rollback) try(ctx context.Context, paths []string) trigger.Result {
 		changes[i].Path = s.desired.absolute(path)
 	}
 	return s.m.o.Triggers.Try(ctx, trigger.Command{Args: s.m.o.Trial, Timeout: s.m.o.Timeout}, s.m.run, changes)
+}
+
+// takeBack rolls a change back in the middle of a pass, so its paths have to be looked at again.
+func (rb *rollback) takeBack(trial []journal.Undo) error {
+	err := rb.undo(trial)
+	for _, t := range trial {
+		rb.s.mark(t.Path)
+	}
+	return err
 }
 
 // undo rolls a change back and ends its trial.

@@ -23,7 +23,7 @@ import (
 )
 
 // session is the work on one open root, from a list of the source until an error or the end. Features that only some mirrors use
-// have types of their own, which point back to it: publisher, generations, rollback, keeper and ownership.
+// have types of their own, which point back to it: publisher, generations, checker, rollback, keeper and ownership.
 type session struct {
 	m       *Mirror
 	j       *journal.Journal
@@ -38,6 +38,7 @@ type session struct {
 	outdated  int                       // writes of which the source does not have all any more
 	changes   []trigger.Change          // in place, triggers not notified yet
 	local     *dirwatch.Watch           // nil: this session ends when everything is done
+	inbox     *inbox                    // changes that have come since; nil: the source is not watched yet, or at all
 	unwatched string                    // why some local changes are found late
 
 	owner *ownership
@@ -47,6 +48,7 @@ type session struct {
 	publisher   *publisher
 	generations *generations
 	rollback    *rollback
+	checker     *checker
 	keeper      *keeper
 	mounts      *mounts.Guard // nil: the mirror pulls
 }
@@ -130,6 +132,7 @@ func (m *Mirror) newSession(j *journal.Journal, once bool) *session {
 	}
 	s.generations = &generations{s: s}
 	s.rollback = &rollback{s: s}
+	s.checker = &checker{s: s}
 	s.keeper = &keeper{s: s}
 	if m.sink != nil {
 		s.mounts = mounts.NewGuard(m.disk, m.o.Dir, j, m.filter.Takes)

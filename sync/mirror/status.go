@@ -173,9 +173,8 @@ func (s *session) notes() (notes []string) {
 	if s.owner.unknown != nil {
 		notes = append(notes, fmt.Sprintf("files keep their previous owner and group: %v", s.owner.unknown))
 	}
-	if s.m.sawOldFiles != "" {
-		notes = append(notes, fmt.Sprintf("the check saw the old files in %s, as the new ones cannot be shown there: %s. Let it look at the new "+
-			"files in $%s", s.m.o.Dir, s.m.sawOldFiles, stagedVariable))
+	if why := s.m.Status().Unchecked; why != "" {
+		notes = append(notes, why)
 	}
 	return notes
 }
@@ -188,6 +187,8 @@ type Progress struct {
 	Missing bool
 	// Trial reports whether the change that brought it may still be rolled back.
 	Trial bool
+	// Unchecked reports whether the check has not passed the files, because it could not see them.
+	Unchecked bool
 	// Due names the triggers of which no run has seen the path's last change.
 	Due []string
 	// Fault says why the file cannot be as wanted; empty: no reason is known.
@@ -215,6 +216,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	}
 	m.mu.Lock()
 	j, known, state, owed := m.journal, m.faults[rel], m.status.State, m.owedFails
+	p.Unchecked = m.status.Unchecked != ""
 	m.mu.Unlock()
 	p.Fault, p.FaultOf = known.reason, known.version
 	switch {

@@ -30,7 +30,8 @@ type guardedBench struct {
 // guards are the ways in which a change can be kept from going live.
 var guards = map[string]func(*Options){
 	"waves":    func(o *Options) { o.Waves = []string{"1", "all"} },
-	"check":    func(o *Options) { o.Check = []string{"check", stagedVariable, "SYNCAGENT_DIR"} },
+	"check":    func(o *Options) { o.Check = []string{"check", "SYNCAGENT_STAGED", "SYNCAGENT_DIR"} },
+	"in place": func(o *Options) { o.Check, o.CheckInPlace = []string{"check"}, true },
 	"rollback": func(o *Options) { o.Trial = []string{"trial"} },
 	"swap":     func(o *Options) { o.Trial, o.Swap = []string{"trial"}, SwapDirectory },
 }
@@ -66,10 +67,10 @@ func stateOf(dir string) string {
 	return strings.Join(files, " ")
 }
 
-func (g *guardedBench) command(_ context.Context, c trigger.Command, _ []byte, _ []string) trigger.Result {
+func (g *guardedBench) command(_ context.Context, c trigger.Command, _ []byte, env []string) trigger.Result {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	state, down := stateOf(g.m.stagingPath()), false
+	state, down := stateOf(strings.TrimPrefix(env[0], "SYNCAGENT_STAGED=")), false
 	if c.Args[0] != "check" {
 		state, down = stateOf(g.dir), g.down
 		g.seen = append(g.seen, state)

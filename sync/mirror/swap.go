@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -106,7 +105,7 @@ func (g *generations) checkLive() error {
 }
 
 // goLive makes a generation of what is staged, and shows it.
-func (g *generations) goLive(ctx context.Context, p plan.Plan, files []staged) error {
+func (g *generations) goLive(p plan.Plan, files []staged) error {
 	s := g.s
 	if kept, err := s.keeper.keep(files); err != nil || len(kept) < len(files) {
 		return err
@@ -128,12 +127,9 @@ func (g *generations) goLive(ctx context.Context, p plan.Plan, files []staged) e
 		for _, f := range files {
 			paths = append(paths, f.item.Path)
 		}
-		n.Undo, n.Live = s.j.Undos(paths), true // it is shown as a whole, or not at all
+		n.Undo, n.Live = s.j.Undos(paths), !s.checker.inPlace() // it is shown as a whole, or not at all
 	}
-	if err := g.show(n, files, o); err != nil {
-		return err
-	}
-	return s.rollback.conclude(ctx)
+	return g.show(n, files, o)
 }
 
 // remainingFiles returns the files in the live generation that the plan does not remove, also those that somebody else put there.

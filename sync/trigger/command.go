@@ -1,15 +1,19 @@
 package trigger
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
 	"os/user"
+	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -117,30 +121,52 @@ func (c Command) words() []string {
 	return c.Args
 }
 
-// Texts returns the command and the files that it names, up to a size. A script has the command before it, which may be its arguments.
+// interpreter matches the programs whose first argument after the options is a script.
+var interpreter = regexp.MustCompile(`^(\.|source|(a|ba|da|k|z)?sh|python[\d.]*|perl|ruby|node|php|lua|[gm]?awk|make)$`)
+
+// Texts returns the command and the scripts that it names, up to a size. A script is a text that begins with #!, is executable, or follows
+// an interpreter. Compiled programs and data are left out: a word in them says nothing about what the command does. A script that begins
+// with #! has the command before it, which may be its arguments.
 func (c Command) Texts(most int64) []string {
 	command := strings.Join(c.words(), " ")
-	all := []string{command}
+	all, before := []string{command}, ""
 	for word := range strings.FieldsFuncSeq(command, func(r rune) bool { return strings.ContainsRune(" \t\n;&|()<>'\"", r) }) {
+		if strings.HasPrefix(word, "-") {
+			continue
+		}
 		file, err := exec.LookPath(word)
 		if err != nil {
 			file = word // an interpreter may read what cannot be run
 		}
-		info, err := os.Stat(file)
-		if err != nil || !info.Mode().IsRegular() || info.Size() > most {
-			continue
+		text := readText(file, most)
+		switch {
+		case strings.HasPrefix(text, "#!"):
+			all = append(all, command+"\n"+text)
+		case text != "" && (err == nil || interpreter.MatchString(before)):
+			all = append(all, text)
 		}
-		content, err := os.ReadFile(file)
-		if err != nil {
-			continue
-		}
-		text := string(content)
-		if strings.HasPrefix(text, "#!") {
-			text = command + "\n" + text
-		}
-		all = append(all, text)
+		before = filepath.Base(word)
 	}
 	return all
+}
+
+// readText returns the text in a regular file of at most a size. A NUL byte, which every compiled program has in its header, means that
+// there is none. In a script it begins data that was appended.
+func readText(file string, most int64) string {
+	info, err := os.Stat(file)
+	if err != nil || !info.Mode().IsRegular() || info.Size() > most {
+		return ""
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		return ""
+	}
+	defer f.Close() //nolint:errcheck // opened for reading
+	text, err := bufio.NewReader(io.LimitReader(f, most)).ReadString(0)
+	if err == nil && !strings.HasPrefix(text, "#!") {
+		return ""
+	}
+	return text
 }
 
 // readsMirrorVariables reports whether the command, or a script that it names, reads the variables that differ between mirrors.

@@ -96,6 +96,17 @@ func TestCommandThatAsksForItsMirrorRunsForEach(t *testing.T) {
 	}
 }
 
+func TestBytesOfAProgramAreNotSearched(t *testing.T) {
+	t.Parallel()
+	program := filepath.Join(t.TempDir(), "program")
+	if err := os.WriteFile(program, []byte("\x7fELF\x00SYNCAGENT_DIR"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if (Command{Args: []string{program}}).readsMirrorVariables() {
+		t.Error("a word in a compiled program counts")
+	}
+}
+
 // A mirror that hangs holds up the first command only, and one that has failed holds up none.
 func TestNobodyWaitsLongForAMirror(t *testing.T) {
 	t.Parallel()

@@ -12,14 +12,15 @@
 package apiv1
 
 import (
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
+
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	descriptorpb "google.golang.org/protobuf/types/descriptorpb"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
 )
 
 const (
@@ -387,16 +388,18 @@ const (
 	WaveTest_WAVE_TEST_CHECK       WaveTest = 4
 	// on_change or a trigger.
 	WaveTest_WAVE_TEST_COMMAND WaveTest = 8
+	WaveTest_WAVE_TEST_PROBE   WaveTest = 16
 )
 
 // Enum value maps for WaveTest.
 var (
 	WaveTest_name = map[int32]string{
-		0: "WAVE_TEST_UNSPECIFIED",
-		1: "WAVE_TEST_MIRROR",
-		2: "WAVE_TEST_TEMPLATE",
-		4: "WAVE_TEST_CHECK",
-		8: "WAVE_TEST_COMMAND",
+		0:  "WAVE_TEST_UNSPECIFIED",
+		1:  "WAVE_TEST_MIRROR",
+		2:  "WAVE_TEST_TEMPLATE",
+		4:  "WAVE_TEST_CHECK",
+		8:  "WAVE_TEST_COMMAND",
+		16: "WAVE_TEST_PROBE",
 	}
 	WaveTest_value = map[string]int32{
 		"WAVE_TEST_UNSPECIFIED": 0,
@@ -404,6 +407,7 @@ var (
 		"WAVE_TEST_TEMPLATE":    2,
 		"WAVE_TEST_CHECK":       4,
 		"WAVE_TEST_COMMAND":     8,
+		"WAVE_TEST_PROBE":       16,
 	}
 )
 
@@ -3774,7 +3778,9 @@ type Mirror struct {
 	// Its files take the steps of rollouts.
 	Rollouts bool `protobuf:"varint,12,opt,name=rollouts,proto3" json:"rollouts,omitempty"`
 	// How long a good change takes until it is on all hosts, as it goes to some of them first. 0: it goes to all at once.
-	WavesMs       int64 `protobuf:"varint,13,opt,name=waves_ms,json=wavesMs,proto3" json:"waves_ms,omitempty"`
+	WavesMs int64 `protobuf:"varint,13,opt,name=waves_ms,json=wavesMs,proto3" json:"waves_ms,omitempty"`
+	// Why its check could not see the files that it last judged. Empty: it could. In a ReportMirrorRequest: revision 1.
+	Unchecked     string `protobuf:"bytes,14,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3898,6 +3904,13 @@ func (x *Mirror) GetWavesMs() int64 {
 		return x.WavesMs
 	}
 	return 0
+}
+
+func (x *Mirror) GetUnchecked() string {
+	if x != nil {
+		return x.Unchecked
+	}
+	return ""
 }
 
 type Trigger struct {
@@ -8320,7 +8333,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05error\x18\r \x01(\tR\x05errorB\x0e\n" +
 	"\f_last_sync_sB\t\n" +
 	"\a_rtt_msB\x10\n" +
-	"\x0e_clock_skew_ms\"\xc9\x02\n" +
+	"\x0e_clock_skew_ms\"\xe7\x02\n" +
 	"\x06Mirror\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x12\n" +
@@ -8337,7 +8350,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	" \x01(\tR\breplaced\x12\x14\n" +
 	"\x05notes\x18\v \x03(\tR\x05notes\x12\x1a\n" +
 	"\brollouts\x18\f \x01(\bR\brollouts\x12\x19\n" +
-	"\bwaves_ms\x18\r \x01(\x03R\awavesMs\"\xd1\x01\n" +
+	"\bwaves_ms\x18\r \x01(\x03R\awavesMs\x12\x1c\n" +
+	"\tunchecked\x18\x0e \x01(\tR\tunchecked\"\xd1\x01\n" +
 	"\aTrigger\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\acommand\x18\x02 \x01(\tR\acommand\x12\x12\n" +
@@ -8663,13 +8677,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x11HOST_STATE_SILENT\x10\x02\x12\x14\n" +
 	"\x10HOST_STATE_ALARM\x10\x03\x12\x15\n" +
 	"\x11HOST_STATE_BEHIND\x10\x04\x12\x11\n" +
-	"\rHOST_STATE_OK\x10\x05*\x7f\n" +
+	"\rHOST_STATE_OK\x10\x05*\x94\x01\n" +
 	"\bWaveTest\x12\x19\n" +
 	"\x15WAVE_TEST_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10WAVE_TEST_MIRROR\x10\x01\x12\x16\n" +
 	"\x12WAVE_TEST_TEMPLATE\x10\x02\x12\x13\n" +
 	"\x0fWAVE_TEST_CHECK\x10\x04\x12\x15\n" +
-	"\x11WAVE_TEST_COMMAND\x10\b2\xcf\t\n" +
+	"\x11WAVE_TEST_COMMAND\x10\b\x12\x13\n" +
+	"\x0fWAVE_TEST_PROBE\x10\x102\xcf\t\n" +
 	"\x02KV\x12D\n" +
 	"\x03Put\x12\x18.syncagent.v1.PutRequest\x1a\x1b.syncagent.v1.WriteResponse\"\x06\xa2\xbb\x18\x02\b\x01\x12D\n" +
 	"\x03Get\x12\x18.syncagent.v1.GetRequest\x1a\x19.syncagent.v1.GetResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x01\x12I\n" +

@@ -66,6 +66,8 @@ prints what --once would do.
 in DIR, as "nginx -t" needs. $SYNCAGENT_STAGED is a directory with all files after the change. A
 check that uses both $SYNCAGENT_STAGED and $SYNCAGENT_DIR can compare them: it sees the old files
 in DIR. If the command fails, the old files stay, and the change is tried again later.
+With --check-in-place, the files are put in place for the check, and taken back if it fails.
+Use that with sudo, in containers, and if a daemon does the work, as with "docker exec".
 --on-change runs a shell command after a change. With --rollback, the old files are restored
 if it fails. Both commands read the changed paths from standard input.
 

@@ -26,6 +26,12 @@ type Refusals struct {
 // Any reports whether there is a refusal.
 func (r Refusals) Any() bool { return r != Refusals{} }
 
+// Blind says that a check could not see the change that it judged. The zero value means that it could.
+type Blind struct {
+	Check string `json:"check,omitempty"` // digest of its settings
+	Why   string `json:"why,omitempty"`
+}
+
 // Fill says whether the directory has had its first files.
 type Fill string
 
@@ -119,6 +125,9 @@ func (l *state) applyDuties(n Record, good map[string]Good) {
 	if n.Refused != nil {
 		l.Refusals = *n.Refused
 	}
+	if n.Blind != nil {
+		l.Blind = *n.Blind
+	}
 	if n.Fill != nil {
 		l.Fill = *n.Fill
 		clear(l.good)
@@ -149,6 +158,9 @@ func parseGood(files []goodFile) (map[string]Good, error) {
 func (l *state) writeDuties(add func(Record)) {
 	if l.Refusals.Any() {
 		add(Record{Refused: &l.Refusals})
+	}
+	if l.Blind != (Blind{}) {
+		add(Record{Blind: &l.Blind})
 	}
 	if l.Fill != Filled {
 		add(Record{Fill: &l.Fill})

@@ -242,6 +242,7 @@ func TestOutcomeSettlesWhatWasStaged(t *testing.T) {
 	want.base["good"] = b
 	want.dirs["d"] = true
 	want.due["t"] = map[string]Mark{"good": {2, b.Version.WriteString()}, "old": {2, "w"}}
+	want.good = map[string]Good{"good": {}, "old": {Version: b.Version}} // until the trigger has run
 	if !equalLedgers(l, want) {
 		t.Errorf("state %+v\nwant  %+v", l, want)
 	}

@@ -31,6 +31,7 @@ type Summary struct {
 	Mounts         []string // mount points below the root of a mirror that publishes
 	Swap           *Swap    // a swap whose outcome is not recorded yet
 	Refusals       Refusals
+	Blind          Blind
 	Fill           Fill
 }
 

@@ -3,7 +3,8 @@
 //
 // So a check runs in a mount namespace of its own. A second process of this program, started by Launcher, makes the mounts in this
 // package's init and then becomes the check. A staged file is mounted over the one that it replaces. If names come or go, that
-// happens in an overlay whose changes stay in memory. Other processes see none of this, and nothing on disk changes.
+// happens in an overlay whose changes stay in memory. The staged files and old generations are covered, so that a program
+// that reads all subdirectories finds each file once. Other processes see none of this, and no file of the mirror changes.
 package sandbox
 
 import (
@@ -34,6 +35,17 @@ type Spec struct {
 	Live string   `json:"live,omitempty"` // generation that they replace as a whole; empty: the files lie in the directory itself
 	Put  []string `json:"put"`            // files that are new or replaced; with Live, names that become links
 	Gone []string `json:"gone"`
+	// Outside is the absolute name for a directory that nobody else uses. If it is not empty, the check finds Next empty, and the staged
+	// files in StagedOutside.
+	Outside string `json:"outside,omitempty"`
+}
+
+// StagedOutside returns where the staged files are shown, see Spec.Outside.
+func (v *Spec) StagedOutside() string { return v.Outside + "/files" }
+
+// Clean removes Spec.Outside after the check.
+func (v *Spec) Clean() {
+	_ = os.RemoveAll(v.Outside) // it holds one link, which the next check replaces
 }
 
 // launcherArg is the first argument of the second process. No user types it.
@@ -124,13 +136,45 @@ func (v *Spec) mount() {
 		for _, path := range v.Put {
 			showStaged(path, next, dir)
 		}
-		return
+	} else {
+		v.showGeneration(next, dir)
 	}
+	if v.Outside != "" {
+		v.moveStage(next, dir)
+	}
+}
+
+// showGeneration puts the staged files in the place of the live generation, and hides the others.
+func (v *Spec) showGeneration(next, dir *os.Root) {
 	for _, name := range v.Put {
 		must(dir.RemoveAll(name))
 		must(dir.Symlink(layout.LiveLink+"/"+name, name))
 	}
 	bind(next, ".", dir, v.Live)
+	for _, e := range mustValue(fs.ReadDir(dir.FS(), ".")) {
+		if e.IsDir() && layout.IsGeneration(e.Name()) && e.Name() != v.Live {
+			cover(dir, e.Name())
+		}
+	}
+}
+
+// moveStage shows the staged files at StagedOutside instead of below the mirror's directory. On disk that name is a link to them,
+// because the check may pass it to a daemon, which sees none of the mounts.
+func (v *Spec) moveStage(next, dir *os.Root) {
+	must(os.RemoveAll(v.Outside))
+	must(os.Mkdir(v.Outside, 0o700))
+	must(os.Symlink(v.Dir+"/"+v.Next, v.StagedOutside()))
+	attach("memory", "tmpfs", v.Outside, "tmpfs", 0, "mode=0755")
+	must(os.Mkdir(v.StagedOutside(), 0o700))
+	bind(next, ".", mustValue(os.OpenRoot(v.Outside)), layout.Name(v.StagedOutside()))
+	cover(dir, v.Next)
+}
+
+// cover mounts an empty directory over one that has files.
+func cover(dir *os.Root, name string) {
+	f := mustValue(dir.OpenFile(name, unix.O_PATH, 0))
+	attach(name, "tmpfs", fdPath(f), "tmpfs", unix.MS_RDONLY, "mode=0755")
+	must(f.Close())
 }
 
 // openDir opens the mirror's directory. A process without root is in a user namespace, where every link seems to be a stranger's.

@@ -1,0 +1,119 @@
+// Package check runs the commands that judge a change of a mirror: the check before a service loads the files, and the probe
+// afterwards. It changes no file of the mirror. Its functions block while a command runs.
+//
+// A check that could not see the change has not passed it. So Staged says when the new files could not be shown. It decides how to
+// show them by the text of the command and of its scripts, never by the bytes of a program.
+package check
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"syncagent/sync/mirror/internal/sandbox"
+	"syncagent/sync/trigger"
+)
+
+// stagedVariable names the directory with all files after the change.
+const stagedVariable = "SYNCAGENT_STAGED"
+
+// maxScript is the size in bytes of the largest script that is read.
+const maxScript = 64 << 20
+
+// Runner is trigger.Command.Run, or stands for it in tests.
+type Runner func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result
+
+// Job is a command, and the change that it judges.
+type Job struct {
+	Command     trigger.Command
+	Prefix, Dir string   // of the mirror
+	Paths       []string // that change, as the store names them
+	Runner      Runner
+}
+
+// input returns the standard input of the command.
+func (j *Job) input() (text []byte) {
+	for _, path := range slices.Sorted(slices.Values(j.Paths)) {
+		text = append(append(text, path...), '\n')
+	}
+	return text
+}
+
+func (j *Job) env(more ...string) []string {
+	return append(more, "SYNCAGENT_PREFIX="+j.Prefix, "SYNCAGENT_DIR="+j.Dir, "SYNCAGENT_CHANGED="+strconv.Itoa(len(j.Paths)))
+}
+
+// Run runs the command once.
+func (j *Job) Run(ctx context.Context) trigger.Result {
+	return j.Runner(ctx, j.Command, j.input(), j.env())
+}
+
+// On runs a check as any other command runs. Files is the directory with all files after the change.
+func (j *Job) On(ctx context.Context, files string) trigger.Result {
+	return j.Runner(ctx, j.Command, j.input(), j.env(stagedVariable+"="+files))
+}
+
+// Staged runs a check for a change that is staged in view.Next. The check sees the new files under their real names, unless it
+// compares them with the old ones. Where they cannot be shown, it runs on the old files. Blind then says why, unless the check
+// looks for the staged files itself.
+func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, blind string) {
+	staged, texts := view.Dir+"/"+view.Next, j.Command.Texts(maxScript)
+	if slices.ContainsFunc(texts, j.compares) {
+		return j.On(ctx, staged), ""
+	}
+	looks, shown := slices.ContainsFunc(texts, namesStaged), view.StagedOutside()
+	if looks { // it gets the real path, which it may pass to anybody
+		view.Outside, shown = "", staged
+	}
+	err := errSudo
+	if os.Geteuid() == 0 || !slices.ContainsFunc(texts, callsSudo) {
+		r, err = j.inSandbox(ctx, view, shown)
+	}
+	if err == nil {
+		return r, ""
+	}
+	if !looks {
+		blind = err.Error()
+	}
+	return j.On(ctx, staged), blind
+}
+
+// errSudo: a user namespace maps no user to root.
+var errSudo = errors.New("it uses sudo, which does not work in a user namespace")
+
+// inSandbox runs a check that sees the change in place. An error means that the check did not run.
+func (j *Job) inSandbox(ctx context.Context, view sandbox.Spec, staged string) (r trigger.Result, err error) {
+	stdin, err := view.Encode(j.input())
+	if err != nil {
+		return r, err
+	}
+	defer view.Clean()
+	c := j.Command
+	c.Via = sandbox.Launcher()
+	r = j.Runner(ctx, c, stdin, j.env(stagedVariable+"="+staged))
+	if notStarted, ok := errors.AsType[*fs.PathError](r.Err); ok {
+		return r, errors.New("no mount namespace: " + notStarted.Err.Error())
+	}
+	return r, sandbox.Failure(r.Exit, r.Output)
+}
+
+func namesStaged(text string) bool { return strings.Contains(text, stagedVariable) }
+
+// compares reports whether a text names both the staged files and the present ones. `nginx -t -p $SYNCAGENT_STAGED` does not: it
+// means the new files, also where they include others by absolute names.
+func (j *Job) compares(text string) bool {
+	return namesStaged(text) && (strings.Contains(text, "SYNCAGENT_DIR") || strings.Contains(text, j.Dir))
+}
+
+var (
+	comment  = regexp.MustCompile(`(?m)(^|\s)#.*$`)
+	sudoWord = regexp.MustCompile(`(^|[^\w.%-])sudo($|[^\w./:-])`)
+)
+
+// callsSudo reports whether sudo is a word of a text, outside of comments.
+func callsSudo(text string) bool { return sudoWord.MatchString(comment.ReplaceAllString(text, "")) }

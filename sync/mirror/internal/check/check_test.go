@@ -1,0 +1,62 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"syncagent/sync/mirror/internal/sandbox"
+	"syncagent/sync/trigger"
+)
+
+func TestSudoCountsOnlyAsAWord(t *testing.T) {
+	for text, want := range map[string]bool{
+		"sudo nginx -t":                    true,
+		"/usr/bin/sudo -n nginx -t":        true,
+		"#!/bin/sh\ncd / &&sudo\tnginx -t": true,
+		`run(["sudo", "nginx"])`:           true,
+		"visudo -cf /etc/sudoers.d/ops":    false,
+		"check /srv/sudo/rules sudo.conf":  false,
+		"# no sudo here\nnginx -t # sudo":  false,
+		"pseudo sudog":                     false,
+	} {
+		if got := callsSudo(text); got != want {
+			t.Errorf("%q: %t", text, got)
+		}
+	}
+}
+
+// Where no sandbox can be made, only a check that names the staged files has seen them.
+func TestOnlyCommandsAndScriptsSayWhatACheckSees(t *testing.T) {
+	dir := t.TempDir()
+	file := func(name, start string, mode os.FileMode) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(start+"diff $SYNCAGENT_STAGED $SYNCAGENT_DIR\n"), mode); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	for command, wantBlind := range map[string]bool{
+		"nginx -t":                                                      true,
+		"nginx -t -p $SYNCAGENT_STAGED":                                 false,
+		file("script", "#!/bin/sh\n", 0o700):                            false,
+		file("bare", "", 0o700):                                         false,
+		"bash -e " + file("plain", "", 0o600):                           false,
+		file("program", "\x7fELF\x00", 0o700):                           true,
+		"syncagent put --config " + file("syncagent.yaml", "# ", 0o600): true,
+	} {
+		j := Job{Command: trigger.Command{Args: []string{"/bin/sh", "-c", command}}, Dir: dir}
+		j.Runner = func(_ context.Context, c trigger.Command, _ []byte, _ []string) trigger.Result {
+			if len(c.Via) == 0 {
+				return trigger.Result{}
+			}
+			return trigger.Result{Exit: sandbox.ExitFailed, Output: []byte(c.Via[1] + "denied"), Err: errors.New("exit status 125")}
+		}
+		r, blind := j.Staged(t.Context(), sandbox.Spec{Dir: dir, Next: "next"})
+		if r.Err != nil || (blind == "denied") != wantBlind {
+			t.Errorf("%s: error %v, blind: %q", command, r.Err, blind)
+		}
+	}
+}
