@@ -220,6 +220,29 @@ func TestTrialThatACrashCutOffIsFinished(t *testing.T) {
 	}
 }
 
+func TestTrialAfterACrashDoesNotJudgeAnEdit(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/a", "good"))
+	b.mustOnce()
+	b.src.write(put("/p/a", "bad"))
+	b.opt.Trial = shell(`! grep -q bad "$SYNCAGENT_DIR/a"`)
+	ctx, cancel := context.WithCancel(t.Context())
+	m := b.mirror()
+	m.run = func(context.Context, trigger.Command, []byte, []string) trigger.Result {
+		cancel()
+		return trigger.Result{}
+	}
+	if err := m.Once(ctx); !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
+	}
+	b.write("a", "edited")
+	if err := b.once(); !errors.Is(err, ErrIncomplete) {
+		t.Error(err)
+	}
+	b.expectShown("a=good")
+}
+
 func TestGuardedMirrorPassesTheModel(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)

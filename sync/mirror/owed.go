@@ -17,6 +17,9 @@ const owedName = "trial/"
 
 // owe returns a record that asks for a run for these paths.
 func (rb *rollback) owe(paths []string) journal.Record {
+	if len(rb.s.m.o.Trial) == 0 {
+		return journal.Record{}
+	}
 	return journal.Record{Due: journal.NewMarks(owedName, paths, rb.s.j.Summary().Seq)}
 }
 

@@ -136,8 +136,31 @@ func (rb *rollback) backUpFile(path string) (bool, error) {
 	return true, rb.s.tree.Save(path, rb.backup, path)
 }
 
+// resume finishes what was on trial when the process ended. If somebody has changed these files since, the commands would judge
+// the edit, and the mirror would then restore the change as if it had passed. So it goes back without a verdict.
+func (rb *rollback) resume(ctx context.Context) error {
+	s, now := rb.s, rb.s.j.Summary()
+	edited := func(t journal.Undo) bool {
+		i := plan.Item{Path: t.Path}
+		i.Base, i.HasBase = s.j.Base(t.Path)
+		return s.observe(&i) == nil && i.HasBase && !i.OnDisk.SameAsBase
+	}
+	if now.UndoLive && s.m.o.Mode == ModePull && s.m.o.Drift == DriftRestore && slices.ContainsFunc(now.Undo, edited) {
+		if err := s.j.Append(rb.goesBack(now.Undo)); err != nil {
+			return err
+		}
+	}
+	return rb.conclude(ctx)
+}
+
+// goesBack returns the record before the rollback of a change that a service may have loaded.
+func (rb *rollback) goesBack(trial []journal.Undo) journal.Record {
+	n := rb.owe(undoPaths(trial))
+	n.Back = true
+	return n
+}
+
 // conclude runs Options.Trial for the change that went live, if there is one, and rolls the change back if it fails.
-// After a crash it finishes what was on trial then.
 func (rb *rollback) conclude(ctx context.Context) error {
 	s := rb.s
 	trial, live := s.j.Summary().Undo, s.j.Summary().UndoLive
@@ -170,9 +193,8 @@ func (rb *rollback) conclude(ctx context.Context) error {
 // is at fault, and stays refused. Otherwise a service may not be up yet, and the change is tried again.
 func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, paths []string, r trigger.Result) error {
 	s := rb.s
-	refusal, back := s.stepper.NewRefusal(fmt.Sprintf("it was rolled back: %v", r.Err)), rb.owe(paths)
-	back.Back = true
-	if err := s.stepper.Refuse(refusal, back); err != nil {
+	refusal := s.stepper.NewRefusal(fmt.Sprintf("it was rolled back: %v", r.Err))
+	if err := s.stepper.Refuse(refusal, rb.goesBack(trial)); err != nil {
 		return err
 	}
 	if err := rb.takeBack(trial); err != nil {

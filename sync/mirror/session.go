@@ -99,7 +99,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, once bool) (s *se
 		err = s.noteRoot()
 	}
 	for _, next := range []func() error{
-		s.generations.openLive, recovery{s}.run, func() error { return s.rollback.conclude(ctx) }, s.generations.convert, s.generations.retireOthers,
+		s.generations.openLive, recovery{s}.run, func() error { return s.rollback.resume(ctx) }, s.generations.convert, s.generations.retireOthers,
 		func() error { return s.stepper.BeginFill(ctx) },
 	} {
 		if err == nil {
