@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"log/slog"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"syncagent/agent/api"
@@ -32,6 +33,10 @@ type Mirror struct {
 	shareOutput bool
 	gate        *waveGate // nil: the agent does not decide about its changes
 	prepare     preparer  // nil: it has no agent on this host
+
+	awaitsValue bool        // see AwaitValue
+	endReports  func()      // of Serve
+	superseded  atomic.Bool // it has stopped, and only reports
 }
 
 // Setup is what a mirror needs besides its settings.

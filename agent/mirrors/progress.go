@@ -87,6 +87,11 @@ func (one *Mirror) progress(q question) (none fleet.MirrorProgress) {
 // file returns how far the file of a path is, and why the command after this version failed; false if there is none. The file of a
 // template counts as that of every value that it uses.
 func (one *Mirror) file(path string, v record.Version, visible bool) (s mirror.Progress, failed string, mirrored bool) {
+	if one.awaitsValue {
+		if status := one.Status(); status.Prefix == path && status.Files == 0 {
+			return s, "", true
+		}
+	}
 	changed := trigger.Change{Path: path, Write: v.WriteString()}
 	if one.template == nil {
 		s, mirrored = one.Mirror.Progress(path)

@@ -43,14 +43,29 @@ func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 		return one.Run(ctx)
 	}
 	one.prepare = prepareBy(c)
+	reports, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	var reporting sync.WaitGroup
-	defer reporting.Wait()
+	one.endReports = func() { stop(context.Cause(ctx)); reporting.Wait() }
+	defer func() {
+		one.superseded.Store(one.awaitsValue && errors.Is(context.Cause(ctx), ErrSuperseded))
+		if !one.superseded.Load() {
+			one.endReports()
+		}
+	}()
 	reporting.Go(func() {
-		if err := one.Report(ctx, c); err != nil && ctx.Err() == nil {
+		if err := one.Report(reports, c); err != nil && reports.Err() == nil {
 			one.log.Info("the agent takes no reports of this mirror: its status and rollouts do not show it", "error", err)
 		}
 	})
 	return one.Run(ctx)
+}
+
+// AwaitValue says, before Serve, that the prefix may turn out to be a single value, for which another mirror will take over. Until it
+// has files, this one counts as a mirror of that value that is not there yet. If Serve ends with ErrSuperseded, the reports go on until
+// end is called: a write that waits for mirrors would find none in between.
+func (one *Mirror) AwaitValue() (end func()) {
+	one.awaitsValue, one.endReports = true, func() {}
+	return func() { one.endReports() }
 }
 
 // withoutWaves lets changes go live at once from now on, and says so if the mirror has waves.
@@ -76,6 +91,9 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		if status.State == mirror.StateFailing && time.Since(away) < reconnectTime {
 			one.RetryNow()
 			status.State, status.LastError = mirror.StateStarting, ""
+		}
+		if one.superseded.Load() { // the value was its problem
+			status.State, status.LastError, status.Problems = mirror.StateSyncing, "", nil
 		}
 		r.Mirror, r.Triggers = mirrorStatus("", one.mode, status), triggerStatus(one.triggers)
 		if r.Tests == 0 { // the agent has not said that it knows revision 1

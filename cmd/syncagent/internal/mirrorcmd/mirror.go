@@ -151,14 +151,20 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	if !f.once {
 		serving, stop := context.WithCancelCause(ctx)
 		defer stop(nil)
-		go func() {
-			if len(f.settings.Include) == 0 && awaitSingle(serving, client, m) {
-				stop(mirrors.ErrSuperseded)
-			}
-		}()
+		endReports := func() {}
+		if len(f.settings.Include) == 0 {
+			endReports = m.AwaitValue()
+			go func() {
+				if awaitSingle(serving, client, m) {
+					stop(mirrors.ErrSuperseded)
+				}
+			}()
+		}
+		defer endReports()
 		if err := serveMirror(serving, env, client, m); err != nil || !errors.Is(context.Cause(serving), mirrors.ErrSuperseded) {
 			return err
 		}
+		defer time.AfterFunc(handOver, endReports).Stop()
 		return keepDirectory(ctx, env, prefix, dir, f)
 	}
 	done := env.Busy("updating the files")

@@ -91,4 +91,7 @@ func awaitSingle(ctx context.Context, client *client.Client, m *mirrors.Mirror) 
 	return false
 }
 
-const singlePoll = 200 * time.Millisecond
+const (
+	singlePoll = 200 * time.Millisecond
+	handOver   = time.Second // for the mirror of the value to report to the agent, before the empty one stops doing so
+)
