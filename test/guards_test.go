@@ -190,6 +190,7 @@ var guards = []guard{
 	{"ignored paths stay on both sides", `case i.Ignored && i.HasBase:`, `case i.HasBase && i.Ignored:
 		return r.decideByDirection(i)
 	case false:`, "TestRenderedFileIsNeverPublished", ""},
+	{"rendered files are not imported", `if i.leavesRendered(v) {`, `if i.leavesRendered(v) && false {`, "TestScripts/importrendered", "stored"},
 	{"excluded paths are ignored", `return !s.m.filter.Takes(i.Path) || (`, `return (`, "TestModel_ExcludedPathsStayOnBothSides", ""},
 	{"rendered files are not published", `if !i.Unchanged() && s.m.isRendered(s.top, i.Path) {`, `if false {`, "TestRenderedFileIsNeverPublished", "secret"},
 	{"a copy for each replaced file", `k.dir, k.files = "", nil`, `k.files = nil`, "TestEachReplacedFileHasItsOwnCopy", ""},
@@ -296,7 +297,8 @@ func TestGuards(t *testing.T) {
 // takeOut runs the attacks with code, which lacks the guard, in the place of file.
 func (g guard) takeOut(t *testing.T, file, code string, packages []string) {
 	list := overlay(t, map[string]string{file: code})
-	cmd := exec.Command("go", "test", "-vet=off", "-count=1", "-timeout=5m", "-overlay", list, "-run", "^("+g.attacks+")$")
+	run := "^(" + strings.ReplaceAll(g.attacks, "/", ")$/^(") + ")$" // TEST/SUBTEST
+	cmd := exec.Command("go", "test", "-vet=off", "-count=1", "-timeout=5m", "-overlay", list, "-run", run)
 	cmd.Args = append(cmd.Args, packages...)
 	cmd.Dir = ".."
 	out, err := cmd.CombinedOutput()

@@ -45,6 +45,7 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 	}
 	take := func(v *convert.Value) error { return i.take(ctx, v) }
 	if target == "" {
+		i.dir = dir
 		err = files.Read(take)
 	} else {
 		for at := range have {

@@ -46,6 +46,8 @@ type Importer struct {
 	bar    *cli.Progress
 	report importReport
 	modes  modeWarnings
+	source string // the name of the input
+	dir    string // whose files are taken; empty: the input is a stream, or one file
 
 	waits   map[string]incoming   // small values that were not compared yet, by path: of two for one path the later counts
 	bytes   int                   // of their content
@@ -79,7 +81,7 @@ func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Imp
 	}
 	w.DryRun = o.DryRun
 	i := &Importer{
-		ImportOptions: o, env: w.env, prefix: prefix, filter: filter, writer: w, modes: modeWarnings{},
+		ImportOptions: o, env: w.env, prefix: prefix, filter: filter, writer: w, modes: modeWarnings{}, source: source,
 		waits: map[string]incoming{}, rest: map[[16]byte]struct{}{}, empty: true, tools: map[string]bool{}, remarks: map[string][]string{},
 	}
 	return i, nil
@@ -88,6 +90,9 @@ func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Imp
 // Copy imports all values of an input.
 func (i *Importer) Copy(ctx context.Context, in Input) error {
 	i.stream = in.Count == nil
+	if !i.stream {
+		i.dir = i.source
+	}
 	i.bar = i.writer.NewProgress("importing", "files")
 	defer i.bar.End()
 	if i.bar != nil && !i.stream { // counting reads all directories
@@ -147,6 +152,10 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 		return nil
 	}
 	path := cli.PathBelow(i.prefix, strings.TrimPrefix(v.Name, "/"))
+	if i.leavesRendered(v) {
+		i.skipped = append(i.skipped, path)
+		return nil
+	}
 	if err := cmp.Or(v.LeftOut, checkWritable(path)); err != nil {
 		return i.skip(path, v.Name, err)
 	}
@@ -172,6 +181,24 @@ func (i *Importer) selects(ctx context.Context, v *convert.Value) bool {
 		i.remarks[v.Remark] = append(i.remarks[v.Remark], name)
 	}
 	return v.Remark == ""
+}
+
+// leavesRendered reports whether a file is left out because a running template keeps it: it may have secrets of other paths. A file that
+// was rendered once may have been made for this import.
+func (i *Importer) leavesRendered(v *convert.Value) bool {
+	if i.dir == "" || v.LeftOut != nil {
+		return false
+	}
+	rendered, running := mirror.Rendered(filepath.Join(i.dir, v.Name))
+	switch {
+	case running:
+		i.bar.Clear()
+		i.env.Warn("left out %q: a running template renders it", v.Name)
+	case rendered:
+		i.bar.Clear()
+		i.env.Warn("%q was rendered by a template: all who may read %s get the values in it", v.Name, i.prefix)
+	}
+	return running
 }
 
 // has reports whether the store has something at or below a name.
