@@ -91,7 +91,7 @@ var Kinds = []Kind{
 		"syncagent status on that host shows the end of its output", false},
 	{"mirror-halted", "the directory of a mirror was removed, emptied or replaced: nothing is written or removed",
 		"restore the directory; if it moved, set `dir` to the one in the message; to accept it as it is: syncagent mirror reset NAME", false},
-	{"mirror-held", "files stay as they are until you confirm the change: it would remove more than max_delete allows at once, the policy no longer lets this host read them, or another host stopped a change that spreads in waves",
+	{"mirror-held", "files stay as they are until you repair or confirm the change: it would remove more than max_delete allows at once, the policy no longer lets this host read them, or another host stopped a change that spreads in waves",
 		"repair it: write a better value (syncagent hosts PATH names the file and the host), put back what was deleted, or restore the read right (syncagent acl revert SERIAL); only if the change is right: syncagent mirror confirm NAME (--all-hosts: on every host)", false},
 	{"mirror-paused", "a mirror is paused in the configuration, and changes nothing", "to continue: remove `paused` and run syncagent reload", false},
 	{"mirror-incomplete", "some paths cannot be written in the directory of a mirror, or a template cannot be rendered; all other files are in place",

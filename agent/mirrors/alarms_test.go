@@ -59,6 +59,17 @@ func TestAlarmStaysUntilTheOutcomeIsKnown(t *testing.T) {
 	}
 }
 
+func TestAlarmDoesNotBlameAValueThatWasRepaired(t *testing.T) {
+	t.Parallel()
+	before, now := alarmTexts{}, alarmTexts{}
+	before.addState("m", mirror.StateHeld, mirror.HeldBack+"web1 stopped it", nil)
+	now.addState("m", mirror.StateSyncing, "", before)
+	now.updateHeld("m", []string{mirror.WaitsForTurn + "web1 is trying it"})
+	if got := now[alarmState+"held"]["m"]; strings.Contains(got, "stopped") || !strings.Contains(got, "web1 is trying it") {
+		t.Errorf("the message is %q", got)
+	}
+}
+
 // A command that cannot say itself why it failed has the reason beside what it printed.
 func TestStatusOfACommandThatWasKilled(t *testing.T) {
 	t.Parallel()

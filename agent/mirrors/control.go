@@ -194,6 +194,15 @@ func (t alarmTexts) addState(name string, state mirror.State, why string, before
 	}
 }
 
+// updateHeld has the alarm about a stopped change say what its successor waits for, in place of blaming a value that is gone.
+func (t alarmTexts) updateHeld(name string, notes []string) {
+	code := alarmState + string(mirror.StateHeld)
+	i := slices.IndexFunc(notes, func(note string) bool { return strings.HasPrefix(note, mirror.WaitsForTurn) })
+	if i >= 0 && strings.HasPrefix(t[code][name], mirror.HeldBack) {
+		t[code][name] = mirror.HeldBack + notes[i]
+	}
+}
+
 // updateAlarms raises and clears the alarms of all mirrors.
 func (s *Set) updateAlarms() {
 	now := alarmTexts{}
@@ -217,6 +226,7 @@ func (one *Mirror) addAlarms(now, before alarmTexts) {
 	status := one.Status()
 	now.addState(one.title, status.State, status.LastError, before)
 	now.add(alarmUnchecked, one.title, status.Unchecked)
+	now.updateHeld(one.title, status.Notes)
 	now.add(alarmTriggerFiles, one.title, one.triggerErr)
 	triggers := one.triggers.Status()
 	if i := slices.IndexFunc(triggers, func(t trigger.Status) bool { return t.LastError != "" }); i >= 0 {

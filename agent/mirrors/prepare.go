@@ -106,7 +106,10 @@ func (s *Set) prepare(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1
 	if gate == nil || len(r.GetPrepare().GetFill()) == 0 {
 		return answer, nil
 	}
-	differs, known := gate.running(ctx, r.GetPrepare().GetFill())
+	differs, known, err := gate.running(ctx, r.GetPrepare().GetFill())
+	if err != nil {
+		return nil, err
+	}
 	for path, had := range differs {
 		answer.Behind = append(answer.Behind, &apiv1.WaitingValue{Path: path, Had: versionText(had)})
 	}

@@ -238,8 +238,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting, refused []mirror.
 	one.status, one.triggers, one.seen, one.gone, one.waiting = m, r.GetTriggers(), time.Now(), time.Time{}, slices.Concat(waiting, refused)
 	if one.gate != nil {
 		m.WavesMs = one.gate.duration().Milliseconds()
-		one.gate.noteStatus(m, one.triggers)
-		one.gate.setRefused(refused)
+		one.gate.note(m, one.triggers, refused)
 	}
 	s.forget(m.GetDir()) // it is back
 	maps.DeleteFunc(one.answers, func(_ string, a mirrorAnswer) bool { return one.seen.Sub(a.at) > reportKept })
@@ -350,6 +349,7 @@ func (s *services) addAlarms(found, before alarmTexts, now time.Time) {
 		}
 		found.addState(name, mirror.State(one.status.GetState()), one.status.GetLastError(), before)
 		found.add(alarmUnchecked, name, one.status.GetUnchecked())
+		found.updateHeld(name, one.status.GetNotes())
 		for _, t := range one.triggers {
 			if t.GetLastExit() != 0 {
 				found.add(alarmTriggerFailed, name, fmt.Sprintf("run command: exit status %d", t.GetLastExit()))

@@ -3,7 +3,6 @@ package mirrors
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -45,14 +44,18 @@ type simHost struct {
 	top  string
 	stop func()
 
+	stopService func() // leaves the agent running
+
 	mu  sync.Mutex
 	set *Set // nil: the host is off
 }
 
 func (h *simHost) out() string { return filepath.Join(h.top, "out") }
 
-// simCommand notes the words in the files of the directory $1 in the log $2. It fails for a bad site, and for a crt that is not its key.
+// simCommand notes the words in the files of the directory $1 in the log $2. It fails for a bad site, for a crt that is not its key,
+// and on a host that has the file ill beside that log.
 const simCommand = `s=; for f in "$1"/*; do if [ -f "$f" ]; then read -r v <"$f"; s="$s $v"; fi; done; echo $s >>"$2"
+[ ! -e "${2%/*}/ill" ] || exit 1
 crt="${s#*crt=}"; key="${s#* key=}"; case "$s" in *bad*) exit 1;; esac; [ "${crt%% *}" = "${key%% *}" ]`
 
 // configure writes the settings of the host, and returns them as the agent reads them.
@@ -109,7 +112,9 @@ func (h *simHost) start() {
 	running.Go(func() { caughtUp.Run(ctx, store.Policy().Members, h.peers) })
 	running.Go(func() { _ = set.Run(ctx) })
 	if service != nil {
-		running.Go(func() { _ = service.Serve(ctx, &client.Client{Mirrors: agentSocket{set: set}}) })
+		serving, stop := context.WithCancel(ctx)
+		h.stopService = stop
+		running.Go(func() { _ = service.Serve(serving, &client.Client{Mirrors: agentSocket{set: set}}) })
 	}
 	h.stop = func() {
 		h.mu.Lock()
@@ -174,7 +179,7 @@ func (h *simHost) ask(_ context.Context, peer record.PublicKey, question []byte)
 			return set.Answer(h.key, question), nil
 		}
 	}
-	return nil, errors.New("the host is off")
+	return nil, p2p.ErrNotConnected
 }
 
 // state returns the words in the files of the host, sorted.

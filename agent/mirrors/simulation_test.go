@@ -98,7 +98,6 @@ func (w *world) must(err error) {
 // simulate runs the events of a seed, and returns the files of all hosts after each.
 func simulate(t *testing.T, seed uint64, v variant) (trace []string) {
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC))) // files have real times, which must not lie in the future
 		w, disturb := newWorld(t, seed, v), rand.New(rand.NewPCG(seed, 2))
 		events := []func() string{w.goodChange, w.badSite, w.badSite, w.badPair, w.halfRepair, w.toggleExtra, w.expiry, w.theft, w.rollOut, w.loseFile, w.join}
 		for n := range simEvents + 1 {
@@ -132,19 +131,34 @@ func simKey(name string) ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(seed[:])
 }
 
+// newWorld draws the hosts of a seed, and starts all but the last.
 func newWorld(t *testing.T, seed uint64, v variant) *world {
-	w := &world{t: t, log: quiet(), dice: rand.New(rand.NewPCG(seed, 1)), values: map[string]string{}, had: map[string]bool{}}
-	if *simLog {
-		w.log = slog.New(slog.NewTextHandler(t.Output(), nil))
-	}
-	top := t.TempDir()
-	for n := range 4 + w.dice.IntN(2) {
-		one := func(in int) bool { return w.dice.IntN(in) == 0 }
+	dice := rand.New(rand.NewPCG(seed, 1))
+	var kinds []hostKind
+	for n := range 4 + dice.IntN(2) {
+		one := func(in int) bool { return dice.IntN(in) == 0 }
 		kind := hostKind{template: one(4), both: one(5), swap: one(3), check: one(2), rollback: one(2), service: one(2) != v.exchanged}
 		kind.both = kind.both && !kind.template
 		if n == 0 && one(2) {
 			kind = hostKind{idle: true, service: kind.service}
 		}
+		kinds = append(kinds, kind)
+	}
+	w := worldOf(t, seed, kinds)
+	w.dice = dice
+	w.bootAllButLast()
+	return w
+}
+
+// worldOf returns hosts that have not started yet, and a good store.
+func worldOf(t *testing.T, seed uint64, kinds []hostKind) *world {
+	time.Sleep(time.Until(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC))) // files have real times, which must not lie in the future
+	w := &world{t: t, log: quiet(), values: map[string]string{}, had: map[string]bool{}}
+	if *simLog {
+		w.log = slog.New(slog.NewTextHandler(t.Output(), nil))
+	}
+	top := t.TempDir()
+	for n, kind := range kinds {
 		name := fmt.Sprint("h", n)
 		w.hosts = append(w.hosts, &simHost{hostKind: kind, w: w, name: name, key: record.KeyOf(simKey(fmt.Sprint(name, seed))), top: filepath.Join(top, name)})
 	}
@@ -156,11 +170,14 @@ func newWorld(t *testing.T, seed uint64, v variant) *world {
 			h.stop()
 		}
 	})
+	return w
+}
+
+func (w *world) bootAllButLast() {
 	for _, h := range w.hosts[:len(w.hosts)-1] {
 		w.boot(h)
 	}
 	time.Sleep(simSettle)
-	return w
 }
 
 func (w *world) openStore(top, name string) *crdtstore.Store {

@@ -96,11 +96,14 @@ type waveGate struct {
 
 	mu      sync.Mutex
 	pending []mirror.Planned          // all that the mirror holds back
-	refused []mirror.Planned          // see setRefused
+	refused []mirror.Planned          // see note
 	change  string                    // names what of it waits for other hosts
 	queued  map[string]record.Version // the same by path; empty once it may go live
 	last    decision                  // about that change
 	looked  chan struct{}             // closed when the look that runs has ended; nil: none runs
+
+	triggerFails bool // in its last run
+	hasRefused   bool // a check or trial has refused a change, and the mirror has not worked since
 }
 
 // decision is the result of a look.
@@ -124,8 +127,7 @@ func (g *waveGate) hold() time.Duration { return cmp.Or(g.Hold, defaultHold) }
 func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	for ctx.Err() == nil {
 		change := one.Waiting()
-		g.setRefused(one.stopped())
-		g.noteStatus(mirrorStatus(one.title, one.mode, one.Status()), triggerStatus(one.triggers))
+		g.note(mirrorStatus(one.title, one.mode, one.Status()), triggerStatus(one.triggers), one.stopped())
 		d, looked := g.decide(one.valuesOf(change))
 		one.Decide(change, d.Turn)
 		var again <-chan time.Time
@@ -284,6 +286,9 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
 	}
 	if v.Take {
+		if g.failsAlready() {
+			g.memory.update(g.dir, (*gateMemory).fails)
+		}
 		g.memory.took(g.dir, awaited, v.Hosts)
 		return decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
 	}

@@ -121,7 +121,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	change = slices.DeleteFunc(change, func(p mirror.Planned) bool { return record.Reserved(p.Path) || !mayRead(p.Path) })
 	e := evidence{change: change, tests: q.GetTests(), now: time.Now()}
 	witnesses := s.witnesses(q.GetWaves(), pathVersions(change))
-	e.stored, err = s.stored(change)
+	e.stored, err = s.stored(e.paths(witnesses))
 	if err != nil {
 		return nil, err
 	}
@@ -154,25 +154,28 @@ func (w *witness) output() string {
 	return oneLine(text[max(0, len(text)-maxWaveText):])
 }
 
-// storedState is what the store of this host shows of a version that waits elsewhere.
+// storedState is what the store of this host shows at a path.
 type storedState struct {
-	same    bool // exactly that version: a later one may be its repair
+	version record.Version
 	deleted bool
 }
 
-func (s *Set) stored(change []mirror.Planned) ([]storedState, error) {
+func (s *Set) stored(paths []string) (map[string]storedState, error) {
 	snap, err := s.o.Store.Files().Snapshot()
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Close()
-	states := make([]storedState, len(change))
-	for i, p := range change {
-		shown, visible, err := snap.Shown(p.Path)
+	states := make(map[string]storedState, len(paths))
+	for _, path := range paths {
+		if record.CheckPath(path) != nil {
+			continue
+		}
+		shown, visible, err := snap.Shown(path)
 		if err != nil {
 			return nil, err
 		}
-		states[i] = storedState{same: shown == p.Version, deleted: !visible}
+		states[path] = storedState{shown, !visible}
 	}
 	return states, nil
 }
@@ -190,11 +193,14 @@ const (
 )
 
 // outcomeOf returns what became of a version that does not wait at the gate of a mirror that runs. Taken: the gate let it through. A
-// file that has the version in any other way proves nothing: it was edited here, was in the first fill, or was confirmed.
+// file that has the version in any other way proves nothing, unless its command fails: it was edited here, was in the first fill, was
+// confirmed, or came under an earlier release.
 func outcomeOf(f fileState, v record.Version, deleted, taken bool) (o outcome, fault string) {
 	there := !f.Missing && (f.Version == v || deleted && f.Version.IsZero())
 	stuck := !there && f.Fault != "" && (f.FaultOf.IsZero() || f.FaultOf.Compare(v) >= 0)
 	switch {
+	case there && f.failed != "":
+		return refused, f.failed
 	case !taken && (there || stuck):
 		return untested, ""
 	case !taken:
@@ -212,8 +218,8 @@ func outcomeOf(f fileState, v record.Version, deleted, taken bool) (o outcome, f
 // evidence collects what the mirrors of this host have made of a change, the newest version first.
 type evidence struct {
 	change []mirror.Planned
-	stored []storedState
-	tests  uint32 // of the asking mirror
+	stored map[string]storedState // see paths
+	tests  uint32                 // of the asking mirror
 	now    time.Time
 
 	seen     map[outcome]bool
@@ -223,6 +229,21 @@ type evidence struct {
 	obstacle wave.Obstacle
 	well     time.Time // since when all that are well have been
 	hosts    int
+}
+
+// paths returns those that weigh looks up in the store: of the change, and of the files that mirrors have failed at or wait behind.
+func (e *evidence) paths(witnesses []witness) (paths []string) {
+	for _, p := range e.change {
+		paths = append(paths, p.Path)
+	}
+	for _, w := range witnesses {
+		_, last := w.gate.state()
+		w.gate.memory.update(w.gate.dir, func(memory *gateMemory) bool {
+			paths = append(paths, last.obstacle.Path, memory.FailsAt)
+			return false
+		})
+	}
+	return paths
 }
 
 // weigh returns the answer of this host, and the mirror that refused the change, if one did.
@@ -254,30 +275,41 @@ func (e *evidence) weigh(witnesses []witness) (wave.Answer, *witness) {
 func (e *evidence) hear(w *witness, waiting map[string]record.Version, last decision, memory *gateMemory) (changed bool) {
 	o := last.obstacle
 	if o.Refused && !slices.ContainsFunc(e.change, func(p mirror.Planned) bool { return p.Path == o.Path }) {
-		return false // it holds everything back for a file that the asking mirror does not wait for
+		// It holds everything back for a file that the asking mirror does not wait for, unless it has yet to see the repair.
+		e.seen[behind] = e.seen[behind] || w.runs() && e.stored[o.Path].version != waiting[o.Path]
+		return false
+	}
+	if o.Refused && len(waiting) > len(e.change) && len(e.change) < wavesPaths {
+		o = wave.Obstacle{} // the refusal is of more than the asking mirror waits for: a delete may have repaired that
 	}
 	outcomes, faults := make([]outcome, len(e.change)), make([]string, len(e.change))
-	oldestRefused := -1
+	oldestRefused, outdone := -1, false // outdone: a part of the change came after the mirror had stopped
 	for i, p := range e.change {
 		taken := !p.Version.IsZero() && memory.version(p.Path) == p.Version
 		switch {
 		case !w.files[i].mirrored:
 		case !w.runs():
-			if taken && memory.Taken[p.Path].well.IsZero() { // the change may have stopped it
+			outdone = outdone || !taken
+			if !outdone && memory.Taken[p.Path].well.IsZero() { // the change may have stopped it
 				outcomes[i] = trying
 			}
-		case !e.stored[i].same:
+		case e.stored[p.Path].version != p.Version: // a later one may be its repair
 			outcomes[i] = behind
 		case waiting[p.Path] == p.Version:
 			outcomes[i] = queued
 		default:
-			outcomes[i], faults[i] = outcomeOf(w.files[i], p.Version, e.stored[i].deleted, taken)
+			outcomes[i], faults[i] = outcomeOf(w.files[i], p.Version, e.stored[p.Path].deleted, taken)
 		}
-		if outcomes[i] == refused {
+		switch {
+		case outcomes[i] != refused:
+		case oldestRefused < 0 && awaitsLater(e.change[:i], outcomes, p.Version): // that may be the repair
+			outcomes[i] = trying
+		default:
 			oldestRefused = i
 		}
 	}
-	if oldestRefused >= 0 && memory.failedBefore(e.change[oldestRefused].Version, e.change) {
+	causeDeleted := e.stored[memory.FailsAt].deleted
+	if oldestRefused >= 0 && memory.failedBefore(e.change[oldestRefused].Version, e.change, causeDeleted) {
 		return false
 	}
 	for i := range e.change {
@@ -292,11 +324,21 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 	}
 	p := e.change[oldestRefused]
 	e.refuser, e.refusal = w, wave.Answer{Kind: wave.Refused, Fault: faults[oldestRefused], Path: p.Path}
-	if memory.FailsAt != "" {
+	if memory.FailsAt != "" && (!causeDeleted || memory.FailsAt == p.Path) {
 		return false
 	}
 	memory.FailsAt, memory.FailsVersion = p.Path, p.Version.String()
 	return true
+}
+
+// awaitsLater reports whether a mirror has yet to finish with a later write than that of v.
+func awaitsLater(change []mirror.Planned, outcomes []outcome, v record.Version) bool {
+	for i, p := range change {
+		if o := outcomes[i]; p.Version.HLC > v.HLC && (o == behind || o == queued || o == trying) {
+			return true
+		}
+	}
+	return false
 }
 
 // add counts the outcome of one path of the change, and measures for how long it has been well. A mirror whose check could not see the
@@ -310,7 +352,7 @@ func (e *evidence) add(w *witness, i int, o outcome, memory *gateMemory) {
 	if w.gate.Tests&e.tests == e.tests && !w.files[i].Unchecked {
 		e.proves[path] = true
 	}
-	taken := memory.Taken[path]
+	taken := cmp.Or(memory.Taken[path], &takenVersion{}) // a refusal needs none
 	switch o {
 	case trying, refused:
 		taken.well = time.Time{}
@@ -332,10 +374,23 @@ func (g *waveGate) state() (map[string]record.Version, decision) {
 	return g.queued, g.last
 }
 
-// noteStatus forgets an earlier failure of the mirror once everything works.
-func (g *waveGate) noteStatus(status *apiv1.Mirror, triggers []*apiv1.Trigger) {
+// note takes in how the mirror is, and the values that it has refused, with the versions that last ran well. It forgets an earlier
+// failure once everything works.
+func (g *waveGate) note(status *apiv1.Mirror, triggers []*apiv1.Trigger, refused []mirror.Planned) {
 	open := slices.ContainsFunc(triggers, func(t *apiv1.Trigger) bool { return t.GetPending() || t.GetLastExit() != 0 })
-	if status.GetState() == string(mirror.StateOK) && !open {
+	works := status.GetState() == string(mirror.StateOK) && !open
+	g.mu.Lock()
+	g.refused, g.triggerFails = refused, failing(triggers)
+	g.hasRefused = !works && (g.hasRefused || len(refused) > 0 && !g.triggerFails)
+	g.mu.Unlock()
+	if works {
 		g.memory.update(g.dir, (*gateMemory).recovered)
 	}
+}
+
+// failsAlready reports whether the mirror's commands have failed before the change that waits.
+func (g *waveGate) failsAlready() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.triggerFails || g.hasRefused
 }

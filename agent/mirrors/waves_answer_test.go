@@ -23,10 +23,11 @@ func at(hlc int) record.Version { return record.Version{HLC: record.HLC(hlc)} }
 func newAsked(t *testing.T) *asked {
 	change := []mirror.Planned{{Path: "/p/new", Version: at(20), Had: at(2)}, {Path: "/p/old", Version: at(10), Had: at(1)}}
 	a := &asked{memory: openWaveMemory(filepath.Join(t.TempDir(), "waves.json"), quiet())}
-	a.evidence = evidence{change: change, stored: []storedState{{same: true}, {same: true}}, tests: testsMirror | testsCommand, now: time.Now()}
+	a.evidence = evidence{change: change, stored: map[string]storedState{}, tests: testsMirror | testsCommand, now: time.Now()}
 	a.gate = (&waves{memory: a.memory}).newGate("/d", waveSettings{Steps: wave.Steps{"1", "all"}, Tests: testsMirror | testsCommand | testsCheck})
 	a.status = &apiv1.Mirror{State: string(mirror.StateOK)}
 	for _, p := range change {
+		a.stored[p.Path] = storedState{version: p.Version}
 		a.files = append(a.files, fileState{Progress: mirror.Progress{Version: p.Version}, mirrored: true})
 	}
 	a.memory.took("/d", change, 7)
@@ -70,7 +71,7 @@ func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
 	}{
 		{"it ran the change", func(*asked) {}, well},
 		{"it has restarted since", func(a *asked) { a.gate.memory = openWaveMemory(a.memory.file, quiet()) }, well},
-		{"it deleted the file", func(a *asked) { a.stored[0].deleted, a.files[0].Version = true, record.Version{} }, well},
+		{"it deleted the file", func(a *asked) { a.stored["/p/new"], a.files[0].Version = storedState{at(20), true}, record.Version{} }, well},
 		{"the files were edited, confirmed or first filled there", func(a *asked) { a.memory.overruled("/d") }, apart},
 		{"it mirrors one of the paths", func(a *asked) { a.files[1].mirrored = false }, partly},
 		{"it has no command", func(a *asked) { a.gate.Tests = testsMirror | testsCheck }, partly},
@@ -78,16 +79,25 @@ func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
 		{"it is a template", func(a *asked) { a.gate.Tests = testsTemplate | testsCommand }, partly},
 		{"a command is due", func(a *asked) { a.files[0].Due = []string{"t"} }, wave.Answer{Kind: wave.Tries}},
 		{"it may be rolled back", func(a *asked) { a.files[0].Trial = true }, wave.Answer{Kind: wave.Tries}},
-		{"its store has another version", func(a *asked) { a.stored[0].same = false }, wave.Answer{Kind: wave.Waits}},
+		{"its store has another version", func(a *asked) { a.stored["/p/new"] = storedState{version: at(21)} }, wave.Answer{Kind: wave.Waits}},
 		{"its check refused", (*asked).refuse, refusal},
+		{"it refused, and has not seen the repair", func(a *asked) { a.refuse(); a.stored["/p/new"] = storedState{version: at(10)} }, wave.Answer{Kind: wave.Waits}},
+		{"it refused, and tries the repair", func(a *asked) { a.refuse(); a.files[0].FaultOf = at(10) }, wave.Answer{Kind: wave.Tries}},
 		{"its command failed", func(a *asked) { a.files[0].failed = "exit 1" }, wave.Answer{Kind: wave.Refused, Fault: "exit 1", Path: "/p/new"}},
 		{"it refused an earlier version that nobody runs", func(a *asked) { a.refuse(); a.failedAt(at(5)) }, refusal},
 		{"it fails with what the others run", func(a *asked) { a.refuse(); a.failedAt(at(1)) }, apart},
-		{"it failed, and has recovered", func(a *asked) { a.failedAt(at(1)); a.gate.noteStatus(a.status, nil); a.refuse() }, refusal},
+		{"it failed, and has recovered", func(a *asked) { a.failedAt(at(1)); a.gate.note(a.status, nil, nil); a.refuse() }, refusal},
 		{"its service stopped with the change", func(a *asked) { a.status.State = stateGone }, wave.Answer{Kind: wave.Tries}},
 		{"its service stopped before", func(a *asked) { a.status.State = stateGone; a.memory.overruled("/d") }, apart},
 		{"it holds the change", func(a *asked) { a.wait(stop) }, wave.Answer{Kind: wave.Waits, Queued: true, Obstacle: stop}},
 		{"it holds another change", func(a *asked) { a.wait(wave.Obstacle{Host: wave.ID{1}, Refused: true, Path: "/secret"}) }, apart},
+		{"it holds a file that is deleted by now", func(a *asked) {
+			a.wait(wave.Obstacle{Host: wave.ID{1}, Refused: true, Path: "/p/bad"})
+			a.gate.queued["/p/bad"], a.stored["/p/bad"] = at(5), storedState{at(30), true}
+		}, wave.Answer{Kind: wave.Waits, Partial: true}},
+		{"it holds more, which may be what was refused", func(a *asked) { a.wait(stop); a.gate.queued["/p/bad"] = at(15) }, wave.Answer{Kind: wave.Waits, Queued: true}},
+		{"its command fails with files that came under an earlier release", func(a *asked) { a.memory.overruled("/d"); a.files[0].failed = "exit 1" },
+			wave.Answer{Kind: wave.Refused, Partial: true, Fault: "exit 1", Path: "/p/new"}},
 	} {
 		a := newAsked(t)
 		c.change(a)

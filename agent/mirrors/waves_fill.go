@@ -2,12 +2,15 @@ package mirrors
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 	"syncagent/p2p"
@@ -23,14 +26,15 @@ const (
 )
 
 // running returns where the files of other hosts with these waves differ from the store below some prefixes: the version that they
-// run, or zero for no file. Known is false if no such host answered. It blocks while it asks.
-func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[string]record.Version, known bool) {
+// run, or zero for no file. Known is false if no such host answered. It is an error if they cannot say it. It blocks while it asks.
+func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[string]record.Version, known bool, err error) {
 	hosts := slices.DeleteFunc(g.Peers(), func(p p2p.PeerStatus) bool { return !p.Member })
 	slices.SortFunc(hosts, func(a, b p2p.PeerStatus) int { // the last step first: it keeps the old files longest
 		x, y := g.place(a.Peer), g.place(b.Peer)
 		return bytes.Compare(y[:], x[:])
 	})
 	var answers, ofFailing [][]mirror.Planned
+	var unsaid bool
 	var mu sync.Mutex
 	for some := range slices.Chunk(hosts, wavesAtOnce/2) {
 		var all sync.WaitGroup
@@ -44,6 +48,8 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 					answers = append(answers, behind)
 				case apiv1.WaveAnswer_KIND_REFUSED:
 					ofFailing = append(ofFailing, behind)
+				case apiv1.WaveAnswer_KIND_WAITS:
+					unsaid = true
 				}
 			})
 		}
@@ -55,17 +61,41 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 	if len(answers) == 0 { // these may have failed for months, for reasons of their own
 		answers = ofFailing
 	}
-	if len(answers) == 0 {
-		return nil, false
+	differs = commonest(answers)
+	if unsaid && len(differs) == 0 {
+		return nil, false, api.Errorf(api.CodeBusy, "they hold back a change of too many paths to name; the directory is filled when that has ended")
 	}
-	differs = map[string]record.Version{}
-	for _, p := range slices.MaxFunc(answers, func(a, b []mirror.Planned) int { return len(a) - len(b) }) { // the state of one host, unmixed
-		differs[p.Path] = p.Had
-	}
-	return differs, true
+	return differs, len(answers) > 0, nil
 }
 
-// askRunning asks one host. The kind is WELL if it has such a mirror that works, and REFUSED if a trigger of that mirror fails.
+// commonest returns the state that most hosts run, of those that are behind the store; if as many run another one, the one that is
+// further behind. A host that has been failing alone may be far behind. The states of several hosts are never mixed.
+func commonest(answers [][]mirror.Planned) (best map[string]record.Version) {
+	var states []map[string]record.Version
+	for _, behind := range answers {
+		state := make(map[string]record.Version, len(behind))
+		for _, p := range behind {
+			state[p.Path] = p.Had
+		}
+		states = append(states, state)
+	}
+	most := 0
+	for _, state := range states {
+		hosts := 0
+		for _, other := range states {
+			if maps.Equal(state, other) {
+				hosts++
+			}
+		}
+		if len(state) > 0 && cmp.Or(hosts-most, len(state)-len(best)) > 0 {
+			best, most = state, hosts
+		}
+	}
+	return best
+}
+
+// askRunning asks one host. The kind is WELL if it has such a mirror that works, REFUSED if a trigger of that mirror fails, and WAITS
+// if it cannot say at present what it runs.
 func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefixes []string) ([]mirror.Planned, apiv1.WaveAnswer_Kind) {
 	rights := g.Store.Policy()
 	readable := slices.DeleteFunc(slices.Clone(prefixes), func(p string) bool { return !rights.MayReadPath(host, p) })
@@ -89,16 +119,9 @@ func below(prefixes []string, path string) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return record.Covers(prefix, path) })
 }
 
-// setRefused notes the values that the mirror has refused, with the versions that last ran well.
-func (g *waveGate) setRefused(values []mirror.Planned) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.refused = values
-}
-
 // answerFill answers running, for the mirrors of the same kind that work.
 func answerFill(witnesses []witness, q *apiv1.WaveQuestion, mayRead func(path string) bool) *apiv1.WaveAnswer {
-	m := messageOf(wave.Answer{Kind: wave.Apart})
+	m, waits := messageOf(wave.Answer{Kind: wave.Apart}), false
 	for _, w := range witnesses {
 		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool {
 			return mayRead(p) && (record.Covers(p, w.scope()) || record.Covers(w.scope(), p))
@@ -108,6 +131,7 @@ func answerFill(witnesses []witness, q *apiv1.WaveQuestion, mayRead func(path st
 		}
 		w.gate.mu.Lock()
 		behind, knowsGood := slices.Concat(w.gate.pending, w.gate.refused), len(w.gate.refused) > 0
+		waits = waits || len(w.gate.pending) > 0
 		w.gate.mu.Unlock()
 		kind := apiv1.WaveAnswer_KIND_WELL
 		if failing(w.triggers) {
@@ -119,8 +143,11 @@ func answerFill(witnesses []witness, q *apiv1.WaveQuestion, mayRead func(path st
 		behind = slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(q.GetPrefixes(), p.Path) || !mayRead(p.Path) })
 		m.Kind, m.Behind = kind, append(m.Behind, waitingValues(behind)...)
 	}
-	if proto.Size(m) > maxFillBytes {
+	switch {
+	case proto.Size(m) <= maxFillBytes:
+		return m
+	case waits:
 		return messageOf(wave.Answer{Kind: wave.Waits}) // a part would be a state that no host runs
 	}
-	return m
+	return messageOf(wave.Answer{Kind: wave.Apart}) // a host that refuses everything must not keep new ones empty
 }

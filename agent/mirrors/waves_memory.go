@@ -21,6 +21,8 @@ import (
 const (
 	maxTaken   = 4 * wavesPaths      // versions that are remembered for a mirror; of older ones it says that it has not tried them
 	memoryKept = 90 * 24 * time.Hour // after its last change: a mirror may have been removed
+
+	sinceFirstFill = "/" // as FailsAt: the mirror failed before its gate had let anything through
 )
 
 // waveMemory is what the gates of a host must know after a restart. Each change is on disk before the method returns. If the file is
@@ -153,16 +155,37 @@ func (g *gateMemory) wellWith(v record.Version) bool {
 	return v.Compare(since) >= 0 && g.recovered()
 }
 
+// fails notes that the mirror fails with the files that it has, unless it is known since when.
+func (g *gateMemory) fails() (changed bool) {
+	if g.FailsAt != "" {
+		return false
+	}
+	path, since := sinceFirstFill, record.Version{HLC: 1}
+	for p := range g.Taken {
+		if v := g.version(p); v.Compare(since) > 0 {
+			path, since = p, v
+		}
+	}
+	g.FailsAt, g.FailsVersion = path, since.String()
+	return true
+}
+
 // failedBefore reports whether the mirror was already failing with files that the asking host runs. Then its refusal of a version
-// says nothing about that version.
-func (g *gateMemory) failedBefore(refused record.Version, change []mirror.Planned) bool {
+// says nothing about that version. Deleted says that the store has no value at FailsAt any more.
+func (g *gateMemory) failedBefore(refused record.Version, change []mirror.Planned, deleted bool) bool {
 	since, _, err := record.ParseVersion(g.FailsVersion)
 	if err != nil || since.HLC >= refused.HLC {
 		return false
 	}
+	ranLater := func(p mirror.Planned) bool { return p.Had.Compare(since) >= 0 }
 	i := slices.IndexFunc(change, func(p mirror.Planned) bool { return p.Path == g.FailsAt })
-	if i < 0 {
-		return len(change) < wavesPaths // else the path may wait there, too
+	switch {
+	case g.FailsAt == sinceFirstFill:
+		return true
+	case i >= 0:
+		return ranLater(change[i])
+	case deleted: // the asking host may never have had that file
+		return slices.ContainsFunc(change, ranLater)
 	}
-	return change[i].Had.Compare(since) >= 0
+	return len(change) < wavesPaths // else the path may wait there, too
 }

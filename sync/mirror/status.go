@@ -77,6 +77,9 @@ func (s *session) problems(reasons map[string]string, most int) (first []Problem
 // HeldBack begins the Fault of a path whose change waits because of another host.
 const HeldBack = "held back: "
 
+// WaitsForTurn begins the note about a change that waits for other hosts, and that none has stopped.
+const WaitsForTurn = "a change waits for its turn: "
+
 // pathFaults returns the reasons for Progress. It leaves out files that somebody changed after they had been put in place.
 func (s *session) pathFaults(reasons map[string]string) map[string]pathFault {
 	faults := make(map[string]pathFault, len(reasons)+len(s.held))
@@ -116,6 +119,9 @@ func (s *session) report() {
 	if s.outdated > 0 || s.publisher.unsettled() || waiting > 0 && state == StateOK {
 		state = StateSyncing
 	}
+	if s.stepper.Pinned && verdict == nil { // it has not compared its files with the source yet
+		state = StateStarting
+	}
 	reasons := s.reasons()
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults(reasons)
 	changed := len(s.changes) > 0
@@ -139,7 +145,7 @@ func (s *session) report() {
 			s.m.held[p] = true
 		}
 		if waiting > 0 && !turn.Held {
-			st.Notes = append(st.Notes, "a change waits for its turn: "+turn.Why)
+			st.Notes = append(st.Notes, WaitsForTurn+turn.Why)
 		}
 		st.Files, st.Pending = files, len(s.dirty)+len(s.failing)+len(s.held)+len(s.retained)
 		st.LastCheck = time.Now()

@@ -318,6 +318,29 @@ func TestNewHostFillsWithWhatOthersRun(t *testing.T) {
 	}
 }
 
+// Other hosts that fill at the same time would take a mirror that says ok, and holds nothing back, for one that runs the source's state.
+func TestFillWithEarlierFilesIsNotOK(t *testing.T) {
+	t.Parallel()
+	g := newGuardedBench(t, "waves")
+	g.src.write(put("/p/site", "good"), put("/p/extra", "bad"))
+	g.opt.Running = func(context.Context) (map[string]record.Version, bool, error) {
+		return map[string]record.Version{"/p/extra": {}}, true, nil
+	}
+	between := make(chan State, 2) // before each session
+	g.opt.Await = func(context.Context) error {
+		select {
+		case between <- g.m.Status().State:
+		default:
+		}
+		return nil
+	}
+	g.restart()
+	g.awaitStopped(1)
+	if first, second := <-between, <-between; first != StateStarting || second != StateStarting {
+		t.Errorf("the states are %s and %s", first, second)
+	}
+}
+
 // A version for which a trigger gave up is not good, and a restart does not make it so.
 func TestGivingUpOutlivesARestart(t *testing.T) {
 	t.Parallel()

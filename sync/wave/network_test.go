@@ -52,6 +52,7 @@ type scenario struct {
 	apart    int           // of ten hosts, so many have no such mirror
 	partial  bool          // the first three hosts run no commands
 	off      time.Duration // then the first host is switched off for good
+	lingers  time.Duration // its connections seem to be there for so much longer, as after a power cut
 	blackout time.Duration // then all hosts lose power, and start one after the other, the last one first
 	watched  time.Duration // after the last event; 0: until the others would give up on a host
 	asks     int           // questions that the average host may ask; 0: any number
@@ -326,10 +327,15 @@ func (h *place) conclude(n *network) {
 
 func (n *network) clock() time.Time { return time.Unix(1e9, 0).Add(n.now) }
 
+// lingering reports whether a host is off, and the others have not noticed it yet.
+func (n *network) lingering(h *place) bool {
+	return h == &n.hosts[0] && n.now >= n.off && n.now < n.off+n.lingers
+}
+
 // others returns the hosts that are connected directly.
 func (n *network) others(h *place) (ids []ID) {
 	for i := range n.hosts {
-		if o := &n.hosts[i]; o != h && n.connected(h, o) && (n.size == 0 || (h.id[7]+o.id[7])%5 == 0) {
+		if o := &n.hosts[i]; o != h && (n.connected(h, o) || n.lingering(o)) && (n.size == 0 || (h.id[7]+o.id[7])%5 == 0) {
 			ids = append(ids, o.id)
 		}
 	}
@@ -343,6 +349,7 @@ func (n *network) ask(h *place, ids []ID) map[ID]Answer {
 		n.questions++
 		partial := o.partial && !h.partial
 		switch {
+		case n.lingering(o):
 		case !n.connected(h, o):
 			answers[id] = Answer{Kind: Away}
 		case n.lossy && n.r.IntN(10) == 0:
@@ -433,6 +440,8 @@ var scenarios = []scenario{
 	{name: "bad, all hosts lose power", writes: writes(1, 0, refuse, refuse), blackout: 30 * time.Second, reached: 1},
 	{name: "bad, repaired when the first host has just been switched off", writes: writes(2, 30*time.Second, refuse, good), off: 30 * time.Second,
 		reached: 1, within: time.Minute},
+	{name: "bad, repaired when the first host has just lost power", writes: writes(2, 30*time.Second, refuse, good), off: 30 * time.Second,
+		lingers: 30 * time.Second, reached: 1, within: time.Minute},
 	{name: "the host vanishes, repaired", writes: writes(2, 25*time.Second, kills, good), reached: 1, within: time.Minute},
 	{name: "300 hosts, good", size: 300, writes: writes(1, 0, good, good), within: time.Minute, asks: 150},
 	{name: "300 hosts, good, a tenth has the mirror", size: 300, apart: 9, writes: writes(1, 0, good, good), within: time.Minute, asks: 50},

@@ -11,6 +11,7 @@ const (
 	askAway    = time.Minute      // the same if it was away: looking for a route costs the whole network
 	before     = 15 * time.Second // a host may have got a change so much earlier than this one
 	mute       = time.Minute      // a host that is reached but has not answered for so long counts as away
+	muteRepair = 5 * time.Second  // the same if a repair waits for the host that stopped the bad change
 	firstBatch = 4                // hosts that are asked together at first; later batches grow by half
 )
 
@@ -40,6 +41,7 @@ type host struct {
 	member    bool      // see Members
 	connected time.Time // the last time that it was
 	seen      time.Time // it was connected, answered, or was heard of
+	suspect   bool      // it stopped the change before a repair, and has not answered since: its connection may outlast it
 	apart     bool      // by its last answer about any change; it is likely to be the same with the next one
 	about
 }
@@ -139,11 +141,14 @@ func (t *Turn) begin(now time.Time, change string) {
 	case t.last.Held && t.last.Obstacle.Refused, t.replaced && (t.last.Held || obstacle != nil && obstacle.away):
 		// A repair waits for no host that is off. The others may not have it yet, so it settles again.
 		t.since, t.lately = now, now.Add(-time.Nanosecond)
+		if obstacle != nil {
+			obstacle.suspect = true
+		}
+	}
+	for _, h := range t.hosts {
+		h.about, h.suspect = about{}, h.suspect && t.change != ""
 	}
 	t.change, t.last, t.refusers = change, Verdict{}, nil
-	for _, h := range t.hosts {
-		h.about = about{}
-	}
 }
 
 // hear takes in what another host, or this one before a restart, knew of an obstacle. A host's own word weighs more.
@@ -177,7 +182,7 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 	if h.at.IsZero() || h.answer.Kind != a.Kind {
 		h.first, h.passive = now, false
 	}
-	h.answer, h.at, h.seen, h.apart = a, now, now, a.Kind == Apart
+	h.answer, h.at, h.seen, h.apart, h.suspect = a, now, now, a.Kind == Apart, false
 	switch a.Kind {
 	case Refused:
 		t.noteRefusal(h, Obstacle{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path})
@@ -200,7 +205,7 @@ func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 	switch {
 	case h.refusal.Refused:
 		s.kind, s.fault = Refused, h.refusal.Fault
-	case h.apart:
+	case h.apart, h.suspect && now.Sub(t.since) >= muteRepair:
 		return s, false
 	case h.away:
 		s.kind, s.since = Away, now.Sub(h.seen)

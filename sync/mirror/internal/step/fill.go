@@ -31,10 +31,10 @@ func (s *Stepper) BeginFill(ctx context.Context) error {
 	}
 	if s.Waves && s.Running != nil {
 		differs, known, err := s.Running(ctx)
-		if err != nil {
+		if err != nil && now.Fill != journal.Refill {
 			return fmt.Errorf("ask what other hosts run: %w", err)
 		}
-		if known {
+		if err == nil && known {
 			return s.pinOthers(ctx, differs)
 		}
 	}
