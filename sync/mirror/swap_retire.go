@@ -123,22 +123,5 @@ func (m *Mirror) dropRetiredAlone(j *journal.Journal, grace time.Duration) {
 // that it did not finish. They may hold deleted secrets, and a mirror that was killed has not removed them. Call it when that mirror
 // has stopped for good. The live files stay.
 func DropGenerations(stateDir, dir string) error {
-	state := statedir.Of(fsys.OS{}, statedir.JournalPath(stateDir, filepath.Clean(dir)))
-	err := state.With(func(d fsys.Dir) error { return d.RemoveAll(state.Name(layout.PrevDir)) })
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	err = errors.Join(err, state.DropGenerations(nil, statedir.AtOnce, nil))
-	root, gone := fsys.OS{}.OpenDir(dir)
-	if gone != nil { // or it is a single file, or behind a link of another user
-		return err
-	}
-	defer root.Close()                    //nolint:errcheck // opened for reading
-	if fsys.Locked(root, layout.Marker) { // another mirror has it, or none
-		return err
-	}
-	if live, unknown := root.Readlink(layout.LiveLink); unknown == nil {
-		err = errors.Join(err, state.DropGenerations(root, statedir.AtOnce, layout.NewSet(live)))
-	}
-	return errors.Join(err, root.RemoveAll(layout.NextDir))
+	return statedir.Of(fsys.OS{}, statedir.JournalPath(stateDir, filepath.Clean(dir))).DropLeftovers(dir)
 }

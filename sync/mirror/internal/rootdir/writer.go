@@ -87,3 +87,17 @@ func reachIn(name string) Reach {
 	}
 	return m.Reach
 }
+
+// Rendered reports whether a template has rendered a file, and whether that template is running.
+func Rendered(file string) (rendered, running bool) {
+	marker := fsys.MarkerOf(filepath.Base(file))
+	if !exists(filepath.Join(filepath.Dir(file), marker)) {
+		return false, false
+	}
+	dir, err := fsys.OS{}.OpenDir(filepath.Dir(file))
+	if err != nil {
+		return true, true // as fsys.Locked assumes
+	}
+	defer dir.Close() //nolint:errcheck // opened for reading
+	return true, fsys.Locked(dir, marker)
+}

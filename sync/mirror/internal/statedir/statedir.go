@@ -146,6 +146,27 @@ func (s State) DropGenerations(root fsys.Dir, grace time.Duration, needed layout
 	return err
 }
 
+// DropLeftovers removes the old generations, the backup and the staged files of a mirror that has stopped for good, here and in its root.
+func (s State) DropLeftovers(rootPath string) error {
+	err := s.With(func(d fsys.Dir) error { return d.RemoveAll(s.Name(layout.PrevDir)) })
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	err = errors.Join(err, s.DropGenerations(nil, AtOnce, nil))
+	root, gone := s.disk.OpenDir(rootPath)
+	if gone != nil { // or it is a single file, or behind a link of another user
+		return err
+	}
+	defer root.Close()                    //nolint:errcheck // opened for reading
+	if fsys.Locked(root, layout.Marker) { // another mirror has it, or none
+		return err
+	}
+	if live, unknown := root.Readlink(layout.LiveLink); unknown == nil {
+		err = errors.Join(err, s.DropGenerations(root, AtOnce, layout.NewSet(live)))
+	}
+	return errors.Join(err, root.RemoveAll(layout.NextDir))
+}
+
 // DropExpired removes what any mirror has kept in a state directory for longer than ReplacedFor.
 func DropExpired(disk fsys.FS, stateDir string) error {
 	err := State{disk: disk, dir: stateDir}.With(func(dir fsys.Dir) error {
