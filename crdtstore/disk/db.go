@@ -106,6 +106,10 @@ func startBadger(g *guard, memtable int64, log *slog.Logger) (*badger.DB, error)
 	if err != nil {
 		return nil, err
 	}
+	// badger makes two logs, and a table of each waiting one. If it cannot, it may try again without end, even to give up.
+	if lacksInodes(dir, len(waiting)+2) {
+		return nil, fmt.Errorf("open store %s: %w: too few free inodes (df -i); remove files of other programs there", dir, ErrFull)
+	}
 	forgetLogs(dir)
 	guardFiles(dir)
 	o := badger.DefaultOptions(dir)
@@ -133,9 +137,6 @@ func startBadger(g *guard, memtable int64, log *slog.Logger) (*badger.DB, error)
 	}
 	if causedBy(err, syscall.ENOSPC) || causedBy(err, syscall.EDQUOT) {
 		err = fmt.Errorf("%w: %w", ErrFull, err)
-		if OutOfInodes(dir) {
-			err = fmt.Errorf("no free inodes (df -i): %w", err)
-		}
 	}
 	return nil, fmt.Errorf("open store %s: %w", dir, err)
 }

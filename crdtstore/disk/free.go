@@ -21,9 +21,12 @@ func Free(dir string) (bytes uint64, ok bool) {
 }
 
 // OutOfInodes reports whether no file can be made below dir, however many bytes are free.
-func OutOfInodes(dir string) bool {
+func OutOfInodes(dir string) bool { return lacksInodes(dir, 1) }
+
+// lacksInodes reports whether fewer than so many files can be made below dir.
+func lacksInodes(dir string, files int) bool {
 	var st unix.Statfs_t
-	return dir != "" && unix.Statfs(dir, &st) == nil && st.Files > 0 && st.Ffree == 0 // btrfs reports no inodes at all
+	return dir != "" && unix.Statfs(dir, &st) == nil && st.Files > 0 && st.Ffree < uint64(files) // btrfs reports no inodes at all
 }
 
 // CopyFits reports whether there is space for a second copy of the DB in dir.
