@@ -88,6 +88,26 @@ func TestG14_PlainPutReachesOneHostFirst(t *testing.T) {
 	}
 }
 
+func TestG14_ProbeStopsAChangeAtTheFirstHost(t *testing.T) {
+	t.Parallel()
+	agents := wavesFleet(t, 3, func(_ int, m *agent.MirrorConfig) {
+		m.Probe = []string{"/bin/sh", "-c", `! grep -s 500 "$SYNCAGENT_DIR/a"`}
+	})
+	if err := agents[0].put("/certs/a", "500"); err != nil {
+		t.Fatal(err)
+	}
+	first, others := stoppedAtOneHost(t, agents)
+	if first.file("certs/a") != "" || others[0].file("runs")+others[1].file("runs") != "" {
+		t.Error("the change was not rolled back, or reached a second host")
+	}
+	if err := agents[0].put("/certs/a", "200"); err != nil {
+		t.Fatal(err)
+	}
+	for _, a := range agents {
+		eventually(t, "the repair", func() bool { return a.file("certs/a") == "200" && a.status().GetMirrors()[0].GetState() == "ok" })
+	}
+}
+
 // stoppedAtOneHost waits until one of the hosts has refused a change and the others hold it back. It returns both.
 func stoppedAtOneHost(t *testing.T, agents []*testAgent) (first *testAgent, others []*testAgent) {
 	t.Helper()

@@ -66,16 +66,18 @@ type ChangeConfig struct {
 	OnChange []string `yaml:"on_change" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
 	// if on_change fails, bring back the files before the change
 	Rollback bool `yaml:"rollback" example:"true" flag:"restore the old files if --on-change fails"`
-	// of check and on_change
-	Timeout Duration `yaml:"timeout" example:"30s" flag:"<D> that --check and --on-change may take"`
+	// run every second after on_change; the change stays if it succeeds for all of hold, and is rolled back otherwise
+	Probe []string `yaml:"probe" example:"[curl, -fsS, 'http://localhost/']" flag:"shell <COMMAND> that has to succeed for --hold after a change, which is rolled back otherwise"`
+	// of check, on_change and each run of probe
+	Timeout Duration `yaml:"timeout" example:"30s" flag:"<D> that --check, --on-change and each run of --probe may take"`
 	// commands wait for a pause in the changes (not with rollback); files never wait
 	Debounce DebounceConfig `yaml:"debounce" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
 	// then for a random time up to this, so that hosts do not restart a service all at once
 	Splay Duration `yaml:"splay" example:"30s" flag:"delay commands by a random time of up to <D>, different on each host"`
 	// a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
 	Waves []string `yaml:"waves" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
-	// how long these hosts must be free of errors before others follow
-	Hold Duration `yaml:"hold" example:"10s" flag:"<D> for which these hosts must be free of errors before others follow (default 10s)"`
+	// how long these hosts must be free of errors before others follow, and how long the probe must succeed
+	Hold Duration `yaml:"hold" example:"10s" flag:"<D> for which these hosts must be free of errors before others follow, and --probe must succeed (default 10s)"`
 	// with waves: hosts that hold a change back may show what the command printed that refused it here, which may be secret
 	ShareOutput bool `yaml:"share_output" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
 }
@@ -227,7 +229,7 @@ func (m *MirrorConfig) checkFiles(k *check, key string) {
 }
 
 func (c *ChangeConfig) check(k *check, key string) {
-	if c.Rollback && len(c.OnChange) == 0 {
+	if c.Rollback && len(c.OnChange)+len(c.Probe) == 0 {
 		k.add(key+".rollback", "there is no on_change whose failure could be seen")
 	}
 	if c.CheckInPlace && len(c.Check) == 0 {
@@ -235,13 +237,19 @@ func (c *ChangeConfig) check(k *check, key string) {
 	}
 	checkCommand(k, key+".check", c.Check)
 	checkCommand(k, key+".on_change", c.OnChange)
+	checkCommand(k, key+".probe", c.Probe)
 	k.atMost(key+".timeout", c.Timeout, trigger.MaxTimeout)
 	c.Debounce.check(k, key+".debounce")
 	k.atMost(key+".splay", c.Splay, trigger.MaxSplay)
 	if c.Splay != 0 && c.Rollback {
 		k.add(key+".splay", "has no meaning with rollback, which runs on_change at once")
 	}
-	if err := CheckWaves(c.Waves, time.Duration(c.Hold), time.Duration(c.Splay)); err != nil {
+	hold := c.Hold
+	if len(c.Probe) > 0 && len(c.Waves) == 0 { // it is only the probe's
+		k.atMost(key+".hold", hold, maxHold)
+		hold = 0
+	}
+	if err := CheckWaves(c.Waves, time.Duration(hold), time.Duration(c.Splay)); err != nil {
 		k.add(key+".waves", "%v", err)
 	}
 }
@@ -282,6 +290,7 @@ func (m *MirrorConfig) checkMode(k *check, key string) {
 		{"swap", m.Swap == string(mirror.SwapDirectory), []mirror.Mode{mirror.ModePull}},
 		{"check", len(m.Check) > 0, []mirror.Mode{mirror.ModePull, mirror.ModeBoth}},
 		{"on_change", len(m.OnChange) > 0, []mirror.Mode{mirror.ModePull, mirror.ModeBoth}},
+		{"probe", len(m.Probe) > 0, []mirror.Mode{mirror.ModePull, mirror.ModeBoth}},
 		{"waves", len(m.Waves) > 0, []mirror.Mode{mirror.ModePull, mirror.ModeBoth}},
 	} {
 		if c.set && !slices.Contains(c.wanted, mirror.Mode(m.Mode)) {

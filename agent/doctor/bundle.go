@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -98,7 +99,7 @@ func writeSettings(w io.Writer, file string) error {
 	fmt.Fprintln(table, "SETTING\tVALUE\tSET BY")
 	for _, s := range settings {
 		word := s.Key[strings.LastIndexByte(s.Key, '.')+1:]
-		if (word == "check" || word == "on_change" || word == "command") && s.Value != "[]" {
+		if slices.Contains([]string{"check", "on_change", "probe", "command"}, word) && s.Value != "[]" {
 			s.Value = "(a command)"
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", s.Key, s.Value, s.Origin)

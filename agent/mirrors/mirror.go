@@ -48,7 +48,7 @@ type Setup struct {
 	Unread   string         // why there may be more triggers, which cannot be read; empty: there are none
 	Round    *trigger.Round // of all mirrors of the process; nil: there is only this one
 	Log      *slog.Logger
-	Shell    bool // the settings are flags: check and on_change are a line for the shell each
+	Shell    bool // the settings are flags: check, on_change and probe are a line for the shell each
 	Once     bool // nothing is remembered of the values of a template
 
 	poll time.Duration // see Options.poll

@@ -84,7 +84,10 @@ const reconnectTime = 5 * time.Second
 // status know of it. It returns an error if the agent does not take reports.
 func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 	waves, hold := one.Waves()
-	r := &apiv1.ReportMirrorRequest{Id: rand.Text(), Waves: waves, HoldMs: hold.Milliseconds()}
+	r := &apiv1.ReportMirrorRequest{Id: rand.Text(), Waves: waves}
+	if len(waves) > 0 { // else only the probe has a hold, and agents refuse it
+		r.HoldMs = hold.Milliseconds()
+	}
 	var away time.Time // when the agent last did not answer
 	for ctx.Err() == nil {
 		status := one.Status()

@@ -39,6 +39,7 @@ func mirrorOptions(mc *config.MirrorConfig, s Setup, kind string) (mirror.Option
 		MaxDelete:    float64(mc.MaxDelete),
 		Check:        s.argv(mc.Check),
 		CheckInPlace: mc.CheckInPlace,
+		Probe:        s.argv(mc.Probe),
 		Timeout:      time.Duration(mc.Timeout),
 		Waves:        mc.Waves,
 		Hold:         time.Duration(mc.Hold),

@@ -23,6 +23,7 @@ const (
 	testsTemplate = uint32(apiv1.WaveTest_WAVE_TEST_TEMPLATE)
 	testsCheck    = uint32(apiv1.WaveTest_WAVE_TEST_CHECK)
 	testsCommand  = uint32(apiv1.WaveTest_WAVE_TEST_COMMAND)
+	testsProbe    = uint32(apiv1.WaveTest_WAVE_TEST_PROBE)
 )
 
 // commandsOf returns the commands that a mirror tests a change with.
@@ -32,6 +33,9 @@ func commandsOf(o *mirror.Options) (tests uint32) {
 	}
 	if len(o.Trial) > 0 || !o.Triggers.Empty() {
 		tests |= testsCommand
+	}
+	if len(o.Probe) > 0 {
+		tests |= testsProbe
 	}
 	return tests
 }
@@ -358,13 +362,21 @@ func (e *evidence) add(w *witness, i int, o outcome, memory *gateMemory) {
 		taken.well = time.Time{}
 	case well:
 		if taken.well.IsZero() {
-			taken.well = e.now
+			taken.well = e.now.Add(-w.gate.probed())
 		}
 		if taken.well.After(e.well) {
 			e.well = taken.well
 		}
 		e.hosts = max(e.hosts, memory.Hosts)
 	}
+}
+
+// probed returns for how long a change has been live when its trial ends: the probe runs during the hold, not before it.
+func (g *waveGate) probed() time.Duration {
+	if g.Tests&testsProbe == 0 {
+		return 0
+	}
+	return g.hold()
 }
 
 // state returns what waits at the gate, and why.

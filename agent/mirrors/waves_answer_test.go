@@ -76,6 +76,8 @@ func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
 		{"it mirrors one of the paths", func(a *asked) { a.files[1].mirrored = false }, partly},
 		{"it has no command", func(a *asked) { a.gate.Tests = testsMirror | testsCheck }, partly},
 		{"its check saw the old files", func(a *asked) { a.files[0].Unchecked = true }, partly},
+		{"it has no probe", func(a *asked) { a.tests |= testsProbe }, partly},
+		{"its probe has passed", func(a *asked) { a.gate.Tests |= testsProbe }, wave.Answer{Kind: wave.Well, For: defaultHold, Hosts: 7}},
 		{"it is a template", func(a *asked) { a.gate.Tests = testsTemplate | testsCommand }, partly},
 		{"a command is due", func(a *asked) { a.files[0].Due = []string{"t"} }, wave.Answer{Kind: wave.Tries}},
 		{"it may be rolled back", func(a *asked) { a.files[0].Trial = true }, wave.Answer{Kind: wave.Tries}},

@@ -15,8 +15,8 @@ import (
 	"syncagent/sync/trigger"
 )
 
-// allOrNothing reports whether a pass must stage every file before it makes any visible. Check, rollback and swap need this.
-func (m *Mirror) allOrNothing() bool { return len(m.o.Check)+len(m.o.Trial) > 0 || m.swaps() }
+// allOrNothing reports whether a pass must stage every file before it makes any visible. Check, trial, probe and swap need this.
+func (m *Mirror) allOrNothing() bool { return m.o.canRefuse() || m.swaps() }
 
 // applyAllOrNothing carries out the plan as one change. Nothing of it is visible before everything is staged and checked.
 func (s *session) applyAllOrNothing(ctx context.Context, p plan.Plan) error {

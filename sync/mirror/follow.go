@@ -242,6 +242,18 @@ func (b *inbox) take() map[string]Change {
 	return ready
 }
 
+// has reports whether a change has come for a path that matches.
+func (b *inbox) has(matches func(path string) bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for path := range b.ready {
+		if matches(path) {
+			return true
+		}
+	}
+	return false
+}
+
 // changing says that files change until placed is called, although nothing may have come. The inbox may be nil.
 func (b *inbox) changing() {
 	if b == nil {

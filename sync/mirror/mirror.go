@@ -61,12 +61,12 @@
 //	displaced  files of others that a rollout replaces
 //	dirwatch   reports local changes
 //	sandbox    shows a check the new files under their real names
-//	check      runs a check, and says whether it could see the change
+//	check      runs checks and probes, and says whether a check could see the change
 //
 // ignore.go finds the paths that a mirror leaves alone, and owner.go follows owner and group.
 //
 // Features that only some mirrors use have files of their own: publishing (push*.go, local.go), checks (check*.go), rollback
-// (rollback.go, owed.go), directory swaps (swap*.go) and waves (waves.go).
+// (rollback.go, owed.go, probe.go), directory swaps (swap*.go) and waves (waves.go).
 // recover.go finishes what a crash interrupted, and
 // recover_adopt.go takes over a directory whose journal is lost.
 //
@@ -122,7 +122,7 @@ type Mirror struct {
 	journalPath string
 	settle      time.Duration                                                                           // how long a local change must have been left alone
 	grace       time.Duration                                                                           // how long a generation stays after another one has replaced it
-	run         func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result // of Options.Check and Options.Trial
+	run         func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result // of check, trial and probe
 
 	runState
 	shared

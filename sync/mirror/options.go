@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
@@ -58,8 +59,11 @@ type Options struct {
 	CheckInPlace bool
 	// Trial is a program and its arguments that runs after a change went live. If it fails the files before the change
 	// come back, it runs once more for them, and the change is not tried again before the source or the commands change.
-	Trial   []string
-	Timeout time.Duration // of Check and Trial; 0 means 30 s
+	Trial []string
+	// Probe is a program and its arguments that runs again and again after Trial and the triggers. The change stays once it has
+	// succeeded for Hold, where 0 means 10 s. If it fails, the change is rolled back as for Trial.
+	Probe   []string
+	Timeout time.Duration // of Check, Trial and each run of Probe; 0 means 30 s
 	// Waves say how many hosts may have a change, and Hold how long they must have been well with it before others follow. The mirror
 	// only knows that a change waits until Decide lets it go live. The first fill of a directory does not wait, nor does Once,
 	// nor an expiry, a revocation, a rollout or the repair of a file. Empty: nothing waits.
@@ -151,6 +155,9 @@ func withDefaults(o Options) Options {
 	o.Recheck = cmp.Or(max(o.Recheck, 0), time.Minute)
 	o.MaxDelete = cmp.Or(o.MaxDelete, 0.5)
 	o.Timeout = cmp.Or(max(o.Timeout, 0), trigger.DefaultTimeout)
+	if len(o.Probe) > 0 {
+		o.Hold = cmp.Or(max(o.Hold, 0), check.DefaultHold)
+	}
 	o.Mode, o.Swap = cmp.Or(o.Mode, ModePull), cmp.Or(o.Swap, SwapFiles)
 	if o.Drift == "" && o.Mode == ModePush {
 		o.Drift = DriftReport
@@ -166,10 +173,15 @@ func withDefaults(o Options) Options {
 }
 
 // canHoldBack reports whether a change may have to wait, or may be refused.
-func (o *Options) canHoldBack() bool { return len(o.Waves)+len(o.Check)+len(o.Trial) > 0 }
+func (o *Options) canHoldBack() bool { return len(o.Waves) > 0 || o.canRefuse() }
+
+// canRefuse reports whether a command judges changes.
+func (o *Options) canRefuse() bool { return len(o.Check)+len(o.Trial)+len(o.Probe) > 0 }
 
 // rollsBack reports whether a change may be taken back when its files are in place.
-func (o *Options) rollsBack() bool { return len(o.Trial) > 0 || o.CheckInPlace && len(o.Check) > 0 }
+func (o *Options) rollsBack() bool {
+	return len(o.Trial)+len(o.Probe) > 0 || o.CheckInPlace && len(o.Check) > 0
+}
 
 // check refuses unknown values and options that contradict each other.
 func (o *Options) check() error {
@@ -182,7 +194,7 @@ func (o *Options) check() error {
 		return fmt.Errorf("drift %q: want %s, %s or %s", o.Drift, DriftRestore, DriftKeep, DriftReport)
 	case o.File != "" && (o.Mode != ModePull || o.Swap != SwapFiles || layout.CheckName(o.File) != "" || filepath.Base(o.File) != o.File):
 		return fmt.Errorf("file %q: want a name, with mode %s and swap %s", o.File, ModePull, SwapFiles)
-	case o.Mode == ModePush && len(o.Check)+len(o.Trial) > 0:
+	case o.Mode == ModePush && o.canRefuse():
 		return fmt.Errorf("mode %s: no file changes that could be checked", o.Mode)
 	case o.Swap == SwapDirectory && o.Mode != ModePull:
 		return fmt.Errorf("swap %s: only with mode %s: what is switched as a whole is not edited file by file", o.Swap, ModePull)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/fault"
+	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
@@ -160,7 +161,7 @@ func (rb *rollback) goesBack(trial []journal.Undo) journal.Record {
 	return n
 }
 
-// conclude runs Options.Trial for the change that went live, if there is one, and rolls the change back if it fails.
+// conclude runs Options.Trial and Options.Probe for the change that went live, if there is one, and rolls it back if they fail.
 func (rb *rollback) conclude(ctx context.Context) error {
 	s := rb.s
 	trial, live := s.j.Summary().Undo, s.j.Summary().UndoLive
@@ -179,7 +180,19 @@ func (rb *rollback) conclude(ctx context.Context) error {
 		}
 		fault.Point("mirror.tried")
 		if r.Err != nil {
-			return rb.reject(ctx, trial, paths, r)
+			return rb.reject(ctx, trial, r, false)
+		}
+	}
+	if rb.probes(trial) {
+		r := rb.probe(ctx, paths, (*check.Probe).Holds)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case errors.Is(r.Err, check.ErrOvertaken):
+			return rb.yield(trial)
+		case r.Err != nil:
+			r.Err = fmt.Errorf("the probe failed: %w", r.Err)
+			return rb.reject(ctx, trial, r, true)
 		}
 	}
 	if err := s.j.Append(journal.Record{Decided: true, Ran: rb.paid()}); err != nil {
@@ -191,8 +204,8 @@ func (rb *rollback) conclude(ctx context.Context) error {
 
 // reject rolls back the change whose trial has failed, and runs the command for the old files. If it succeeds with them, the change
 // is at fault, and stays refused. Otherwise a service may not be up yet, and the change is tried again.
-func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, paths []string, r trigger.Result) error {
-	s := rb.s
+func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.Result, byProbe bool) error {
+	s, paths := rb.s, undoPaths(trial)
 	refusal := s.stepper.NewRefusal(fmt.Sprintf("it was rolled back: %v", r.Err))
 	if err := s.stepper.Refuse(refusal, rb.goesBack(trial)); err != nil {
 		return err
@@ -208,6 +221,9 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, paths []st
 		refusal.Why += fmt.Sprintf("; on the files before it, the command failed too: %s; it is tried again", rb.failure)
 	}
 	refusal.Retry = rb.failure != "" && !rb.recovered || s.stepper.Incomplete
+	if byProbe && rb.failure == "" && rb.probe(ctx, paths, (*check.Probe).Answers).Err != nil {
+		refusal.Why, refusal.Retry = refusal.Why+"; it did not succeed with the files before it either; it is tried again", true
+	}
 	s.m.lastOutput = commandOutput{refusal.Why, tail(r.Output), time.Now()}
 	return s.stepper.Refuse(refusal, journal.Record{})
 }

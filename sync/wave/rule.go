@@ -54,7 +54,7 @@ func count(hold time.Duration, self ID, others []state) tally {
 		switch {
 		case h.kind == Away && !earlier: // it cannot have had its turn
 			continue
-		case (h.kind == Away || h.kind == Tries) && h.since >= giveUpAfter:
+		case h.kind == Away && h.since >= giveUpAfter, h.kind == Tries && h.since >= giveUpAfter+hold: // a probe takes the hold
 			t.lost++
 			continue
 		case !h.partial:

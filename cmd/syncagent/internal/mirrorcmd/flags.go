@@ -59,7 +59,7 @@ func settingFlag(cmd *cobra.Command, tag reflect.StructTag, to any) {
 		fl.IntVar(to, name, *to, usage)
 	case *[]string:
 		switch name {
-		case "check", "on-change":
+		case "check", "on-change", "probe":
 			fl.Var((*shellLine)(to), name, usage)
 		case "waves":
 			fl.StringSliceVar(to, name, nil, usage)
@@ -159,7 +159,7 @@ func (m *fileMode) Set(text string) error {
 
 func (m *fileMode) Type() string { return "mode" }
 
-// shellLine is a flag with a command for the shell, as the settings check and on_change hold it: a list with this one text.
+// shellLine is a flag with a command for the shell, as the settings check, on_change and probe hold it: a list with this one text.
 type shellLine []string
 
 func (l *shellLine) String() string { return strings.Join(*l, "") }

@@ -69,7 +69,8 @@ in DIR. If the command fails, the old files stay, and the change is tried again 
 With --check-in-place, the files are put in place for the check, and taken back if it fails.
 Use that with sudo, in containers, and if a daemon does the work, as with "docker exec".
 --on-change runs a shell command after a change. With --rollback, the old files are restored
-if it fails. Both commands read the changed paths from standard input.
+if it fails. --probe then runs every second. Unless it succeeds for all of --hold, the old files
+are restored, too. These commands read the changed paths from standard input.
 
 With --swap directory, all files change at once: the names in DIR are symbolic links through
 DIR/.syncagent-data to a directory with one state of PREFIX.
@@ -234,6 +235,8 @@ func newMirror(env *cli.Env, client *client.Client, prefix, dir string, f mirror
 		return nil, nil, cli.Usagef("--preserve-mode and --conflict-copy cannot be used with --mode pull")
 	case set.Mode == "push" && (len(set.Check)+len(set.OnChange) > 0 || set.ConflictCopy):
 		return nil, nil, cli.Usagef("--check, --on-change and --conflict-copy cannot be used with --mode push, which changes no files")
+	case set.Mode == "push" && len(set.Probe) > 0:
+		return nil, nil, cli.Usagef("--probe cannot be used with --mode push, which changes no files")
 	}
 	s, err := newSetup(env, &f.fileFlags, &set.ChangeConfig)
 	if err != nil {

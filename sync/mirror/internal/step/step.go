@@ -110,6 +110,9 @@ func (s *Stepper) EndPass() (again bool, err error) {
 // Forced reports whether no command may refuse the step that is under way.
 func (s *Stepper) Forced() bool { return s.step.forced }
 
+// Fills reports whether the step that is under way is the first fill, and has waited for no turn.
+func (s *Stepper) Fills() bool { return s.fills }
+
 func (s *Stepper) absolute(path string) string { return record.Join(s.Prefix, path) }
 func (s *Stepper) relative(path string) string { return record.Relative(s.Prefix, path) }
 

@@ -1,0 +1,74 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"syncagent/internal/pause"
+	"syncagent/sync/trigger"
+)
+
+// A reload returns before the service has loaded its files. At first a probe may therefore reach the old configuration, or nothing at
+// all, so one run says little in either direction. A probe passes when it has succeeded without a break for the hold. It fails when a
+// run fails after the time that the service has to come up.
+
+const (
+	// DefaultHold is the hold of a mirror that sets none.
+	DefaultHold = 10 * time.Second
+	// patience is how long a later change waits for a probe that succeeds. It is above DefaultHold, so only a long hold is cut short.
+	patience = 15 * time.Second
+)
+
+// ErrOvertaken ends a probe without a verdict, because a later change waits: it may be a repair, an expiry or a revocation.
+var ErrOvertaken = errors.New("a later change waits")
+
+// Probe runs a command again and again while a change is live.
+type Probe struct {
+	Job
+	Hold time.Duration
+	// Loaded reports whether the commands that make the service load its files have run. An error counts as a failed run of the probe.
+	Loaded func() (bool, error)
+	// Overtaken reports whether a later change waits.
+	Overtaken func() bool
+}
+
+// Holds runs the probe until it has succeeded for all of the hold, or has failed. It returns the last run.
+func (p *Probe) Holds(ctx context.Context) trigger.Result { return p.succeedsFor(ctx, p.Hold) }
+
+// Answers runs the probe until it succeeds once, or has failed.
+func (p *Probe) Answers(ctx context.Context) trigger.Result { return p.succeedsFor(ctx, 0) }
+
+func (p *Probe) succeedsFor(ctx context.Context, d time.Duration) trigger.Result {
+	toComeUp, between := min(p.Hold, p.Command.Timeout), min(p.Hold/4, time.Second)
+	began := time.Now()
+	loadedAt := began
+	var goodSince time.Time // zero: the last run failed
+	for {
+		start := time.Now()
+		loaded, err := p.Loaded()
+		r := trigger.Result{Exit: -1, Err: err}
+		if loaded && err == nil {
+			r = p.Run(ctx)
+		}
+		switch {
+		case r.Err != nil && time.Since(loadedAt) >= toComeUp:
+			return r
+		case r.Err != nil:
+			goodSince = time.Time{}
+		case !loaded:
+			loadedAt, goodSince = start, time.Time{}
+		case goodSince.IsZero():
+			goodSince = start
+		}
+		if !goodSince.IsZero() && start.Sub(goodSince) >= d {
+			return r
+		}
+		if (r.Err != nil || time.Since(began) >= patience) && p.Overtaken() {
+			return trigger.Result{Exit: -1, Err: ErrOvertaken}
+		}
+		if !pause.For(ctx, between) {
+			return trigger.Result{Exit: -1, Err: ctx.Err()}
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"syncagent/sync/trigger"
+)
+
+func TestProbeJudgesByTheWholeHold(t *testing.T) {
+	errRun, errTrigger := errors.New("exit status 22"), errors.New("the trigger failed")
+	always := func(int) bool { return true }
+	for _, c := range []struct {
+		name            string
+		hold            int // all times in seconds
+		answers         func(at int) bool
+		loads, overtake int // 0: at once, and never
+		loadErr, want   error
+		took            int
+	}{
+		{name: "all is well", hold: 10, answers: always, took: 10},
+		{name: "old workers answer at first", hold: 10, answers: func(at int) bool { return at < 3 }, want: errRun, took: 10},
+		{name: "a repair: old workers fail at first", hold: 10, answers: func(at int) bool { return at >= 3 }, took: 13},
+		{name: "every fifth run fails", hold: 10, answers: func(at int) bool { return at%5 != 4 }, want: errRun, took: 14},
+		{name: "a long hold does not keep a bad change", hold: 600, answers: func(int) bool { return false }, want: errRun, took: 30},
+		{name: "it fails late", hold: 600, answers: func(at int) bool { return at < 599 }, want: errRun, took: 599},
+		{name: "the reload is late", hold: 10, loads: 20, answers: func(at int) bool { return at < 20 }, want: errRun, took: 29},
+		{name: "the reload fails", hold: 10, loadErr: errTrigger, answers: always, want: errTrigger, took: 10},
+		{name: "a repair does not wait", hold: 10, overtake: 2, answers: func(int) bool { return false }, want: ErrOvertaken, took: 2},
+		{name: "the next change waits for a short hold", hold: 10, overtake: 2, answers: always, took: 10},
+		{name: "but not for a long one", hold: 600, overtake: 2, answers: always, want: ErrOvertaken, took: 15},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			now := func() int { return int(time.Since(began) / time.Second) }
+			p := Probe{
+				Hold:      time.Duration(c.hold) * time.Second,
+				Loaded:    func() (bool, error) { return now() >= c.loads, c.loadErr },
+				Overtaken: func() bool { return c.overtake > 0 && now() >= c.overtake },
+			}
+			p.Command.Timeout = 30 * time.Second
+			p.Runner = func(context.Context, trigger.Command, []byte, []string) trigger.Result {
+				if c.answers(now()) {
+					return trigger.Result{}
+				}
+				return trigger.Result{Err: errRun}
+			}
+			if r := p.Holds(t.Context()); !errors.Is(r.Err, c.want) || now() != c.took {
+				t.Errorf("%s: %v after %d s, want %v after %d s", c.name, r.Err, now(), c.want, c.took)
+			}
+		})
+	}
+}

@@ -1,0 +1,91 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/check"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/trigger"
+)
+
+// Options.Probe is the last part of a trial. The pass waits for it, so a state that the probe has not passed is never the last good
+// one. If a later change cannot wait, the change on trial goes back without a verdict, and the next pass tries both together.
+
+// probes reports whether the probe judges a change. A mirror that fills an empty directory has nothing to go back to, and its service
+// may wait for these files before it starts.
+func (rb *rollback) probes(trial []journal.Undo) bool {
+	s := rb.s
+	replaces := slices.ContainsFunc(trial, func(t journal.Undo) bool { return t.Saved })
+	return len(s.m.o.Probe) > 0 && (!s.stepper.Fills() || s.stepper.Once || replaces)
+}
+
+// probe lets the triggers see the files as they are, and has judge run the probe. Meanwhile no command waits for this mirror.
+func (rb *rollback) probe(ctx context.Context, paths []string, judge func(*check.Probe, context.Context) trigger.Result) trigger.Result {
+	s, changed := rb.s, layout.NewSet(paths...)
+	s.m.filled.Store(true)
+	s.m.setStatus(func(st *Status) { st.Notes = append(slices.DeleteFunc(st.Notes, isProbeNote), probeNote) })
+	s.notify()
+	s.m.o.Triggers.Ignore()
+	defer s.m.o.Triggers.Changing(ctx)
+	if s.stepper.Once {
+		_ = s.m.o.Triggers.RunPending(ctx, s.m.ran(s.j)) // loaded finds what failed
+	}
+	return judge(&check.Probe{
+		Job: s.checker.job(s.m.o.Probe, paths), Hold: s.m.o.Hold,
+		Loaded: func() (bool, error) { return rb.loaded(changed) }, Overtaken: rb.overtaken,
+	}, ctx)
+}
+
+const probeNote = "the probe runs"
+
+func isProbeNote(note string) bool { return note == probeNote }
+
+// loaded reports whether all triggers have run for these paths, or why one of them has failed.
+func (rb *rollback) loaded(paths layout.Set) (bool, error) {
+	s, done := rb.s, true
+	for name, marks := range s.j.Due() {
+		if name == trigger.Unread || !s.m.o.Triggers.Has(name) {
+			continue
+		}
+		for path, mark := range marks {
+			if !paths[path] {
+				continue
+			}
+			done = false
+			if why := s.m.o.Triggers.Failed(trigger.Change{Path: s.desired.absolute(path), Write: mark.Write}); why != "" {
+				return false, fmt.Errorf("it cannot test the change: %s", why)
+			}
+		}
+	}
+	for name, f := range s.j.GaveUp() {
+		for path := range f.Paths {
+			if done && paths[path] {
+				return false, fmt.Errorf("it cannot test the change: trigger %q: %s", name, f.Why)
+			}
+		}
+	}
+	return done, nil
+}
+
+// overtaken reports whether a later change may wait. After a crash the trial is finished before the source is watched.
+func (rb *rollback) overtaken() bool {
+	s := rb.s
+	if s.inbox == nil {
+		return !s.stepper.Once
+	}
+	return s.inbox.has(func(path string) bool { return s.m.filter.Takes(record.Relative(s.m.o.Prefix, path)) })
+}
+
+// yield takes a change back whose probe was overtaken. Nothing is refused.
+func (rb *rollback) yield(trial []journal.Undo) error {
+	rb.ran = false
+	rb.s.outdated++
+	if err := rb.s.j.Append(rb.goesBack(trial)); err != nil {
+		return err
+	}
+	return rb.takeBack(trial)
+}

@@ -1,0 +1,122 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"syncagent/sync/trigger"
+)
+
+// site is a service that serves the file "a" as it was at its last reload. Its probe fails if that has "500" in it.
+type site struct {
+	*bench
+	reload, served string
+}
+
+func newSite(t *testing.T) site {
+	s := site{bench: newBench(t)}
+	s.served = s.dir + ".served"
+	s.reload = "cp '" + s.path("a") + "' '" + s.served + "'"
+	s.opt.Probe, s.opt.Hold = shell("! grep 500 '"+s.served+"' && test ! -e '"+s.served+".down'"), 100*time.Millisecond
+	s.src.write(put("/p/a", "200"))
+	return s
+}
+
+func (s site) serves(want string) bool {
+	got, _ := os.ReadFile(s.served)
+	return string(got) == want
+}
+
+// reloadByTrigger has a trigger reload the site, long after the hold.
+func (s site) reloadByTrigger(command string) {
+	s.opt.Triggers = trigger.New(trigger.Options{
+		Specs: []trigger.Spec{{Name: "t", Path: "/p", Command: command, Timeout: time.Minute}}, DebounceMin: 300 * time.Millisecond,
+	})
+}
+
+func TestProbeRollsBackWhatAReloadAccepted(t *testing.T) {
+	t.Parallel()
+	for _, how := range []string{"trial", "swap", "trigger"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t)
+			s.opt.Trial = shell(s.reload)
+			switch how {
+			case "swap":
+				s.opt.Swap = SwapDirectory
+			case "trigger":
+				s.opt.Trial = nil
+				s.reloadByTrigger(s.reload)
+			}
+			m := s.run()
+			eventually(t, "the site is up", func() bool { return m.Status().State == StateOK && s.serves("200") })
+			s.src.write(put("/p/a", "500"))
+			eventually(t, "refused", func() bool { return m.Status().State == StateIncomplete })
+			p, _ := m.Progress("/p/a")
+			if st := m.Status(); !strings.HasSuffix(st.LastError, "the probe failed: run command: exit status 1") || st.LastOutput != "500" || !s.serves("200") || len(p.Due) > 0 {
+				t.Errorf("%+v, %+v", st, p)
+			}
+			s.expectShown("a=200")
+			s.src.write(put("/p/a", "204"))
+			eventually(t, "the repair", func() bool { return m.Status().State == StateOK && s.serves("204") })
+		})
+	}
+}
+
+func TestProbeDoesNotPassWhatNoCommandLoaded(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.reloadByTrigger(s.reload)
+	s.mustOnce()
+	s.reloadByTrigger("false")
+	s.src.write(put("/p/a", "204"))
+	if err := s.once(); !errors.Is(err, ErrIncomplete) {
+		t.Error(err)
+	}
+	s.expect(map[string]string{"a": "200"})
+}
+
+func TestChangeIsTriedAgainIfTheProbeFailsWithoutIt(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.opt.Trial = shell(s.reload)
+	s.mustOnce()
+	if err := os.WriteFile(s.served+".down", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.src.write(put("/p/a", "204"))
+	m := s.run()
+	eventually(t, "rolled back", func() bool { return strings.Contains(m.Status().LastError, "it is tried again") })
+	if err := os.Remove(s.served + ".down"); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the change", func() bool { return m.Status().State == StateOK && s.serves("204") })
+}
+
+// The hold is an hour, and the process ends during it.
+func TestRepairDoesNotWaitForTheProbe(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.opt.Trial = shell(s.reload)
+	s.mustOnce()
+	s.opt.Hold, s.opt.Timeout = time.Hour, time.Hour
+	s.src.write(put("/p/a", "500"))
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- s.mirror().Run(ctx) }()
+	eventually(t, "the bad change", func() bool { return s.serves("500") })
+	s.src.write(put("/p/a", "204"))
+	eventually(t, "the repair", func() bool { return s.serves("204") })
+	cancel()
+	<-ended
+
+	s.opt.Probe, s.opt.Hold = []string{"false"}, time.Millisecond
+	if err := s.once(); !errors.Is(err, ErrIncomplete) {
+		t.Error(err)
+	}
+	s.expect(map[string]string{"a": "200"}) // neither change has passed
+}
