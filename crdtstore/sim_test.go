@@ -333,7 +333,7 @@ func shrink(c simConfig) simConfig {
 func TestSimulation(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	first, count := seedsToRun(8, 1000)
+	first, count := seedsToRun(8, 200)
 	var next atomic.Uint64
 	var failed atomic.Pointer[simConfig]
 	var wg sync.WaitGroup

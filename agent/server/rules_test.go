@@ -33,11 +33,12 @@ func whoCalls(t *testing.T, s *testServer) map[string]*access.Caller {
 	}
 	text := fmt.Sprintf("syncagent-policy 1\nserial 1\nidentity web1 %s\nidentity person %s\nrevoke %s\nweb1 peer\nweb1 / rw\nperson /conf read\n",
 		s.fake.Self, record.KeyOf(keyOf(1)), record.KeyOf(keyOf(2)))
-	f, err := acl.Parse([]byte(text))
+	network := record.NetworkID{1}
+	s.fake.InForce = nil
+	err := s.fake.SetPolicy(t.Context(), acl.Sign(acl.SetHeader([]byte(text), network, 1), network, keyOf(3)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.fake.InForce, s.fake.Text = acl.CompileFile(record.NetworkID{}, f), []byte(text)
 	byTLS := func(key ed25519.PrivateKey) (*access.Caller, error) {
 		template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
 		der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
