@@ -244,7 +244,7 @@ type controlled interface {
 func (one *Mirror) waveGate() *waveGate { return one.gate }
 
 func (one *Mirror) waiting() []mirror.Planned {
-	return append(one.valuesOf(one.Waiting()), one.stopped()...)
+	return one.valuesOf(append(one.Waiting(), one.Refused()...))
 }
 
 // do carries out a command.

@@ -117,20 +117,29 @@ func (s *Set) prepare(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1
 	return answer, ctx.Err() // hosts that were cut short have not said that they run nothing else
 }
 
-// stopped returns the values that a command of the mirror has refused, with the versions that last ran well. If a trigger fails, the
-// files have the refused versions, and only the journal knows the earlier ones.
-func (one *Mirror) stopped() (values []mirror.Planned) {
-	if steps, _ := one.Waves(); len(steps) == 0 || !failing(triggerStatus(one.triggers)) {
-		return one.valuesOf(one.Refused())
+// lastGood is where the last good state of a mirror differs from the store, with the version that ran well in Had.
+type lastGood struct {
+	behind []mirror.Planned
+	known  bool
+}
+
+// lastGood returns that of a mirror with waves.
+func (one *Mirror) lastGood() (g lastGood) {
+	if steps, _ := one.Waves(); len(steps) == 0 {
+		return g
 	}
 	good, known := one.LastGood()
-	if known && one.template != nil {
-		return one.valuesSince(good)
+	switch {
+	case !known:
+	case one.template != nil:
+		g.behind = one.valuesSince(good)
+	default:
+		for path, had := range good {
+			g.behind = append(g.behind, mirror.Planned{Path: path, Had: had})
+		}
 	}
-	for path, had := range good {
-		values = append(values, mirror.Planned{Path: path, Had: had})
-	}
-	return values
+	g.known = known
+	return g
 }
 
 // failing reports whether the last run of a trigger failed.

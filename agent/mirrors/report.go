@@ -108,9 +108,10 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		}
 		change := one.Waiting()
 		r.Waiting = waitingValues(one.valuesOf(change))
-		r.Refused = nil
+		r.Refused, r.Behind, r.BehindKnown = nil, nil, false
 		if r.Tests != 0 { // the agent knows revision 1
-			r.Refused = waitingValues(one.stopped())
+			good := one.lastGood()
+			r.Refused, r.Behind, r.BehindKnown = waitingValues(one.valuesOf(one.Refused())), waitingValues(good.behind), good.known
 		}
 		answer, err := c.Mirrors.ReportMirror(ctx, connect.NewRequest(r))
 		r.Answers, r.Result = nil, nil

@@ -81,6 +81,7 @@ type service struct {
 	commands  uint64                           // how many there were
 	gate      *waveGate                        // nil: its changes do not wait for other hosts
 	waiting   []mirror.Planned                 // for them, or refused
+	good      lastGood
 }
 
 type mirrorAnswer struct {
@@ -180,8 +181,12 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	if err != nil {
 		return nil, err
 	}
+	behind, err := waitingOf(r.GetBehind())
+	if err != nil {
+		return nil, err
+	}
 	m.Prefix, m.Name = prefix, m.GetDir()
-	one, err := s.take(r, waiting, refused)
+	one, err := s.take(r, waiting, refused, lastGood{behind, r.GetBehindKnown()})
 	if one == nil {
 		return &apiv1.ReportMirrorResponse{}, err
 	}
@@ -213,7 +218,7 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 }
 
 // take notes what a mirror reports. It returns nil if that was its end.
-func (s *services) take(r *apiv1.ReportMirrorRequest, waiting, refused []mirror.Planned) (*service, error) {
+func (s *services) take(r *apiv1.ReportMirrorRequest, waiting, refused []mirror.Planned, good lastGood) (*service, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m := r.GetMirror()
@@ -236,6 +241,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting, refused []mirror.
 	}
 	one.serviceInfo = serviceInfo{m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses(), settings}
 	one.status, one.triggers, one.seen, one.gone, one.waiting = m, r.GetTriggers(), time.Now(), time.Time{}, slices.Concat(waiting, refused)
+	one.good = good
 	if one.gate != nil {
 		m.WavesMs = one.gate.duration().Milliseconds()
 		one.gate.note(m, one.triggers, refused)
@@ -405,7 +411,7 @@ func (s *services) witnesses(of []progress.PathVersion) (all []witness) {
 		if one.gate == nil {
 			continue
 		}
-		w := witness{gate: one.gate, status: one.status, triggers: one.triggers}
+		w := witness{gate: one.gate, status: one.status, triggers: one.triggers, good: one.good}
 		for _, p := range of {
 			f, a := fileState{Progress: mirror.Progress{Missing: true}, mirrored: one.takes(p.Path)}, one.answers[p.Path]
 			if one.gone.IsZero() && a.GetVersion() == p.Version.String() {

@@ -38,11 +38,13 @@ type hostKind struct {
 // simHost is the part of an agent that keeps files, with its service if it has one.
 type simHost struct {
 	hostKind
-	w    *world
-	name string
-	key  record.PublicKey
-	top  string
-	stop func()
+	w      *world
+	name   string
+	key    record.PublicKey
+	top    string
+	before string // the site that the store had when the host joined
+	stop   func()
+	wiped  bool // its directory was lost, with the foreign file
 
 	stopService func() // leaves the agent running
 

@@ -99,7 +99,7 @@ func (w *world) must(err error) {
 func simulate(t *testing.T, seed uint64, v variant) (trace []string) {
 	synctest.Test(t, func(t *testing.T) {
 		w, disturb := newWorld(t, seed, v), rand.New(rand.NewPCG(seed, 2))
-		events := []func() string{w.goodChange, w.badSite, w.badSite, w.badPair, w.halfRepair, w.toggleExtra, w.expiry, w.theft, w.rollOut, w.loseFile, w.join}
+		events := []func() string{w.goodChange, w.badSite, w.badSite, w.badPair, w.halfRepair, w.toggleExtra, w.expiry, w.theft, w.rollOut, w.loseFile, w.join, w.reboot}
 		for n := range simEvents + 1 {
 			event := events[w.dice.IntN(len(events))]
 			if n == simEvents {
@@ -409,6 +409,22 @@ func (w *world) loseFile() string {
 	return h.name + " loses a file"
 }
 
+// reboot restarts all hosts. Some have their directory in memory.
+func (w *world) reboot() string {
+	name := "a reboot, which wipes"
+	for _, h := range w.started() {
+		h.stop()
+		if w.dice.IntN(3) > 0 && !h.both {
+			w.must(os.RemoveAll(h.out()))
+			h.wiped, name = true, name+" "+h.name
+		}
+	}
+	for _, h := range w.started() {
+		h.start()
+	}
+	return name
+}
+
 // join starts the last host, if another one of its kind can tell it what to run.
 func (w *world) join() string {
 	h := w.hosts[len(w.hosts)-1]
@@ -416,6 +432,11 @@ func (w *world) join() string {
 		return w.loseFile()
 	}
 	w.boot(h)
+	time.Sleep(simSettle)
+	if seen := fmt.Sprint(h.saw("checked"), h.saw("ran")); strings.Contains(seen, "bad") || strings.Contains(seen, "wrong") || h.state() == "" {
+		w.t.Errorf("b: the new host saw %s", seen)
+	}
+	h.before = w.values["site"] // it may be the first host from now on, and gets that site again with the next change
 	return h.name + " joins"
 }
 
@@ -429,7 +450,7 @@ func (w *world) check(good bool) {
 			if !w.had[core(seen)] {
 				t.Errorf("a: a command of %s saw %q", h.name, seen)
 			}
-			if _, site, bad := strings.Cut(core(seen), "site=bad"); bad {
+			if _, site, bad := strings.Cut(core(seen), "site=bad"); bad && "bad"+site != h.before {
 				key := fmt.Sprint("bad", site, " template=", h.template)
 				reached[key] = slices.Compact(append(reached[key], h.name))
 			}
@@ -448,7 +469,7 @@ func (w *world) check(good bool) {
 				t.Errorf("d: %s still has %s", h.name, value)
 			}
 		}
-		if _, err := os.Stat(filepath.Join(h.out(), ".foreign")); err != nil {
+		if _, err := os.Stat(filepath.Join(h.out(), ".foreign")); err != nil && !h.wiped {
 			t.Errorf("d: %v", err)
 		}
 	}

@@ -96,7 +96,6 @@ type waveGate struct {
 
 	mu      sync.Mutex
 	pending []mirror.Planned          // all that the mirror holds back
-	refused []mirror.Planned          // see note
 	change  string                    // names what of it waits for other hosts
 	queued  map[string]record.Version // the same by path; empty once it may go live
 	last    decision                  // about that change
@@ -127,7 +126,7 @@ func (g *waveGate) hold() time.Duration { return cmp.Or(g.Hold, defaultHold) }
 func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	for ctx.Err() == nil {
 		change := one.Waiting()
-		g.note(mirrorStatus(one.title, one.mode, one.Status()), triggerStatus(one.triggers), one.stopped())
+		g.note(mirrorStatus(one.title, one.mode, one.Status()), triggerStatus(one.triggers), one.Refused())
 		d, looked := g.decide(one.valuesOf(change))
 		one.Decide(change, d.Turn)
 		var again <-chan time.Time

@@ -54,6 +54,7 @@ type witness struct {
 	status   *apiv1.Mirror
 	triggers []*apiv1.Trigger
 	files    []fileState // for each path of the question
+	good     lastGood    // for a question without paths
 }
 
 // fileState is how far a mirror is with a path: the results of Mirror.file.
@@ -79,6 +80,9 @@ func (s *Set) allWitnesses(of []progress.PathVersion) []witness {
 			continue
 		}
 		w := witness{gate: one.gate, status: mirrorStatus(one.title, one.mode, one.Status()), triggers: triggerStatus(one.triggers)}
+		if len(of) == 0 {
+			w.good = one.lastGood()
+		}
 		for _, p := range of {
 			state, failed, mirrored := one.file(p.Path, p.Version, true)
 			w.files = append(w.files, fileState{state, failed, mirrored})
@@ -386,13 +390,13 @@ func (g *waveGate) state() (map[string]record.Version, decision) {
 	return g.queued, g.last
 }
 
-// note takes in how the mirror is, and the values that it has refused, with the versions that last ran well. It forgets an earlier
+// note takes in how the mirror is, and the values that it has refused. It forgets an earlier
 // failure once everything works.
 func (g *waveGate) note(status *apiv1.Mirror, triggers []*apiv1.Trigger, refused []mirror.Planned) {
 	open := slices.ContainsFunc(triggers, func(t *apiv1.Trigger) bool { return t.GetPending() || t.GetLastExit() != 0 })
 	works := status.GetState() == string(mirror.StateOK) && !open
 	g.mu.Lock()
-	g.refused, g.triggerFails = refused, failing(triggers)
+	g.triggerFails = failing(triggers)
 	g.hasRefused = !works && (g.hasRefused || len(refused) > 0 && !g.triggerFails)
 	g.mu.Unlock()
 	if works {

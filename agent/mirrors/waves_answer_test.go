@@ -137,7 +137,7 @@ func TestAnswerOfAnotherHostIsNotTrusted(t *testing.T) {
 func TestNewMirrorLearnsWhatOthersRun(t *testing.T) {
 	t.Parallel()
 	a := newAsked(t)
-	a.status.Prefix, a.gate.pending = "/p", a.change
+	a.status.Prefix, a.good = "/p", lastGood{a.change, true}
 	ask := func(mayRead func(string) bool) *apiv1.WaveAnswer {
 		return answerFill([]witness{a.witness}, &apiv1.WaveQuestion{Tests: testsMirror, Prefixes: []string{"/p"}}, mayRead)
 	}
@@ -146,7 +146,12 @@ func TestNewMirrorLearnsWhatOthersRun(t *testing.T) {
 		t.Errorf("%v", got)
 	}
 	a.triggers = []*apiv1.Trigger{{LastExit: new(int32(1))}}
-	if got := ask(func(string) bool { return true }); got.GetKind() != apiv1.WaveAnswer_KIND_APART {
+	if got := ask(func(string) bool { return true }); got.GetKind() != apiv1.WaveAnswer_KIND_REFUSED || len(got.GetBehind()) == 0 {
 		t.Errorf("a host whose command fails: %v", got)
+	}
+	for _, a.good = range []lastGood{{}, {known: true}} {
+		if got := ask(func(string) bool { return true }); got.GetKind() != apiv1.WaveAnswer_KIND_APART {
+			t.Errorf("a host without a last good state: %v", got)
+		}
 	}
 }

@@ -94,7 +94,7 @@ func commonest(answers [][]mirror.Planned) (best map[string]record.Version) {
 	return best
 }
 
-// askRunning asks one host. The kind is WELL if it has such a mirror that works, REFUSED if a trigger of that mirror fails, and WAITS
+// askRunning asks one host. The kind is WELL if it has such a mirror that works, REFUSED if a command of that mirror fails, and WAITS
 // if it cannot say at present what it runs.
 func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefixes []string) ([]mirror.Planned, apiv1.WaveAnswer_Kind) {
 	rights := g.Store.Policy()
@@ -126,20 +126,20 @@ func answerFill(witnesses []witness, q *apiv1.WaveQuestion, mayRead func(path st
 		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool {
 			return mayRead(p) && (record.Covers(p, w.scope()) || record.Covers(w.scope(), p))
 		})
-		if !overlaps || !w.runs() || w.status.GetState() == string(mirror.StateStarting) || q.GetTests()&kindOf(w.status.GetMode()) == 0 {
+		if !overlaps || !w.runs() || !w.good.known || q.GetTests()&kindOf(w.status.GetMode()) == 0 {
 			continue
 		}
 		w.gate.mu.Lock()
-		behind, knowsGood := slices.Concat(w.gate.pending, w.gate.refused), len(w.gate.refused) > 0
 		waits = waits || len(w.gate.pending) > 0
 		w.gate.mu.Unlock()
 		kind := apiv1.WaveAnswer_KIND_WELL
-		if failing(w.triggers) {
+		switch {
+		case len(w.good.behind) > 0 && (failing(w.triggers) || w.status.GetState() == string(mirror.StateIncomplete)):
 			kind = apiv1.WaveAnswer_KIND_REFUSED
-			if !knowsGood { // its files may be the bad ones
-				continue
-			}
+		case failing(w.triggers): // it has never run well
+			continue
 		}
+		behind := slices.Clone(w.good.behind)
 		behind = slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(q.GetPrefixes(), p.Path) || !mayRead(p.Path) })
 		m.Kind, m.Behind = kind, append(m.Behind, waitingValues(behind)...)
 	}

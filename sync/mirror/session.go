@@ -251,11 +251,14 @@ func (s *session) pass(ctx context.Context) (err error) {
 		s.m.dropRetired(s.j, s.root.Dir, s.m.grace)
 	}
 	s.full = false
+	if s.stepper.Pinned { // LastGood must not take these files for those of the source
+		s.m.setStatus(func(st *Status) { st.State = StateStarting })
+	}
 	again, err := s.stepper.EndPass()
-	s.report()
 	if again && err == nil {
 		return errStartAgain
 	}
+	s.report()
 	return err
 }
 

@@ -6956,11 +6956,14 @@ type ReportMirrorRequest struct {
 	Tests uint32 `protobuf:"varint,13,opt,name=tests,proto3" json:"tests,omitempty"`
 	// Revision 1: other hosts may learn what a command printed that refused a change.
 	ShareOutput bool `protobuf:"varint,14,opt,name=share_output,json=shareOutput,proto3" json:"share_output,omitempty"`
-	// Revision 1: the values that a command of the mirror has refused, with the versions that last ran well.
+	// Revision 1: the values of a change that a command of the mirror has refused.
 	Refused []*WaitingValue `protobuf:"bytes,15,rep,name=refused,proto3" json:"refused,omitempty"`
 	// This is no report, but a question before the mirror reads the store. Only waves and tests count beside it. Agents before revision 1
 	// refuse it.
-	Prepare       *MirrorPreparation `protobuf:"bytes,16,opt,name=prepare,proto3" json:"prepare,omitempty"`
+	Prepare *MirrorPreparation `protobuf:"bytes,16,opt,name=prepare,proto3" json:"prepare,omitempty"`
+	// Revision 1, with waves: the values whose last good version, in had, is not the one in the store. It counts if behind_known is set.
+	Behind        []*WaitingValue `protobuf:"bytes,17,rep,name=behind,proto3" json:"behind,omitempty"`
+	BehindKnown   bool            `protobuf:"varint,18,opt,name=behind_known,json=behindKnown,proto3" json:"behind_known,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7105,6 +7108,20 @@ func (x *ReportMirrorRequest) GetPrepare() *MirrorPreparation {
 		return x.Prepare
 	}
 	return nil
+}
+
+func (x *ReportMirrorRequest) GetBehind() []*WaitingValue {
+	if x != nil {
+		return x.Behind
+	}
+	return nil
+}
+
+func (x *ReportMirrorRequest) GetBehindKnown() bool {
+	if x != nil {
+		return x.BehindKnown
+	}
+	return false
 }
 
 // MirrorPreparation waits until the agent has what other hosts wrote while it was down, or until it reaches none of them.
@@ -8567,7 +8584,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tsilent_ms\x18\x02 \x01(\x03R\bsilentMs\x12\x18\n" +
 	"\arefused\x18\x03 \x01(\bR\arefused\x12\x14\n" +
 	"\x05fault\x18\x04 \x01(\tR\x05fault\x12\x12\n" +
-	"\x04path\x18\x05 \x01(\tR\x04path\"\xdd\x04\n" +
+	"\x04path\x18\x05 \x01(\tR\x04path\"\xb4\x05\n" +
 	"\x13ReportMirrorRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06mirror\x18\x02 \x01(\v2\x14.syncagent.v1.MirrorR\x06mirror\x121\n" +
@@ -8585,7 +8602,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05tests\x18\r \x01(\rR\x05tests\x12!\n" +
 	"\fshare_output\x18\x0e \x01(\bR\vshareOutput\x124\n" +
 	"\arefused\x18\x0f \x03(\v2\x1a.syncagent.v1.WaitingValueR\arefused\x129\n" +
-	"\aprepare\x18\x10 \x01(\v2\x1f.syncagent.v1.MirrorPreparationR\aprepare\"'\n" +
+	"\aprepare\x18\x10 \x01(\v2\x1f.syncagent.v1.MirrorPreparationR\aprepare\x122\n" +
+	"\x06behind\x18\x11 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12!\n" +
+	"\fbehind_known\x18\x12 \x01(\bR\vbehindKnown\"'\n" +
 	"\x11MirrorPreparation\x12\x12\n" +
 	"\x04fill\x18\x01 \x03(\tR\x04fill\"N\n" +
 	"\fWaitingValue\x12\x12\n" +
@@ -8948,101 +8967,102 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	105, // 71: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
 	105, // 72: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
 	104, // 73: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	110, // 74: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	108, // 75: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	106, // 76: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	105, // 77: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	60,  // 78: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	61,  // 79: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	88,  // 80: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	114, // 81: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	118, // 82: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	10,  // 83: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	120, // 84: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	9,   // 85: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	11,  // 86: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	33,  // 87: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	35,  // 88: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	37,  // 89: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	12,  // 90: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	14,  // 91: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	39,  // 92: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	19,  // 93: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	23,  // 94: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	28,  // 95: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	29,  // 96: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	31,  // 97: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	92,  // 98: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	94,  // 99: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	26,  // 100: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	21,  // 101: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	42,  // 102: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	54,  // 103: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	56,  // 104: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	58,  // 105: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	64,  // 106: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	66,  // 107: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	62,  // 108: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	89,  // 109: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	68,  // 110: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	70,  // 111: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	72,  // 112: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	60,  // 113: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	103, // 114: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	16,  // 115: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	45,  // 116: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	47,  // 117: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	96,  // 118: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	112, // 119: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	74,  // 120: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	76,  // 121: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	78,  // 122: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	81,  // 123: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	85,  // 124: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	15,  // 125: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	34,  // 126: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	36,  // 127: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	38,  // 128: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	15,  // 129: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	15,  // 130: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	40,  // 131: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	20,  // 132: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	24,  // 133: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	15,  // 134: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	30,  // 135: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	15,  // 136: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	15,  // 137: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	95,  // 138: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	27,  // 139: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	22,  // 140: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	43,  // 141: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	55,  // 142: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	57,  // 143: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	59,  // 144: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	65,  // 145: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	67,  // 146: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	63,  // 147: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	90,  // 148: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	69,  // 149: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	71,  // 150: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	73,  // 151: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	61,  // 152: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	107, // 153: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	17,  // 154: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	46,  // 155: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	48,  // 156: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	97,  // 157: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	113, // 158: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	75,  // 159: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	77,  // 160: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	79,  // 161: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	82,  // 162: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	86,  // 163: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	125, // [125:164] is the sub-list for method output_type
-	86,  // [86:125] is the sub-list for method input_type
-	85,  // [85:86] is the sub-list for extension type_name
-	84,  // [84:85] is the sub-list for extension extendee
-	0,   // [0:84] is the sub-list for field type_name
+	105, // 74: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	110, // 75: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	108, // 76: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	106, // 77: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	105, // 78: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	60,  // 79: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	61,  // 80: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	88,  // 81: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	114, // 82: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	118, // 83: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	10,  // 84: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	120, // 85: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	9,   // 86: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	11,  // 87: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	33,  // 88: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	35,  // 89: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	37,  // 90: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	12,  // 91: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	14,  // 92: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	39,  // 93: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	19,  // 94: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	23,  // 95: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	28,  // 96: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	29,  // 97: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	31,  // 98: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	92,  // 99: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	94,  // 100: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	26,  // 101: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	21,  // 102: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	42,  // 103: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	54,  // 104: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	56,  // 105: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	58,  // 106: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	64,  // 107: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	66,  // 108: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	62,  // 109: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	89,  // 110: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	68,  // 111: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	70,  // 112: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	72,  // 113: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	60,  // 114: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	103, // 115: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	16,  // 116: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	45,  // 117: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	47,  // 118: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	96,  // 119: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	112, // 120: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	74,  // 121: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	76,  // 122: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	78,  // 123: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	81,  // 124: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	85,  // 125: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	15,  // 126: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	34,  // 127: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	36,  // 128: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	38,  // 129: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	15,  // 130: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	15,  // 131: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	40,  // 132: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	20,  // 133: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	24,  // 134: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	15,  // 135: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	30,  // 136: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	15,  // 137: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	15,  // 138: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	95,  // 139: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	27,  // 140: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	22,  // 141: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	43,  // 142: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	55,  // 143: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	57,  // 144: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	59,  // 145: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	65,  // 146: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	67,  // 147: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	63,  // 148: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	90,  // 149: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	69,  // 150: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	71,  // 151: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	73,  // 152: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	61,  // 153: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	107, // 154: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	17,  // 155: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	46,  // 156: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	48,  // 157: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	97,  // 158: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	113, // 159: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	75,  // 160: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	77,  // 161: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	79,  // 162: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	82,  // 163: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	86,  // 164: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	126, // [126:165] is the sub-list for method output_type
+	87,  // [87:126] is the sub-list for method input_type
+	86,  // [86:87] is the sub-list for extension type_name
+	85,  // [85:86] is the sub-list for extension extendee
+	0,   // [0:85] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }

@@ -116,7 +116,7 @@ func (s *Stepper) pin(ctx context.Context, versions map[string]record.Version) e
 	}
 	for _, path := range slices.Sorted(maps.Keys(earlier)) {
 		if _, ok := files[path]; !ok {
-			s.holdFill("no host that was asked has the last good version of " + s.absolute(path) + " any more")
+			s.holdFill("the store of this host lacks the last good version of " + s.absolute(path))
 			return nil
 		}
 	}

@@ -193,7 +193,8 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	exempt, duties := all.partialSteps(s.Composer != nil)
 	// After a refusal the whole step is likely to fail again, and a rollout must not be blamed for that.
 	first := !goes || !whole.forced && s.Journal.Summary().Refusals.Any()
-	if len(exempt.items) > 0 && len(all.change) > 0 && first && !tried.exempt && s.refusalOf(exempt) == "" {
+	onTop := len(all.change) > 0 && s.Journal.FileCount() > 0 // an empty directory has no state to add to
+	if len(exempt.items) > 0 && onTop && first && !tried.exempt && s.refusalOf(exempt) == "" {
 		tried.exempt = true
 		return true, s.applyPart(ctx, p, exempt)
 	}
