@@ -33,7 +33,7 @@ func TestServicesAreRemembered(t *testing.T) {
 	s := load()
 	runs := func(r *apiv1.ReportMirrorRequest) {
 		t.Helper()
-		if _, err := s.take(r, nil, lastGood{}); err != nil {
+		if _, err := s.take(r, nil, nil, lastGood{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -108,7 +108,7 @@ func TestServiceOfTwoProcesses(t *testing.T) {
 	first, second := report("/srv/files", "pull"), report("/srv/files", "pull")
 	second.Id = "another"
 	for _, r := range []*apiv1.ReportMirrorRequest{first, second} {
-		if _, err := s.take(r, nil, lastGood{}); err != nil {
+		if _, err := s.take(r, nil, nil, lastGood{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -120,7 +120,7 @@ func TestServiceOfTwoProcesses(t *testing.T) {
 	if list, _ := s.status(); len(list) != 1 || list[0].GetState() != stateGone {
 		t.Errorf("both have ended: %v", list)
 	}
-	if _, err := s.take(first, nil, lastGood{}); err != nil {
+	if _, err := s.take(first, nil, nil, lastGood{}); err != nil {
 		t.Fatal(err)
 	}
 	if list, _ := s.status(); len(list) != 1 || list[0].GetState() != "ok" {
@@ -138,7 +138,7 @@ func TestServiceWhoseCheckSawOldFilesIsNotUpToDate(t *testing.T) {
 	r.Answers = []*apiv1.MirrorAnswer{{Path: "/p/a", Version: v.String(), FileVersion: v.String()}}
 	for _, why := range []string{"no mount namespace", ""} {
 		r.Mirror.Unchecked = why
-		if _, err := s.take(r, nil, nil); err != nil {
+		if _, err := s.take(r, nil, nil, lastGood{}); err != nil {
 			t.Fatal(err)
 		}
 		found := alarmTexts{}
@@ -158,7 +158,7 @@ func TestGoneServicesMakeRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := func(n int) error {
-		_, err := s.take(report(fmt.Sprintf("/srv/%d", n), "pull"), nil, lastGood{})
+		_, err := s.take(report(fmt.Sprintf("/srv/%d", n), "pull"), nil, nil, lastGood{})
 		return err
 	}
 	for n := range 2 * maxServices {

@@ -42,7 +42,7 @@ type simHost struct {
 	name   string
 	key    record.PublicKey
 	top    string
-	before string // the site that the store had when the host joined
+	judged map[string]int // by log, how many of its lines were checked
 	stop   func()
 	wiped  bool // its directory was lost, with the foreign file
 
@@ -202,6 +202,16 @@ func (h *simHost) saw(log string) (states []string) {
 		states = append(states, sorted(strings.Fields(line)))
 	}
 	return states
+}
+
+// sawSince is saw for the lines that came since the last call.
+func (h *simHost) sawSince(log string) []string {
+	if h.judged == nil {
+		h.judged = map[string]int{}
+	}
+	states, from := h.saw(log), h.judged[log]
+	h.judged[log] = len(states)
+	return states[from:]
 }
 
 func (h *simHost) String() string {

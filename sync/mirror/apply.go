@@ -139,12 +139,12 @@ func (s *session) recordOutcome(n journal.Record, o journal.Outcome, files []sta
 	for _, f := range files {
 		if !f.seen && !slices.Contains(o.Failed, f.item.Path) {
 			changes = append(changes, trigger.Change{
-				Path: s.desired.absolute(f.item.Path), Write: f.item.Desired.Version.WriteString(),
+				Path: s.desired.Absolute(f.item.Path), Write: f.item.Desired.Version.WriteString(),
 			})
 		}
 	}
 	for _, g := range o.Gone {
-		changes = append(changes, trigger.Change{Path: s.desired.absolute(g.Path), Write: g.Write})
+		changes = append(changes, trigger.Change{Path: s.desired.Absolute(g.Path), Write: g.Write})
 	}
 	if s.checker.withholds {
 		s.checker.withheld, changes = append(s.checker.withheld, changes...), nil
@@ -283,7 +283,7 @@ func (s *session) fetch(ctx context.Context, items []plan.Item, fn func(i plan.I
 	gone = make(map[string]plan.Item, len(items))
 	versions := make(map[string]record.Version, len(items))
 	for _, i := range items {
-		abs := s.desired.absolute(i.Path)
+		abs := s.desired.Absolute(i.Path)
 		gone[abs], versions[abs] = i, i.Desired.Version
 	}
 	err = s.m.src.Fetch(ctx, versions, func(f File, r io.Reader) error {

@@ -184,7 +184,7 @@ func (s *session) withoutFailedWrites(p plan.Plan) (rest plan.Plan, dropped bool
 	why, last := map[record.ID]string{}, ""
 	for _, i := range p.Changes() {
 		if reason, failed := s.failing[i.Path]; failed {
-			last = "it waits for " + s.desired.absolute(i.Path) + ", which cannot be written: " + reason
+			last = "it waits for " + s.desired.Absolute(i.Path) + ", which cannot be written: " + reason
 			why[i.WriteID()] = last
 		}
 	}

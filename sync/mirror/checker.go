@@ -36,7 +36,7 @@ func (c *checker) job(args, paths []string) check.Job {
 	o := &c.s.m.o
 	j := check.Job{Command: trigger.Command{Args: args, Timeout: o.Timeout}, Prefix: o.Prefix, Dir: o.Dir, Runner: c.s.m.run}
 	for _, path := range paths {
-		j.Paths = append(j.Paths, c.s.desired.absolute(path))
+		j.Paths = append(j.Paths, c.s.desired.Absolute(path))
 	}
 	return j
 }
@@ -94,7 +94,7 @@ func (c *checker) checkPlaced(ctx context.Context, p plan.Plan) error {
 		return err
 	}
 	back := layout.NewSet(undoPaths(now.Undo)...)
-	c.withheld = slices.DeleteFunc(c.withheld, func(ch trigger.Change) bool { return back[s.desired.relative(ch.Path)] })
+	c.withheld = slices.DeleteFunc(c.withheld, func(ch trigger.Change) bool { return back[s.desired.Relative(ch.Path)] })
 	return c.announce(journal.Record{})
 }
 
@@ -103,7 +103,7 @@ func (c *checker) announce(n journal.Record) error {
 	s, seq := c.s, c.s.j.Summary().Seq
 	for _, ch := range c.withheld {
 		for _, name := range s.m.o.Triggers.Covering(ch.Path) {
-			n.Due = append(n.Due, journal.DueMark{Trigger: name, Path: s.desired.relative(ch.Path), Seq: seq, Write: ch.Write})
+			n.Due = append(n.Due, journal.DueMark{Trigger: name, Path: s.desired.Relative(ch.Path), Seq: seq, Write: ch.Write})
 		}
 	}
 	if err := s.j.Append(n); err != nil {

@@ -180,11 +180,11 @@ func (s *session) take(box *inbox) {
 	for _, c := range box.take() {
 		dirty := func(path string) { s.dirty[path] = c.Version }
 		if c.Deleted && record.Confirms(c.Path) {
-			s.mark(s.desired.relative(path.Dir(c.Path)))
+			s.mark(s.desired.Relative(path.Dir(c.Path)))
 		} else if c.Deleted {
-			s.desired.remove(c.Path, dirty)
+			s.desired.Remove(c.Path, dirty)
 		} else {
-			s.desired.put(c.File, dirty)
+			s.show(c.File, dirty)
 		}
 	}
 }

@@ -62,8 +62,8 @@ func (m *Mirror) isRendered(root *tree.Tree, path string) bool {
 // twinFinder returns a finder for the dirty paths.
 func (s *session) twinFinder() *twins.Finder {
 	return &twins.Finder{
-		Files: s.tree, Root: s.top, Journal: s.j, Spellings: s.desired.spellings, Dirty: s.dirty,
-		Desired: func(path string) bool { _, desired := s.desired.at(path); return desired },
+		Files: s.tree, Root: s.top, Journal: s.j, Spellings: s.desired.Spellings, Dirty: s.dirty,
+		Desired: func(path string) bool { _, desired := s.desired.At(path); return desired },
 	}
 }
 

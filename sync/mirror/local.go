@@ -116,7 +116,7 @@ func (s *session) markBelow(dir string) error {
 
 // leavesOut reports whether a path is not published because of its name.
 func (s *session) leavesOut(rel string, dir bool) bool {
-	return s.m.filter.LeavesOut(rel, dir) && !s.desired.has(filter.LeftOut(rel))
+	return s.m.filter.LeavesOut(rel, dir) && !s.desired.Has(filter.LeftOut(rel))
 }
 
 const whyMountChanged = "a file system above it was unmounted or mounted: undo that, or confirm to publish the directory as it is"

@@ -44,7 +44,7 @@
 //
 // # Where to look
 //
-// session.go and follow.go are the reconciler: they read the source into desired.go, have package plan decide, and let apply.go
+// session.go and follow.go are the reconciler: they read the source into package desired, have package plan decide, and let apply.go
 // and remove.go carry the plan out. The packages below internal, lowest first:
 //
 //	layout     relative paths, and the names of the mirror's own files
@@ -58,6 +58,7 @@
 //	twins      paths that share a file because the file system ignores case
 //	mounts     file systems that come and go below the root
 //	step       chooses what of a plan is carried out: all of it, or what applies on top of the last good state
+//	desired    what the source shows
 //	displaced  files of others that a rollout replaces
 //	dirwatch   reports local changes
 //	sandbox    shows a check the new files under their real names

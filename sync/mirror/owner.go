@@ -95,7 +95,7 @@ func (s *session) noteForced(path string, has plan.Attrs) {
 	if !has.Valid {
 		return
 	}
-	mode := s.desired.files[path].Mode
+	mode := s.desired.Files[path].Mode
 	if mode&has.Mode&0o004 != 0 && s.owner.ids == (ids{-1, -1}) {
 		s.loose[path] = true
 		return

@@ -108,7 +108,7 @@ func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 		return nil, err
 	}
 	var steps []Step
-	add := func(v Verb, path, reason string) { steps = append(steps, Step{v, s.desired.absolute(path), reason}) }
+	add := func(v Verb, path, reason string) { steps = append(steps, Step{v, s.desired.Absolute(path), reason}) }
 	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
 		add(Remove, i.Path, "")
 	}

@@ -106,7 +106,7 @@ func untracked(items []plan.Item) []plan.Item {
 // edit makes an edit of an item, with the file's content. Hashed asks for the hash of a large one before it is written. Not ok: the path fails, or somebody is changing the file.
 func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error) {
 	s := pub.s
-	abs := s.desired.absolute(i.Path)
+	abs := s.desired.Absolute(i.Path)
 	e = edit{item: i, Edit: Edit{Path: abs}}
 	if i.HasDesired {
 		e.Shown = i.Desired.Version
@@ -143,7 +143,7 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 	e.base.Mode = i.OnDisk.Mode
 	e.base.Forced = i.OnDisk.Forced
 	e.Mode, e.Expires = cmp.Or(i.NewMode(s.m.o.PreserveMode, s.m.o.FileMode), i.Desired.SourceMode), i.Desired.Expires
-	if original, ok := s.desired.at(layout.OriginalOf(i.Path)); ok && !i.HasDesired { // a conflict copy holds the same kind of secret
+	if original, ok := s.desired.At(layout.OriginalOf(i.Path)); ok && !i.HasDesired { // a conflict copy holds the same kind of secret
 		e.Expires = original.Expires
 		if original.SourceMode != 0 {
 			e.Mode = uint16(narrowed(i.OnDisk.Mode, original.Mode))
@@ -260,7 +260,7 @@ func (pub *publisher) compareAgain(ctx context.Context, e edit) error {
 		return fmt.Errorf("ask for the version of %s: %w", e.Path, err)
 	}
 	if absences[e.Path] == Withdrawn {
-		s.desired.remove(e.Path, s.mark)
+		s.desired.Remove(e.Path, s.mark)
 	}
 	return nil
 }
@@ -288,9 +288,9 @@ func (pub *publisher) markInSync(batch []edit) error {
 	}
 	for _, e := range batch {
 		if e.Delete {
-			s.desired.remove(e.Path, func(string) {})
+			s.desired.Remove(e.Path, func(string) {})
 		} else {
-			s.desired.put(File{
+			s.show(File{
 				Path: e.Path, Version: e.base.Version, Mode: e.Mode, Size: e.base.Size, Expires: e.Expires,
 			}, func(string) {})
 		}
@@ -359,7 +359,7 @@ func (pub *publisher) keepConflictCopy(i plan.Item, p *plan.Plan) error {
 		return s.fail(i.Path, err)
 	}
 	p.Write = append(p.Write, i)
-	s.m.o.Log.Info("two edits of a path, the earlier one is kept as a copy", "dir", s.m.o.Dir, "path", s.desired.absolute(i.Path))
+	s.m.o.Log.Info("two edits of a path, the earlier one is kept as a copy", "dir", s.m.o.Dir, "path", s.desired.Absolute(i.Path))
 	return nil
 }
 

@@ -58,7 +58,7 @@ func (s *session) removeIdleDirs(never []string) error {
 	idle := s.idleAbove(never)
 	if s.full {
 		idle = s.j.Dirs()
-		maps.DeleteFunc(idle, func(d string, _ bool) bool { return s.desired.isDir(d) })
+		maps.DeleteFunc(idle, func(d string, _ bool) bool { return s.desired.IsDir(d) })
 	}
 	if len(idle) == 0 {
 		return nil
@@ -79,7 +79,7 @@ func (s *session) removeIdleDirs(never []string) error {
 func (s *session) idleAbove(gone []string) layout.Set {
 	idle := layout.Set{}
 	for _, p := range gone {
-		for d := layout.Parent(p); d != "." && !s.desired.isDir(d) && (s.m.o.Mode == ModeBoth || s.j.MadeDir(d)); d = layout.Parent(d) {
+		for d := layout.Parent(p); d != "." && !s.desired.IsDir(d) && (s.m.o.Mode == ModeBoth || s.j.MadeDir(d)); d = layout.Parent(d) {
 			idle[d] = true
 		}
 	}

@@ -237,7 +237,7 @@ func (rb *rollback) try(ctx context.Context, paths []string) trigger.Result {
 	defer func() { s.m.ranFor = time.Since(s.m.ranAt) }()
 	changes := make([]trigger.Change, len(paths))
 	for i, path := range paths {
-		changes[i].Path = s.desired.absolute(path)
+		changes[i].Path = s.desired.Absolute(path)
 	}
 	return s.m.o.Triggers.Try(ctx, trigger.Command{Args: s.m.o.Trial, Timeout: s.m.o.Timeout}, s.m.run, changes)
 }

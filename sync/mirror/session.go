@@ -1,15 +1,18 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/desired"
 	"syncagent/sync/mirror/internal/dirwatch"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -30,7 +33,7 @@ type session struct {
 	root    *rootdir.Root
 	top     *tree.Tree // of the root
 	tree    *tree.Tree // of the files: the same, or that of the live generation
-	desired *desiredFiles
+	desired *desired.State
 
 	dirty     map[string]record.Version // paths to look at, with the version that made them so, if known
 	full      bool                      // everything is dirty
@@ -154,9 +157,9 @@ func (s *session) closeDirs() {
 
 // list reads the state of the source and marks every path.
 func (s *session) list(ctx context.Context) (cursor string, err error) {
-	s.desired = newDesiredFiles(s.m.o.Prefix, s.m.o.FileMode, s.m.filter)
+	s.desired = desired.New(s.m.o.Prefix, s.m.filter)
 	cursor, err = s.m.src.List(ctx, s.m.o.Prefix, func(f File) error {
-		s.desired.put(f, s.mark)
+		s.show(f, s.mark)
 		return nil
 	})
 	if err != nil {
@@ -164,6 +167,17 @@ func (s *session) list(ctx context.Context) (cursor string, err error) {
 	}
 	s.markAll()
 	return cursor, nil
+}
+
+// show adds a file of the source to the desired ones.
+func (s *session) show(f File, dirty func(string)) { s.desired.Put(f.Path, s.m.desiredOf(f), dirty) }
+
+// desiredOf returns what is desired of a file that the source has.
+func (m *Mirror) desiredOf(f File) plan.Desired {
+	return plan.Desired{
+		Version: f.Version, Mode: cmp.Or(fs.FileMode(f.Mode)&fs.ModePerm, m.o.FileMode), SourceMode: f.Mode, Expires: f.Expires,
+		KeepsMode: f.KeepsMode, MadeOf: f.MadeOf,
+	}
 }
 
 func (s *session) mark(path string) {
@@ -175,7 +189,7 @@ func (s *session) mark(path string) {
 // markAll marks everything that is wanted or ours.
 func (s *session) markAll() {
 	s.full = true
-	for p := range s.desired.files {
+	for p := range s.desired.Files {
 		s.mark(p)
 	}
 	s.j.EachFile(s.mark)
@@ -328,7 +342,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	p := plan.Make(func(yield func(plan.Item) bool) {
 		for _, path := range paths {
 			i := plan.Item{Path: path, ChangedBy: s.dirty[path]}
-			i.Desired, i.HasDesired = s.desired.at(path)
+			i.Desired, i.HasDesired = s.desired.At(path)
 			i.Base, i.HasBase = s.j.Base(path)
 			s.stepper.Explain(&i)
 			i.Waited = time.Since(s.publisher.waitingSince(path))
@@ -367,7 +381,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 // fail records why a path is not as wanted. It returns the error if that concerns more than this path.
 func (s *session) fail(path string, err error) error {
 	if fsys.AffectsAll(err) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("mirror %s: %w", s.desired.absolute(path), err)
+		return fmt.Errorf("mirror %s: %w", s.desired.Absolute(path), err)
 	}
 	s.setFailing(path, fsys.Describe(err))
 	return nil

@@ -40,16 +40,16 @@ func (s *session) result() error {
 
 // reasons returns why paths are not as wanted, by path.
 func (s *session) reasons() map[string]string {
-	reasons := make(map[string]string, len(s.failing)+len(s.desired.refused)+len(s.desired.shadowed))
+	reasons := make(map[string]string, len(s.failing)+len(s.desired.Refused)+len(s.desired.Shadowed))
 	if s.rollback.failure != "" {
 		for _, p := range s.rollback.owed() {
 			reasons[p] = owedFails(s.rollback.failure)
 		}
 	}
 	maps.Copy(reasons, s.failing)
-	maps.Copy(reasons, s.desired.refused)
+	maps.Copy(reasons, s.desired.Refused)
 	maps.Copy(reasons, s.taken)
-	for p := range s.desired.shadowed {
+	for p := range s.desired.Shadowed {
 		reasons[p] = "there are paths below it: the directory has the name"
 	}
 	maps.Copy(reasons, s.drifted)
@@ -64,9 +64,9 @@ func owedFails(why string) string {
 func (s *session) problems(reasons map[string]string, most int) (first []Problem) {
 	for _, p := range slices.Sorted(maps.Keys(reasons)) {
 		if len(first) < most {
-			path := s.desired.absolute(p)
+			path := s.desired.Absolute(p)
 			if p == "" {
-				path = s.desired.prefix
+				path = s.desired.Prefix
 			}
 			first = append(first, Problem{path, reasons[p]})
 		}
@@ -85,7 +85,7 @@ func (s *session) pathFaults(reasons map[string]string) map[string]pathFault {
 	faults := make(map[string]pathFault, len(reasons)+len(s.held))
 	for p, why := range reasons {
 		if _, drifted := s.drifted[p]; !drifted {
-			faults[p] = pathFault{why, s.desired.files[p].Version}
+			faults[p] = pathFault{why, s.desired.Files[p].Version}
 		}
 	}
 	for p, why := range s.retained {

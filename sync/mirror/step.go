@@ -39,17 +39,17 @@ type directory struct {
 	displaced displaced.Files
 }
 
-func (d *directory) Desired(path string) (plan.Desired, bool) { return d.s.desired.at(path) }
-func (d *directory) DesiredPaths() []string                   { return slices.Collect(maps.Keys(d.s.desired.files)) }
+func (d *directory) Desired(path string) (plan.Desired, bool) { return d.s.desired.At(path) }
+func (d *directory) DesiredPaths() []string                   { return slices.Collect(maps.Keys(d.s.desired.Files)) }
 func (d *directory) Outdated() bool                           { return d.s.outdated > 0 }
 func (d *directory) Mark(path string)                         { d.s.mark(path) }
 func (d *directory) BeforeRetry(ctx context.Context) error    { return d.s.rollback.beforeRetry(ctx) }
 
 func (d *directory) Pin(path string, to plan.Desired) {
 	if to.Version.IsZero() {
-		d.s.desired.remove(d.s.desired.absolute(path), d.s.mark)
+		d.s.desired.Remove(d.s.desired.Absolute(path), d.s.mark)
 	} else {
-		d.s.desired.set(path, to, d.s.mark)
+		d.s.desired.Set(path, to, d.s.mark)
 	}
 }
 
@@ -91,7 +91,7 @@ func (d *directory) Describe(ctx context.Context, versions map[string]record.Ver
 	for some := range slices.Chunk(items, chunkFiles) {
 		_, err := d.s.fetch(ctx, some, func(i plan.Item, f File, _ io.Reader) error {
 			if !f.Version.IsZero() { // else it is damaged
-				found[i.Path] = d.s.desired.of(f)
+				found[i.Path] = d.s.m.desiredOf(f)
 			}
 			return nil
 		})
@@ -125,14 +125,14 @@ func (d *directory) saveDisplaced(ctx context.Context, writes []plan.Item) error
 	inTheWay, asked := []plan.Item{}, map[string]record.Version{}
 	for _, i := range writes {
 		if s.m.o.Mode == ModePull && !i.HasBase && (i.OnDisk.Kind != plan.Absent || s.m.swaps()) && displaced.InTheWay(s.top, i.Path) {
-			inTheWay, asked[s.desired.absolute(i.Path)] = append(inTheWay, i), record.Version{}
+			inTheWay, asked[s.desired.Absolute(i.Path)] = append(inTheWay, i), record.Version{}
 		}
 	}
 	causes, err := d.Causes(ctx, asked)
 	if err != nil {
 		return err
 	}
-	return d.displaced.Save(s.top, slices.DeleteFunc(inTheWay, func(i plan.Item) bool { return causes[s.desired.absolute(i.Path)] != step.Rollout }))
+	return d.displaced.Save(s.top, slices.DeleteFunc(inTheWay, func(i plan.Item) bool { return causes[s.desired.Absolute(i.Path)] != step.Rollout }))
 }
 
 // composition is a Composer as a step.Composer.
@@ -148,7 +148,7 @@ func (c composition) Explain(ctx context.Context, versions map[string]record.Ver
 
 func (c composition) Compose(ctx context.Context, values Values) (plan.Desired, bool, error) {
 	f, ok, err := c.source.Compose(ctx, values)
-	i := plan.Item{Path: c.s.m.o.File, Desired: c.s.desired.of(f)}
+	i := plan.Item{Path: c.s.m.o.File, Desired: c.s.m.desiredOf(f)}
 	if ok && err == nil {
 		_ = c.s.observe(&i) // it finds the mode; the plan reports a file that cannot be looked at
 	}

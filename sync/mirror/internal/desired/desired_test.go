@@ -1,4 +1,4 @@
-package mirror
+package desired
 
 import (
 	"maps"
@@ -9,6 +9,7 @@ import (
 
 	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
 )
 
 func TestRelativeAndAbsolute(t *testing.T) {
@@ -16,23 +17,23 @@ func TestRelativeAndAbsolute(t *testing.T) {
 	for _, c := range []struct{ prefix, path, rel string }{
 		{"/", "/a/b", "a/b"}, {"/p", "/p/a", "a"}, {"/p/q", "/p/q/a/b", "a/b"}, {"/p", "/p", ""},
 	} {
-		w := newDesiredFiles(c.prefix, 0, &filter.Filter{})
-		if got := w.relative(c.path); got != c.rel {
+		w := New(c.prefix, &filter.Filter{})
+		if got := w.Relative(c.path); got != c.rel {
 			t.Errorf("%s below %s is %q, want %q", c.path, c.prefix, got, c.rel)
 		}
-		if c.rel != "" && w.absolute(c.rel) != c.path {
-			t.Errorf("%s at %s is %q, want %q", c.rel, c.prefix, w.absolute(c.rel), c.path)
+		if c.rel != "" && w.Absolute(c.rel) != c.path {
+			t.Errorf("%s at %s is %q, want %q", c.rel, c.prefix, w.Absolute(c.rel), c.path)
 		}
 	}
 }
 
 func TestReservedAndForeignPathsAreIgnored(t *testing.T) {
 	t.Parallel()
-	w := newDesiredFiles("/", 0, &filter.Filter{})
-	w.put(File{Path: "/.sys/policy"}, func(string) {})
-	p := newDesiredFiles("/p", 0, &filter.Filter{})
-	p.put(File{Path: "/px"}, func(string) {})
-	if len(w.files)+len(w.refused)+len(p.files)+len(p.refused) != 0 {
+	w := New("/", &filter.Filter{})
+	w.Put("/.sys/policy", plan.Desired{}, func(string) {})
+	p := New("/p", &filter.Filter{})
+	p.Put("/px", plan.Desired{}, func(string) {})
+	if len(w.Files)+len(w.Refused)+len(p.Files)+len(p.Refused) != 0 {
 		t.Error("a path was taken that is not the mirror's")
 	}
 }
@@ -45,17 +46,17 @@ func TestDirectoryWinsWhateverTheOrder(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	names := []string{"a", "a/b", "a/b/c", "a/c", "b", "b/a", "b/a/.syncagent", "c"}
 	for range 300 {
-		w := newDesiredFiles("/p", 0o644, &filter.Filter{})
+		w := New("/p", &filter.Filter{})
 		shown := map[string]bool{}
 		for range 30 {
 			before := effective(w, names)
 			dirty := map[string]bool{}
 			n := names[r.IntN(len(names))]
 			if r.IntN(2) == 0 {
-				w.put(File{Path: "/p/" + n}, func(p string) { dirty[p] = true })
+				w.Put("/p/"+n, plan.Desired{}, func(p string) { dirty[p] = true })
 				shown[n] = true
 			} else {
-				w.remove("/p/"+n, func(p string) { dirty[p] = true })
+				w.Remove("/p/"+n, func(p string) { dirty[p] = true })
 				delete(shown, n)
 			}
 			after := effective(w, names)
@@ -70,7 +71,7 @@ func TestDirectoryWinsWhateverTheOrder(t *testing.T) {
 				if after[p] != before[p] && !dirty[p] {
 					t.Fatalf("seed %d: %s changed and is not dirty", seed, p)
 				}
-				if _, s := w.shadowed[p]; s != (shown[p] && layout.CheckName(p) == "" && !want) {
+				if _, s := w.Shadowed[p]; s != (shown[p] && layout.CheckName(p) == "" && !want) {
 					t.Fatalf("seed %d: shadowed[%s] = %v", seed, p, s)
 				}
 			}
@@ -78,10 +79,10 @@ func TestDirectoryWinsWhateverTheOrder(t *testing.T) {
 	}
 }
 
-func effective(w *desiredFiles, names []string) map[string]bool {
+func effective(w *State, names []string) map[string]bool {
 	out := map[string]bool{}
 	for _, n := range names {
-		if _, ok := w.at(n); ok {
+		if _, ok := w.At(n); ok {
 			out[n] = true
 		}
 	}
