@@ -94,7 +94,7 @@ func commonest(answers [][]mirror.Planned) (best map[string]record.Version) {
 	return best
 }
 
-// askRunning asks one host. The kind is WELL if it has such a mirror that works, REFUSED if a command of that mirror fails, and WAITS
+// askRunning asks one host. The kind is WELL if it has such a mirror that works, REFUSED if a trigger of that mirror fails, and WAITS
 // if it cannot say at present what it runs.
 func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefixes []string) ([]mirror.Planned, apiv1.WaveAnswer_Kind) {
 	rights := g.Store.Policy()
@@ -133,11 +133,11 @@ func answerFill(witnesses []witness, q *apiv1.WaveQuestion, mayRead func(path st
 		waits = waits || len(w.gate.pending) > 0
 		w.gate.mu.Unlock()
 		kind := apiv1.WaveAnswer_KIND_WELL
-		switch {
-		case len(w.good.behind) > 0 && (failing(w.triggers) || w.status.GetState() == string(mirror.StateIncomplete)):
+		if failing(w.triggers) {
 			kind = apiv1.WaveAnswer_KIND_REFUSED
-		case failing(w.triggers): // it has never run well
-			continue
+			if len(w.good.behind) == 0 { // it has never run well
+				continue
+			}
 		}
 		behind := slices.Clone(w.good.behind)
 		behind = slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(q.GetPrefixes(), p.Path) || !mayRead(p.Path) })

@@ -56,7 +56,7 @@ func (rb *rollback) loaded(paths layout.Set) (bool, error) {
 				continue
 			}
 			done = false
-			if why := s.m.o.Triggers.Failed(trigger.Change{Path: s.desired.absolute(path), Write: mark.Write}); why != "" {
+			if why := s.m.o.Triggers.Failed(trigger.Change{Path: s.desired.Absolute(path), Write: mark.Write}); why != "" {
 				return false, fmt.Errorf("it cannot test the change: %s", why)
 			}
 		}
