@@ -151,7 +151,7 @@ var bugs = []bug{
 	{"forget-marks", by("sync/mirror", "TestG9_TriggerMarkSurvivesAStopBetweenFileAndRun"), []edit{
 		{`!slices.Contains(o.Due, t)`, notBug},
 	}},
-	{"mirror-wake-lost", by("sync/mirror", "TestRunFollowsChanges"), []edit{{"b.open = nil\n\tpause.Wake(b.wake)", `if BUG { b.open = nil; return nil }; SAME`}}},
+	{"mirror-wake-lost", by("sync/mirror", "TestRunFollowsChanges"), []edit{{"b.open = nil\n\tpause.Wake(b.wake)", `if BUG { b.open = nil; return }; SAME`}}},
 	{"mode-not-set", by("sync/mirror", "TestModes"), []edit{{`err = fsys.SetAttrs(f, t.owner, t.group, w.Mode)`, skipped}}},
 	{"trust-root", by("sync/mirror", "TestG8_RootSwappedWhileRunning"), []edit{{`func (r *Root) Check() error {`, `SAME if BUG { return nil };`}}},
 	{"no-retry", by("sync/trigger", "TestFailureIsRepeatedWithWhatCameMeanwhile"), []edit{{`limitAttempts && last && !stopped`, orBug}}},

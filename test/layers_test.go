@@ -62,7 +62,7 @@ var below = map[string][]string{
 	"crdtstore/fault":      {},
 	"p2p":                  {"p2p", "p2p/limits", "crdtstore/record", "crdtstore/fault", "p2p/internal/codec", "p2p/internal/addrbook", "p2p/internal/nethost", "p2p/internal/dedup", "p2p/internal/flow", "p2p/internal/pending"},
 	"p2p/limits":           {},
-	"sync/mirror":          {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault", "sync/mirror/internal/layout", "sync/mirror/internal/filter", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "sync/mirror/internal/rootdir", "sync/mirror/internal/statedir", "sync/mirror/internal/displaced", "sync/mirror/internal/step", "sync/mirror/internal/desired", "sync/mirror/internal/twins", "sync/mirror/internal/mounts", "sync/mirror/internal/dirwatch", "sync/mirror/internal/sandbox", "sync/mirror/internal/check"},
+	"sync/mirror":          {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault", "sync/mirror/internal/layout", "sync/mirror/internal/filter", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "sync/mirror/internal/rootdir", "sync/mirror/internal/statedir", "sync/mirror/internal/displaced", "sync/mirror/internal/step", "sync/mirror/internal/desired", "sync/mirror/internal/twins", "sync/mirror/internal/mounts", "sync/mirror/internal/dirwatch", "sync/mirror/internal/sandbox", "sync/mirror/internal/inbox", "sync/mirror/internal/check"},
 	"sync/pause":           {},
 	"sync/template":        {"sync/template", "sync/mirror", "crdtstore/record"},
 	"sync/trigger":         {"sync/trigger", "crdtstore/record", "crdtstore/fault", "configs/usertext"},
@@ -91,7 +91,8 @@ var below = map[string][]string{
 	"sync/mirror/internal/twins":     {"sync/mirror/internal/layout", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "crdtstore/record"},
 	"sync/mirror/internal/mounts":    {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal"},
 	"sync/mirror/internal/dirwatch":  {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "crdtstore/record"},
-	"sync/mirror/internal/check":     {"sync/mirror/internal/sandbox", "sync/trigger"},
+	"sync/mirror/internal/check":     {"sync/mirror/internal/sandbox", "sync/mirror/internal/journal", "sync/mirror/internal/layout", "sync/trigger", "crdtstore/record"},
+	"sync/mirror/internal/inbox":     {},
 	"sync/mirror/internal/sandbox":   {"sync/mirror/internal/layout", "sync/mirror/internal/fsys"},
 
 	// The parts of the network.

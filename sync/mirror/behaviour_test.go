@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -374,56 +373,6 @@ func TestUnreadableFileIsReplaced(t *testing.T) {
 	b.mustOnce()
 	if info, err := os.Stat(b.path("a")); err != nil || info.Mode() != fs.FileMode(0o644) {
 		t.Errorf("mode %v (%v)", info.Mode(), err)
-	}
-}
-
-func TestInboxHandsOnWholeWritesOnly(t *testing.T) {
-	t.Parallel()
-	b := newInbox()
-	give := func(path string, more, deleted bool) {
-		if err := b.put(Change{File: File{Path: path}, More: more, Deleted: deleted}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	rung := func() bool {
-		select {
-		case <-b.wake:
-			return true
-		default:
-			return false
-		}
-	}
-	give("/a", true, false)
-	give("/b", true, false)
-	if rung() || len(b.take()) != 0 {
-		t.Error("part of a write was handed on")
-	}
-	give("/c", false, false)
-	give("/a", false, true)
-	got := b.take()
-	if !rung() || rung() || len(got) != 3 || !got["/a"].Deleted || len(b.take()) != 0 {
-		t.Errorf("took %v", got)
-	}
-}
-
-// Before the source has said which state the changes make up, the files may lack some of it: no command may start.
-func TestInboxWaitsForTheStateOfTheSource(t *testing.T) {
-	t.Parallel()
-	b := newInbox()
-	var complete []uint64
-	b.complete = func(state uint64) { complete = append(complete, state) }
-	b.placed() // the list, to which the watch may have to add something
-	reached := func(state uint64) { _ = b.put(Change{Reached: state}) }
-	reached(4)
-	_ = b.put(Change{File: File{Path: "/a"}})
-	b.take()
-	b.placed()
-	if !slices.Equal(complete, []uint64{4}) {
-		t.Errorf("complete at %d before the source has said so", complete)
-	}
-	reached(5)
-	if !slices.Equal(complete, []uint64{4, 5}) {
-		t.Errorf("complete at %d", complete)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/fsys"
@@ -67,7 +66,7 @@ func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) 
 // withhold keeps all commands away from files that go in place for their check, until release is called.
 func (c *checker) withhold(ctx context.Context) (release func()) {
 	if c.inPlace() {
-		c.s.inbox.changing()
+		c.s.inbox.Changing()
 		c.s.m.o.Triggers.Changing(ctx)
 		c.withholds = true
 	}
@@ -133,7 +132,7 @@ func (c *checker) judge(ctx context.Context, r trigger.Result, blind string) err
 	if blind != "" {
 		refusal.Why += "; it could only see the old files"
 	}
-	s.m.lastOutput = commandOutput{refusal.Why, tail(r.Output), time.Now()}
+	s.m.lastOutput = check.NewOutput(refusal.Why, r.Output)
 	return s.stepper.Refuse(refusal, journal.Record{})
 }
 

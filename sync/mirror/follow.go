@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"sync"
 	"time"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/sync/mirror/internal/inbox"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -60,7 +60,7 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 		s.failing[p] = "it changes all the time"
 	}
 	err = s.result()
-	if output := s.output(); err != nil && output != "" {
+	if output := s.m.lastOutput.Show(s.failing); err != nil && output != "" {
 		err = fmt.Errorf("%w: %s", err, output)
 	}
 	return err
@@ -80,18 +80,18 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	ctx, cancel := context.WithCancel(ctx)
-	box, ended := newInbox(), make(chan error, 1)
-	box.complete, s.inbox = m.o.Triggers.Complete, box
-	go func() { ended <- m.src.Watch(ctx, m.o.Prefix, cursor, box.put) }()
+	s.inbox = inbox.New[Change](m.o.Triggers.Complete)
+	ended := make(chan error, 1)
+	go func() { ended <- m.src.Watch(ctx, m.o.Prefix, cursor, s.receive) }()
 	defer func() {
 		cancel()
 		<-ended //nolint:errcheck // follow has returned it, or ctx has ended
 	}()
-	return s.follow(ctx, box, ended)
+	return s.follow(ctx, ended)
 }
 
 // follow passes over what is dirty, then waits for more, until the watch ends or a pass fails.
-func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (synced bool, err error) {
+func (s *session) follow(ctx context.Context, ended chan error) (synced bool, err error) {
 	recheck := time.NewTimer(jitter(s.m.o.Recheck))
 	defer recheck.Stop()
 	s.watchLocal()
@@ -106,7 +106,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		}
 		synced = true
 		if s.outdated == 0 {
-			box.placed()
+			s.inbox.Placed()
 		}
 		switch {
 		case s.publisher.unsettled():
@@ -142,12 +142,12 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 				err = errors.New("it ended")
 			}
 			return synced, fmt.Errorf("watch %s: %w", s.m.o.Prefix, err)
-		case <-box.wake:
+		case <-s.inbox.Wakes():
 			if s.stepper.Pinned {
 				return synced, errStartAgain
 			}
 			s.m.o.Triggers.Changing(ctx)
-			s.take(box)
+			s.take()
 			s.stepper.Retry, failures = true, 0 // it may be the repair
 		case <-s.m.wake:
 			// the next plan looks at what was confirmed, or has its turn
@@ -173,11 +173,11 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 }
 
 // take makes the changes that have come part of what is wanted.
-func (s *session) take(box *inbox) {
+func (s *session) take() {
 	for p := range s.retained { // the right to read them may be back
 		s.mark(p)
 	}
-	for _, c := range box.take() {
+	for _, c := range s.inbox.Take() {
 		dirty := func(path string) { s.dirty[path] = c.Version }
 		if c.Deleted && record.Confirms(c.Path) {
 			s.mark(s.desired.Relative(path.Dir(c.Path)))
@@ -189,92 +189,15 @@ func (s *session) take(box *inbox) {
 	}
 }
 
-// inbox collects the changes of a watch during a pass. A later change of a path replaces the one before, so that it
-// never holds more changes than the prefix has paths. It hands on the changes of a write when all of them are there.
-type inbox struct {
-	wake     chan struct{}      // receives when there is something to take
-	complete func(state uint64) // called when the files have all changes up to a state of the source
-
-	mu      sync.Mutex
-	open    []Change // of a write that is not complete yet
-	ready   map[string]Change
-	done    bool   // what was taken is in place, as far as it can be
-	reached uint64 // Change.Reached of the last message without a path
-	whole   bool   // no change has come since that message
-}
-
-func newInbox() *inbox {
-	return &inbox{wake: make(chan struct{}, 1), complete: func(uint64) {}, ready: map[string]Change{}}
-}
-
-// put adds a change. It does not block.
-func (b *inbox) put(c Change) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if c.Rights {
-		pause.Wake(b.wake)
-		return nil
+// receive passes a message of the watch to the inbox.
+func (s *session) receive(c Change) error {
+	switch {
+	case c.Rights:
+		s.inbox.Wake()
+	case c.Path == "":
+		s.inbox.Reach(c.Reached)
+	default:
+		s.inbox.Put(c.Path, c, c.More)
 	}
-	b.whole = c.Path == ""
-	if b.whole {
-		b.reached = c.Reached
-		b.conclude()
-		return nil
-	}
-	b.open = append(b.open, c)
-	if c.More {
-		return nil
-	}
-	for _, c := range b.open {
-		b.ready[c.Path] = c
-	}
-	b.open = nil
-	pause.Wake(b.wake)
 	return nil
-}
-
-// take empties the inbox.
-func (b *inbox) take() map[string]Change {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	ready := b.ready
-	b.ready, b.done = map[string]Change{}, false
-	return ready
-}
-
-// has reports whether a change has come for a path that matches.
-func (b *inbox) has(matches func(path string) bool) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for path := range b.ready {
-		if matches(path) {
-			return true
-		}
-	}
-	return false
-}
-
-// changing says that files change until placed is called, although nothing may have come. The inbox may be nil.
-func (b *inbox) changing() {
-	if b == nil {
-		return
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.done = false
-}
-
-// placed says that what was taken is in place.
-func (b *inbox) placed() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.done = true
-	b.conclude()
-}
-
-// conclude calls complete if everything up to a known state is in place.
-func (b *inbox) conclude() {
-	if b.done && b.whole && len(b.open)+len(b.ready) == 0 {
-		b.complete(b.reached)
-	}
 }

@@ -61,6 +61,7 @@
 //	desired    what the source shows
 //	displaced  files of others that a rollout replaces
 //	dirwatch   reports local changes
+//	inbox      collects the changes of the source during a pass
 //	sandbox    shows a check the new files under their real names
 //	check      runs checks and probes, and says whether a check could see the change
 //
@@ -87,6 +88,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -136,8 +138,8 @@ type runState struct {
 	tooLarge map[string]refusedFile // by path
 	series   series
 
-	lastOutput commandOutput // of the last refusal
-	ranAt      time.Time     // when Options.Trial last ran
+	lastOutput check.Output // of the last refusal
+	ranAt      time.Time    // when Options.Trial last ran
 	ranFor     time.Duration
 }
 

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"syncagent/crdtstore/record"
@@ -32,11 +31,11 @@ func (rb *rollback) probe(ctx context.Context, paths []string, judge func(*check
 	s.m.o.Triggers.Ignore()
 	defer s.m.o.Triggers.Changing(ctx)
 	if s.stepper.Once {
-		_ = s.m.o.Triggers.RunPending(ctx, s.m.ran(s.j)) // loaded finds what failed
+		_ = s.m.o.Triggers.RunPending(ctx, s.m.ran(s.j)) // Loaded finds what failed
 	}
 	return judge(&check.Probe{
 		Job: s.checker.job(s.m.o.Probe, paths), Hold: s.m.o.Hold,
-		Loaded: func() (bool, error) { return rb.loaded(changed) }, Overtaken: rb.overtaken,
+		Loaded: func() (bool, error) { return check.Loaded(s.j, s.m.o.Triggers, s.m.o.Prefix, changed) }, Overtaken: rb.overtaken,
 	}, ctx)
 }
 
@@ -44,40 +43,13 @@ const probeNote = "the probe runs"
 
 func isProbeNote(note string) bool { return note == probeNote }
 
-// loaded reports whether all triggers have run for these paths, or why one of them has failed.
-func (rb *rollback) loaded(paths layout.Set) (bool, error) {
-	s, done := rb.s, true
-	for name, marks := range s.j.Due() {
-		if name == trigger.Unread || !s.m.o.Triggers.Has(name) {
-			continue
-		}
-		for path, mark := range marks {
-			if !paths[path] {
-				continue
-			}
-			done = false
-			if why := s.m.o.Triggers.Failed(trigger.Change{Path: s.desired.Absolute(path), Write: mark.Write}); why != "" {
-				return false, fmt.Errorf("it cannot test the change: %s", why)
-			}
-		}
-	}
-	for name, f := range s.j.GaveUp() {
-		for path := range f.Paths {
-			if done && paths[path] {
-				return false, fmt.Errorf("it cannot test the change: trigger %q: %s", name, f.Why)
-			}
-		}
-	}
-	return done, nil
-}
-
 // overtaken reports whether a later change may wait. After a crash the trial is finished before the source is watched.
 func (rb *rollback) overtaken() bool {
 	s := rb.s
 	if s.inbox == nil {
 		return !s.stepper.Once
 	}
-	return s.inbox.has(func(path string) bool { return s.m.filter.Takes(record.Relative(s.m.o.Prefix, path)) })
+	return s.inbox.Has(func(path string) bool { return s.m.filter.Takes(record.Relative(s.m.o.Prefix, path)) })
 }
 
 // yield takes a change back whose probe was overtaken. Nothing is refused.

@@ -224,7 +224,7 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 	if byProbe && rb.failure == "" && rb.probe(ctx, paths, (*check.Probe).Answers).Err != nil {
 		refusal.Why, refusal.Retry = refusal.Why+"; it did not succeed with the files before it either; it is tried again", true
 	}
-	s.m.lastOutput = commandOutput{refusal.Why, tail(r.Output), time.Now()}
+	s.m.lastOutput = check.NewOutput(refusal.Why, r.Output)
 	return s.stepper.Refuse(refusal, journal.Record{})
 }
 

@@ -15,6 +15,7 @@ import (
 	"syncagent/sync/mirror/internal/desired"
 	"syncagent/sync/mirror/internal/dirwatch"
 	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/inbox"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/mounts"
@@ -41,7 +42,7 @@ type session struct {
 	outdated  int                       // writes of which the source does not have all any more
 	changes   []trigger.Change          // in place, triggers not notified yet
 	local     *dirwatch.Watch           // nil: this session ends when everything is done
-	inbox     *inbox                    // changes that have come since; nil: the source is not watched yet, or at all
+	inbox     *inbox.Box[Change]        // changes that have come since; nil: the source is not watched yet, or at all
 	unwatched string                    // why some local changes are found late
 
 	owner *ownership

@@ -133,7 +133,7 @@ func (s *session) report() {
 		if why != "" && why != st.LastError {
 			s.m.o.Log.Warn("mirror is not equal to its prefix", "dir", s.m.o.Dir, "state", string(state), "error", why)
 		}
-		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.output(), problems
+		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.m.lastOutput.Show(s.failing), problems
 		for _, n := range notes {
 			if !slices.Contains(st.Notes, n) {
 				s.m.o.Log.Warn("mirror", "dir", s.m.o.Dir, "note", n)

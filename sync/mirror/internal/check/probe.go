@@ -3,9 +3,13 @@ package check
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
+	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
 
@@ -71,4 +75,31 @@ func (p *Probe) succeedsFor(ctx context.Context, d time.Duration) trigger.Result
 			return trigger.Result{Exit: -1, Err: ctx.Err()}
 		}
 	}
+}
+
+// Loaded reports whether all triggers of a mirror have run for some paths below its prefix, or why one of them has failed.
+func Loaded(j *journal.Journal, triggers *trigger.Runner, prefix string, paths layout.Set) (bool, error) {
+	done := true
+	for name, marks := range j.Due() {
+		if name == trigger.Unread || !triggers.Has(name) {
+			continue
+		}
+		for path, mark := range marks {
+			if !paths[path] {
+				continue
+			}
+			done = false
+			if why := triggers.Failed(trigger.Change{Path: record.Join(prefix, path), Write: mark.Write}); why != "" {
+				return false, fmt.Errorf("it cannot test the change: %s", why)
+			}
+		}
+	}
+	for name, f := range j.GaveUp() {
+		for path := range f.Paths {
+			if done && paths[path] {
+				return false, fmt.Errorf("it cannot test the change: trigger %q: %s", name, f.Why)
+			}
+		}
+	}
+	return done, nil
 }
