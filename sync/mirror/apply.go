@@ -9,9 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
@@ -304,7 +301,7 @@ func (s *session) fetch(ctx context.Context, items []plan.Item, fn func(i plan.I
 // left out, together with all others of the same write. After an error nothing is left beside the targets.
 func (s *session) stageFiles(ctx context.Context, items []plan.Item) ([]staged, error) {
 	var files []staged
-	pool := newSyncPool()
+	pool := fsys.NewSyncPool()
 	gone, err := s.fetch(ctx, items, func(i plan.Item, f File, r io.Reader) error {
 		got, err := s.stageFile(i, r, pool)
 		if err != nil {
@@ -315,7 +312,7 @@ func (s *session) stageFiles(ctx context.Context, items []plan.Item) ([]staged, 
 		return nil
 	})
 	_ = pool.Wait() // the errors are those of files
-	files, syncErr := s.dropUnsynced(files, pool.failed)
+	files, syncErr := s.dropUnsynced(files, pool.Failed)
 	err = errors.Join(err, syncErr)
 	if err != nil {
 		return nil, errors.Join(err, s.discard(files))
@@ -361,7 +358,7 @@ func (s *session) dropIncompleteWrites(files []staged, gone map[string]plan.Item
 }
 
 // stageFile writes one file beside its target, unless the target is the same already.
-func (s *session) stageFile(i plan.Item, r io.Reader, pool *syncPool) (staged, error) {
+func (s *session) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool) (staged, error) {
 	at := i.Path
 	if s.m.allOrNothing() {
 		at = layout.NextDir + "/" + i.Path
@@ -396,7 +393,7 @@ func (s *session) stageFile(i plan.Item, r io.Reader, pool *syncPool) (staged, e
 		s.setModTime(i)
 		return staged{item: i, base: b}, s.top.Discard(temp)
 	}
-	pool.sync(i.Path, f)
+	pool.Sync(i.Path, f)
 	return staged{item: i, temp: temp, base: b}, nil
 }
 
@@ -455,29 +452,4 @@ func (s *session) discard(files []staged) error {
 		err = errors.Join(err, s.top.Discard(f.temp))
 	}
 	return err
-}
-
-// syncPool syncs and closes files, several at a time: the file system commits them together.
-type syncPool struct {
-	errgroup.Group
-
-	mu     sync.Mutex
-	failed map[string]error // by path
-}
-
-func newSyncPool() *syncPool {
-	p := &syncPool{failed: map[string]error{}}
-	p.SetLimit(8)
-	return p
-}
-
-func (p *syncPool) sync(path string, f fsys.File) {
-	p.Go(func() error {
-		if err := errors.Join(f.Sync(), f.Close()); err != nil {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			p.failed[path] = err
-		}
-		return nil
-	})
 }
