@@ -110,6 +110,17 @@ func TestConfirmationTakesAChangePastCheckAndRollback(t *testing.T) {
 	}, hostKind{rollback: true, service: true}, hostKind{template: true, check: true, rollback: true})
 }
 
+func TestG14_FirstHostOfAnEarlierRelease(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.hosts[0].earlier = true
+		w.bootAllButLast()
+		w.settle(map[string]string{"site": "bad"})
+		w.wantBadOnFirstOnly()
+		w.settle(map[string]string{"site": "better"})
+		w.wantCurrent(w.started()...)
+	}, hostKind{rollback: true})
+}
+
 // The directory of the ill host is empty, so it is further behind than any other.
 func TestNewHostFillsWithWhatMostHostsRun(t *testing.T) {
 	withHosts(t, func(w *world) {

@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"syncagent/agent/internal/kv"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p"
 )
 
@@ -47,6 +49,7 @@ type simHost struct {
 	wiped  bool // its directory was lost, with the foreign file
 
 	stopService func() // leaves the agent running
+	earlier     bool   // it answers as an earlier release does: only the question of put --wait
 
 	mu  sync.Mutex
 	set *Set // nil: the host is off
@@ -104,7 +107,7 @@ func (h *simHost) start() {
 		service = h.newService(c, store, log)
 		c.Mirrors, c.Templates = nil, nil
 	}
-	set, err := NewSet(c, Options{Store: store, CatchUp: caughtUp, Alarms: alarm.New(log), Log: log, Peers: h.peers, Ask: h.ask, poll: simPoll})
+	set, err := NewSet(c, Options{Store: store, CatchUp: caughtUp, Alarms: alarm.New(log), Log: log, Peers: h.peers, Ask: h.ask, Follow: h.follow, poll: simPoll})
 	h.w.must(err)
 	h.mu.Lock()
 	h.set = set
@@ -178,10 +181,23 @@ func (h *simHost) peers() (peers []p2p.PeerStatus) {
 func (h *simHost) ask(_ context.Context, peer record.PublicKey, question []byte) ([]byte, error) {
 	for _, other := range h.w.hosts {
 		if set := other.running(); other.key == peer && set != nil {
+			if other.earlier {
+				return nil, nil // a report without alarms
+			}
 			return set.Answer(h.key, question), nil
 		}
 	}
 	return nil, p2p.ErrNotConnected
+}
+
+func (h *simHost) follow(_ context.Context, peer record.PublicKey, of []progress.PathVersion, _ progress.Stage) (p progress.Progress, err error) {
+	set := h.w.hosts[slices.IndexFunc(h.w.hosts, func(o *simHost) bool { return o.key == peer })].running()
+	set.Ask(of)
+	for _, v := range of {
+		at := set.Progress(v, v.Version, true)
+		p.Of, p.Fault = append(p.Of, progress.Reached{Stage: at.Stage, Unmirrored: !at.Mirrored, Shown: v.Version}), cmp.Or(p.Fault, at.Fault)
+	}
+	return p, nil
 }
 
 // state returns the words in the files of the host, sorted.
