@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/fault"
@@ -70,7 +73,7 @@ func Restore(ctx context.Context, o Options, b *BackupReader, policies ...[]byte
 		return Restored{}, err
 	}
 	fault.Point("restore.built")
-	if err := moveChunks(o.Dir, dir); err != nil {
+	if err := moveChunks(o.Dir, dir, s.log); err != nil {
 		return Restored{}, err
 	}
 	fault.Point("restore.chunks-moved")
@@ -102,10 +105,19 @@ func ownAs(dir, tree string) error {
 	})
 }
 
-// moveChunks moves the chunks to their place. They mean nothing without the store, which follows.
-func moveChunks(from, to string) error {
-	if err := os.RemoveAll(filepath.Join(to, "chunks")); err != nil {
-		return err
+// earlierChunks begins the name under which a restore keeps the chunks that it found in the data directory.
+const earlierChunks = "chunks.before-restore-"
+
+// moveChunks moves the chunks to their place. They mean nothing without the store, which follows. Chunks that are there already are
+// set aside: they may belong to a store that was moved elsewhere, and hold the only copy of its values.
+func moveChunks(from, to string, log *slog.Logger) error {
+	found := filepath.Join(to, "chunks")
+	if err := disk.RemoveIfThere(found); err != nil { // it is not empty
+		aside := filepath.Join(to, earlierChunks+time.Now().UTC().Format("20060102T150405.000000000"))
+		if err := os.Rename(found, aside); err != nil {
+			return err
+		}
+		log.Warn("the data directory had chunks without their store; they are kept", "dir", aside)
 	}
 	err := os.Rename(filepath.Join(from, "chunks"), filepath.Join(to, "chunks"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -122,7 +134,8 @@ func checkEmpty(dir string) error {
 		return err
 	}
 	for _, f := range found {
-		if f.Name() != restoring && f.Name() != "chunks" && f.Name() != "lost+found" && !strings.HasPrefix(f.Name(), ".") {
+		harmless := slices.Contains([]string{restoring, "chunks", "lost+found"}, f.Name())
+		if !harmless && !strings.HasPrefix(f.Name(), ".") && !strings.HasPrefix(f.Name(), earlierChunks) {
 			return fmt.Errorf("%w: %s holds %s", ErrNotEmpty, dir, f.Name())
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -374,4 +376,20 @@ type slowCommits struct{ *memKV }
 func (s slowCommits) Commit(r *disk.Rows) error {
 	<-time.After(judgingWait * 2 / 5)
 	return s.memKV.Commit(r)
+}
+
+// An operator moved only the directory "store" away. Its large values and writes are still in the data directory.
+func TestRestoreKeepsChunksOfAnotherStore(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 7)
+	backup, dir := backupOf(t, storeToBackUp(n), "a"), t.TempDir()
+	if err := errors.Join(os.Mkdir(dir+"/chunks", 0o700), os.WriteFile(dir+"/chunks/only-copy", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := restoreTo(n, dir, "a", backup); err != nil {
+		t.Fatal(err)
+	}
+	if kept, _ := filepath.Glob(dir + "/" + earlierChunks + "*/only-copy"); len(kept) != 1 {
+		t.Error("the chunks that were there are gone")
+	}
 }

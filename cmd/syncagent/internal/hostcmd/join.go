@@ -76,7 +76,7 @@ func runJoin(_ context.Context, env *cli.Env, args []string, o joinOptions) erro
 	case s.old.Network != "":
 		return api.Errorf("wrong_network", "this host is part of another network: %s, the token is of %s", s.old.Network, t.Network).
 			WithHint("choose another directory for the new network with --dir; or stop the agent, and move %s and the data in %s away first\n"+
-				"mirrors and other settings can be copied back from it afterwards", s.old.File, s.old.DataDir)
+				"keep both: the data may be the only copy of its values, and mirrors and other settings can be copied back", s.old.File, s.old.DataDir)
 	}
 	return join(env, s, t, o.peers)
 }
