@@ -165,30 +165,6 @@ func TestSecondSignatureOfAPolicyIsKept(t *testing.T) {
 	}
 }
 
-// Commands edit the first text of Policies and sign the result, so a text of a removed admin must not be among them.
-func TestPolicyOfARemovedAdminIsNoBase(t *testing.T) {
-	t.Parallel()
-	n := newTestNet(t, 1)
-	second := testKey("second admin")
-	n.genesis.Admins = append(n.genesis.Admins, record.KeyOf(second))
-	a := n.start("a", nil)
-	a.apply(acl.Sign(n.openPolicy(), n.id, second))
-	good := a.Policies()[0]
-	ofThief := n.policy(hosts, "* peer", "* / rw")
-	a.apply(ofThief)
-	disk := a.disk
-	a.stop()
-	n.genesis.Admins = n.genesis.Admins[1:]
-	a = n.start("a", disk)
-	if texts := a.Policies(); len(texts) != 1 || string(texts[0]) != string(good) {
-		t.Fatalf("got %q, want only the text of the pinned admin", texts)
-	}
-	a.apply(acl.Sign(ofThief, n.id, second))
-	if texts := a.Policies(); len(texts) != 2 {
-		t.Errorf("%d texts after the pinned admin signed the other one, want 2", len(texts))
-	}
-}
-
 func TestPolicyOlderThanTheJoinTokenStaysOut(t *testing.T) {
 	t.Parallel()
 	n := newTestNet(t, 1)

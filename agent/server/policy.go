@@ -20,7 +20,7 @@ import (
 
 func (s *service) Show(ctx context.Context, _ *connect.Request[apiv1.ShowRequest]) (*connect.Response[apiv1.ShowResponse], error) {
 	p := s.Store.Policy()
-	for _, text := range s.Store.Policies() { // it is the first, unless a newer one has arrived since the line above
+	for _, text := range s.Store.Policies() { // texts of admins that are no longer pinned may come first
 		if signed, err := acl.ParseSigned(text); err == nil && p != nil && signed.Hash == p.Hash() {
 			return connect.NewResponse(&apiv1.ShowResponse{Signed: text, Serial: p.Serial(), Hash: hashOf(p), Guests: p.GuestLines()}), nil
 		}

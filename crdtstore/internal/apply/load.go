@@ -178,8 +178,6 @@ func (l *Loop) loadPolicies(v disk.View) error {
 		// The policies of an admin that is no longer pinned do not count.
 		if _, ok := p.SignedBy(l.Network, l.Admins); ok {
 			l.texts = append(l.texts, p)
-		} else {
-			l.unpinned = append(l.unpinned, bytes.Clone(value))
 		}
 		return true, nil
 	})

@@ -166,7 +166,6 @@ type memory struct {
 // published is what other goroutines learn of the turns, through methods of Loop.
 type published struct {
 	force         atomic.Pointer[InForce]
-	unpinned      [][]byte // stored policy texts that no pinned admin signed; fixed after the start
 	stats         atomic.Pointer[Stats]
 	showsReplaced atomic.Bool // something may be shown that its maker no longer publishes
 	ahead         atomic.Pointer[clockAhead]

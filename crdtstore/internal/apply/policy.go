@@ -36,12 +36,6 @@ func (l *Loop) effective(texts []*acl.Signed) *acl.Signed {
 	return in
 }
 
-// Trusts reports whether a stored policy text has the signature of a pinned admin. The others stay on disk, in case their admin is
-// pinned again, and count for nothing. It is safe for concurrent use.
-func (l *Loop) Trusts(stored []byte) bool {
-	return !slices.ContainsFunc(l.unpinned, func(text []byte) bool { return bytes.Equal(text, stored) })
-}
-
 // fingerprint returns a hash of a set of policy texts, and of the hosts that came by invitations, if there are any.
 func fingerprint(texts []*acl.Signed, in *acl.Policy) [32]byte {
 	var hashes [][]byte
