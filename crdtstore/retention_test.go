@@ -112,8 +112,8 @@ func TestDeleteOutlivesWhatItHides(t *testing.T) {
 		t.Fatal(err)
 	}
 	meet(a, b)
-	for _, days := range []time.Duration{10, 90, 8, 100, 200, 1} {
-		n.compactAfter(days*day, a, b)
+	for _, days := range []int{10, 90, 8, 100, 200, 1} {
+		n.compactAfter(time.Duration(days)*day, a, b)
 		if _, settled := b.View(); b.get("/key") != "-" || !settled || b.alarmed("value-orphaned") {
 			t.Fatalf("after %d more days b shows %s; settled %v, alarms %v", days, b.get("/key"), settled, b.alarms)
 		}

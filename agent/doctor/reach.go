@@ -168,7 +168,7 @@ func (r reacher) reach(ctx context.Context, network, address string) (at string,
 	if i := slices.Index(errs, nil); i >= 0 {
 		return net.JoinHostPort(ips[i].String(), port), nil
 	}
-	return "", cmp.Or(append(errs, errors.New("the name has no address"))...)
+	return "", cmp.Or(cmp.Or(errs...), errors.New("the name has no address"))
 }
 
 // knock reports whether somebody answers at an IP address and port. For UDP it begins QUIC with a version that nobody speaks: every

@@ -39,7 +39,7 @@ func hostRanks() map[string]int {
 	interfaces, _ := net.Interfaces()
 	ranks := map[string]int{}
 	for _, one := range interfaces {
-		rank := rankOther
+		var rank int
 		switch {
 		case one.Flags&net.FlagLoopback != 0:
 			rank = rankLoopback

@@ -60,7 +60,7 @@ func (rb *rollback) runOwed(ctx context.Context) error {
 	}
 	if r.Err != nil {
 		rb.failure = r.Err.Error()
-		return nil
+		return nil //nolint:nilerr // the run stays owed, and the status shows the failure
 	}
 	rb.failure = ""
 	return rb.s.j.Append(journal.Record{Ran: rb.paid()})

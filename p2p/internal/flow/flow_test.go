@@ -42,7 +42,7 @@ func TestFrameMayTakeAsLongAsItMoves(t *testing.T) {
 	for perSecond, want := range map[int]error{1000: nil, 10: os.ErrDeadlineExceeded} {
 		synctest.Test(t, func(t *testing.T) {
 			f, peer := open(t, new(Line))
-			go peer.Write([]byte{codec.FrameChunk, 0, size >> 16, size >> 8 & 0xff, size & 0xff})
+			go func() { _, _ = peer.Write([]byte{codec.FrameChunk, 0, size >> 16, size >> 8 & 0xff, size & 0xff}) }()
 			eachSecond(t, func(int) { _, _ = peer.Write(make([]byte, perSecond)) })
 			if _, _, err := f.Read(limits.Stall); !errors.Is(err, want) {
 				t.Errorf("%d bytes a second: %v, want %v", perSecond, err, want)
@@ -86,7 +86,7 @@ func TestWriteWaitsWhileThePeerReceives(t *testing.T) {
 					l.PeerReceives()
 				}
 				if second == 60 { // the window opens
-					go io.Copy(io.Discard, peer)
+					go func() { _, _ = io.Copy(io.Discard, peer) }()
 				}
 			})
 			if err := f.Write(codec.FrameChunk, make([]byte, 256<<10)); !errors.Is(err, want) {
@@ -125,7 +125,7 @@ func waiting(t *testing.T, lane *Lane, perSecond uint64) (transfer *Transfer, re
 	released = make(chan struct{})
 	transfer = lane.Begin(l, func() { close(released) })
 	f, _ := open(t, l)
-	go transfer.Next(f, codec.FrameChunk)
+	go func() { _, _, _ = transfer.Next(f, codec.FrameChunk) }()
 	eachSecond(t, func(second int) { l.Sample(uint64(second) * perSecond) })
 	time.Sleep(10*time.Second + time.Millisecond)
 	return transfer, released

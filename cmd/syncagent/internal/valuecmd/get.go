@@ -88,7 +88,7 @@ func earlierVersion(ctx context.Context, env *cli.Env, args []string, at string)
 	if err != nil {
 		return "", err
 	}
-	why := ""
+	var why string
 	switch {
 	case then == nil, then.GetDeleted():
 		why = "%s had no value at %s, or it has expired since"
