@@ -88,7 +88,8 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 	if len(waves) > 0 { // else only the probe has a hold, and agents refuse it
 		r.HoldMs = hold.Milliseconds()
 	}
-	var away time.Time // when the agent last did not answer
+	var away time.Time        // when the agent last did not answer
+	var accepted, warned bool // the agent has taken a report; the log says that it takes none at present
 	for ctx.Err() == nil {
 		status := one.Status()
 		if status.State == mirror.StateFailing && time.Since(away) < reconnectTime {
@@ -122,6 +123,7 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		}
 		switch e := kv.ErrorOf(err); {
 		case e == nil:
+			accepted, warned = true, false
 		case ctx.Err() != nil:
 			continue
 		case e.Code == api.CodeUnreachable, e.Code == api.CodeStopping:
@@ -130,6 +132,13 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 			continue
 		case e.Code == api.CodeBusy, e.Code == api.CodeTimeout, e.Code == api.CodePrecondition, newer: // the last: an earlier release may run again
 			pause.For(ctx, time.Second) // changes wait meanwhile
+			continue
+		case accepted && len(waves) > 0: // the waves have worked, so an error must not switch them off
+			if !warned {
+				cmp.Or(one.log, slog.Default()).Error("the agent refuses the reports of this mirror: changes wait until it takes them again", "error", err)
+			}
+			warned = true
+			pause.For(ctx, time.Second)
 			continue
 		default:
 			one.withoutWaves("the agent takes no reports of this mirror")

@@ -72,3 +72,32 @@ func TestServiceAfterAnOutageOfItsAgent(t *testing.T) {
 		}
 	})
 }
+
+// refusingAgent takes the first report, and refuses all others.
+type refusingAgent struct {
+	apiv1connect.MirrorsClient
+	reports atomic.Int32
+}
+
+func (a *refusingAgent) ReportMirror(context.Context, *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
+	if a.reports.Add(1) > 1 {
+		return nil, api.Errorf(api.CodeBadRequest, "not this one")
+	}
+	return connect.NewResponse(&apiv1.ReportMirrorResponse{Revision: 1}), nil
+}
+
+// Report switches the waves off when it gives up, so it must not give up on an agent that has taken reports.
+func TestG14_ServiceKeepsItsWavesWhileReportsAreRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, err := mirror.New(&restartingAgent{}, mirror.Options{Prefix: "/p", Dir: t.TempDir(), StateDir: t.TempDir(), Waves: []string{"1", "all"}, Log: quiet()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		a, one := &refusingAgent{}, &Mirror{Mirror: m, mode: string(mirror.ModePull), log: quiet()}
+		if err := one.Report(ctx, &client.Client{Mirrors: a}); err != nil || a.reports.Load() < 50 {
+			t.Errorf("it gave up after %d reports: %v", a.reports.Load(), err)
+		}
+	})
+}
