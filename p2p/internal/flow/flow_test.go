@@ -51,6 +51,24 @@ func TestFrameMayTakeAsLongAsItMoves(t *testing.T) {
 	}
 }
 
+// Encryption and multiplexing make many bytes on the line of a few on the stream.
+func TestFramingKeepsNoDrippingStreamAlive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l Line
+		f, peer := open(t, &l)
+		go func() { _, _ = peer.Write([]byte{codec.FrameChunk, 0, 1, 0, 0}) }()
+		eachSecond(t, func(second int) {
+			_, _ = peer.Write(make([]byte, 10))
+			synctest.Wait()
+			l.Sample(uint64(second) * 1000)
+		})
+		began := time.Now()
+		if _, _, err := f.Read(limits.Stall); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(began) != limits.Frame {
+			t.Errorf("%v after %s, want the end after %s", err, time.Since(began), limits.Frame)
+		}
+	})
+}
+
 // TestHowLongAnAnswerIsAwaited: nothing comes on the stream itself.
 func TestHowLongAnAnswerIsAwaited(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -75,7 +75,8 @@ func (l *Line) PeerReceives() {
 	l.progress(time.Now())
 }
 
-// progress gives all reads and writes more time: they may be queued behind the frame that is under way.
+// progress gives reads and writes more time: they may be queued behind the frame that is under way. A stream that is moving bytes
+// is not queued, so only its own pace counts. Otherwise the framing around single bytes would keep it alive.
 func (l *Line) progress(now time.Time) {
 	l.moved = now
 	l.partial++
@@ -83,9 +84,10 @@ func (l *Line) progress(now time.Time) {
 		l.slowUntil = now.Add(limits.Lull)
 	}
 	for d := range l.blocked {
-		if now.Sub(d.renewed) < limits.Queued {
+		if !d.moving && now.Sub(d.renewed) < limits.Queued {
 			_ = d.set(now.Add(l.patience(d.allowance))) // a stream that has ended reports that itself
 		}
+		d.moving = false
 	}
 }
 
@@ -137,6 +139,7 @@ type deadline struct {
 	allowance time.Duration // zero or less: the deadline does not move
 	renewed   time.Time     // when it was set, or last moved by the stream's own bytes
 	bytes     int           // since then
+	moving    bool          // it has moved bytes since the last progress of the line
 }
 
 type stream struct {
@@ -170,7 +173,7 @@ func (l *Line) setDeadline(d *deadline, t time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	d.allowance, d.renewed, d.bytes = t.Sub(now), now, 0
+	d.allowance, d.renewed, d.bytes, d.moving = t.Sub(now), now, 0, false
 	if d.allowance <= 0 {
 		delete(l.blocked, d)
 		return d.set(t)
@@ -194,7 +197,7 @@ func (l *Line) end(d *deadline, bytes int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.blocked, d)
-	d.bytes += bytes
+	d.bytes, d.moving = d.bytes+bytes, d.moving || bytes > 0
 	if d.allowance > 0 && d.bytes >= limits.LeastBytes {
 		d.renewed, d.bytes = time.Now(), 0
 		_ = d.set(d.renewed.Add(l.patience(d.allowance))) // the next read or write reports a stream that has ended
