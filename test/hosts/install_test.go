@@ -8,6 +8,10 @@ func TestInstall(t *testing.T) {
 		example{begins: "make deb", except: "these hosts have the result; configs/package_test.go makes the others"},
 		example{begins: "apt install", on: "web1 web2", before: "web1: " + fetched + "\nweb2: " + fetched},
 		example{
+			begins: "tar -xzf", on: "web2", then: "web2: id syncagent",
+			before: "web2: dpkg-deb --fsys-tarfile syncagent_1_amd64.deb | gzip -1 >syncagent-1.tar.gz; userdel syncagent", // it has the same files
+		},
+		example{
 			begins: "install -d", on: "web1", then: "web1: setpriv --reuid=syncagent touch /srv/conf/a",
 			before: "web1: syncagent init --name web1; systemctl enable --now syncagent; syncagent mirror /certs/web /etc/ssl/web --service web",
 		},

@@ -19,12 +19,21 @@ syncagent put /config/app/app.ini one; syncagent put /app/a one`)
 		example{begins: "web1$ syncagent services"},
 		example{begins: "mkdir -p /etc/systemd/system/nginx.service.d", on: "web1"},
 		example{
+			begins: "mkdir -p /etc/systemd/system/syncagent-mirror@web", on: "web1",
+			then: "web1: systemctl show -p ProtectHome syncagent-mirror@web | grep =no; systemctl is-active syncagent-mirror@web",
+		},
+		example{
 			begins: "syncagent put /credentials/db-password", on: "web1", then: "web1: grep secret /run/shop; syncagent rm /credentials/db-password; ! systemctl restart shop",
 			before: `web1: echo secret >password; printf '[Service]\nType=oneshot\nExecStart=cp ${CREDENTIALS_DIRECTORY}/db-password /run/shop' >/etc/systemd/system/shop.service`,
 		},
 		example{
 			begins: "syncagent mirror /config/nginx", on: "web2", then: "web1: curl -sS web2:81 | grep good",
 			before: "web1: echo 'server { listen 81; return 200 good; }' | syncagent put /config/nginx/conf.d/app.conf -",
+		},
+		example{begins: "mirrors:\n  - {name: web, prefix: /config/web", except: "these hosts have no docker"},
+		example{
+			begins: "mirrors:\n  - name: site\n    prefix: /config/site", on: "web1", with: map[string]string{"[systemctl, reload, nginx]": "[/bin/true]", "/srv/site": "/srv/probed"},
+			then: "web1: syncagent status | grep '/srv/probed: ok'",
 		},
 		example{begins: "mirrors:\n  - {name: certs", on: "web1", then: "web1: readlink /srv/certs/tls.key | grep syncagent-data"},
 		example{begins: "/srv/certs/tls.crt", except: "it shows what the mirror above made"},
