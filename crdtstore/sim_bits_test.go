@@ -28,7 +28,11 @@ func (l *life) flipBit(n *simNode) {
 		t := l.ledger.last(path, n.id)
 		return t != nil && t.doubtful && after[path] == t.valueAt(l.now) && after[path] != "" // the rebuild found what was lost
 	})
-	if len(paths) > 1 || len(paths) == 1 && after[paths[0]] != damagedValue {
+	// If the damage took the name of the path, too, the host can only report that a value is missing.
+	reported := func(path string) bool {
+		return after[path] == damagedValue || after[path] == "" && n.store.Stats().Missing > 0
+	}
+	if len(paths) > 1 || len(paths) == 1 && !reported(paths[0]) {
 		l.failf("one bit changed %v on %s\n%s", paths, n.name, n.describe())
 	}
 	if len(paths) == 1 && l.readsAlone(n, paths[0]) {
