@@ -96,10 +96,13 @@ func (l *life) flipInTable(n *simNode) {
 	block := rows[from:min(from+1+l.rand.IntN(24), len(rows))]
 	hit := l.rand.IntN(len(block))
 	l.tracef("a bit flips in row %.24q of %s, among %d from %.24q", block[hit].key, n.name, len(block), block[0].key)
+	// Package disk undoes a single bit by the checksum. The bit stays here, which is harder, unless it hits the block that vouches for
+	// the slots that are lost with it: such damage costs the whole write.
+	undone := block[hit].key[0] == schema.BlockPrefix && slices.ContainsFunc(block, func(r memRow) bool { return r.key[0] == 's' })
 	var rubble []byte
 	for i, r := range block {
 		n.disk.rows.Delete(r)
-		if i == hit && r.key[0] != 'p' { // a host that is alone would have no policy left
+		if i == hit && !undone && r.key[0] != 'p' { // a host that is alone would have no policy left
 			r.value = l.flipped(r.value)
 		}
 		rubble = slices.Concat(rubble, []byte{0}, r.key, r.value)
