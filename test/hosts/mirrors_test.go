@@ -33,7 +33,7 @@ syncagent put /config/app/app.ini one; syncagent put /app/a one`)
 		example{begins: "mirrors:\n  - {name: web, prefix: /config/web", except: "these hosts have no docker"},
 		example{
 			begins: "mirrors:\n  - name: site\n    prefix: /config/site", on: "web1", with: map[string]string{"[systemctl, reload, nginx]": "[/bin/true]", "/srv/site": "/srv/probed"},
-			then: "web1: syncagent status | grep '/srv/probed: ok'",
+			before: "web1: install -d -o syncagent -g syncagent /srv/probed", then: "web1: syncagent status | grep '/srv/probed: ok'",
 		},
 		example{begins: "mirrors:\n  - {name: certs", on: "web1", then: "web1: readlink /srv/certs/tls.key | grep syncagent-data"},
 		example{begins: "/srv/certs/tls.crt", except: "it shows what the mirror above made"},

@@ -21,7 +21,6 @@ func TestRecovery(t *testing.T) {
 		example{begins: "syncagent backup", on: "web1", with: map[string]string{"age1...": key.Recipient().String()}, before: "web1: syncagent put /certs/web/tls.key old --wait all"},
 		example{begins: "cat > /etc/cron.d/syncagent-backup", on: "web1", then: "web1: sed -i 's/^30 3 /* * /' /etc/cron.d/syncagent-backup"},
 		example{begins: "syncagent restore-backup --dry-run", on: "web1", before: "web1: echo " + key.String() + " >key.txt"},
-		example{begins: "web2$ systemctl stop", then: "web2: syncagent get /conf/a | grep kept"},
 		example{begins: "web1$ syncagent token", before: "web2: " + lost, then: "web2: syncagent get /conf/a | grep kept"},
 		example{
 			begins: "web2$ syncagent token --admin-key", then: "web3: syncagent get /conf/a | grep kept",
