@@ -199,7 +199,7 @@ var guards = []guard{
 	{"files below a missing mount", `if i.MountChanged && a != nothing {`, `if false {`, "TestChangedMountDeletesNothing", ""},
 	{"mode of a conflict copy", `return mode & (limit | 0o700)`, `return limit`, "TestConflictCopyIsNoMoreExposed", ""},
 	{"staged files inherit from their real directory", `fsys.InheritanceOf(made) == fsys.InheritanceOf(model) {`, `made != nil {`,
-		"TestStagedFilesInheritFromTheirRealDirectory", "has the group"},
+		"TestStagedFilesInheritFromTheirRealDirectory", "the setgid bit"},
 	{"modes that do not stick", `b.Forced, err = s.top.Forced(temp, i.Desired.Mode)`, `err = nil`, "TestModeThatDoesNotStickIsReportedAndLeft", ""},
 	{"an owner with another number", `if now != o.ids {`, `if now != o.ids && false {`, "TestOwnerWhoseNumberChangesIsFollowed", "belongs to"},
 	{"an edit keeps the time to live", `i.Desired.SourceMode), i.Desired.Expires`, `i.Desired.SourceMode), time.Time{}`, "TestEditKeepsTheTimeToLive", ""},
