@@ -25,6 +25,9 @@ type PeerStatus struct {
 	Skew        time.Duration // its agent time minus ours
 	Incarnation uint64        // of its store
 	DialError   string        // why it could not be reached; empty while it is connected
+	// LastArriving is when bytes last came from it that completed no frame, so that the replica could not see them yet. It moves
+	// every second while a transfer is under way on a slow line. Pings, digests and other small frames never move it.
+	LastArriving time.Time
 }
 
 // Peers returns all other members and all connected peers, ordered by alias.
@@ -57,7 +60,7 @@ func (n *Node) Peers() []PeerStatus {
 		out = append(out, p)
 	}
 	for k, s := range sessions {
-		p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: rights.Member(k), Connected: true}
+		p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: rights.Member(k), Connected: true, LastArriving: s.line.LastArriving()}
 		if conns := n.host.Network().ConnsToPeer(s.id); len(conns) > 0 {
 			p.Addr = conns[0].RemoteMultiaddr().String()
 		}

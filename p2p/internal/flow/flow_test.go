@@ -199,3 +199,17 @@ func TestRacesTakeATenthOfAFullLine(t *testing.T) {
 		}
 	})
 }
+
+func TestLastArrivingCountsOnlyPartsOfFrames(t *testing.T) {
+	var l Line
+	l.Sample(packet - 1)
+	l.Completed()
+	l.Sample(10 * packet)
+	if at := l.LastArriving(); !at.IsZero() {
+		t.Errorf("a ping and a whole frame count as arriving, at %v", at)
+	}
+	l.Sample(11 * packet)
+	if l.LastArriving().IsZero() {
+		t.Error("part of a frame does not count as arriving")
+	}
+}

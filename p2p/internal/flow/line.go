@@ -32,6 +32,7 @@ type Line struct {
 	whole     bool      // a frame was completed since the last sample
 	partial   int       // signs of progress since the last whole frame
 	moved     time.Time // the last such sign
+	arrived   time.Time // the last sample in which part of a frame came from the peer
 	slowUntil time.Time
 	crowded   bool                   // see SetCrowded
 	blocked   map[*deadline]struct{} // of the reads and writes that are under way
@@ -63,9 +64,17 @@ func (l *Line) Sample(counter uint64) (arriving bool) {
 	arriving = bytes >= packet && !l.whole
 	l.counter, l.sampled, l.whole = counter, now, false
 	if arriving {
+		l.arrived = now
 		l.progress(now)
 	}
 	return arriving
+}
+
+// LastArriving returns when Sample last saw part of a frame arrive, or zero.
+func (l *Line) LastArriving() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.arrived
 }
 
 // PeerReceives notes that the peer has reported part of a frame arriving from this host.
