@@ -59,11 +59,13 @@ simulate: ## simulations and other tests of many cases with all of them; `make t
 	$(GO) test -timeout 30m ./sync/mirror -run '^TestG8_G9_CrashAtEveryOperation$$' -mirror.every=1
 	$(GO) test -timeout 30m ./cmd/syncagent -run '^TestScripts$$' -long
 
+chaos: export SYNCAGENT_TEST_SEED ?= random
 chaos: ## SEEDS (10000) simulated histories, partitions in virtual time, ROUNDS (40) of faults for real processes (root)
 	$(GO) test ./crdtstore -timeout 0 -run '^(TestSimulation|TestG1_EveryCrashImageConverges)$$' -v -seeds=$(SEEDS) -sim.all
 	$(GO) test ./crdtstore -timeout 0 -run '^TestG2_G3_G4_RandomHistories$$' -v -seeds=1000
 	$(GO) test ./test/virtual -timeout 0 -v -schedules=300 -largest=10 -agents=100
 	$(GO) test ./sync/mirror -timeout 0 -run '^Test(G8|Model)' -v -mirror.every=1 -mirror.images=200 -mirror.long=10m -mirror.rounds=20
+	$(GO) test ./acl ./agent/index ./sync/template ./sync/mirror/... -count=1
 	$(GO) test ./agent/mirrors -timeout 0 -run '^TestG14_SimulatedHosts$$' -hosts.seeds=200
 	$(GO) test ./test/e2e -timeout 0 -run ThreeHostsEdit -v -both=2m
 	$(GO) test ./test/chaos -timeout 0 -v -rounds=$(ROUNDS)

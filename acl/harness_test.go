@@ -3,32 +3,20 @@ package acl
 import (
 	"crypto/ed25519"
 	"crypto/sha256"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testseed"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "seed of random tests; 0 takes the time")
 
 // newRand returns a source whose seed a failing test prints.
 func newRand(t *testing.T) *rand.Rand {
 	t.Helper()
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("run again with -seed %d", seed)
-		}
-	})
-	return rand.New(rand.NewPCG(seed, 0))
+	return rand.New(rand.NewPCG(testseed.For(t), 0))
 }
 
 var keyPairs sync.Map // by name: making them takes most of the tests' time

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"syncagent/internal/testseed"
 )
 
 // crashScenario is something that a host does while its power may fail.
@@ -245,7 +247,7 @@ func TestG1_EveryCrashImageConverges(t *testing.T) {
 	}
 	all, drawn := len(points), sample(6, 200)
 	if !*simAll && all > drawn {
-		seed := cmp.Or(*oneSeed, rand.Uint64()) // -seed=SEED draws the same again
+		seed := cmp.Or(*oneSeed, testseed.For(t)) // -seed=SEED draws the same again
 		t.Logf("%d of %d points, drawn by seed %d", drawn, all, seed)
 		r := rand.New(rand.NewPCG(seed, 13))
 		r.Shuffle(all, func(i, j int) { points[i], points[j] = points[j], points[i] })

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testseed"
 )
 
 // TestG11_EqualAfterChaos pauses, resumes, stops, restarts, removes and admits members at random while all of them
@@ -20,11 +21,7 @@ func TestG11_EqualAfterChaos(t *testing.T) {
 	if s, err := strconv.Atoi(os.Getenv("SYNCAGENT_TEST_CHAOS")); err == nil {
 		length = time.Duration(s) * time.Second
 	}
-	seed := rand.Uint64()
-	if s, err := strconv.ParseUint(os.Getenv("SYNCAGENT_TEST_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("SYNCAGENT_TEST_SEED=%d", seed)
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 
 	hs := cluster(t, 4)

@@ -15,6 +15,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/internal/testseed"
 	"syncagent/p2p/internal/codec"
 )
 
@@ -63,7 +64,7 @@ func TestCompare(t *testing.T) {
 	if err != nil || len(c.Paths) > 0 || !c.SameBlocks || !c.SamePolicy || !c.Settled || c.Here != 3000 || c.There != 3000 || c.Withheld != 1 {
 		t.Fatalf("equal: %+v, %v", c, err)
 	}
-	seed := uint64(time.Now().UnixNano())
+	seed := testseed.For(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	want := map[string]Difference{}
 	for range 1 + random.IntN(200) {

@@ -208,7 +208,8 @@ func checkImport(dir string, imp *ast.ImportSpec) string {
 		return err.Error()
 	}
 	if ours, ok := strings.CutPrefix(name, module); ok {
-		leaf := within(ours, "internal") && !slices.Contains(pure, dir) // most leaves do I/O
+		// Most leaves do I/O. Only tests import testseed.
+		leaf := within(ours, "internal") && !slices.Contains(pure, dir) || ours == "internal/testseed"
 		if !leaf && !slices.Contains(below[layerOf(dir)], layerOf(ours)) {
 			return fmt.Sprintf("%s may not import %s", dir, ours)
 		}

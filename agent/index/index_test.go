@@ -9,11 +9,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testseed"
 )
 
 func TestIndexKeys(t *testing.T) {
@@ -111,8 +111,7 @@ func openStore(t *testing.T) *crdtstore.Store {
 
 // Lists by an index are what a filter over the whole list of the same moment gives, whatever is written meanwhile.
 func TestIndexIsExactWhileWritesGoOn(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	store := openStore(t)
 	stop, done := make(chan struct{}), make(chan struct{})

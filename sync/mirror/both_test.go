@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testseed"
 	"syncagent/sync/mirror/internal/layout"
 )
 
@@ -167,7 +168,7 @@ func TestEditThatLosesToAnOldVersionIsKept(t *testing.T) {
 // the end all are equal, and every edit that a mirror could have seen is in the tree or in the history.
 func TestModel_ThreeDirectoriesBecomeEqualAndNoEditIsLost(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for run := range 4 * *rounds {
 		first := pushBench(t, ModeBoth)

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/testseed"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
@@ -292,7 +293,7 @@ func TestG8_G9_CrashAtEveryOperation(t *testing.T) {
 }
 
 func (c *crashCase) run(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	start := c.begin(t)
 	before, tried := start.seen("/m/out"), start.seen("/m/out")

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"syncagent/internal/testseed"
 )
 
 // renderInto returns a mirror of one file in the bench's directory, as a template has.
@@ -85,7 +87,7 @@ func TestExcludedBadNameIsNoProblem(t *testing.T) {
 // Whatever happens on both sides, and whenever the patterns change, a pass leaves an excluded path as it is on both sides.
 func TestModel_ExcludedPathsStayOnBothSides(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	names := []string{"a", "b", "d/e", "d/f"}
 	for run := range 6 * *rounds {
 		r := rand.New(rand.NewPCG(seed, uint64(run)))

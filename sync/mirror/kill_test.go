@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testseed"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
@@ -171,7 +172,7 @@ func TestG8_G9_KilledAnywhere(t *testing.T) {
 }
 
 func testKilledAnywhere(t *testing.T, kills int, kind string) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	top := t.TempDir()
 	dir := filepath.Join(top, "out")

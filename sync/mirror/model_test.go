@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"syncagent/internal/testseed"
 )
 
 // model is a deliberately simple idea of what a mirror may do to a directory.
@@ -142,7 +144,7 @@ func (m *model) check() error {
 
 func TestModel_HaveBecomesWantAndForeignFilesStay(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	for run := range 10 * *rounds {
 		m := &model{
 			b: newBench(t), r: rand.New(rand.NewPCG(seed, uint64(run))),

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/testseed"
 	"syncagent/test/process"
 )
 
@@ -23,7 +24,7 @@ func TestChaos(t *testing.T) {
 	need(t)
 	s := *seed
 	if s == 0 {
-		s = rand.Uint64() >> 16
+		s = testseed.For(t)
 	}
 	t.Logf("go test ./test/chaos -v -rounds=%d -seed=%d", *rounds, s)
 	w := newWorld(t, rand.New(rand.NewPCG(s, 0)))

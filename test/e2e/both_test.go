@@ -17,6 +17,7 @@ import (
 	"connectrpc.com/connect"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/testseed"
 	"syncagent/test/process"
 )
 
@@ -37,7 +38,7 @@ type shared struct {
 
 func TestThreeHostsEditOneDirectoryAndLoseNothing(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64() >> 16
+	seed := testseed.For(t)
 	t.Logf("go test ./test/e2e -run ThreeHostsEdit -both=%s, seed %d", *bothTime, seed)
 	s := &shared{
 		t: t, r: rand.New(rand.NewPCG(seed, 0)), f: process.NewFleet(t, "a", "b", "c"), edits: map[string]string{}, names: map[string]bool{},

@@ -29,6 +29,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testseed"
 	"syncagent/test/process"
 )
 
@@ -38,8 +39,7 @@ var protocols = []protocol.ID{"/syncagent/sync/1", "/syncagent/entry/1", "/synca
 type noise struct{ *rand.Rand }
 
 func newNoise(t *testing.T) noise {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := testseed.For(t)
 	return noise{rand.New(rand.NewPCG(seed, 0))}
 }
 

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"sync"
+	"syncagent/internal/testseed"
 	"syncagent/test/process"
 	"testing"
 	"time"
@@ -29,8 +30,7 @@ func TestG1_Kill9DuringPuts(t *testing.T) {
 	const writers = 4
 	f := process.StartFleet(t, []string{process.Everything}, "a", "b", "c")
 	a := f.Hosts[0]
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	var mu sync.Mutex
 	acked := map[string]string{}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syncagent/internal/testseed"
 	"syncagent/test/process"
 	"testing"
 	"time"
@@ -16,8 +17,7 @@ import (
 func TestG14_KilledAndCutOffDuringWaves(t *testing.T) {
 	t.Parallel()
 	rounds := sample(4, 30)
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	f := process.NewFleet(t, "a", "b", "c", "d")
 	for _, h := range f.Hosts {

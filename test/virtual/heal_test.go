@@ -14,10 +14,11 @@ import (
 
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testseed"
 )
 
 var (
-	seed      = flag.Uint64("seed", 0, "of the first schedule; 0: another one each time")
+	seed      = flag.Uint64("seed", 0, "of the first schedule; 0: see package testseed")
 	schedules = flag.Int("schedules", 3, "how many to run")
 	largest   = flag.Int("largest", 5, "most agents of a schedule, at least 3")
 )
@@ -27,7 +28,7 @@ var (
 func TestG11_PartitionsHeal(t *testing.T) {
 	first := *seed
 	if first == 0 {
-		first = rand.Uint64() >> 16
+		first = testseed.For(t)
 	}
 	var mu sync.Mutex
 	var heals []time.Duration

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/internal/testseed"
 	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -42,7 +43,7 @@ func TestReservedAndForeignPathsAreIgnored(t *testing.T) {
 // path whose absence changed was called dirty.
 func TestDirectoryWinsWhateverTheOrder(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	names := []string{"a", "a/b", "a/b/c", "a/c", "b", "b/a", "b/a/.syncagent", "c"}
 	for range 300 {

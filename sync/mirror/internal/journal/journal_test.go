@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testseed"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -61,7 +62,7 @@ func clone(l *state) *state {
 
 func TestJournalKeepsTheLedgerOverReopeningAndRewriting(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	path := filepath.Join(t.TempDir(), "j")
 	j := openTestJournal(t, path)

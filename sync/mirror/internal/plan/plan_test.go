@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testseed"
 )
 
 func version(n int) record.Version {
@@ -110,7 +111,7 @@ func TestPlanOrdersRemovalsThatAreInTheWay(t *testing.T) {
 
 func TestChunksNeverSplitAWrite(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 200 {
 		var items []Item
