@@ -29,11 +29,12 @@
 // is a rule, whatever its first field is, so files of replds are valid; a rule that names nobody known is a warning and
 // grants nothing. The word deny is reserved.
 //
-// A rule for a path below /.sys/invite makes a retired key an invitation: see Invitation.
+// A rule for a path below /.sys/invite makes a retired key an invitation: see Invitation. A comment that begins with #handover
+// replaces the admin keys: see Handover.
 //
 // # Use
 //
-// ParseSigned reads a text with its signatures, SignedBy reports whether a pinned admin signed it, Effective picks the
+// ParseSigned reads a text with its signatures, Admins.Accept checks that a present admin signed it, Effective picks the
 // one in force, Compile makes the *Policy that judges. Parse, Lint, RunTests, Admit and SetHeader are for tools.
 //
 // # Guarantees

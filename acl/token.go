@@ -30,6 +30,7 @@ const (
 	tokenPrefix  = "sat1"
 	maxToken     = 64 << 10 // characters; above what the other limits allow
 	maxExpiry    = 1<<48 - 1
+	pinnedSigner = 128 // added to the signer's place among the pins
 )
 
 // ErrToken is wrapped by every error of ParseToken: the text is no join token, or it was cut off or changed.
@@ -44,7 +45,7 @@ var ErrToken = errors.New("invalid join token")
 //	pins(uvarint 1..64) admin[32]*pins ascending
 //	addresses(uvarint 0..32) address(uvarint len, bytes)*addresses
 //	serial(u64) hash[32] expires(u64 Unix milliseconds, not 0)
-//	signer(u8, place among the admins of the genesis) sig[64]
+//	signer(u8, place among the admins of the genesis, or 128 + place among the pins) sig[64]
 //
 // with sig = Ed25519(signer, "syncagent token v1\n" || networkID[32] || SHA-256(all before sig)). The network ID is the
 // hash of the genesis and not sent.
@@ -68,6 +69,21 @@ func (t *Token) Sign(admin ed25519.PrivateKey) (string, error) {
 	if signer < 0 {
 		return "", fmt.Errorf("sign join token: %s is no admin of the network's genesis", record.KeyOf(admin))
 	}
+	return t.signAt(signer, admin)
+}
+
+// SignByAnyAdmin is Sign for a key that may also be a later admin's: one of those that the token pins. Agents of earlier releases refuse
+// a token with such a signature.
+func (t *Token) SignByAnyAdmin(admin ed25519.PrivateKey) (string, error) {
+	key := record.KeyOf(admin)
+	pin := slices.Index(sortedKeys(t.Admins), key)
+	if pin < 0 || slices.Contains(t.Genesis.Admins, key) {
+		return t.Sign(admin)
+	}
+	return t.signAt(pinnedSigner+pin, admin)
+}
+
+func (t *Token) signAt(signer int, admin ed25519.PrivateKey) (string, error) {
 	b := t.body(signer)
 	b = append(b, record.Sign(admin, tokenContext, t.Genesis.ID(), sha256.Sum256(b))...)
 	if _, err := parseToken(b); err != nil {
@@ -180,7 +196,11 @@ func parseToken(b []byte) (*Token, error) {
 	case err != nil:
 		return nil, err
 	}
-	if signer >= len(genesis.Admins) || !genesis.Admins[signer].Verify(tokenContext, t.Network, sha256.Sum256(body), sig) {
+	signers := genesis.Admins
+	if signer >= pinnedSigner {
+		signers, signer = t.Admins, signer-pinnedSigner
+	}
+	if signer >= len(signers) || !signers[signer].Verify(tokenContext, t.Network, sha256.Sum256(body), sig) {
 		return nil, fmt.Errorf("%w: invalid signature: the token was changed", ErrToken)
 	}
 	return t, nil
