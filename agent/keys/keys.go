@@ -28,70 +28,88 @@ const Block = "PRIVATE KEY"
 
 const (
 	maxKeyBytes  = 16 << 10
+	maxPEMBytes  = 16 << 20  // a bundle of all public authorities has 200 KB
 	certBackdate = time.Hour // so that a certificate is valid on hosts whose clocks are behind
 )
 
-// Load reads an Ed25519 key from a PKCS#8 PEM file. It refuses files that anyone but their owner can read or write.
+// Load reads an Ed25519 key from a PKCS#8 PEM file, from a pipe, or from standard input for the name "-". It refuses files that anyone but
+// their owner can read or write.
 func Load(file string) (ed25519.PrivateKey, error) {
+	all, err := LoadAll(file)
+	if err != nil {
+		return nil, err
+	}
+	if len(all) > 1 {
+		return nil, badKey(file, errors.New("more than one PEM block"))
+	}
+	return all[0], nil
+}
+
+// LoadAll is Load for one or more keys in a row.
+func LoadAll(file string) ([]ed25519.PrivateKey, error) {
 	if err := secret.CheckFileName(file); err != nil {
 		return nil, api.Errorf(api.CodeBadKeyFile, "key file: %w", err).WithHint("write the key to a file with mode 0600, and name that file")
 	}
-	f, err := os.Open(file)
-	if errors.Is(err, fs.ErrNotExist) {
+	text, info, err := read(file, maxKeyBytes)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return nil, &api.Error{
 			Code: api.CodeNoKeyFile, Err: err, Message: "no key file " + file,
 			Hint: "syncagent init or syncagent join makes one; a lost identity cannot be created again: the host must join again",
 		}
-	}
-	if err != nil {
+	case err != nil:
 		e := &api.Error{Code: api.CodeBadKeyFile, Err: err, Message: fmt.Sprintf("read key file: %v", err)}
 		if errors.Is(err, fs.ErrPermission) {
 			e.Hint = "run this as the owner of the key: root, or the user of the service"
 		}
 		return nil, e
-	}
-	defer f.Close() //nolint:errcheck // read only
-	// The mode of the open file, not of the name: nobody can swap it in between.
-	info, err := f.Stat()
-	if err != nil {
-		return nil, fmt.Errorf("stat key file: %w", err)
-	}
-	if !info.Mode().IsRegular() {
-		return nil, &api.Error{Code: api.CodeBadKeyFile, Message: "key file " + file + " is not a regular file"}
-	}
-	if loose := info.Mode().Perm() & 0o077; loose != 0 {
+	case info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0:
 		return nil, &api.Error{
 			Code:    api.CodeBadKeyFile,
 			Message: fmt.Sprintf("key file %s has mode %04o: others than its owner can use it", file, info.Mode().Perm()),
 			Hint:    "chmod 600 " + shell.Quote(file) + "; if someone may have read it, make a new identity",
 		}
+	case len(text) == 0 && !info.Mode().IsRegular():
+		return nil, api.Errorf(api.CodeBadKeyFile, "key file %s: the pipe is empty", file).
+			WithHint("check the command that writes the key; a pipe carries either a key or other input, not both")
 	}
-	text, err := usertext.Read(f, maxKeyBytes)
+	all, err := parseKeys(usertext.Clean(text))
 	if err != nil {
-		return nil, fmt.Errorf("read key file: %w", err)
+		return nil, badKey(file, err)
 	}
-	key, err := parseKey(text)
-	if err != nil {
-		return nil, &api.Error{
-			Code: api.CodeBadKeyFile, Err: err, Message: fmt.Sprintf("key file %s: %v", file, err),
-			Hint: "it must hold one Ed25519 key as PKCS#8 PEM; restore it from a copy",
-		}
+	return all, nil
+}
+
+func badKey(file string, err error) error {
+	return &api.Error{
+		Code: api.CodeBadKeyFile, Err: err, Message: fmt.Sprintf("key file %s: %v", file, err),
+		Hint: "it must hold one Ed25519 key as PKCS#8 PEM; restore it from a copy",
 	}
-	return key, nil
 }
 
 var errPassphrase = errors.New("a passphrase, which nobody types when a program starts; write the key without it: openssl pkey -in FILE -out NEWFILE")
 
-func parseKey(text []byte) (ed25519.PrivateKey, error) {
-	block, rest := pem.Decode(text)
-	if block != nil && locked(block) {
-		return nil, fmt.Errorf("it has %w", errPassphrase)
+// parseKeys returns at least one key.
+func parseKeys(text []byte) (all []ed25519.PrivateKey, err error) {
+	for _, block := range decodeAll(text) {
+		key, err := parseKey(block)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, key)
 	}
-	if block == nil || block.Type != Block {
+	if len(all) == 0 {
 		return nil, errors.New("no PEM block " + Block)
 	}
-	if more, _ := pem.Decode(rest); more != nil {
-		return nil, errors.New("more than one PEM block")
+	return all, nil
+}
+
+func parseKey(block *pem.Block) (ed25519.PrivateKey, error) {
+	if locked(block) {
+		return nil, fmt.Errorf("it has %w", errPassphrase)
+	}
+	if block.Type != Block {
+		return nil, errors.New("no PEM block " + Block)
 	}
 	// Its error could quote what is in the file; ours does not.
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
@@ -110,11 +128,11 @@ func CheckMode(file string) error {
 	if err := secret.CheckFileName(file); err != nil {
 		return err
 	}
-	info, err := os.Stat(file)
+	info, err := stat(file)
 	if err != nil {
 		return err
 	}
-	if info.Mode().Perm()&0o027 != 0 {
+	if info.Mode()&pipeModes == 0 && info.Mode().Perm()&0o027 != 0 {
 		return fmt.Errorf("%s has mode %04o: others can use it", file, info.Mode().Perm())
 	}
 	return nil

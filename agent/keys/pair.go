@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -91,7 +90,7 @@ func readPEM(file, want string) (blocks []*pem.Block, err error) {
 	if err := secret.CheckFileName(file); err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(file)
+	text, _, err := read(file, maxPEMBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -101,12 +100,17 @@ func readPEM(file, want string) (blocks []*pem.Block, err error) {
 		}
 		return []*pem.Block{{Type: want, Bytes: text}}, nil
 	}
-	rest := bytes.ReplaceAll(usertext.Clean(text), []byte("----------BEGIN "), []byte("-----\n-----BEGIN ")) // joined files, one without a line end
+	return decodeAll(usertext.Clean(text)), nil
+}
+
+// decodeAll returns the PEM blocks of a text.
+func decodeAll(text []byte) (blocks []*pem.Block) {
+	rest := bytes.ReplaceAll(text, []byte("----------BEGIN "), []byte("-----\n-----BEGIN ")) // joined files, one without a line end
 	for {
 		var b *pem.Block
 		b, rest = pem.Decode(rest)
 		if b == nil {
-			return blocks, nil
+			return blocks
 		}
 		blocks = append(blocks, b)
 	}

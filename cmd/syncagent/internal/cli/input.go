@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"syncagent/agent/api"
+	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/configs/usertext"
@@ -19,7 +20,15 @@ func OpenFile(what, name string) (*os.File, error) {
 	if err != nil {
 		return nil, ReadFailure(what, name, err)
 	}
+	if keys.Drained(f) {
+		_ = f.Close()
+		return nil, errKeyTookInput()
+	}
 	return f, nil
+}
+
+func errKeyTookInput() error {
+	return Usagef("the key and other input cannot come from the same pipe").WithHint("give one of them as a file, or as <(COMMAND)")
 }
 
 // Open is OpenFile for an input that may be -, standard input.

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/term"
 
+	"syncagent/agent/keys"
 	"syncagent/internal/printable"
 )
 
@@ -75,6 +76,9 @@ type Input struct {
 
 // Read implements io.Reader.
 func (i *Input) Read(b []byte) (n int, err error) {
+	if f, ok := i.r.(*os.File); ok && keys.Drained(f) {
+		return 0, errKeyTookInput()
+	}
 	type result struct {
 		data []byte
 		err  error
