@@ -41,6 +41,17 @@ func (a Admins) Fixed() Admins {
 	return a
 }
 
+// IsFixed reports whether the keys follow no handover.
+func (a Admins) IsFixed() bool { return a.fixed }
+
+// Pinned returns the keys before any handover, ascending. The result is read only.
+func (a Admins) Pinned() []record.PublicKey {
+	if len(a.followed) == 0 {
+		return a.keys
+	}
+	return a.followed[0].From
+}
+
 // Keys returns the present admin keys, ascending. The result is read only.
 func (a Admins) Keys() []record.PublicKey { return a.keys }
 
@@ -128,18 +139,24 @@ func (a Admins) Accept(p *Signed) (Admins, error) {
 	return next, nil
 }
 
-// Among follows the handovers in texts that were accepted earlier, in any order, and returns the texts that count afterwards.
-func (a Admins) Among(texts []*Signed) (_ Admins, counting []*Signed) {
-	chains := make([][]Handover, len(texts))
-	for i, p := range texts {
-		chains[i] = Handovers(p.Text)
-	}
-	for steps := -1; steps < len(a.followed); { // one text may continue where a later one ends
+// FollowAll follows the chains of texts that were accepted earlier, in any order.
+func (a Admins) FollowAll(chains [][]Handover) Admins {
+	for steps := -1; steps < len(a.followed); { // one chain may continue where a later one ends
 		steps = len(a.followed)
 		for _, chain := range chains {
 			a, _ = a.Follow(chain) // a rival changes nothing
 		}
 	}
+	return a
+}
+
+// Among is FollowAll for texts. It also returns those that count afterwards.
+func (a Admins) Among(texts []*Signed) (_ Admins, counting []*Signed) {
+	chains := make([][]Handover, len(texts))
+	for i, p := range texts {
+		chains[i] = Handovers(p.Text)
+	}
+	a = a.FollowAll(chains)
 	return a, slices.DeleteFunc(slices.Clone(texts), func(p *Signed) bool { return !a.Signed(p) })
 }
 

@@ -70,13 +70,29 @@ func (h Handover) proven(network record.NetworkID) bool {
 	return good >= Majority(len(h.From))
 }
 
+// PeerIDs returns keys as people read them.
+func PeerIDs(keys []record.PublicKey) (ids []string) {
+	for _, k := range keys {
+		ids = append(ids, k.String())
+	}
+	return ids
+}
+
+// ParsePeerIDs reads what PeerIDs returns.
+func ParsePeerIDs(ids []string) (keys []record.PublicKey, err error) {
+	for _, id := range ids {
+		k, err := record.ParsePublicKey(id)
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, k)
+	}
+	return keys, nil
+}
+
 // JoinKeys returns the peer IDs of keys, with a separator between them.
 func JoinKeys(keys []record.PublicKey, separator string) string {
-	words := make([]string, len(keys))
-	for i, k := range keys {
-		words[i] = k.String()
-	}
-	return strings.Join(words, separator)
+	return strings.Join(PeerIDs(keys), separator)
 }
 
 func sortedKeys(keys []record.PublicKey) []record.PublicKey {

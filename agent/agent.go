@@ -199,7 +199,7 @@ func (r *running) openStore() error {
 	}
 	r.store, err = crdtstore.Open(crdtstore.Options{
 		Name: c.AgentName(), Invitation: invitation,
-		Dir: c.DataDir, Network: a.network, Key: a.key, Admins: a.admins, MinSerial: minSerial, MinHash: minHash,
+		Dir: c.DataDir, Network: a.network, Key: a.key, Admins: a.admins, AdminsFixed: c.AdminsFixed, MinSerial: minSerial, MinHash: minHash,
 		History: time.Duration(c.Store.History), Deletes: time.Duration(c.Store.Deletes), MinFree: uint64(c.Store.MinFree), PeerOrigins: c.Limits.PeerOrigins,
 		Log: a.log.With("part", "store"), Alarm: a.alarms.Set,
 		// The store calls these while Run serves, when node is set.

@@ -54,9 +54,12 @@ type Config struct {
 	DataDir string `yaml:"data_dir" default:"/var/lib/syncagent" path:"true"`
 
 	// The network that this agent belongs to, and the admin keys whose policies it follows. `syncagent init` and
-	// `syncagent join` fill them in. Changing them by hand makes the agent a member of another network.
+	// `syncagent join` fill them in. After `syncagent acl handover` the agent trusts the new keys, and these lines stay as they are.
 	Network string   `yaml:"network"`
 	Admins  []string `yaml:"admins"`
+
+	// Trust exactly the keys in `admins`, even if they have handed the network over to others.
+	AdminsFixed bool `yaml:"admins_fixed" newer:"true"`
 
 	// Where to listen for other agents, as multiaddresses. TCP and QUIC (UDP) may share a port number.
 	Listen []string `yaml:"listen" default:"/ip4/0.0.0.0/tcp/7424,/ip4/0.0.0.0/udp/7424/quic-v1,/ip6/::/tcp/7424,/ip6/::/udp/7424/quic-v1"`

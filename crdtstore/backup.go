@@ -171,10 +171,7 @@ type backup struct {
 
 // head completes the head, and writes it.
 func (b *backup) head(head *BackupHead) error {
-	full := fullHead{viewHead: viewHead{Time: b.n.counters.AgentTime}}
-	for _, admin := range b.s.options.Admins {
-		full.Admins = append(full.Admins, admin.String())
-	}
+	full := fullHead{viewHead: viewHead{Time: b.n.counters.AgentTime, Admins: acl.PeerIDs(b.s.Admins().Keys())}}
 	err := b.n.view.Scan([]byte{'u'}, nil, false, func(k, _ []byte) (bool, error) {
 		if len(full.Waiting) < maxWaiting*len(record.ID{}) {
 			full.Waiting = append(full.Waiting, k[1:]...)

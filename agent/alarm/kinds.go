@@ -34,6 +34,8 @@ var Kinds = []Kind{
 	{CodeBadPolicy, "the policy file beside the configuration is invalid", "syncagent acl check, then syncagent acl apply", false},
 	{"policy-twins", "two policies have the same serial; the one with the higher hash is in force",
 		"apply a policy with a higher serial: syncagent acl apply", false},
+	{"rival-handover", "the same admin keys have handed the network over twice, to different keys; one of the two may be a thief's",
+		"on every host: write the right keys into `admins`, and restart the agent; syncagent acl handover, without arguments, shows whom each host trusts", true},
 	{codePolicyDiffers, "a connected peer has had another policy for more than 30 seconds",
 		"one of the two hosts rejects the other's policy: compare `admins` in their configurations, and look for \"policy from a peer not taken\" in their logs", false},
 	{p2p.AlarmRefused, "other hosts refuse this one, although it showed them its policy: they run an older version, or do not know the admin who signed it",

@@ -117,7 +117,7 @@ func restoreOptions(c config.Config) (crdtstore.Options, error) {
 	}
 	key, err := keys.Load(c.IdentityFile())
 	return crdtstore.Options{
-		Dir: c.DataDir, Network: network, Key: key, Admins: admins,
+		Dir: c.DataDir, Network: network, Key: key, Admins: admins, AdminsFixed: c.AdminsFixed,
 		History: time.Duration(c.Store.History), MinFree: uint64(c.Store.MinFree),
 	}, err
 }

@@ -63,15 +63,16 @@ func LoadAll(file string) ([]ed25519.PrivateKey, error) {
 			e.Hint = "run this as the owner of the key: root, or the user of the service"
 		}
 		return nil, e
-	case info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0:
+	case len(text) == 0 && !info.Mode().IsRegular():
+		return nil, api.Errorf(api.CodeBadKeyFile, "key file %s: the pipe is empty", file).
+			WithHint("check the command that writes the key; a pipe carries either a key or other input, not both")
+	}
+	if loose := permissions(info) & 0o077; loose != 0 {
 		return nil, &api.Error{
 			Code:    api.CodeBadKeyFile,
 			Message: fmt.Sprintf("key file %s has mode %04o: others than its owner can use it", file, info.Mode().Perm()),
 			Hint:    "chmod 600 " + shell.Quote(file) + "; if someone may have read it, make a new identity",
 		}
-	case len(text) == 0 && !info.Mode().IsRegular():
-		return nil, api.Errorf(api.CodeBadKeyFile, "key file %s: the pipe is empty", file).
-			WithHint("check the command that writes the key; a pipe carries either a key or other input, not both")
 	}
 	all, err := parseKeys(usertext.Clean(text))
 	if err != nil {
@@ -132,7 +133,7 @@ func CheckMode(file string) error {
 	if err != nil {
 		return err
 	}
-	if info.Mode()&pipeModes == 0 && info.Mode().Perm()&0o027 != 0 {
+	if permissions(info)&0o027 != 0 {
 		return fmt.Errorf("%s has mode %04o: others can use it", file, info.Mode().Perm())
 	}
 	return nil

@@ -46,6 +46,14 @@ func Drained(f *os.File) bool {
 	return ok
 }
 
+// permissions returns who can use a key file. A pipe keeps nothing for others to read.
+func permissions(info fs.FileInfo) fs.FileMode {
+	if info.Mode()&pipeModes != 0 {
+		return 0
+	}
+	return info.Mode().Perm()
+}
+
 func stat(file string) (fs.FileInfo, error) {
 	if file == Stdin {
 		return os.Stdin.Stat()

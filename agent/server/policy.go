@@ -22,7 +22,7 @@ func (s *service) Show(ctx context.Context, _ *connect.Request[apiv1.ShowRequest
 	p := s.Store.Policy()
 	for _, text := range s.Store.Policies() { // texts of admins that are no longer pinned may come first
 		if signed, err := acl.ParseSigned(text); err == nil && p != nil && signed.Hash == p.Hash() {
-			return connect.NewResponse(&apiv1.ShowResponse{Signed: text, Serial: p.Serial(), Hash: hashOf(p), Guests: p.GuestLines()}), nil
+			return connect.NewResponse(&apiv1.ShowResponse{Signed: text, Serial: p.Serial(), Hash: hashOf(p), Guests: p.GuestLines(), Trust: s.trust()}), nil
 		}
 	}
 	return nil, crdtstore.ErrNoPolicy
@@ -59,7 +59,7 @@ func badPolicy(err error) error {
 
 // Log lists the policy texts that the store keeps.
 func (s *service) Log(ctx context.Context, _ *connect.Request[apiv1.LogRequest]) (*connect.Response[apiv1.LogResponse], error) {
-	r := &apiv1.LogResponse{}
+	r := &apiv1.LogResponse{Trust: s.trust()}
 	p := s.Store.Policy()
 	for _, signed := range s.keptPolicies() {
 		text := &apiv1.PolicyText{

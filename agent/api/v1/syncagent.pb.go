@@ -548,7 +548,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -5026,7 +5026,9 @@ type ShowResponse struct {
 	// Hex SHA-256 of the text without signatures.
 	Hash string `protobuf:"bytes,3,opt,name=hash,proto3" json:"hash,omitempty"`
 	// Lines for the hosts that came by invitations: the agent judges as if the text had them.
-	Guests        string `protobuf:"bytes,4,opt,name=guests,proto3" json:"guests,omitempty"`
+	Guests string `protobuf:"bytes,4,opt,name=guests,proto3" json:"guests,omitempty"`
+	// Absent: the agent is of a release that follows no handover.
+	Trust         *Trust `protobuf:"bytes,15,opt,name=trust,proto3" json:"trust,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5089,6 +5091,94 @@ func (x *ShowResponse) GetGuests() string {
 	return ""
 }
 
+func (x *ShowResponse) GetTrust() *Trust {
+	if x != nil {
+		return x.Trust
+	}
+	return nil
+}
+
+// Trust says whose policies an agent takes. Callers can check it: the genesis names the first admins, and handovers prove the later ones.
+type Trust struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Network string                 `protobuf:"bytes,1,opt,name=network,proto3" json:"network,omitempty"`
+	// Peer IDs of the admins in its configuration.
+	Pinned []string `protobuf:"bytes,2,rep,name=pinned,proto3" json:"pinned,omitempty"`
+	// It follows no handover.
+	Fixed bool `protobuf:"varint,3,opt,name=fixed,proto3" json:"fixed,omitempty"`
+	// The lines of the handovers that lead from there to the present admins.
+	Handovers string `protobuf:"bytes,4,opt,name=handovers,proto3" json:"handovers,omitempty"`
+	// What the network's ID is the hash of. Empty: the host has no join token.
+	Genesis       []byte `protobuf:"bytes,5,opt,name=genesis,proto3" json:"genesis,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Trust) Reset() {
+	*x = Trust{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Trust) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Trust) ProtoMessage() {}
+
+func (x *Trust) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Trust.ProtoReflect.Descriptor instead.
+func (*Trust) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *Trust) GetNetwork() string {
+	if x != nil {
+		return x.Network
+	}
+	return ""
+}
+
+func (x *Trust) GetPinned() []string {
+	if x != nil {
+		return x.Pinned
+	}
+	return nil
+}
+
+func (x *Trust) GetFixed() bool {
+	if x != nil {
+		return x.Fixed
+	}
+	return false
+}
+
+func (x *Trust) GetHandovers() string {
+	if x != nil {
+		return x.Handovers
+	}
+	return ""
+}
+
+func (x *Trust) GetGenesis() []byte {
+	if x != nil {
+		return x.Genesis
+	}
+	return nil
+}
+
 type ApplyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A policy text with its signature lines, at most 1 MiB of text.
@@ -5099,7 +5189,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5111,7 +5201,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5124,7 +5214,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ApplyRequest) GetSigned() []byte {
@@ -5145,7 +5235,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5157,7 +5247,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5170,7 +5260,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ApplyResponse) GetSerial() uint64 {
@@ -5195,7 +5285,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5207,7 +5297,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5220,19 +5310,21 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
 }
 
 type LogResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Texts         []*PolicyText          `protobuf:"bytes,1,rep,name=texts,proto3" json:"texts,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Texts []*PolicyText          `protobuf:"bytes,1,rep,name=texts,proto3" json:"texts,omitempty"`
+	// As in ShowResponse, but also without a policy in force.
+	Trust         *Trust `protobuf:"bytes,15,opt,name=trust,proto3" json:"trust,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5244,7 +5336,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5257,12 +5349,19 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *LogResponse) GetTexts() []*PolicyText {
 	if x != nil {
 		return x.Texts
+	}
+	return nil
+}
+
+func (x *LogResponse) GetTrust() *Trust {
+	if x != nil {
+		return x.Trust
 	}
 	return nil
 }
@@ -5286,7 +5385,7 @@ type PolicyText struct {
 
 func (x *PolicyText) Reset() {
 	*x = PolicyText{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5298,7 +5397,7 @@ func (x *PolicyText) String() string {
 func (*PolicyText) ProtoMessage() {}
 
 func (x *PolicyText) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5311,7 +5410,7 @@ func (x *PolicyText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyText.ProtoReflect.Descriptor instead.
 func (*PolicyText) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PolicyText) GetSigned() []byte {
@@ -5373,7 +5472,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5385,7 +5484,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5398,7 +5497,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *PreviewRequest) GetText() []byte {
@@ -5419,7 +5518,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5431,7 +5530,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5444,7 +5543,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *PreviewResponse) GetChanges() []*PathChange {
@@ -5474,7 +5573,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5486,7 +5585,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5499,7 +5598,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -5539,7 +5638,7 @@ type PathChange struct {
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5551,7 +5650,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5564,7 +5663,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PathChange) GetPath() string {
@@ -5607,7 +5706,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5619,7 +5718,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5632,7 +5731,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -5658,7 +5757,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5670,7 +5769,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5683,7 +5782,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -5705,7 +5804,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5717,7 +5816,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5730,7 +5829,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -5761,7 +5860,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5773,7 +5872,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5786,7 +5885,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -5821,7 +5920,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5833,7 +5932,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5846,7 +5945,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -5886,7 +5985,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5898,7 +5997,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5911,7 +6010,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -5991,7 +6090,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6003,7 +6102,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6016,7 +6115,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -6071,7 +6170,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6083,7 +6182,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6096,7 +6195,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -6144,7 +6243,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6156,7 +6255,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6169,7 +6268,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -6204,7 +6303,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6216,7 +6315,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6229,7 +6328,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -6258,7 +6357,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6270,7 +6369,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6283,7 +6382,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -6312,7 +6411,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6324,7 +6423,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6337,7 +6436,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -6363,7 +6462,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6375,7 +6474,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6388,7 +6487,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -6420,7 +6519,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6432,7 +6531,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6445,7 +6544,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Host) GetName() string {
@@ -6531,14 +6630,18 @@ type HostReport struct {
 	// Where it serves the API by TLS, as https://HOST:PORT. Empty: it does not, or its certificate names no host.
 	Api string `protobuf:"bytes,11,opt,name=api,proto3" json:"api,omitempty"`
 	// The answer to a WaveQuestion, in place of all other fields. Earlier releases ignore the question, and send those.
-	Wave          *WaveAnswer `protobuf:"bytes,12,opt,name=wave,proto3" json:"wave,omitempty"`
+	Wave *WaveAnswer `protobuf:"bytes,12,opt,name=wave,proto3" json:"wave,omitempty"`
+	// Peer IDs of the admins that it trusts now. Empty: its release follows no handover.
+	Admins []string `protobuf:"bytes,20,rep,name=admins,proto3" json:"admins,omitempty"`
+	// Its configuration says that it follows no handover.
+	AdminsFixed   bool `protobuf:"varint,21,opt,name=admins_fixed,json=adminsFixed,proto3" json:"admins_fixed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6550,7 +6653,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6563,7 +6666,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -6650,6 +6753,20 @@ func (x *HostReport) GetWave() *WaveAnswer {
 	return nil
 }
 
+func (x *HostReport) GetAdmins() []string {
+	if x != nil {
+		return x.Admins
+	}
+	return nil
+}
+
+func (x *HostReport) GetAdminsFixed() bool {
+	if x != nil {
+		return x.AdminsFixed
+	}
+	return false
+}
+
 // WaveQuestion asks a member whether its mirrors have run a change. Only between members.
 type WaveQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6669,7 +6786,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6681,7 +6798,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6694,7 +6811,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -6753,7 +6870,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6765,7 +6882,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6778,7 +6895,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -6865,7 +6982,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6877,7 +6994,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6890,7 +7007,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -6969,7 +7086,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6981,7 +7098,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6994,7 +7111,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -7134,7 +7251,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7146,7 +7263,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7159,7 +7276,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -7183,7 +7300,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7195,7 +7312,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7208,7 +7325,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -7245,7 +7362,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7257,7 +7374,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7270,7 +7387,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -7314,7 +7431,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7326,7 +7443,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7339,7 +7456,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -7406,7 +7523,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7418,7 +7535,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7431,7 +7548,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -7477,7 +7594,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7489,7 +7606,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7502,7 +7619,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -7558,7 +7675,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7570,7 +7687,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7583,7 +7700,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -7626,7 +7743,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7638,7 +7755,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7651,7 +7768,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -7732,7 +7849,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7744,7 +7861,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7757,7 +7874,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 type WaitingResponse struct {
@@ -7770,7 +7887,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7782,7 +7899,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7795,7 +7912,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -7820,7 +7937,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7832,7 +7949,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7845,7 +7962,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -7886,7 +8003,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7898,7 +8015,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7955,7 +8072,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7967,7 +8084,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8431,21 +8548,29 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x0fmissing_entries\x18\x05 \x01(\x03R\x0emissingEntries\x12\x1f\n" +
 	"\vview_digest\x18\x06 \x01(\tR\n" +
 	"viewDigest\"\r\n" +
-	"\vShowRequest\"j\n" +
+	"\vShowRequest\"\x95\x01\n" +
 	"\fShowResponse\x12\x16\n" +
 	"\x06signed\x18\x01 \x01(\fR\x06signed\x12\x16\n" +
 	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x12\n" +
 	"\x04hash\x18\x03 \x01(\tR\x04hash\x12\x16\n" +
-	"\x06guests\x18\x04 \x01(\tR\x06guests\"&\n" +
+	"\x06guests\x18\x04 \x01(\tR\x06guests\x12)\n" +
+	"\x05trust\x18\x0f \x01(\v2\x13.syncagent.v1.TrustR\x05trust\"\x87\x01\n" +
+	"\x05Trust\x12\x18\n" +
+	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x16\n" +
+	"\x06pinned\x18\x02 \x03(\tR\x06pinned\x12\x14\n" +
+	"\x05fixed\x18\x03 \x01(\bR\x05fixed\x12\x1c\n" +
+	"\thandovers\x18\x04 \x01(\tR\thandovers\x12\x18\n" +
+	"\agenesis\x18\x05 \x01(\fR\agenesis\"&\n" +
 	"\fApplyRequest\x12\x16\n" +
 	"\x06signed\x18\x01 \x01(\fR\x06signed\";\n" +
 	"\rApplyResponse\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\tR\x04hash\"\f\n" +
 	"\n" +
-	"LogRequest\"=\n" +
+	"LogRequest\"h\n" +
 	"\vLogResponse\x12.\n" +
-	"\x05texts\x18\x01 \x03(\v2\x18.syncagent.v1.PolicyTextR\x05texts\"\xd1\x01\n" +
+	"\x05texts\x18\x01 \x03(\v2\x18.syncagent.v1.PolicyTextR\x05texts\x12)\n" +
+	"\x05trust\x18\x0f \x01(\v2\x13.syncagent.v1.TrustR\x05trust\"\xd1\x01\n" +
 	"\n" +
 	"PolicyText\x12\x16\n" +
 	"\x06signed\x18\x01 \x01(\fR\x06signed\x12\x16\n" +
@@ -8532,7 +8657,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06behind\x18\x06 \x01(\x03R\x06behind\x120\n" +
 	"\x06report\x18\a \x01(\v2\x18.syncagent.v1.HostReportR\x06report\x12 \n" +
 	"\vinvitations\x18\b \x03(\tR\vinvitations\x12&\n" +
-	"\x04echo\x18\t \x01(\x0e2\x12.syncagent.v1.EchoR\x04echo\"\x9a\x03\n" +
+	"\x04echo\x18\t \x01(\x0e2\x12.syncagent.v1.EchoR\x04echo\"\xd5\x03\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -8548,7 +8673,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bsplay_ms\x18\n" +
 	" \x01(\x03R\asplayMs\x12\x10\n" +
 	"\x03api\x18\v \x01(\tR\x03api\x12,\n" +
-	"\x04wave\x18\f \x01(\v2\x18.syncagent.v1.WaveAnswerR\x04wave\"\x9c\x01\n" +
+	"\x04wave\x18\f \x01(\v2\x18.syncagent.v1.WaveAnswerR\x04wave\x12\x16\n" +
+	"\x06admins\x18\x14 \x03(\tR\x06admins\x12!\n" +
+	"\fadmins_fixed\x18\x15 \x01(\bR\vadminsFixed\"\x9c\x01\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -8767,7 +8894,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 109)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 110)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(EventType)(0),                     // 1: syncagent.v1.EventType
@@ -8845,75 +8972,76 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*BackupResponse)(nil),             // 73: syncagent.v1.BackupResponse
 	(*ShowRequest)(nil),                // 74: syncagent.v1.ShowRequest
 	(*ShowResponse)(nil),               // 75: syncagent.v1.ShowResponse
-	(*ApplyRequest)(nil),               // 76: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 77: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 78: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 79: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 80: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 81: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 82: syncagent.v1.PreviewResponse
-	(*LivePaths)(nil),                  // 83: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 84: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 85: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 86: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 87: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 88: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 89: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 90: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 91: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 92: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 93: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 94: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 95: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 96: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 97: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 98: syncagent.v1.Host
-	(*HostReport)(nil),                 // 99: syncagent.v1.HostReport
-	(*WaveQuestion)(nil),               // 100: syncagent.v1.WaveQuestion
-	(*WaveAnswer)(nil),                 // 101: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 102: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 103: syncagent.v1.ReportMirrorRequest
-	(*MirrorPreparation)(nil),          // 104: syncagent.v1.MirrorPreparation
-	(*WaitingValue)(nil),               // 105: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 106: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 107: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 108: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 109: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 110: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 111: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 112: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 113: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 114: syncagent.v1.WaitingHost
-	nil,                                // 115: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 116: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 117: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 118: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 119: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 120: google.protobuf.MethodOptions
+	(*Trust)(nil),                      // 76: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 77: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 78: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 79: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 80: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 81: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 82: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 83: syncagent.v1.PreviewResponse
+	(*LivePaths)(nil),                  // 84: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 85: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 86: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 87: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 88: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 89: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 90: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 91: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 92: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 93: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 94: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 95: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 96: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 97: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 98: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 99: syncagent.v1.Host
+	(*HostReport)(nil),                 // 100: syncagent.v1.HostReport
+	(*WaveQuestion)(nil),               // 101: syncagent.v1.WaveQuestion
+	(*WaveAnswer)(nil),                 // 102: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 103: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 104: syncagent.v1.ReportMirrorRequest
+	(*MirrorPreparation)(nil),          // 105: syncagent.v1.MirrorPreparation
+	(*WaitingValue)(nil),               // 106: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 107: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 108: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 109: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 110: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 111: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 112: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 113: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 114: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 115: syncagent.v1.WaitingHost
+	nil,                                // 116: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 117: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 118: syncagent.v1.KnownResponse.Answer
+	(*timestamppb.Timestamp)(nil),      // 119: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 120: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 121: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	7,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	118, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	118, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	119, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	119, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	119, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	120, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	11,  // 4: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	12,  // 5: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	13,  // 6: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
 	14,  // 7: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
 	18,  // 8: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
 	15,  // 9: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	88,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	89,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	10,  // 11: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	115, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	116, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	117, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	119, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	116, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	117, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	118, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	120, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 16: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	25,  // 17: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 18: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	119, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	120, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	25,  // 20: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	93,  // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	94,  // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	32,  // 22: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
 	10,  // 23: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
 	10,  // 24: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
@@ -8926,142 +9054,144 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	53,  // 31: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
 	49,  // 32: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	44,  // 33: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	118, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	119, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	44,  // 35: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	118, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	119, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	51,  // 37: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	118, // 38: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	80,  // 39: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	118, // 40: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	84,  // 41: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	83,  // 42: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	10,  // 43: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	10,  // 44: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	118, // 45: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	87,  // 46: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	10,  // 47: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	91,  // 48: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	2,   // 49: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	3,   // 50: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	11,  // 51: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	31,  // 52: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	93,  // 53: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	10,  // 54: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	119, // 55: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	98,  // 56: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	5,   // 57: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	99,  // 58: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	4,   // 59: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	50,  // 60: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	114, // 61: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	101, // 62: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	105, // 63: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	8,   // 64: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	102, // 65: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	105, // 66: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	52,  // 67: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	53,  // 68: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	111, // 69: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	109, // 70: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	105, // 71: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	105, // 72: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	104, // 73: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	105, // 74: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	110, // 75: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	108, // 76: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	106, // 77: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	105, // 78: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	60,  // 79: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	61,  // 80: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	88,  // 81: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	114, // 82: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	118, // 83: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	10,  // 84: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	120, // 85: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	9,   // 86: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	11,  // 87: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	33,  // 88: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	35,  // 89: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	37,  // 90: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	12,  // 91: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	14,  // 92: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	39,  // 93: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	19,  // 94: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	23,  // 95: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	28,  // 96: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	29,  // 97: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	31,  // 98: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	92,  // 99: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	94,  // 100: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	26,  // 101: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	21,  // 102: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	42,  // 103: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	54,  // 104: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	56,  // 105: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	58,  // 106: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	64,  // 107: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	66,  // 108: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	62,  // 109: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	89,  // 110: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	68,  // 111: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	70,  // 112: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	72,  // 113: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	60,  // 114: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	103, // 115: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	16,  // 116: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	45,  // 117: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	47,  // 118: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	96,  // 119: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	112, // 120: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	74,  // 121: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	76,  // 122: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	78,  // 123: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	81,  // 124: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	85,  // 125: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	15,  // 126: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	34,  // 127: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	36,  // 128: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	38,  // 129: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	15,  // 130: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	15,  // 131: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	40,  // 132: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	20,  // 133: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	24,  // 134: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	15,  // 135: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	30,  // 136: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	15,  // 137: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	15,  // 138: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	95,  // 139: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	27,  // 140: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	22,  // 141: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	43,  // 142: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	55,  // 143: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	57,  // 144: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	59,  // 145: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	65,  // 146: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	67,  // 147: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	63,  // 148: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	90,  // 149: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	69,  // 150: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	71,  // 151: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	73,  // 152: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	61,  // 153: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	107, // 154: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	17,  // 155: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	46,  // 156: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	48,  // 157: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	97,  // 158: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	113, // 159: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	75,  // 160: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	77,  // 161: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	79,  // 162: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	82,  // 163: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	86,  // 164: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	126, // [126:165] is the sub-list for method output_type
-	87,  // [87:126] is the sub-list for method input_type
-	86,  // [86:87] is the sub-list for extension type_name
-	85,  // [85:86] is the sub-list for extension extendee
-	0,   // [0:85] is the sub-list for field type_name
+	119, // 38: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	76,  // 39: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	81,  // 40: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	76,  // 41: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	119, // 42: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	85,  // 43: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	84,  // 44: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	10,  // 45: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	10,  // 46: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	119, // 47: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	88,  // 48: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	10,  // 49: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	92,  // 50: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	2,   // 51: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	3,   // 52: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	11,  // 53: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	31,  // 54: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	94,  // 55: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	10,  // 56: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	120, // 57: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	99,  // 58: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	5,   // 59: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	100, // 60: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	4,   // 61: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	50,  // 62: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	115, // 63: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	102, // 64: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	106, // 65: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	8,   // 66: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	103, // 67: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	106, // 68: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	52,  // 69: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	53,  // 70: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	112, // 71: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	110, // 72: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	106, // 73: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	106, // 74: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	105, // 75: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	106, // 76: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	111, // 77: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	109, // 78: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	107, // 79: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	106, // 80: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	60,  // 81: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	61,  // 82: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	89,  // 83: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	115, // 84: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	119, // 85: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	10,  // 86: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	121, // 87: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	9,   // 88: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	11,  // 89: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	33,  // 90: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	35,  // 91: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	37,  // 92: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	12,  // 93: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	14,  // 94: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	39,  // 95: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	19,  // 96: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	23,  // 97: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	28,  // 98: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	29,  // 99: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	31,  // 100: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	93,  // 101: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	95,  // 102: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	26,  // 103: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	21,  // 104: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	42,  // 105: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	54,  // 106: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	56,  // 107: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	58,  // 108: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	64,  // 109: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	66,  // 110: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	62,  // 111: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	90,  // 112: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	68,  // 113: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	70,  // 114: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	72,  // 115: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	60,  // 116: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	104, // 117: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	16,  // 118: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	45,  // 119: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	47,  // 120: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	97,  // 121: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	113, // 122: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	74,  // 123: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	77,  // 124: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	79,  // 125: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	82,  // 126: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	86,  // 127: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	15,  // 128: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	34,  // 129: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	36,  // 130: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	38,  // 131: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	15,  // 132: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	15,  // 133: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	40,  // 134: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	20,  // 135: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	24,  // 136: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	15,  // 137: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	30,  // 138: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	15,  // 139: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	15,  // 140: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	96,  // 141: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	27,  // 142: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	22,  // 143: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	43,  // 144: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	55,  // 145: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	57,  // 146: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	59,  // 147: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	65,  // 148: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	67,  // 149: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	63,  // 150: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	91,  // 151: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	69,  // 152: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	71,  // 153: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	73,  // 154: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	61,  // 155: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	108, // 156: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	17,  // 157: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	46,  // 158: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	48,  // 159: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	98,  // 160: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	114, // 161: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	75,  // 162: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	78,  // 163: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	80,  // 164: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	83,  // 165: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	87,  // 166: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	128, // [128:167] is the sub-list for method output_type
+	89,  // [89:128] is the sub-list for method input_type
+	88,  // [88:89] is the sub-list for extension type_name
+	87,  // [87:88] is the sub-list for extension extendee
+	0,   // [0:87] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -9090,7 +9220,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   109,
+			NumMessages:   110,
 			NumExtensions: 1,
 			NumServices:   8,
 		},

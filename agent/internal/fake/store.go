@@ -431,6 +431,9 @@ func (f *Store) Backup(context.Context, record.PublicKey, crdtstore.BackupHead, 
 	return crdtstore.BackupHead{}, errors.ErrUnsupported
 }
 
+// Admins implements kv.Store.
+func (f *Store) Admins() acl.Admins { return acl.Admins{} }
+
 // PolicyTaken implements kv.Store.
 func (f *Store) PolicyTaken([32]byte) time.Time { return time.Time{} }
 

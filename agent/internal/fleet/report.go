@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
@@ -33,8 +34,9 @@ func (o Responder) Report(asker record.PublicKey) []byte {
 func (o Responder) report() *apiv1.HostReport {
 	stats := o.Store.Stats()
 	mirrors, triggers := o.Mirrors.Status()
+	admins := o.Store.Admins()
 	r := &apiv1.HostReport{
-		SplayMs: longestSplay(mirrors, triggers), Api: o.URL(),
+		SplayMs: longestSplay(mirrors, triggers), Api: o.URL(), Admins: acl.PeerIDs(admins.Keys()), AdminsFixed: admins.IsFixed(),
 		PolicySerial: o.Store.Policy().Serial(), Ready: o.Serves(), Entries: stats.Entries, MissingEntries: int64(stats.Missing), Blocks: stats.Blocks, Mirrors: int64(len(mirrors)),
 	}
 	alarms := o.Alarms.Messages()
@@ -100,7 +102,10 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 	out := &apiv1.HostReport{
 		Ready: r.GetReady(), Entries: r.GetEntries(), MissingEntries: r.GetMissingEntries(), Blocks: r.GetBlocks(),
 		PolicySerial: r.GetPolicySerial(), Mirrors: r.GetMirrors(), MoreAlarms: r.GetMoreAlarms(),
-		SplayMs: r.GetSplayMs(), Api: shortText(r.GetApi()),
+		SplayMs: r.GetSplayMs(), Api: shortText(r.GetApi()), AdminsFixed: r.GetAdminsFixed(),
+	}
+	for _, id := range r.GetAdmins()[:min(len(r.GetAdmins()), record.MaxAdmins)] {
+		out.Admins = append(out.Admins, shortText(id))
 	}
 	for _, a := range r.GetAlarms()[:min(len(r.GetAlarms()), maxHostAlarms)] {
 		seen := &apiv1.Alarm{Code: shortText(a.GetCode()), Since: a.GetSince(), Hint: shortText(a.GetHint())}

@@ -28,6 +28,7 @@ type Store interface {
 
 	// Policy returns the policy in force; nil if there is none yet.
 	Policy() *acl.Policy
+	Admins() acl.Admins
 	Judge(in *acl.Signed, texts []*acl.Signed) (*acl.Policy, error)
 	SetPolicy(ctx context.Context, signed []byte) error
 	Policies() [][]byte

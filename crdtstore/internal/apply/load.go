@@ -25,6 +25,9 @@ func (l *Loop) load() error {
 	if err != nil {
 		return err
 	}
+	if err := l.loadAdmins(v); err != nil {
+		return err
+	}
 	if found {
 		err = l.loadRows(v, id)
 	} else {
@@ -169,19 +172,24 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 	})
 }
 
-func (l *Loop) loadPolicies(v disk.View) error {
-	err := v.Scan([]byte{'p'}, nil, false, func(_, value []byte) (bool, error) {
+// loadTexts reads the stored texts that count.
+func (l *Loop) loadTexts(v disk.View) error {
+	l.texts = nil
+	return v.Scan([]byte{'p'}, nil, false, func(_, value []byte) (bool, error) {
 		p, err := acl.ParseSigned(append([]byte(nil), value...))
 		if err != nil {
 			return false, fmt.Errorf("%w: stored policy: %w", disk.ErrCorrupt, err)
 		}
-		// The policies of an admin that is no longer pinned do not count.
-		if _, ok := p.SignedBy(l.Network, l.Admins); ok {
+		// The policies of an admin that is no longer trusted do not count.
+		if l.admins.Signed(p) {
 			l.texts = append(l.texts, p)
 		}
 		return true, nil
 	})
-	if err != nil {
+}
+
+func (l *Loop) loadPolicies(v disk.View) error {
+	if err := l.loadTexts(v); err != nil {
 		return err
 	}
 	judged, _, err := v.Get(schema.PolicyMarkKey)

@@ -56,7 +56,7 @@ type Config struct {
 
 	Network    record.NetworkID
 	Key        ed25519.PrivateKey
-	Admins     []record.PublicKey
+	Pins       acl.Admins  // before any handover
 	Floor      *acl.Signed // no older policy comes into force
 	Name       string
 	Invitation ed25519.PrivateKey
@@ -144,6 +144,7 @@ type memory struct {
 	lostAlarm  string                    // the message of the alarm about them
 
 	// Policies and invitations.
+	admins        acl.Admins        // after the handovers in the stored policies
 	texts         []*acl.Signed     // policies that are kept
 	rowsBy        []*acl.Policy     // the policies that rows may follow while they are being judged anew; none: not known
 	foreseen      []record.Sighting // while Filling: all that will come
@@ -166,6 +167,7 @@ type memory struct {
 // published is what other goroutines learn of the turns, through methods of Loop.
 type published struct {
 	force         atomic.Pointer[InForce]
+	trusted       atomic.Pointer[acl.Admins]
 	stats         atomic.Pointer[Stats]
 	showsReplaced atomic.Bool // something may be shown that its maker no longer publishes
 	ahead         atomic.Pointer[clockAhead]

@@ -53,6 +53,9 @@ func fingerprint(texts []*acl.Signed, in *acl.Policy) [32]byte {
 // update the rows.
 func (t *Turn) takePolicy(p *acl.Signed) error {
 	l := t.loop
+	if counts, err := t.followAdmins(p); !counts {
+		return err
+	}
 	if i := slices.IndexFunc(l.texts, func(o *acl.Signed) bool { return o.Hash == p.Hash }); i >= 0 {
 		t.addSignatures(i, p)
 		return nil
@@ -97,6 +100,7 @@ func (t *Turn) putInForce(p *acl.Policy, texts []*acl.Signed, stay bool) {
 	l.texts = texts
 	t.feed = append(t.feed, schema.FeedItem{Kind: schema.FeedPolicy})
 	t.then = func() {
+		l.publishAdmins()
 		l.enforce(p)
 		l.newPolicy()
 	}
@@ -131,7 +135,7 @@ func (t *Turn) addSignatures(i int, p *acl.Signed) {
 	for _, sig := range p.Signatures {
 		one := merged
 		one.Signatures = []acl.Signature{sig}
-		_, good := one.SignedBy(l.Network, l.Admins)
+		_, good := one.SignedBy(l.Network, l.admins.Keys())
 		if good && !slices.ContainsFunc(merged.Signatures, func(o acl.Signature) bool { return o.Admin == sig.Admin }) {
 			merged.Signatures = append(merged.Signatures, sig)
 		}
@@ -176,7 +180,12 @@ func (l *Loop) pruneTexts(texts []*acl.Signed, in *acl.Signed, r *disk.Rows) []*
 		return cmp.Or(cmp.Compare(b.Serial, a.Serial), bytes.Compare(b.Hash[:], a.Hash[:]))
 	})
 	var kept []*acl.Signed
+	proof := slices.IndexFunc(texts, l.admins.Proves) // without it, the next start would trust the replaced keys again
 	for i, p := range texts {
+		if i == proof {
+			kept = append(kept, p)
+			continue
+		}
 		if p == in || i <= policiesKept || p.File.Revokes() {
 			kept = append(kept, p)
 			continue

@@ -29,6 +29,7 @@ import (
 	"fmt"
 	"io"
 
+	"syncagent/acl"
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/fault"
@@ -45,7 +46,7 @@ type Config struct {
 	Damage  disk.Damage
 	Network record.NetworkID
 	Key     ed25519.PrivateKey
-	Admins  []record.PublicKey
+	Pins    acl.Admins
 	Now     int64 // agent time, Unix milliseconds
 	Rand    io.Reader
 }

@@ -57,7 +57,7 @@ func (m *mender) takePolicies(v disk.View) error {
 	})
 }
 
-// policiesIn returns the policies in a piece of rubble that a pinned admin signed. A text may begin with a comment, so only the
+// policiesIn returns the policies in a piece of rubble that an admin signed. A text may begin with a comment, so only the
 // signature tells where it does: at most a few bytes of its row stand between it and the last byte that no text has.
 func (m *mender) policiesIn(piece []byte) (found []*acl.Signed) {
 	const slack = 64
@@ -68,7 +68,7 @@ func (m *mender) policiesIn(piece []byte) (found []*acl.Signed) {
 			if err != nil {
 				continue
 			}
-			if _, ok := p.SignedBy(m.Network, m.Admins); ok && p.Network == m.Network {
+			if _, err := m.Pins.Accept(p); err == nil {
 				found = append(found, p)
 				break
 			}

@@ -1,0 +1,66 @@
+package crdtstore
+
+import (
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"syncagent/acl"
+	"syncagent/crdtstore/record"
+)
+
+// signedAs returns a policy with this serial and these handovers, in which a may write.
+func (n *testNet) signedAs(key ed25519.PrivateKey, serial uint64, chain ...acl.Handover) []byte {
+	text := fmt.Appendf(nil, "identity a %s\na peer\na / rw\n", record.KeyOf(testKey("a")))
+	return acl.Sign(acl.WithHandovers(acl.SetHeader(text, n.id, serial), chain), n.id, key)
+}
+
+func (n *testNet) handOver(t *testing.T, from, to ed25519.PrivateKey) acl.Handover {
+	t.Helper()
+	h, err := acl.Pin(n.id, []record.PublicKey{record.KeyOf(from)}).HandOver([]record.PublicKey{record.KeyOf(to)}, time.Unix(1e9, 0), from)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
+func TestReplacedAdminStaysOut(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	next, thief := testKey("next"), testKey("thief")
+	a := n.start("a", nil)
+	a.apply(n.signedAs(n.admin, acl.MaxSerial))
+	a.put("/p", "v")
+	a.apply(n.signedAs(next, 2, n.handOver(t, n.admin, next)))
+	for serial := range uint64(15) { // by a tool that drops the handover
+		a.apply(n.signedAs(next, 3+serial))
+	}
+	for range 2 {
+		if err := a.SetPolicy(t.Context(), n.signedAs(n.admin, 50)); !errors.Is(err, acl.ErrNoAdmin) {
+			t.Errorf("a policy of the replaced key: %v", err)
+		}
+		if err := a.SetPolicy(t.Context(), n.signedAs(thief, 1, n.handOver(t, n.admin, thief))); !errors.Is(err, acl.ErrRival) {
+			t.Errorf("a rival handover: %v", err)
+		}
+		if a.Policy().Serial() != 17 || a.get("/p") != "v" {
+			t.Errorf("serial %d is in force", a.Policy().Serial())
+		}
+		disk := a.disk
+		a.stop()
+		a = n.start("a", disk)
+	}
+}
+
+func TestFixedAdminsFollowNoHandover(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	thief := testKey("thief")
+	o := n.options("a")
+	o.kv, o.chunks, o.AdminsFixed = newMemKV(), newMemChunks(), true
+	a := n.run("a", o)
+	if err := a.SetPolicy(t.Context(), n.signedAs(thief, 1, n.handOver(t, n.admin, thief))); !errors.Is(err, acl.ErrNoAdmin) {
+		t.Errorf("the handover: %v", err)
+	}
+}

@@ -1,0 +1,60 @@
+package apply
+
+import (
+	"errors"
+	"fmt"
+
+	"syncagent/acl"
+	"syncagent/crdtstore/disk"
+)
+
+// The handovers that an agent has followed have no rows of their own: they are in the stored policies. A policy with a rival handover is
+// never stored, so the next start arrives at the same keys.
+
+// Admins returns the keys whose policies count.
+func (l *Loop) Admins() acl.Admins { return *l.trusted.Load() }
+
+func (l *Loop) publishAdmins() {
+	admins := l.admins
+	l.trusted.Store(&admins)
+}
+
+// Accept is admins.Accept, and raises the alarm about rival handovers. Errors wrap ErrPolicy.
+func (l *Loop) Accept(admins acl.Admins, p *acl.Signed) (acl.Admins, error) {
+	next, err := admins.Accept(p)
+	if errors.Is(err, acl.ErrRival) {
+		l.Alarm("rival-handover", fmt.Sprintf("%v; this host keeps trusting %s", err, acl.JoinKeys(admins.Keys(), ", ")))
+	}
+	if err != nil {
+		return admins, fmt.Errorf("%w: %w", ErrPolicy, err)
+	}
+	return next, nil
+}
+
+// loadAdmins follows the handovers in the stored texts.
+func (l *Loop) loadAdmins(v disk.View) error {
+	var chains [][]acl.Handover
+	err := v.Scan([]byte{'p'}, nil, false, func(_, text []byte) (bool, error) {
+		chains = append(chains, acl.Handovers(text))
+		return true, nil
+	})
+	l.admins = l.Pins.FollowAll(chains)
+	l.publishAdmins()
+	return err
+}
+
+// followAdmins follows the handovers in a new text. From then on the texts of replaced keys do not count, whatever their serial. Their
+// rows stay, so that an admin can look at them. If the new text does not count, it refuses the task.
+func (t *Turn) followAdmins(p *acl.Signed) (counts bool, err error) {
+	l := t.loop
+	next, err := l.Accept(l.admins, p) // the caller has checked it, but another handover may have come between
+	if err != nil {
+		return false, t.Refuse(err)
+	}
+	if len(next.Followed()) > len(l.admins.Followed()) {
+		l.admins = next
+		l.Log.Info("the network was handed over", "admins", acl.JoinKeys(next.Keys(), ","))
+		err = l.loadTexts(t.view) // a key may return, and its texts with it, as they would at the next start
+	}
+	return err == nil, err
+}
