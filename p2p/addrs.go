@@ -102,23 +102,42 @@ func (ax *addrExchange) announce() {
 	}
 }
 
-// recordsFor picks address records of members to send to a peer. Ours goes with hello.
-func (ax *addrExchange) recordsFor(to peer.ID) [][]byte {
-	var out [][]byte
-	for _, k := range ax.n.replica.Rights().Members() {
-		id := k.PeerID()
-		if r, ok := ax.n.book.Get(id); ok && id != to && id != ax.n.self.PeerID() {
+// recordsFor picks address records of members to send to a peer, first those of connected ones: most others may be dead. Ours goes
+// with hello.
+func (ax *addrExchange) recordsFor(to peer.ID) (out [][]byte) {
+	add := func(id peer.ID) {
+		if len(out) == codec.MaxRecords || id == to || id == ax.n.self.PeerID() {
+			return
+		}
+		if r, ok := ax.n.book.Get(id); ok {
 			out = append(out, r.Signed)
 		}
 	}
-	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
-	return out[:min(len(out), codec.MaxRecords)]
+	for _, s := range ax.n.members() {
+		add(s.id)
+	}
+	members := ax.n.replica.Rights().Members()
+	for _, i := range rand.Perm(len(members)) {
+		if len(out) < codec.MaxRecords && ax.n.memberSession(members[i]) == nil {
+			add(members[i].PeerID())
+		}
+	}
+	return out
+}
+
+// noteConnected tells the book which members are connected, so that they are the first to be dialled after a restart.
+func (ax *addrExchange) noteConnected() {
+	var ids []peer.ID
+	for _, s := range ax.n.members() {
+		ids = append(ids, s.id)
+	}
+	ax.n.book.Meet(ids)
 }
 
 // forwardRecord sends an address record that is new to us to the connected members.
 func (ax *addrExchange) forwardRecord(signed []byte, from peer.ID) {
 	ax.unsaved.Notify()
-	ax.n.dialer.wake.Notify()
+	ax.n.dialer.Wake()
 	for _, s := range ax.n.members() {
 		if s.id != from {
 			s.records.put(signed, len(signed))
@@ -167,7 +186,7 @@ func (ax *addrExchange) noteRecord(from peer.ID, signed []byte) error {
 		ax.forwardRecord(signed, from)
 	default:
 		ax.unsaved.Notify()
-		ax.n.dialer.wake.Notify()
+		ax.n.dialer.Wake()
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) 
 	for _, t := range targets {
 		err := ad.handshakeWith(ctx, t.ID, t.Addr)
 		if ad.n.replica.Rights().Member(ad.n.self) {
-			ad.n.dialer.wake.Notify()
+			ad.n.dialer.Wake()
 			break
 		}
 		ad.n.log.Debug("still no member", "addr", t.Text, "err", err)
@@ -128,7 +128,7 @@ func (ad *admission) offerLoop(ctx context.Context) {
 			untaken = ""
 			// It may let this host in now, or has done so meanwhile.
 			ad.n.gate.setHangUps(p, func(count int) int { return min(count, hangUpsToLog-1) })
-			ad.n.dialer.wake.Notify()
+			ad.n.dialer.Wake()
 		}
 		slices.Sort(refuse)
 		now := map[string]string{}

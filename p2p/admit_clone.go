@@ -66,7 +66,7 @@ func (ad *admission) originalAt(ctx context.Context) string {
 // runsAt reports whether an agent with this identity answers at an address.
 func (ad *admission) runsAt(ctx context.Context, a ma.Multiaddr) bool {
 	for range originalTries {
-		id, _, err := ad.n.dialer.findPeer(ctx, a)
+		id, _, err := ad.n.dialer.FindPeer(ctx, a)
 		dial, ok := errors.AsType[*net.OpError](err)
 		_, noAddress := errors.AsType[*net.DNSError](err)
 		if id != "" || err == nil || noAddress || ok && dial.Op == "dial" { // in the last case nobody takes connections there

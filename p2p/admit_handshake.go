@@ -80,7 +80,7 @@ func (ad *admission) handshakeAsMember(ctx context.Context, s sec.SecureConn) er
 // handshakeWith says who this host is to a member that takes it for a stranger, and exchanges policies with it. If p is empty, any peer at the
 // address will do.
 func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
-	places, err := ad.n.dialer.resolve(ctx, a)
+	places, err := ad.n.dialer.Resolve(ctx, a)
 	if err != nil {
 		return err
 	}

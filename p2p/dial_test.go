@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"net"
 	"path/filepath"
 	"slices"
@@ -144,8 +143,8 @@ func TestSilentTCPAddressesLeaveRoomForQUIC(t *testing.T) {
 	eventually(t, func() bool {
 		return b.node.gate.role(a.self.PeerID()) == member && a.node.gate.role(b.self.PeerID()) == member
 	}, "both run")
-	if r := b.node.dialer.dial(t.Context(), candidate{peeraddr.Target{ID: a.self.PeerID()}, addrs, new(dialState)}); r.err != nil {
-		t.Error(r.err)
+	if err := b.node.dialer.Connect(t.Context(), a.self.PeerID(), addrs); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -159,12 +158,12 @@ func TestNameOfAllHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := start(t, "b", newFake(kb, policy), Options{Listen: []string{"/ip4/127.0.0.3/tcp/" + port}})
-	b.node.dialer.lookup = func(context.Context, string, string) ([]net.IP, error) {
+	b.node.dialer.Lookup = func(context.Context, string, string) ([]net.IP, error) {
 		return []net.IP{net.IPv4(127, 0, 0, 3), net.IPv4(127, 0, 0, 4), net.IPv4(127, 0, 0, 2)}, nil
 	}
 	for range 8 { // the order is random
 		eventually(t, func() bool { // a refuses a connection while it has not yet closed the last eight
-			id, _, err := b.node.dialer.findPeer(t.Context(), ma.StringCast("/dns/all.test/tcp/"+port))
+			id, _, err := b.node.dialer.FindPeer(t.Context(), ma.StringCast("/dns/all.test/tcp/"+port))
 			if err == nil && id != a.self.PeerID() {
 				t.Fatalf("found %v", id)
 			}
@@ -172,91 +171,8 @@ func TestNameOfAllHosts(t *testing.T) {
 		}, "a is found")
 	}
 	a.stop()
-	if id, _, err := b.node.dialer.findPeer(t.Context(), ma.StringCast("/dns/all.test/tcp/"+port)); id != b.self.PeerID() || err == nil {
+	if id, _, err := b.node.dialer.FindPeer(t.Context(), ma.StringCast("/dns/all.test/tcp/"+port)); id != b.self.PeerID() || err == nil {
 		t.Errorf("alone it found %v, %v", id, err)
-	}
-}
-
-func TestRedialGoesOnForEver(t *testing.T) {
-	bound, longest := redialMin, time.Duration(0)
-	for range 1000 {
-		var d time.Duration
-		d, bound = redialAfter(bound)
-		if d <= 0 || d > redialMax+time.Millisecond {
-			t.Fatalf("delay %v", d)
-		}
-		longest = max(longest, d)
-	}
-	if longest < redialMax/2 {
-		t.Errorf("no delay above %v in 1000: not the full jitter", longest)
-	}
-}
-
-func TestRefusedHostWaitsForATenthOfTheTime(t *testing.T) {
-	for since, want := range map[time.Duration]time.Duration{0: time.Second, time.Minute: 6 * time.Second, time.Hour: time.Minute} {
-		st := &dialState{last: time.Now()}
-		if got := st.due(st.last.Add(-since)).Sub(st.last); got != want {
-			t.Errorf("after %v: %v, want %v", since, got, want)
-		}
-		st.fails = 1
-		if !st.due(st.last.Add(-since)).IsZero() {
-			t.Error("one that cannot be reached waits, too")
-		}
-	}
-}
-
-func TestLargeNetworkIsDialledInPart(t *testing.T) {
-	var members []record.PublicKey
-	for i := range 300 {
-		members = append(members, record.PublicKey{byte(i), byte(i >> 8), 1})
-	}
-	d := &attempts{seed: maphash.MakeSeed()}
-	one, again := d.pick(members, members[0]), d.pick(members, members[0])
-	other := (&attempts{seed: maphash.MakeSeed()}).pick(members, members[0])
-	same := 0
-	for i := range one {
-		if one[i] != again[i] {
-			t.Fatal("the choice changes")
-		}
-		if one[i] == members[0] {
-			t.Fatal("dials itself")
-		}
-		if one[i] == other[i] {
-			same++
-		}
-	}
-	if len(one) != maxPeers || same == maxPeers {
-		t.Errorf("%d picked, %d the same for another agent", len(one), same)
-	}
-	if got := d.pick(members[:10], members[0]); len(got) != 9 {
-		t.Errorf("%d of 9 others picked in a small network", len(got))
-	}
-}
-
-// TestFollowDials: a peer that a caller waits for is dialled, though there are too many members to dial them all.
-func TestFollowDials(t *testing.T) {
-	hs := cluster(t, 2)
-	many := &fakePolicy{Number: 2, Keys: []record.PublicKey{hs[0].self, hs[1].self}}
-	for range 3 * maxPeers {
-		many.Keys = append(many.Keys, record.KeyOf(testKey(t)))
-	}
-	eventually(t, func() bool { _, ok := hs[0].node.book.Get(hs[1].self.PeerID()); return ok }, "its address is known")
-	hs[0].setPolicy(many)
-	hs[1].stop()
-	eventually(t, func() bool { return connectedPeers(hs[0]) == 0 }, "they part")
-	d := &attempts{states: map[string]*dialState{}}
-	wanted := func() bool {
-		return slices.ContainsFunc(hs[0].node.dialer.wanted(d), func(c candidate) bool { return c.ID == hs[1].self.PeerID() })
-	}
-	for d.seed = maphash.MakeSeed(); wanted(); d.seed, d.picked = maphash.MakeSeed(), nil {
-	}
-	release := hs[0].node.dialer.need(hs[1].self)
-	if !wanted() {
-		t.Error("who is needed is not dialled")
-	}
-	release()
-	if wanted() {
-		t.Error("who is no longer needed is dialled")
 	}
 }
 
@@ -341,7 +257,7 @@ func TestDeadMembersHoldUpNoLiveOne(t *testing.T) {
 	dead := silent(t)
 	ka, kb := testKey(t), testKey(t)
 	policy := &fakePolicy{Number: 1}
-	keys := make([]ed25519.PrivateKey, 3*maxDialing)
+	keys := make([]ed25519.PrivateKey, 40)
 	for i := range keys {
 		keys[i] = testKey(t)
 		policy.Keys = append(policy.Keys, record.KeyOf(keys[i]))
@@ -366,7 +282,7 @@ func TestDeadMembersHoldUpNoLiveOne(t *testing.T) {
 	if err := book.Save(); err != nil {
 		t.Fatal(err)
 	}
-	a := start(t, "a", newFake(ka, policy), Options{PeersFile: file})
+	a := start(t, "a", newFake(ka, policy), Options{PeersFile: file, Connections: 4})
 	eventually(t, func() bool { return connectedPeers(a) == 1 }, "the two that are up find each other")
 }
 

@@ -196,6 +196,21 @@ func (g *gater) pin(addr string, id peer.ID) {
 	}
 }
 
+// dialGate is the gater as a dial.Gate.
+type dialGate struct{ g *gater }
+
+func (d dialGate) Paused() bool                      { return d.g.paused.Load() }
+func (d dialGate) Bootstrap() []peeraddr.Target      { return d.g.bootstrap() }
+func (d dialGate) Pin(addr string, id peer.ID)       { d.g.pin(addr, id) }
+func (d dialGate) RefusingSince(p peer.ID) time.Time { return d.g.refusals(p).refusing }
+
+func (d dialGate) Members() (ids []peer.ID) {
+	for _, k := range d.g.n.replica.Rights().Members() {
+		ids = append(ids, k.PeerID())
+	}
+	return ids
+}
+
 func (g *gater) InterceptPeerDial(p peer.ID) bool { return g.role(p) != stranger }
 
 func (g *gater) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {

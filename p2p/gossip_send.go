@@ -60,7 +60,7 @@ func (br *broadcaster) needsForwarding(rights record.Rights, sinceLast time.Dura
 // of the others are taken to publish.
 func (br *broadcaster) pace(rights record.Rights) rate.Limit {
 	others := len(br.publishers())
-	if connected := len(br.n.members()); connected >= maxPeers {
+	if connected := len(br.n.members()); connected >= br.n.o.Connections {
 		others = others * max(len(rights.Members()), connected) / connected
 	}
 	return rate.Limit(min(max(paceTotal/(1+others), paceLeast), paceMost))

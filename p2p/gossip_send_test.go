@@ -27,7 +27,7 @@ func TestPublishNeverBlocks(t *testing.T) {
 }
 
 func TestPaceWidensWithPublishers(t *testing.T) {
-	n := &Node{sessions: map[peer.ID]*session{}}
+	n := &Node{o: Options{Connections: defaultConnections}, sessions: map[peer.ID]*session{}}
 	connect := func(all int) {
 		for i := range all {
 			n.sessions[peer.ID(rune(i))] = &session{role: member}
@@ -38,7 +38,7 @@ func TestPaceWidensWithPublishers(t *testing.T) {
 			n.sessions[peer.ID(rune(i))].lastFresh = at
 		}
 	}
-	all := &fakePolicy{Keys: make([]record.PublicKey, 2*maxPeers)}
+	all := &fakePolicy{Keys: make([]record.PublicKey, 2*defaultConnections)}
 	connect(30)
 	if got := newBroadcaster(n).pace(all); got != paceMost {
 		t.Errorf("alone: %v", got)
@@ -51,7 +51,7 @@ func TestPaceWidensWithPublishers(t *testing.T) {
 	if got := newBroadcaster(n).pace(all); got != paceMost {
 		t.Errorf("alone again: %v", got)
 	}
-	connect(maxPeers)
+	connect(defaultConnections)
 	publish(time.Now().Add(time.Hour))
 	if got := newBroadcaster(n).pace(all); got != paceTotal/39 {
 		t.Errorf("one of 20 in the connected half of a network: %v", got)

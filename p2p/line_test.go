@@ -160,7 +160,7 @@ func TestLookupHasItsOwnTime(t *testing.T) {
 	defer n.Close()
 	n.replica = newFake(keys[1], policy)
 	n.gate.opened.Store(true)
-	n.dialer.lookup = func(ctx context.Context, _, name string) ([]net.IP, error) {
+	n.dialer.Lookup = func(ctx context.Context, _, name string) ([]net.IP, error) {
 		if name == "never.test" {
 			<-ctx.Done()
 			if !errors.Is(ctx.Err(), context.Canceled) {
@@ -178,14 +178,15 @@ func TestLookupHasItsOwnTime(t *testing.T) {
 		return ma.StringCast(strings.Replace(plain.String(), "/ip4/127.0.0.1", "/dns/"+name, 1))
 	}
 	eventually(t, a.node.gate.admits, "a runs")
-	for name, c := range map[string]candidate{
-		"with an ID":           {Target: peeraddr.Target{ID: a.self.PeerID()}, addrs: []ma.Multiaddr{named("late.test")}},
-		"without":              {Target: peeraddr.Target{Addr: named("late.test")}},
-		"beside an IP address": {Target: peeraddr.Target{ID: a.self.PeerID()}, addrs: []ma.Multiaddr{named("never.test"), plain}},
+	if _, _, err := n.dialer.FindPeer(t.Context(), named("late.test")); err != nil {
+		t.Errorf("without an ID: %v", err)
+	}
+	for name, addrs := range map[string][]ma.Multiaddr{
+		"with an ID":           {named("late.test")},
+		"beside an IP address": {named("never.test"), plain},
 	} {
-		c.dialState = new(dialState)
-		if r := n.dialer.dial(t.Context(), c); r.err != nil {
-			t.Errorf("%s: %v", name, r.err)
+		if err := n.dialer.Connect(t.Context(), a.self.PeerID(), addrs); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 		n.closePeer(a.self.PeerID())
 		n.host.Peerstore().ClearAddrs(a.self.PeerID())
@@ -236,7 +237,9 @@ func TestLongLineIsLeftToTCP(t *testing.T) {
 		if err := nethost.Connect(t.Context(), b.host, nil, id, far); err != nil {
 			t.Fatal(err)
 		}
-		b.dialer.preferTCP(t.Context(), id, byTCP)
+		if err := b.dialer.Connect(t.Context(), id, byTCP); err != nil { // it finds the connection by QUIC
+			t.Fatal(err)
+		}
 		if b.isConnected(id) != stays {
 			t.Errorf("the connection stays: %t", !stays)
 		}

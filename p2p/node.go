@@ -24,13 +24,14 @@ import (
 	"syncagent/internal/progress"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/dial"
 	"syncagent/p2p/internal/nethost"
 	"syncagent/p2p/limits"
 )
 
 const (
-	maxPeers    = 64 // members that we dial; more may dial us
-	stopTimeout = 1500 * time.Millisecond
+	defaultConnections = 64
+	stopTimeout        = 1500 * time.Millisecond
 )
 
 // The protocols. Their numbers change only if hello itself does.
@@ -53,7 +54,9 @@ type Options struct {
 	Bootstrap []string // see SetBootstrap
 	// PeerBytes is how many bytes a second each peer may have this agent receive, unpack and serve for long, and 64 times as
 	// many at once. Past it the peer is read and served more slowly. 0 means without limit.
-	PeerBytes     int64
+	PeerBytes int64
+	// Connections is how many members the node stays connected to, if so many answer; more may dial it. 0 means 64.
+	Connections   int
 	PeersFile     string // keeps known addresses; empty: they are not kept
 	Log           *slog.Logger
 	Registerer    prometheus.Registerer // nil: no metrics
@@ -99,7 +102,7 @@ type Node struct {
 	lines  *logLimiter
 	stats  counters
 
-	dialer      *dialer
+	dialer      *dial.Dialer
 	addrs       *addrExchange
 	admission   *admission
 	policies    *policyExchange
@@ -131,6 +134,9 @@ func New(o Options) (*Node, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
+	if o.Connections <= 0 {
+		o.Connections = defaultConnections
+	}
 	if o.Alarm == nil {
 		o.Alarm = func(string, string) {}
 	}
@@ -160,7 +166,7 @@ func New(o Options) (*Node, error) {
 		o: o, log: o.Log, key: key, self: record.KeyOf(o.Key), lines: newLogLimiter(),
 		sessions: map[peer.ID]*session{}, removing: map[peer.ID]bool{},
 	}
-	n.dialer, n.admission, n.policies = newDialer(n), newAdmission(n), newPolicyExchange(n)
+	n.admission, n.policies = newAdmission(n), newPolicyExchange(n)
 	n.syncer, n.broadcaster, n.fetcher = newSyncer(n), newBroadcaster(n), newFetcher(n)
 	n.limits = limits.New(o.PeerBytes, func(name string) { n.stats.limited.WithLabelValues(name).Inc() })
 	n.gate = &gater{n: n, hangUps: map[peer.ID]hangUps{}}
@@ -174,9 +180,6 @@ func New(o Options) (*Node, error) {
 	}
 	n.addrs, err = newAddrExchange(n, o.Announce)
 	if err != nil {
-		return nil, err
-	}
-	if err := n.SetBootstrap(o.Bootstrap); err != nil {
 		return nil, err
 	}
 	n.book, err = addrbook.Open(o.PeersFile)
@@ -195,7 +198,14 @@ func New(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := n.listen(listenOn); err != nil {
+	n.dialer, err = dial.New(dial.Options{Host: n.host, Key: key, Gate: dialGate{n.gate}, Book: n.book, Connections: o.Connections, Log: n.log})
+	if err == nil {
+		err = n.SetBootstrap(o.Bootstrap)
+	}
+	if err == nil {
+		err = n.listen(listenOn)
+	}
+	if err != nil {
 		_ = n.host.Close()
 		return nil, err
 	}
@@ -222,7 +232,7 @@ func (n *Node) SetBootstrap(addrs []string) error {
 		return err
 	}
 	n.gate.setBootstrap(targets)
-	n.dialer.wake.Notify()
+	n.dialer.Wake()
 	n.policies.wake.Notify()
 	return nil
 }
@@ -265,7 +275,7 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	var loops sync.WaitGroup // none of them can fail: what goes wrong with a peer is tried again
 	defer loops.Wait()
 	for _, loop := range []func(context.Context){
-		n.dialer.run, n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.policies.run, n.syncer.run, n.fetcher.run, n.tickLoop, n.addrs.saveLoop,
+		n.dialer.Run, n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.policies.run, n.syncer.run, n.fetcher.run, n.tickLoop, n.addrs.saveLoop,
 	} {
 		loops.Go(func() { loop(ctx) })
 	}
@@ -341,7 +351,7 @@ func (n *Node) Pause() {
 // Resume ends Pause.
 func (n *Node) Resume() {
 	n.gate.paused.Store(false)
-	n.dialer.wake.Notify()
+	n.dialer.Wake()
 	n.log.Info("peers resumed")
 }
 

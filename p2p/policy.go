@@ -86,7 +86,7 @@ func (px *policyExchange) run(ctx context.Context) {
 			}
 			s.hintSignal.Notify() // a hint has the serial of our policy, and the digest of the texts
 		}
-		px.n.dialer.wake.Notify()
+		px.n.dialer.Wake()
 	}
 }
 

@@ -2,7 +2,6 @@ package p2p
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 
 	"syncagent/crdtstore/record"
@@ -51,31 +50,5 @@ func TestOldestTextCounts(t *testing.T) {
 	r.texts = r.texts[:codec.MaxHaves]
 	if newPolicyExchange(&Node{replica: r}).texts() == all {
 		t.Error("a member without the oldest text has the same digest")
-	}
-}
-
-// revoking is a replica whose policy is of the same text for ever, while other texts revoke members.
-type revoking struct{ *fakeReplica }
-
-type sameText struct{ record.Rights }
-
-func (r revoking) Rights() record.Rights { return sameText{r.fakeReplica.Rights()} }
-func (sameText) Hash() [32]byte          { return [32]byte{1} }
-
-func TestHostThatAnOlderPolicyRevokesIsNotDialled(t *testing.T) {
-	n, err := New(Options{Key: testKey(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close() //nolint:errcheck // nothing ran
-	b, c := record.KeyOf(testKey(t)), record.KeyOf(testKey(t))
-	r := newFake(testKey(t), &fakePolicy{Number: 1, Keys: []record.PublicKey{b, c}})
-	n.replica, r.node = revoking{r}, n
-	d := &attempts{states: map[string]*dialState{}}
-	n.dialer.wanted(d)
-	r.setPolicy(&fakePolicy{Number: 2, Keys: []record.PublicKey{b}})
-	n.dialer.wanted(d)
-	if !slices.Equal(d.picked, []record.PublicKey{b}) {
-		t.Errorf("%d hosts are dialled, want 1", len(d.picked))
 	}
 }

@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -22,6 +23,15 @@ var (
 	// errNoAnswer does not say that the peer is down: an older agent may not know the question.
 	errNoAnswer = errors.New("no answer in time")
 )
+
+// unreachableError returns the error of a member that cannot be reached, with that of the last attempt to dial it.
+func (n *Node) unreachableError(member record.PublicKey) error {
+	cause := n.dialer.Failure(member.PeerID())
+	if cause == "" {
+		return ErrNotConnected
+	}
+	return fmt.Errorf("%w: %s", ErrNotConnected, cause)
+}
 
 // querier asks members about their state, and answers their questions: progress, reports and comparisons. It reaches members that are
 // not connected through relays (query_relay.go). It replicates nothing.

@@ -20,7 +20,7 @@ var ErrLineBusy = errors.New("its line is slow, and busy with other data")
 func (n *Node) Echo(ctx context.Context, member record.PublicKey) error {
 	s := n.memberSession(member)
 	if s == nil {
-		return n.dialer.unreachableError(member)
+		return n.unreachableError(member)
 	}
 	_, err := n.querier.ask(ctx, s, protoSync, codec.FrameEcho, codec.Padding())
 	switch {

@@ -36,7 +36,7 @@ func (n *Node) Follow(ctx context.Context, peer record.PublicKey, of []progress.
 			}
 		} else if !needed {
 			needed = true
-			defer n.dialer.need(peer)()
+			defer n.dialer.Need(peer.PeerID())()
 		}
 		if err != nil && failed != nil {
 			err = failed

@@ -58,7 +58,7 @@ func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session,
 		s, _ = known()
 	}
 	if s == nil {
-		return nil, q.n.dialer.unreachableError(member)
+		return nil, q.n.unreachableError(member)
 	}
 	return s, nil
 }

@@ -46,7 +46,7 @@ func (n *Node) Peers() []PeerStatus {
 		if k == n.self || sessions[k] != nil {
 			continue
 		}
-		p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: n.dialer.failure(k)}
+		p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: n.dialer.Failure(k.PeerID())}
 		if r, ok := n.book.Get(k.PeerID()); ok && len(r.Addrs) > 0 {
 			p.Addr = r.Addrs[0].String()
 		}

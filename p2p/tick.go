@@ -23,6 +23,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 		n.reconcile(ctx)
 		n.sampleLines()
 		n.closeSilent()
+		n.addrs.noteConnected()
 		if message := n.divergence(); message != diverged {
 			diverged = message
 			n.o.Alarm(AlarmDiverged, message)

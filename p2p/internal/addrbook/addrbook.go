@@ -7,10 +7,12 @@ package addrbook
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -39,6 +41,7 @@ type Book struct {
 	mu    sync.Mutex
 	peers map[peer.ID]Record
 	held  map[string]peer.ID // whose record these bytes are: all neighbours send the same ones, and to verify them takes long
+	met   uint64             // the highest Record.Met
 	dirty bool
 }
 
@@ -46,10 +49,11 @@ type Book struct {
 type Record struct {
 	Signed []byte // as it is sent to others
 	Addrs  []ma.Multiaddr
+	Met    uint64 // higher for a peer that was connected more recently
 	seq    uint64
 }
 
-// bookFile is the layout of the file. The records prove themselves.
+// bookFile is the layout of the file. The records prove themselves. The peer that was connected most recently comes first.
 type bookFile struct {
 	Records [][]byte `json:"records"`
 }
@@ -75,8 +79,10 @@ func Open(file string) (*Book, error) {
 	if err := json.Unmarshal(raw, &f); err != nil {
 		return b, fmt.Errorf("read known peers: %s: %w", file, err)
 	}
-	for _, r := range f.Records {
-		_, _, _ = b.add(r) // a bad record does not spoil the others
+	for _, r := range slices.Backward(f.Records) {
+		if id, _, err := b.add(r); err == nil { // a bad record does not spoil the others
+			b.Meet([]peer.ID{id})
+		}
 	}
 	b.dirty = false
 	return b, nil
@@ -127,10 +133,32 @@ func (b *Book) Keep(id peer.ID, r Record) (isNew bool) {
 	if known && old.seq >= r.seq || !known && len(b.peers) >= maxPeers {
 		return false
 	}
+	r.Met = old.Met
 	delete(b.held, string(old.Signed))
 	b.peers[id], b.held[string(r.Signed)] = r, id
 	b.dirty = true
 	return true
+}
+
+// Meet notes that these peers are connected now. It changes nothing if they were the last ones to be connected anyway.
+func (b *Book) Meet(ids []peer.ID) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	isNew := func(id peer.ID) bool {
+		r, known := b.peers[id]
+		return known && (r.Met == 0 || r.Met < b.met)
+	}
+	if !slices.ContainsFunc(ids, isNew) {
+		return
+	}
+	b.met++
+	b.dirty = true
+	for _, id := range ids {
+		if r, known := b.peers[id]; known {
+			r.Met = b.met
+			b.peers[id] = r
+		}
+	}
 }
 
 // Get returns the newest record of a peer.
@@ -212,7 +240,7 @@ func (b *Book) Save() error {
 	}
 	b.dirty = false
 	f := bookFile{Records: make([][]byte, 0, len(b.peers))}
-	for _, r := range b.peers {
+	for _, r := range slices.SortedFunc(maps.Values(b.peers), func(x, y Record) int { return cmp.Compare(y.Met, x.Met) }) {
 		f.Records = append(f.Records, r.Signed)
 	}
 	b.mu.Unlock()

@@ -131,3 +131,39 @@ func FuzzAddressRecord(f *testing.F) {
 	f.Add([]byte("x"))
 	f.Fuzz(func(t *testing.T, b []byte) { _, _, _ = verify(b) })
 }
+
+func TestOrderOfMeetingsIsKept(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "peers.json")
+	b, err := Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var ids []peer.ID
+	for range 8 {
+		key, id := newIdentity(t)
+		if _, err := b.SignOwn(key, id, nil, nil); err != nil {
+			t.Fatal(err)
+		}
+		b.Meet([]peer.ID{id})
+		ids = append(ids, id)
+	}
+	if err := b.Save(); err != nil {
+		t.Fatal(err)
+	}
+	b.Meet(ids[7:])
+	if b.dirty {
+		t.Error("the file is written again though nobody new was met")
+	}
+	b, err = Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var last uint64
+	for i, id := range ids {
+		r, _ := b.Get(id)
+		if r.Met <= last {
+			t.Errorf("peer %d was met at %d, the one before at %d", i, r.Met, last)
+		}
+		last = r.Met
+	}
+}

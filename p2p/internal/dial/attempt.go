@@ -1,0 +1,125 @@
+package dial
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/nethost"
+)
+
+const (
+	maxPlaces  = 8 // IP addresses of a name that one attempt asks
+	deadAfter  = 5 // attempts without success, after which a peer is dialled by TCP, if it can be
+	deadAnyway = 8 // but each so many times by QUIC, too
+)
+
+// try makes one attempt. The peer ID behind an address that names none is looked up each time: addresses move.
+// Most attempts at a host that seems to be off leave out QUIC, which sends a hundred times as many bytes there as TCP.
+func (d *Dialer) try(ctx context.Context, a attempt) result {
+	if a.Text == "" {
+		a.Text = a.ID.String()
+	}
+	r, addrs := result{of: a, id: a.ID}, a.addrs
+	if a.ID == "" {
+		id, at, err := d.FindPeer(ctx, a.Addr)
+		r.self = id == d.o.Host.ID()
+		if r.self || err != nil {
+			r.err = err
+			return r
+		}
+		d.o.Gate.Pin(a.Text, id)
+		r.id, addrs = id, []ma.Multiaddr{at}
+	}
+	seemsOff := a.fails >= deadAfter && a.fails%deadAnyway != 0
+	if byTCP, _ := peeraddr.ByTransport(addrs); seemsOff && len(byTCP) > 0 {
+		d.o.Host.Peerstore().ClearAddrs(r.id) // or those that it still knows would be dialled, too
+		addrs = byTCP
+	}
+	r.err = d.Connect(ctx, r.id, addrs)
+	return r
+}
+
+// Connect dials a peer at these addresses once, whatever the plan says.
+func (d *Dialer) Connect(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
+	if s, ok := d.o.Host.Network().(*swarm.Swarm); ok {
+		s.Backoff().Clear(id) // the library's own back-off grows to minutes
+	}
+	err := nethost.Connect(ctx, d.o.Host, d.Lookup, id, addrs)
+	if !d.isConnected(id) { // despite an error, the peer may have dialled us, or be too busy to say which protocols it has
+		return err
+	}
+	d.preferTCP(ctx, id, addrs)
+	return nil
+}
+
+func (d *Dialer) isConnected(id peer.ID) bool {
+	return d.o.Host.Network().Connectedness(id) == network.Connected
+}
+
+// preferTCP closes a new connection by QUIC if TCP would serve better, so that both sides dial again. It does so once in forgetAfter:
+// QUIC may win again, or TCP may carry a handshake and no more.
+func (d *Dialer) preferTCP(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) {
+	for _, c := range d.o.Host.Network().ConnsToPeer(id) {
+		if !nethost.BetterByTCP(ctx, d.o.Key, c, addrs) {
+			continue
+		}
+		d.mu.Lock()
+		maps.DeleteFunc(d.leftQUIC, func(_ peer.ID, at time.Time) bool { return time.Since(at) > forgetAfter })
+		_, lately := d.leftQUIC[id]
+		if !lately {
+			d.leftQUIC[id] = time.Now()
+		}
+		d.mu.Unlock()
+		if !lately {
+			d.o.Log.Debug("connection by QUIC closed, TCP passes too", "peer", id)
+			_ = c.Close()
+		}
+	}
+}
+
+// FindPeer returns the first peer that answers at an address without peer ID, and where. It is this agent only if no other one
+// answers, with the errors of the others: one name may lead to all hosts.
+func (d *Dialer) FindPeer(ctx context.Context, a ma.Multiaddr) (id peer.ID, at ma.Multiaddr, err error) {
+	places, err := d.Resolve(ctx, a)
+	if err != nil {
+		return "", nil, err
+	}
+	var self peer.ID
+	var errs []error
+	for _, place := range places {
+		id, at, err := nethost.Probe(ctx, d.o.Key, place)
+		switch {
+		case err != nil:
+			errs = append(errs, err)
+		case id == d.o.Host.ID():
+			self = id
+		default:
+			return id, at, nil
+		}
+	}
+	return self, nil, errors.Join(errs...)
+}
+
+// Resolve returns host:port for IP addresses of a TCP address, which may have a host name. Their order is random, so that a later
+// attempt asks others.
+func (d *Dialer) Resolve(ctx context.Context, a ma.Multiaddr) ([]string, error) {
+	addrs, err := d.Lookup.Resolve(ctx, a)
+	var places []string
+	for _, a := range addrs[:min(len(addrs), maxPlaces)] {
+		if len(a) < 2 {
+			return nil, fmt.Errorf("address %s: no host and port", a)
+		}
+		places = append(places, net.JoinHostPort(a[0].Value(), a[1].Value()))
+	}
+	return places, err
+}

@@ -1,0 +1,195 @@
+// Package dial keeps a host connected. It dials the bootstrap addresses, members, and peers that a caller needs, forever and with
+// full jitter. plan.go decides whom to dial and when, and attempt.go makes one attempt.
+//
+// The goroutines are Run and one for each attempt. Run, Connect, FindPeer and Resolve block on the network; nothing else does.
+package dial
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"log/slog"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"syncagent/internal/pause"
+	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/addrbook"
+	"syncagent/p2p/internal/nethost"
+)
+
+const (
+	lookEvery   = time.Second
+	maxFailures = 4096 // peers whose last error is kept
+)
+
+// Gate says whom the host may dial.
+type Gate interface {
+	Paused() bool
+	Members() []peer.ID
+	Bootstrap() []peeraddr.Target
+	// Pin notes who answered at a bootstrap address without a peer ID.
+	Pin(addr string, id peer.ID)
+	// RefusingSince returns since when a peer hangs up on this host, or zero if it does not.
+	RefusingSince(peer.ID) time.Time
+}
+
+// Options say how a Dialer is made. All are required.
+type Options struct {
+	Host        host.Host
+	Key         crypto.PrivKey
+	Gate        Gate
+	Book        *addrbook.Book
+	Connections int // members to stay connected to
+	Log         *slog.Logger
+}
+
+// Dialer dials for one host. It is safe for concurrent use, and takes no other lock while it holds its own.
+type Dialer struct {
+	Lookup nethost.Lookup // the system's resolver, except in tests
+
+	o      Options
+	secret [32]byte // for rank
+	wake   pause.Signal
+
+	mu       sync.Mutex
+	needed   map[peer.ID]int       // peers that callers wait for, and how many do
+	failures map[peer.ID]string    // why peers could not be reached
+	leftQUIC map[peer.ID]time.Time // see preferTCP
+}
+
+// New returns a Dialer that does not run yet.
+func New(o Options) (*Dialer, error) {
+	raw, err := o.Key.Raw()
+	if err != nil {
+		return nil, err
+	}
+	return &Dialer{
+		Lookup: net.DefaultResolver.LookupIP,
+		o:      o, secret: sha256.Sum256(append([]byte("syncagent rank of peers"), raw...)), wake: pause.NewSignal(),
+		needed: map[peer.ID]int{}, failures: map[peer.ID]string{}, leftQUIC: map[peer.ID]time.Time{},
+	}, nil
+}
+
+// Wake says that a peer may have to be dialled.
+func (d *Dialer) Wake() { d.wake.Notify() }
+
+// Run dials the peers that should be connected and are not, until ctx ends.
+func (d *Dialer) Run(ctx context.Context) {
+	p := newPlan(d.o.Connections, d.o.Gate.RefusingSince)
+	results := make(chan result)
+	var running sync.WaitGroup
+	defer running.Wait()
+	look := time.NewTicker(lookEvery)
+	defer look.Stop()
+	d.Wake()
+	for next := lookEvery; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case r := <-results:
+			d.report(r, p.end(r, time.Now()))
+		case <-d.wake:
+			d.list(p)
+		case <-look.C:
+			d.list(p)
+		case <-time.After(next):
+		}
+		if d.o.Gate.Paused() {
+			next = lookEvery
+			continue
+		}
+		var due []attempt
+		due, next = p.begin(d.o.Gate.Bootstrap(), d.connected(), time.Now())
+		for _, a := range due {
+			running.Go(func() {
+				select {
+				case results <- d.try(ctx, a):
+				case <-ctx.Done():
+				}
+			})
+		}
+	}
+}
+
+// list tells the plan the members that have an address.
+func (d *Dialer) list(p *plan) {
+	d.mu.Lock()
+	needed := maps.Clone(d.needed)
+	d.mu.Unlock()
+	var members []member
+	for _, id := range d.o.Gate.Members() {
+		if id == d.o.Host.ID() {
+			continue
+		}
+		r, _ := d.o.Book.Get(id)
+		members = append(members, member{id: id, addrs: r.Addrs, rank: d.rank(id), met: r.Met, needed: needed[id] > 0})
+	}
+	p.setMembers(members)
+}
+
+// rank orders members at random. The order is the same after a restart, so a host returns to its neighbours. It depends on the
+// private key, so nobody can make keys that this host prefers.
+func (d *Dialer) rank(id peer.ID) [32]byte {
+	return sha256.Sum256(slices.Concat(d.secret[:], []byte(id)))
+}
+
+func (d *Dialer) connected() map[peer.ID]bool {
+	peers := d.o.Host.Network().Peers()
+	set := make(map[peer.ID]bool, len(peers))
+	for _, id := range peers {
+		set[id] = true
+	}
+	return set
+}
+
+// report logs the result of an attempt, and remembers why a peer could not be reached, until it can.
+func (d *Dialer) report(r result, isNews bool) {
+	switch {
+	case r.self:
+		d.o.Log.Debug("bootstrap address is our own", "addr", r.of.Text)
+	case r.err != nil && isNews:
+		d.o.Log.Warn("peer not reachable, trying on", "addr", r.of.Text, "err", r.err)
+	case r.err != nil:
+		d.o.Log.Debug("peer not reachable", "addr", r.of.Text, "err", r.err)
+	}
+	id := cmp.Or(r.id, r.of.Found)
+	reached := r.err == nil || d.isConnected(id)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if id == "" || reached || len(d.failures) >= maxFailures && d.failures[id] == "" {
+		delete(d.failures, id)
+		return
+	}
+	d.failures[id] = cmp.Or(nethost.Cause(r.err), "no answer in time")
+}
+
+// Failure returns why the last attempt to dial a peer failed, or "" if it did not.
+func (d *Dialer) Failure(id peer.ID) string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.failures[id]
+}
+
+// Need has a member dialled until release is called, even if there are too many members to dial them all.
+func (d *Dialer) Need(id peer.ID) (release func()) {
+	d.mu.Lock()
+	d.needed[id]++
+	d.mu.Unlock()
+	d.Wake()
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.needed[id]--
+		if d.needed[id] == 0 {
+			delete(d.needed, id)
+		}
+	}
+}

@@ -1,0 +1,247 @@
+package dial
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"syncagent/internal/peeraddr"
+)
+
+// A host dials all members of a small network. In a large one it has as many *preferred* members as it wants connections, drawn at
+// random. It dials them even while it has enough connections: otherwise two large sites would stay apart after a cut.
+//
+// Most members may be dead, as invited hosts are for weeks after their end. So *spare* members take the places of those that do not
+// answer, first the one that was connected most recently.
+
+const (
+	redialMin   = 200 * time.Millisecond
+	redialMax   = 3 * time.Second
+	redialReset = 15 * time.Second // without an attempt, then the back-off starts anew
+	selfRetry   = time.Minute      // an address that turned out to be our own only
+	othersRetry = 5 * time.Second  // one that leads to others, too, which did not answer
+	refusedMin  = time.Second      // between attempts at a peer that keeps hanging up
+	refusedMax  = time.Minute
+	forgetAfter = 10 * time.Minute // without an attempt, then a peer is forgotten: it is connected, or a former member
+
+	// Each spare member that failed rests spareStep longer than the one before it. So a thousand dead ones cost four attempts a second.
+	spareStep = 2 * time.Second
+	spareMax  = 8 * time.Minute
+
+	// An attempt at a host that is off or silent takes up to 15 seconds. After stallAfter it no longer holds up others.
+	stallAfter  = 2 * time.Second
+	maxFresh    = 16 // attempts that have not stalled
+	maxAttempts = 64
+	maxUrgent   = 4 // preferred members, and as many spare ones, that were connected last and wait for no other attempt
+)
+
+// plan decides whom to dial when. It does no I/O, and one goroutine uses it.
+type plan struct {
+	connections   int
+	refusingSince func(peer.ID) time.Time
+
+	members       map[peer.ID]bool
+	always, spare []member          // the members with an address; always has the preferred and the needed ones
+	states        map[string]*state // by bootstrap text or peer ID
+}
+
+// member is another member.
+type member struct {
+	id     peer.ID
+	addrs  []ma.Multiaddr
+	rank   [32]byte // the lowest are preferred
+	met    uint64   // the highest was connected most recently
+	needed bool
+}
+
+// state is the back-off of one address or peer that is or was not connected.
+type state struct {
+	began   time.Time // of the attempt that is under way; zero: there is none
+	backoff time.Duration
+	last    time.Time // end of the last attempt
+	next    time.Time
+	fails   int // attempts in a row without success
+}
+
+// attempt is one try to connect to a peer.
+type attempt struct {
+	peeraddr.Target
+	addrs  []ma.Multiaddr
+	fails  int // before it
+	spare  bool
+	urgent bool
+	state  *state // only the plan uses it
+}
+
+// result is how an attempt ended.
+type result struct {
+	of   attempt
+	id   peer.ID
+	self bool // only this agent answered
+	err  error
+}
+
+func newPlan(connections int, refusingSince func(peer.ID) time.Time) *plan {
+	return &plan{connections: connections, refusingSince: refusingSince, members: map[peer.ID]bool{}, states: map[string]*state{}}
+}
+
+// setMembers replaces the members, and keeps the slice.
+func (p *plan) setMembers(all []member) {
+	clear(p.members)
+	for _, m := range all {
+		p.members[m.id] = true
+	}
+	all = slices.DeleteFunc(all, func(m member) bool { return len(m.addrs) == 0 })
+	slices.SortFunc(all, func(a, b member) int { return bytes.Compare(a.rank[:], b.rank[:]) })
+	p.always, p.spare = nil, nil
+	for i, m := range all {
+		if i < p.connections || m.needed {
+			p.always = append(p.always, m)
+		} else {
+			p.spare = append(p.spare, m)
+		}
+	}
+	recentFirst := func(a, b member) int { return cmp.Compare(b.met, a.met) }
+	slices.SortStableFunc(p.always, recentFirst)
+	slices.SortStableFunc(p.spare, recentFirst)
+}
+
+// begin returns the attempts to begin now, and when to ask again at the latest. end has to follow for each attempt.
+func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, now time.Time) (due []attempt, next time.Duration) {
+	maps.DeleteFunc(p.states, func(_ string, st *state) bool { return st.began.IsZero() && now.Sub(st.next) > forgetAfter })
+	next = lookEvery
+	running, fresh := 0, 0
+	var queue []attempt
+	for _, st := range p.states {
+		if st.began.IsZero() {
+			continue
+		}
+		running++
+		if !st.stalled(now) {
+			fresh++
+		}
+	}
+	p.wanted(bootstrap, connected, now, func(a attempt, rest time.Duration) {
+		wait := a.state.due(p.refusingSince(a.Peer()), rest).Sub(now)
+		switch {
+		case !a.state.began.IsZero():
+		case wait > 0:
+			next = min(next, wait)
+		case a.urgent:
+			due = append(due, a)
+		default:
+			queue = append(queue, a)
+		}
+	})
+	slices.SortStableFunc(queue, func(a, b attempt) int { return a.state.next.Compare(b.state.next) })
+	free := max(0, min(maxFresh-fresh, maxAttempts-running))
+	due = append(due, queue[:min(len(queue), free)]...)
+	for i, a := range due {
+		a.state.began, due[i].fails = now, a.state.fails
+	}
+	return due, next
+}
+
+// wanted calls want for each peer that should be connected and is not, with its least time between two attempts.
+func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, now time.Time, want func(a attempt, rest time.Duration)) {
+	for _, a := range joined(bootstrap) {
+		if !connected[a.Peer()] {
+			a.state = p.state(a.Text, now)
+			want(a, 0)
+		}
+	}
+	room := p.connections
+	for id := range connected {
+		if p.members[id] {
+			room--
+		}
+	}
+	wantAll := func(members []member, spare bool) {
+		place := 0 // among those that are not connected
+		for _, m := range members {
+			if connected[m.id] || spare && room <= 0 {
+				continue
+			}
+			st := p.state(string(m.id), now)
+			var rest time.Duration
+			switch {
+			case st.fails == 0 && !st.stalled(now) && p.refusingSince(m.id).IsZero(): // it may well answer
+				room--
+			case spare:
+				rest = min(time.Duration(place)*spareStep, spareMax)
+			}
+			want(attempt{Target: peeraddr.Target{ID: m.id}, addrs: m.addrs, spare: spare, urgent: place < maxUrgent, state: st}, rest)
+			place++
+		}
+	}
+	wantAll(p.always, false)
+	wantAll(p.spare, true)
+}
+
+// joined returns one attempt for each peer of the bootstrap addresses: if they are dialled together, TCP goes first.
+func joined(bootstrap []peeraddr.Target) (all []attempt) {
+	for _, t := range bootstrap {
+		if i := slices.IndexFunc(all, func(a attempt) bool { return t.ID != "" && a.ID == t.ID }); i >= 0 {
+			all[i].addrs = append(all[i].addrs, t.Addr)
+		} else {
+			all = append(all, attempt{Target: t, addrs: []ma.Multiaddr{t.Addr}})
+		}
+	}
+	return all
+}
+
+func (p *plan) state(key string, now time.Time) *state {
+	if p.states[key] == nil {
+		p.states[key] = &state{backoff: redialMin, next: now}
+	}
+	return p.states[key]
+}
+
+// end takes the result of an attempt. It reports whether that is the first failure of a peer that the host counts on.
+func (p *plan) end(r result, now time.Time) (isNews bool) {
+	st := r.of.state
+	if now.Sub(st.last) > redialReset {
+		st.backoff = redialMin
+	}
+	var delay time.Duration
+	delay, st.backoff = redialAfter(st.backoff)
+	switch {
+	case r.self && r.err != nil:
+		delay = othersRetry
+	case r.self:
+		delay = selfRetry
+	}
+	st.began, st.last, st.next = time.Time{}, now, now.Add(delay)
+	st.fails++
+	if r.err == nil {
+		st.fails = 0
+	}
+	return st.fails == 1 && !r.of.spare
+}
+
+// redialAfter returns the back-off: full jitter up to a bound that doubles from redialMin to redialMax. It never ends.
+func redialAfter(bound time.Duration) (delay, next time.Duration) {
+	return rand.N(bound) + time.Millisecond, min(bound*2, redialMax)
+}
+
+func (st *state) stalled(now time.Time) bool {
+	return !st.began.IsZero() && now.Sub(st.began) >= stallAfter
+}
+
+// due returns when to dial next, at least rest after the last attempt. A peer that has refused this host since some time, though it
+// can be reached, is left alone for longer: one that admits the host after a minute is connected six seconds later.
+func (st *state) due(refusing time.Time, rest time.Duration) time.Time {
+	if !refusing.IsZero() && st.fails == 0 {
+		rest = max(rest, min(max(st.last.Sub(refusing)/10, refusedMin), refusedMax))
+	}
+	if rested := st.last.Add(rest); rested.After(st.next) {
+		return rested
+	}
+	return st.next
+}
