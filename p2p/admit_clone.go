@@ -23,7 +23,8 @@ const AlarmCopied = "copied"
 
 const (
 	originalEvery = 5 * time.Second
-	originalTries = 3 // at an address that takes connections: a busy original may not answer on the first one
+	originalWait  = 8 * time.Second // for its answer: something else may take connections at a former address, and never answer
+	originalTries = 3               // at an address that takes connections: a busy original may not answer on the first one
 )
 
 // waitWhileCloned blocks while another agent with this identity answers at this host's previous addresses.
@@ -65,6 +66,8 @@ func (ad *admission) originalAt(ctx context.Context) string {
 
 // runsAt reports whether an agent with this identity answers at an address.
 func (ad *admission) runsAt(ctx context.Context, a ma.Multiaddr) bool {
+	ctx, cancel := context.WithTimeout(ctx, originalWait)
+	defer cancel()
 	for range originalTries {
 		id, _, err := ad.n.dialer.FindPeer(ctx, a)
 		dial, ok := errors.AsType[*net.OpError](err)

@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"context"
 	"io"
 	"net"
 	"os"
@@ -12,6 +13,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/p2p/internal/addrbook"
+	"syncagent/p2p/internal/nethost"
 )
 
 // TestCopiedHostStaysAlone: a copy of a host that runs connects to nobody and says why, until the original is gone.
@@ -85,5 +87,19 @@ func TestBusyOriginalIsAskedAgain(t *testing.T) {
 	}
 	if !a.node.admission.runsAt(t.Context(), at) {
 		t.Error("the agent behind the address was not found")
+	}
+}
+
+// TestSilenceAtAFormerAddressEnds: a host that has moved does not wait long for something that takes connections and says nothing.
+func TestSilenceAtAFormerAddressEnds(t *testing.T) {
+	t.Parallel()
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer l.Close()
+	n := must(New(Options{Key: testKey(t)}))
+	defer n.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*nethost.DialTimeout)
+	defer cancel()
+	if n.admission.runsAt(ctx, must(manet.FromNetAddr(l.Addr()))) || ctx.Err() != nil {
+		t.Error("the host takes it for its original, or still waits")
 	}
 }
