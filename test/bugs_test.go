@@ -137,7 +137,7 @@ var bugs = []bug{
 	{"keep-connections", by("p2p", "TestRemovedMemberHearsNoGossip"), []edit{{`n.gate.role(id) != s.role`, notBug}}},
 	{"diverge-silently", by("p2p", "TestDivergenceIsReported"), []edit{{`blocks := s.sameRounds >= sameRounds`, `SAME && !BUG`}}},
 	{"no-redial", by("p2p", "TestRedialAfterRestart"), []edit{
-		{`st.last, st.next = now, now.Add(delay)`, `SAME; if BUG { st.next = now.Add(24 * time.Hour) }`},
+		{`st.began, st.last, st.next = time.Time{}, now, now.Add(delay)`, `SAME; if BUG { st.next = now.Add(24 * time.Hour) }`},
 	}},
 	{"no-sync", by("p2p", "TestConvergeBySync"), []edit{
 		{"n.sessions[p] = s\n\tif role == member", `SAME && !BUG`},
