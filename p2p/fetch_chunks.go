@@ -21,16 +21,20 @@ const chunkPeers = 4 // asked at the same time
 // chunkLoop asks one peer for chunks whenever its signal is notified.
 func (fe *fetcher) chunkLoop(ctx context.Context, s *session) {
 	for s.chunkSignal.Wait(ctx) {
-		t := fe.beginChunks(ctx, s)
-		if t == nil {
-			return
-		}
-		err := fe.fetchChunks(ctx, s, t)
-		t.End()
-		if err != nil && ctx.Err() == nil {
+		if err := fe.askForChunks(ctx, s); err != nil && ctx.Err() == nil {
 			fe.n.log.Debug("chunks not fetched", "peer", s.id, "err", err)
 		}
 	}
+}
+
+// askForChunks asks a peer for chunks as soon as it has its turn.
+func (fe *fetcher) askForChunks(ctx context.Context, s *session) error {
+	t := fe.beginChunks(ctx, s)
+	if t == nil {
+		return ctx.Err()
+	}
+	defer t.End()
+	return fe.fetchChunks(ctx, s, t)
 }
 
 // beginChunks waits until fewer than chunkPeers are asked, and none of them is slow. It returns nil if ctx ends first.
@@ -40,7 +44,7 @@ func (fe *fetcher) beginChunks(ctx context.Context, s *session) *flow.Transfer {
 		err := fe.chunkPeers.Enter(brief)
 		cancel()
 		if err == nil {
-			return fe.chunks.Begin(&s.line, fe.chunkPeers.Leave)
+			return fe.chunks.Begin(&s.neighbour().line, fe.chunkPeers.Leave)
 		}
 	}
 	return nil

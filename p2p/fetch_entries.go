@@ -28,8 +28,9 @@ const (
 
 // fetcher asks peers for the entries and chunks that the replica wants, and answers their requests.
 //
-// Its goroutines are run, and one entryLoop and one chunkLoop for each member. Only the lanes have locks: the replica knows
-// what was asked of whom. It offers a want again after some seconds, so nothing is asked for while a slow transfer may be bringing it.
+// Its goroutines are run, seekEntries, seekChunks, and one entryLoop and one chunkLoop for each member. Only the lanes have locks: the
+// replica knows what was asked of whom. It offers a want again after some seconds, so nothing is asked for while a slow transfer may be
+// bringing it.
 type fetcher struct {
 	n               *Node
 	wake            pause.Signal     // the replica wants entries or chunks
@@ -83,11 +84,7 @@ func (fe *fetcher) entryLoop(ctx context.Context, s *session) {
 		if early > 0 && !pause.For(ctx, early) { // not skipped: the notification may be for wants that came since
 			return
 		}
-		// A sync brings entries, too.
-		if !fe.n.syncer.lane.Wait(ctx, fe.n.querier.race) || !fe.entries.Wait(ctx, fe.n.querier.race) {
-			return
-		}
-		wants := fe.n.replica.Wants(s.key, wantsAtOnce)
+		wants := fe.nextWants(ctx, s)
 		if len(wants) == 0 {
 			continue
 		}
@@ -108,9 +105,26 @@ func (fe *fetcher) entryLoop(ctx context.Context, s *session) {
 	}
 }
 
+// nextWants waits until no slow transfer is under way, and returns the entries to ask a peer for. A sync brings entries, too.
+func (fe *fetcher) nextWants(ctx context.Context, s *session) []record.Want {
+	if !fe.n.syncer.lane.Wait(ctx, fe.n.querier.race) || !fe.entries.Wait(ctx, fe.n.querier.race) {
+		return nil
+	}
+	return fe.n.replica.Wants(s.key, wantsAtOnce)
+}
+
+// askForEntries asks a peer for the entries that it may have, if there are any.
+func (fe *fetcher) askForEntries(ctx context.Context, s *session) (found bool, err error) {
+	wants := fe.nextWants(ctx, s)
+	if len(wants) == 0 {
+		return false, nil
+	}
+	return fe.fetch(ctx, s, wants)
+}
+
 // fetch asks one peer for these entries, and for more as long as any are wanted and it has some of them.
 func (fe *fetcher) fetch(ctx context.Context, s *session, wants []record.Want) (found bool, err error) {
-	t := fe.entries.Begin(&s.line, func() {})
+	t := fe.entries.Begin(&s.neighbour().line, func() {})
 	defer t.End()
 	f, done, err := fe.n.openStream(ctx, s, protoEntry)
 	if err != nil {

@@ -275,7 +275,8 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	var loops sync.WaitGroup // none of them can fail: what goes wrong with a peer is tried again
 	defer loops.Wait()
 	for _, loop := range []func(context.Context){
-		n.dialer.Run, n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.policies.run, n.syncer.run, n.fetcher.run, n.tickLoop, n.addrs.saveLoop,
+		n.dialer.Run, n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.policies.run, n.syncer.run, n.fetcher.run, n.fetcher.seekEntries, n.fetcher.seekChunks,
+		n.tickLoop, n.addrs.saveLoop,
 	} {
 		loops.Go(func() { loop(ctx) })
 	}

@@ -51,7 +51,7 @@ type querier struct {
 
 func newQuerier(n *Node) (*querier, error) {
 	secure, err := noise.New(protoRelay, n.key, nil)
-	return &querier{n: n, secure: secure, comparing: make(chan struct{}, 1)}, err
+	return &querier{n: n, secure: secure, indirect: map[record.PublicKey]*session{}, comparing: make(chan struct{}, 1)}, err
 }
 
 // ask sends one frame as soon as the peer may be asked another question, and returns the payload of the answer, which has the same

@@ -19,24 +19,33 @@ import (
 )
 
 // Agents are not connected to all others: some have no route to each other, and in a large network each dials a part only. A
-// question to such a member goes over one that both are connected to, the relay, or over several.
+// question or a request for values to such a member goes over one that both are connected to, the relay, or over several.
 //
 // Asker and member make a secure connection with the keys of their identities through a stream of the relay. So the relay learns
-// who asks whom and how much, and can neither read nor forge anything. The member lets such an asker ask questions,
-// with the rights that it has everywhere, and replicates nothing with it.
+// who asks whom and how much, and can neither read nor forge anything. The member lets such an asker ask questions
+// and fetch values, with the rights that it has everywhere. Blocks need no relay: every member passes them on.
 //
 // Who can be a relay is asked when somebody wants to know, and costs nothing otherwise.
 const (
 	protoRelay = "/syncagent/relay/1" // as protoSync, by agents that know relays
 
-	maxRelays   = 3               // between two members
+	maxRelays   = 16              // between two members
 	searchers   = 16              // members that are asked at a time
 	searchWait  = time.Second     // for the answer of one
 	searchAgain = 3 * time.Second // so long who was not found is away
+
+	// A search for holders of values has no caller that waits, and has to pass slow lines. If it fails it is repeated without end, so
+	// it rests for each member that it has asked, and for each key that it has sent.
+	patientWait   = 2 * limits.Hello
+	restPerMember = 250 * time.Millisecond
+	restPerKey    = 2 * time.Millisecond
 )
 
 // forRelayed are the frames that a member may send through a relay.
-var forRelayed = []byte{codec.FramePing, codec.FrameProgress, codec.FrameReport, codec.FrameCompare, codec.FrameNear, codec.FrameRelay}
+var forRelayed = []byte{
+	codec.FramePing, codec.FrameProgress, codec.FrameReport, codec.FrameCompare, codec.FrameNear, codec.FrameRelay,
+	codec.FrameWants, codec.FrameChunkWants,
+}
 
 // reach returns the session of a member. If this agent is not connected to it, that is one for questions only.
 func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session, error) {
@@ -51,7 +60,7 @@ func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session,
 	s, old := known()
 	if s == nil && old && q.n.isRunning() && q.n.replica.Rights().Member(member) {
 		select {
-		case <-q.searches.DoChan("", func() (any, error) { q.search(); return nil, nil }):
+		case <-q.searches.DoChan("", func() (any, error) { q.searchAll(); return nil, nil }):
 		case <-ctx.Done():
 			return nil, errNoAnswer
 		}
@@ -63,35 +72,62 @@ func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session,
 	return s, nil
 }
 
-// search asks the members that can be reached, the nearest first, which of the others they are connected to.
-func (q *querier) search() {
+// searchAll looks for ways to all members that are not connected.
+func (q *querier) searchAll() {
 	if !q.n.enter() {
 		return
 	}
 	defer q.n.handlers.Done()
+	found, _ := q.search(context.Background(), q.n.replica.Rights().Members(), searchWait)
+	q.mu.Lock()
+	q.indirect, q.searched = found, time.Now()
+	q.mu.Unlock()
+}
+
+// searchFor looks for ways to these members, and returns how long to rest if it has to be repeated.
+func (q *querier) searchFor(ctx context.Context, goals []record.PublicKey) (rest time.Duration) {
+	found, rest := q.search(ctx, goals, patientWait)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	maps.Copy(q.indirect, found)
+	return searchAgain + rest
+}
+
+// search asks the members that can be reached, the nearest first, which of the others they are connected to. It ends when it has
+// found the goals. Each member has so long to answer.
+func (q *querier) search(ctx context.Context, goals []record.PublicKey, wait time.Duration) (found map[record.PublicKey]*session, rest time.Duration) {
 	missing := map[record.PublicKey]bool{}
 	for _, k := range q.n.replica.Rights().Members() {
 		if k != q.n.self && q.n.memberSession(k) == nil {
 			missing[k] = true
 		}
 	}
-	found := map[record.PublicKey]*session{}
+	found = map[record.PublicKey]*session{}
 	var mu sync.Mutex
+	ctx, done := context.WithCancel(ctx)
+	defer done()
+	endIfAllFound := func() {
+		if !slices.ContainsFunc(goals, func(k record.PublicKey) bool { return missing[k] }) {
+			done()
+		}
+	}
+	endIfAllFound()
 	for relays, hops := q.n.members(), 0; hops < maxRelays && len(relays) > 0; hops++ {
 		var next []*session
 		var all errgroup.Group
 		all.SetLimit(searchers)
 		for _, relay := range relays {
 			all.Go(func() error {
+				if ctx.Err() != nil {
+					return ctx.Err()
+				}
 				mu.Lock()
 				wanted := slices.Collect(maps.Keys(missing))
 				mu.Unlock()
-				if len(wanted) == 0 {
-					return nil
-				}
-				near, _ := q.askNear(relay, wanted) // an older agent, or one that is going away, knows nobody
+				near, _ := q.askNear(ctx, relay, wanted, wait) // an older agent, or one that is going away, knows nobody
 				mu.Lock()
 				defer mu.Unlock()
+				rest += restPerMember + time.Duration(len(wanted))*restPerKey
 				for _, k := range near {
 					if missing[k] {
 						delete(missing, k)
@@ -100,15 +136,14 @@ func (q *querier) search() {
 						next = append(next, found[k])
 					}
 				}
+				endIfAllFound()
 				return nil
 			})
 		}
 		_ = all.Wait()
 		relays = next
 	}
-	q.mu.Lock()
-	q.indirect, q.searched = found, time.Now()
-	q.mu.Unlock()
+	return found, rest
 }
 
 // indirectSession returns the session of a member that the last search found behind a relay, or nil.
@@ -122,15 +157,15 @@ func (q *querier) indirectSession(member record.PublicKey) *session {
 func (q *querier) forgetRoute(s *session) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.indirect[s.key] == s {
+	if known := q.indirect[s.key]; known != nil && known.over == s.over {
 		delete(q.indirect, s.key)
 		q.searched = time.Time{}
 	}
 }
 
 // askNear returns those of the members that another one is connected to.
-func (q *querier) askNear(s *session, of []record.PublicKey) ([]record.PublicKey, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), searchWait)
+func (q *querier) askNear(ctx context.Context, s *session, of []record.PublicKey, wait time.Duration) ([]record.PublicKey, error) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	answer, err := q.ask(ctx, s, protoRelay, codec.FrameNear, codec.EncodeKeys(of))
 	if err != nil {
@@ -149,7 +184,7 @@ func (q *querier) serveNear(f *codec.Conn, payload []byte) error {
 	return f.Write(codec.FrameNear, codec.EncodeKeys(slices.DeleteFunc(of, func(k record.PublicKey) bool { return q.n.memberSession(k) == nil })))
 }
 
-// serveRelay joins the rest of an asker's stream with one to the member that it names, until one of them ends.
+// serveRelay joins the rest of an asker's stream with one to the member that it names, until one of them ends or both are idle.
 func (q *querier) serveRelay(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
 	keys, err := codec.ParseKeys(payload)
 	if err != nil || len(keys) != 1 {
@@ -159,8 +194,10 @@ func (q *querier) serveRelay(ctx context.Context, s *session, f *codec.Conn, pay
 	if to == nil {
 		return f.Write(codec.FrameRefuse, []byte("not connected"))
 	}
-	ctx, cancel := context.WithTimeout(ctx, limits.Idle)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	idle := time.AfterFunc(limits.Idle, cancel)
+	defer idle.Stop()
 	return q.n.limits.Of(to.id).Relayed.Do(ctx, func() error {
 		out, done, err := q.n.openStream(ctx, to, protoRelay)
 		if err != nil {
@@ -179,7 +216,10 @@ func (q *querier) serveRelay(ctx context.Context, s *session, f *codec.Conn, pay
 		_ = errors.Join(asker.SetDeadline(time.Time{}), asked.SetDeadline(time.Time{})) // ctx ends both
 		ended := make(chan error, 2)
 		join := func(to, from net.Conn) {
-			_, err := io.Copy(to, countingReader{from, func(bytes int) { q.n.throttle(ctx, s, bytes) }})
+			_, err := io.Copy(to, countingReader{from, func(bytes int) {
+				idle.Reset(limits.Idle)
+				q.n.throttle(ctx, s, bytes)
+			}})
 			ended <- err
 		}
 		var both sync.WaitGroup
@@ -204,7 +244,7 @@ func (c countingReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// serveRelayed answers the questions of a member that come over another one.
+// serveRelayed answers the requests of a member that come over another one.
 func (q *querier) serveRelayed(ctx context.Context, f *codec.Conn) error {
 	secured, cancel := context.WithTimeout(ctx, limits.Hello)
 	defer cancel()
@@ -218,6 +258,7 @@ func (q *querier) serveRelayed(ctx context.Context, f *codec.Conn) error {
 	}
 	s := newSession(key, member)
 	s.relayed = true
+	s.line.SetPatience(limits.Idle)
 	return ofAnotherPeer(q.n.accept(ctx, s, c, protoRelay, member, q.n.serveMember))
 }
 

@@ -75,7 +75,7 @@ type stream interface {
 // needed, with the error if the peer's answer was not read to its end: the peer is then told to stop, as otherwise it waits
 // until it may send on, and has no time for the next request. If the error is the peer's fault, done counts a violation.
 func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f *codec.Conn, done func(error), err error) {
-	openCtx, cancel := context.WithTimeout(ctx, limits.Hello)
+	openCtx, cancel := context.WithTimeout(ctx, time.Duration(s.hops())*limits.Hello)
 	defer cancel()
 	var st stream
 	if s.over != nil {

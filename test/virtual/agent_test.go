@@ -32,6 +32,9 @@ type fleet struct {
 	t       testing.TB
 	network *network
 	agents  []*agent
+
+	connections int // see p2p.Options
+	bootstrap   func(place int) []*agent
 }
 
 // TestMain makes a node outside of all bubbles of synctest, and with it what the nodes of a process share.
@@ -51,6 +54,7 @@ func TestMain(m *testing.M) {
 func newFleet(t testing.TB, n int, latency time.Duration, seed uint64) *fleet {
 	common, members := member.New(t.TempDir(), t.Name(), n)
 	f := &fleet{Network: common, t: t, network: newNetwork(n, latency, seed)}
+	f.bootstrap = func(int) []*agent { return f.agents[:min(3, n)] }
 	for i, m := range members {
 		f.agents = append(f.agents, &agent{Member: m, t: t, place: i, fleet: f, alarm: func(code, message string) {
 			if message != "" {
@@ -86,8 +90,8 @@ func (a *agent) start() {
 		a.t.Fatal(err)
 	}
 	var bootstrap []string
-	for i, other := range a.fleet.agents[:min(3, len(a.fleet.agents))] {
-		bootstrap = append(bootstrap, fmt.Sprintf("%s/p2p/%s", listen(i), record.KeyOf(other.Key)))
+	for _, other := range a.fleet.bootstrap(a.place) {
+		bootstrap = append(bootstrap, fmt.Sprintf("%s/p2p/%s", listen(other.place), record.KeyOf(other.Key)))
 	}
 	var store p2p.Replica = a.Store
 	if a.damage != nil {
@@ -96,7 +100,7 @@ func (a *agent) start() {
 	}
 	err := a.Connect(p2p.Options{
 		Listen: []string{listen(a.place)}, Bootstrap: bootstrap, PeersFile: filepath.Join(a.Dir, "peers"),
-		QUIC: a.fleet.network.options(a.place), Alarm: a.alarm,
+		QUIC: a.fleet.network.options(a.place), Alarm: a.alarm, Connections: a.fleet.connections,
 	}, store)
 	if err != nil {
 		a.t.Fatal(err)

@@ -2,8 +2,8 @@
 // not arrived, or a chunk was lost. Writes holds the writes that wait for such a slot.
 //
 // The List is not stored. Each start rebuilds it from the slots, the chunk files and the policy. The store then reports every change
-// to it, and gets from it the requests to send to members. giveup.go says when a wait ends, and begun.go which version of a large
-// value is fetched.
+// to it, and gets from it the requests to send to members. holders.go says whom else to ask, giveup.go when a wait ends, and
+// begun.go which version of a large value is fetched.
 //
 // All methods of List are safe for concurrent use. They hold its lock, for which the apply loop waits: so each looks at a
 // bounded number of slots. One goroutine uses Writes.
@@ -96,6 +96,7 @@ type queue struct {
 	gone    int // of them
 	next    int // where the next look at the older ones begins
 	checked int // where GiveUp looked last
+	sought  int // where overdue looks next
 }
 
 func (q *queue) add(o *want) { q.all = append(q.all, o) }

@@ -34,6 +34,7 @@ type Line struct {
 	moved     time.Time // the last such sign
 	arrived   time.Time // the last sample in which part of a frame came from the peer
 	slowUntil time.Time
+	least     time.Duration          // see SetPatience
 	crowded   bool                   // see SetCrowded
 	blocked   map[*deadline]struct{} // of the reads and writes that are under way
 }
@@ -107,13 +108,20 @@ func (l *Line) SetCrowded(crowded bool) {
 	l.crowded = crowded
 }
 
+// SetPatience makes every wait at least so long. It is for a peer behind relays: a slow line on the way cannot be seen from here.
+func (l *Line) SetPatience(least time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.least = least
+}
+
 // patience returns how long to wait in place of the usual time. A slow or crowded line gets limits.Lull at least: its queues
 // overflow, and the transport pauses for seconds before it repeats a lost packet.
 func (l *Line) patience(usual time.Duration) time.Duration {
 	if l.crowded || time.Now().Before(l.slowUntil) {
-		return max(usual, limits.Lull)
+		usual = max(usual, limits.Lull)
 	}
-	return usual
+	return max(usual, l.least)
 }
 
 // Slow reports whether a frame took seconds lately, in either direction. Round trips then measure the queue, not the path.

@@ -1,0 +1,158 @@
+package p2p
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/limits"
+)
+
+// A value passes only between hosts that may read it, and these may not be connected: the network is large, or has no route between
+// them. So a host that waits for a value dials members that may hold it. If that fails, it asks them through relays (query_relay.go),
+// which cannot read the value.
+
+const (
+	dialsAtOnce = 8 // holders
+	dialsUpTo   = 4 // times Options.Connections; a host with more connections uses relays only
+
+	// Nobody may have the value, for days. These bound what that costs.
+	vainAtOnce  = 256                    // holders that are asked in vain
+	vainEvery   = 250 * time.Millisecond // after that
+	restFailed  = 5 * time.Second        // before a holder is asked again whose answer did not come; others get their turn meanwhile
+	restRefused = time.Minute            // the same for an earlier release, which sends no values through relays
+)
+
+// holderFinder is a Replica that knows whom else to ask. It is no part of Replica, which others implement, too.
+type holderFinder interface {
+	EntryHolders(connected func(record.PublicKey) bool) record.Holders
+	ChunkHolders(connected func(record.PublicKey) bool) record.Holders
+}
+
+// seeker gets either entries or chunks from members that are not connected, one member at a time. One goroutine uses it.
+type seeker struct {
+	n       *Node
+	holders func(connected func(record.PublicKey) bool) record.Holders
+	fetch   func(context.Context, *session) (found bool, err error)
+
+	releases   []func() // of the holders that are being dialled
+	vain       *rate.Limiter
+	resting    map[record.PublicKey]time.Time // until when
+	nextSearch time.Time
+}
+
+// seekEntries runs the seeker of entries.
+func (fe *fetcher) seekEntries(ctx context.Context) {
+	if r, ok := fe.n.replica.(holderFinder); ok {
+		newSeeker(fe.n, r.EntryHolders, fe.askForEntries).run(ctx)
+	}
+}
+
+// seekChunks runs the seeker of chunks. It is another one, so that small values never wait behind large ones.
+func (fe *fetcher) seekChunks(ctx context.Context) {
+	if r, ok := fe.n.replica.(holderFinder); ok {
+		fetch := func(ctx context.Context, s *session) (bool, error) { return false, fe.askForChunks(ctx, s) }
+		newSeeker(fe.n, r.ChunkHolders, fetch).run(ctx)
+	}
+}
+
+func newSeeker(n *Node, holders func(func(record.PublicKey) bool) record.Holders, fetch func(context.Context, *session) (bool, error)) *seeker {
+	return &seeker{n: n, holders: holders, fetch: fetch,
+		vain: rate.NewLimiter(rate.Every(vainEvery), vainAtOnce), resting: map[record.PublicKey]time.Time{}}
+}
+
+func (sk *seeker) connected(k record.PublicKey) bool { return sk.n.memberSession(k) != nil }
+
+func (sk *seeker) run(ctx context.Context) {
+	defer sk.dial(nil)
+	waited := false
+	for pause.For(ctx, fetchEvery) {
+		h := sk.holders(sk.connected)
+		likely := slices.Concat(shuffled(h.Authors), shuffled(h.Readers))
+		mayConnect := sk.dial(likely)
+		waited = mayConnect && !waited // a direct connection gets one round to come up: it is faster, and serves later values too
+		if !waited {
+			sk.askThroughRelays(ctx, slices.Concat(likely, shuffled(h.Others)))
+		}
+	}
+}
+
+// dial has the first of the holders dialled, in place of those of the last call. It reports whether any has not failed yet.
+func (sk *seeker) dial(holders []record.PublicKey) (mayConnect bool) {
+	last := sk.releases
+	sk.releases = nil
+	if len(holders) > 0 && len(sk.n.members()) < dialsUpTo*sk.n.o.Connections {
+		for _, k := range holders[:min(len(holders), dialsAtOnce)] {
+			sk.releases = append(sk.releases, sk.n.dialer.Need(k.PeerID()))
+			mayConnect = mayConnect || sk.n.dialer.Failure(k.PeerID()) == ""
+		}
+	}
+	for _, release := range last {
+		release()
+	}
+	return mayConnect
+}
+
+// askThroughRelays asks the holders to which a way is known, and then looks for ways to the others.
+func (sk *seeker) askThroughRelays(ctx context.Context, holders []record.PublicKey) {
+	maps.DeleteFunc(sk.resting, func(_ record.PublicKey, until time.Time) bool { return time.Now().After(until) })
+	unknown := sk.askKnown(ctx, holders)
+	if len(unknown) == 0 || time.Now().Before(sk.nextSearch) {
+		return
+	}
+	rest := sk.n.querier.searchFor(ctx, unknown)
+	if len(sk.askKnown(ctx, unknown)) > 0 {
+		sk.nextSearch = time.Now().Add(rest)
+	}
+}
+
+// askKnown asks the holders to which a way is known, and returns the others.
+func (sk *seeker) askKnown(ctx context.Context, holders []record.PublicKey) (unknown []record.PublicKey) {
+	for _, k := range holders {
+		route := sk.n.querier.indirectSession(k)
+		_, rests := sk.resting[k]
+		switch {
+		case ctx.Err() != nil || sk.connected(k):
+		case route == nil:
+			unknown = append(unknown, k)
+		case !rests && sk.vain.Tokens() >= 1:
+			sk.ask(ctx, route)
+		}
+	}
+	return unknown
+}
+
+func (sk *seeker) ask(ctx context.Context, route *session) {
+	s := newSession(route.key, member) // one of its own: questions must not get its patience
+	s.over = route.over
+	s.line.SetPatience(limits.Lull)
+	found, err := sk.fetch(ctx, s)
+	s.mu.Lock()
+	asked := s.hello != nil || err != nil
+	s.mu.Unlock()
+	if asked && !found {
+		sk.vain.Allow()
+	}
+	if err == nil {
+		return
+	}
+	sk.n.log.Debug("not fetched through a relay", "peer", s.id, "relay", s.over.id, "err", err)
+	rest := restFailed
+	if errors.Is(err, codec.ErrRefused) {
+		rest = restRefused
+	}
+	sk.resting[s.key] = time.Now().Add(rest)
+}
+
+func shuffled(keys []record.PublicKey) []record.PublicKey {
+	rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+	return keys
+}
