@@ -75,9 +75,12 @@ type Status struct {
 	Splay               time.Duration
 }
 
+// DefaultDebounceMin is how long nothing must have changed before commands run, unless they are told otherwise.
+const DefaultDebounceMin = 100 * time.Millisecond
+
 // New returns a Runner for the given specs, whose names must be distinct.
 func New(o Options) *Runner {
-	o.DebounceMin = cmp.Or(o.DebounceMin, 100*time.Millisecond)
+	o.DebounceMin = cmp.Or(o.DebounceMin, DefaultDebounceMin)
 	o.DebounceMax = cmp.Or(o.DebounceMax, 2*time.Second)
 	o.RetryMin = cmp.Or(o.RetryMin, time.Second)
 	o.RetryMax = cmp.Or(o.RetryMax, 5*time.Minute)

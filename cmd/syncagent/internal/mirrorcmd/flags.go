@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/sync/trigger"
 )
@@ -38,17 +39,9 @@ func (f *fileFlags) add(cmd *cobra.Command, settings any) {
 	cmd.Flags().StringVar(&f.service, "service", "", "do this as a service called `NAME` from now on, as root (see syncagent services)")
 }
 
-// flagName returns the flag of the setting with a key.
-func flagName(key string) string {
-	if key == "timeout" { // all commands have a flag of this name
-		return "command-timeout"
-	}
-	return strings.ReplaceAll(key, "_", "-")
-}
-
 // settingFlag adds the flag of a setting. What it points to is the default.
 func settingFlag(cmd *cobra.Command, tag reflect.StructTag, to any) {
-	fl, name := cmd.Flags(), flagName(tag.Get("yaml"))
+	fl, name := cmd.Flags(), config.FlagName(tag.Get("yaml"))
 	usage := strings.NewReplacer("<", "`", ">", "`").Replace(tag.Get("flag"))
 	switch to := to.(type) {
 	case *string:
@@ -83,7 +76,7 @@ func settingFlag(cmd *cobra.Command, tag reflect.StructTag, to any) {
 // newSetup checks the flags, and returns what a mirror or template needs besides its settings.
 func newSetup(env *cli.Env, f *fileFlags, m *config.ChangeConfig) (s mirrors.Setup, err error) {
 	for _, fault := range m.Faults() {
-		return s, cli.Usagef("--%s: %s", flagName(strings.TrimPrefix(fault.Key, ".")), strings.ReplaceAll(fault.Message, "on_change", "--on-change"))
+		return s, cli.Usagef("--%s: %s", config.FlagName(strings.TrimPrefix(fault.Key, ".")), strings.ReplaceAll(fault.Message, "on_change", "--on-change"))
 	}
 	switch {
 	case m.Timeout == 0:
@@ -109,11 +102,8 @@ func (f *fileFlags) journalDir() (string, error) {
 	if err != nil {
 		return "", cli.Usagef("no place for the mirror's journal: %v", err).WithHint("choose a directory with --state-dir")
 	}
-	return journalsBelow(state), nil
+	return unit.JournalsBelow(state), nil
 }
-
-// journalsBelow returns the default of --state-dir for a value of XDG_STATE_HOME.
-func journalsBelow(stateHome string) string { return filepath.Join(stateHome, "syncagent", "mirrors") }
 
 // debounce is a flag with how long commands wait for quiet, such as 1s, and how long at most: 1s:4s.
 type debounce config.DebounceConfig

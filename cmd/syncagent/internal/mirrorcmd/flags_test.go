@@ -23,8 +23,8 @@ func TestEverySettingOfAMirrorHasAFlag(t *testing.T) {
 		cmd, _, _ := root.Find([]string{on.command})
 		for _, field := range reflect.VisibleFields(reflect.TypeOf(on.settings)) {
 			key := field.Tag.Get("yaml")
-			if !field.Anonymous && cmd.Flags().Lookup(flagName(key)) == nil && !slices.Contains(on.not, key) {
-				t.Errorf("syncagent %s has no flag --%s: give the setting %s the tag flag", on.command, flagName(key), key)
+			if !field.Anonymous && cmd.Flags().Lookup(config.FlagName(key)) == nil && !slices.Contains(on.not, key) {
+				t.Errorf("syncagent %s has no flag --%s: give the setting %s the tag flag", on.command, config.FlagName(key), key)
 			}
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
+	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
 )
 
@@ -37,8 +38,8 @@ func TestServiceHasTheFlags(t *testing.T) {
 	if err := typed.ParseFlags(given); err != nil {
 		t.Fatal(err)
 	}
-	s := service{"mirror", "web", "/certs/web", `/etc/a "b" $c`}
-	text, err := s.settings(typed)
+	s := unit.Service{Kind: "mirror", Name: "web", From: "/certs/web", To: `/etc/a "b" $c`}
+	text, err := serviceText(&s, typed)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +47,7 @@ func TestServiceHasTheFlags(t *testing.T) {
 	started, _, _ := mirrorProgram.Root().Find([]string{"mirror"})
 	for _, line := range strings.Split(strings.TrimSuffix(text, "\"\n"), "\"\n") {
 		name, value, _ := strings.Cut(line, `="`)
-		t.Setenv(name, escaped.ReplaceAllString(value, "$1"))
+		t.Setenv(name, unit.Unescape(value))
 	}
 	if err := cli.SetFromEnvironment(started); err != nil {
 		t.Error(err)
@@ -62,7 +63,7 @@ func TestServiceHasTheFlags(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := readService(file); err != nil || got != s {
+		if got, err := unit.Read(file); err != nil || got != s {
 			t.Errorf("read %+v, %v from\n%s", got, err, text)
 		}
 	}
@@ -96,7 +97,7 @@ type mirroringAgent struct {
 
 func (a mirroringAgent) Status(context.Context, *connect.Request[apiv1.StatusRequest]) (*connect.Response[apiv1.StatusResponse], error) {
 	r := &apiv1.StatusResponse{}
-	if len(userfile.Existing(filepath.Join(serviceFiles, "mirror-first.env"))) > 0 {
+	if len(userfile.Existing(filepath.Join(unit.Files, "mirror-first.env"))) > 0 {
 		r.Mirrors = []*apiv1.Mirror{{Dir: a.dir, Prefix: "/a", Mode: "pull", State: "ok", Files: 1}}
 	}
 	return connect.NewResponse(r), nil
@@ -115,9 +116,9 @@ func (oneValue) History(_ context.Context, r *connect.Request[apiv1.HistoryReque
 // fakeSystemd lets services be made in temporary directories, with a systemctl that does nothing.
 func fakeSystemd(t *testing.T) {
 	t.Helper()
-	oldFiles, oldState, oldHidden := serviceFiles, serviceState, hiddenDirs
-	t.Cleanup(func() { serviceFiles, serviceState, hiddenDirs = oldFiles, oldState, oldHidden })
-	serviceFiles, serviceState, hiddenDirs = t.TempDir(), t.TempDir(), regexp.MustCompile(`^$`)
+	oldFiles, oldState, oldHidden := unit.Files, unit.State, unit.Hidden
+	t.Cleanup(func() { unit.Files, unit.State, unit.Hidden = oldFiles, oldState, oldHidden })
+	unit.Files, unit.State, unit.Hidden = t.TempDir(), t.TempDir(), regexp.MustCompile(`^$`)
 	bin := t.TempDir()
 	if err := os.Symlink("/bin/true", filepath.Join(bin, "systemctl")); err != nil {
 		t.Fatal(err)
@@ -152,8 +153,8 @@ func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
 			t.Errorf("%s: %s", step.args, &stderr)
 		}
 	}
-	text, err := os.ReadFile(filepath.Join(serviceFiles, "mirror-first.env"))
-	if err != nil || !strings.Contains(string(text), "600") || len(userfile.Existing(filepath.Join(serviceFiles, "mirror-second.env"))) > 0 {
+	text, err := os.ReadFile(filepath.Join(unit.Files, "mirror-first.env"))
+	if err != nil || !strings.Contains(string(text), "600") || len(userfile.Existing(filepath.Join(unit.Files, "mirror-second.env"))) > 0 {
 		t.Errorf("want only the first service, with its new mode: %s, %v", text, err)
 	}
 }
@@ -171,7 +172,7 @@ func (endedServices) ReportMirror(context.Context, *connect.Request[apiv1.Report
 func TestRemovedServiceLeavesNoGenerations(t *testing.T) {
 	for _, ownState := range []bool{false, true} {
 		fakeSystemd(t)
-		dir, state := t.TempDir(), journalsBelow(filepath.Join(serviceState, "web"))
+		dir, state := t.TempDir(), unit.JournalsBelow(filepath.Join(unit.State, "web"))
 		settings := "PREFIX=/a\nDIR=" + dir + "\n"
 		if ownState {
 			state = t.TempDir()
@@ -189,7 +190,7 @@ func TestRemovedServiceLeavesNoGenerations(t *testing.T) {
 		}
 		const generation = ".syncagent-data-0123456789abcdef"
 		own, other := strings.TrimSuffix(journals[0], ".journal")+generation, filepath.Join(state, "other-000000000000"+generation)
-		err := errors.Join(os.MkdirAll(own+"/secrets", 0o700), os.Mkdir(other, 0o700), os.WriteFile(serviceFiles+"/mirror-web.env", []byte(settings), 0o600))
+		err := errors.Join(os.MkdirAll(own+"/secrets", 0o700), os.Mkdir(other, 0o700), os.WriteFile(unit.Files+"/mirror-web.env", []byte(settings), 0o600))
 		if err := errors.Join(err, runServicesRemove(t.Context(), env, []string{"web"})); err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/systemd"
+	"syncagent/cmd/syncagent/internal/unit"
 )
 
 // Services returns the command `syncagent services`.
@@ -25,24 +26,24 @@ render-NAME.env.`,
 }
 
 func runServices(ctx context.Context, env *cli.Env, _ []string) error {
-	all, err := readServices()
+	all, err := unit.ReadAll()
 	if err != nil || len(all) == 0 {
 		return err
 	}
 	show := []string{"show", "--property=ActiveState", "--value"}
 	for _, s := range all {
-		show = append(show, s.unit())
+		show = append(show, s.Unit())
 	}
 	out, err := systemd.Ctl(ctx, show...)
 	if err != nil {
 		return err
 	}
-	state := map[service]string{}
+	state := map[unit.Service]string{}
 	for i, word := range strings.Fields(out) {
 		state[all[i]] = word
 	}
-	cli.ShowTable(env, all, func(s service) any {
-		return map[string]string{"unit": s.unit(), "state": state[s], "from": s.from, "to": s.to}
-	}, []string{"UNIT", "STATE", "FROM", "TO"}, func(s service) []string { return []string{s.unit(), state[s], s.from, s.to} })
+	cli.ShowTable(env, all, func(s unit.Service) any {
+		return map[string]string{"unit": s.Unit(), "state": state[s], "from": s.From, "to": s.To}
+	}, []string{"UNIT", "STATE", "FROM", "TO"}, func(s unit.Service) []string { return []string{s.Unit(), state[s], s.From, s.To} })
 	return nil
 }

@@ -1,0 +1,71 @@
+package unit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/systemd"
+	"syncagent/sync/mirror"
+)
+
+// Remove stops a service and removes its settings. The files that it wrote stay.
+func (s *Service) Remove(ctx context.Context) error {
+	if err := Disable(ctx, s.Unit()); err != nil {
+		return err
+	}
+	if err := s.dropGenerations(); err != nil { // first: while the settings are there, the command can be repeated
+		return api.Errorf("file", "%s is stopped, but old copies of its files remain: %w", s.Unit(), err).
+			WithHint("fix that, and run this command again")
+	}
+	if err := os.Remove(s.File()); err != nil {
+		return fmt.Errorf("remove the settings of %s: %w", s.Unit(), err)
+	}
+	return nil
+}
+
+// Disable stops a unit for good.
+func Disable(ctx context.Context, name string) error {
+	if _, err := systemd.Ctl(ctx, "--quiet", "disable", "--now", name); err != nil {
+		return err
+	}
+	_, _ = systemd.Ctl(ctx, "reset-failed", name) // if it has failed: it is no fault of this host any more
+	return nil
+}
+
+// ReportEnd tells the agent that the unit which kept these directories has ended on purpose. Otherwise the agent would miss it.
+func ReportEnd(ctx context.Context, env *cli.Env, name string, dirs ...string) error {
+	for _, dir := range dirs {
+		gone := &apiv1.ReportMirrorRequest{Id: name[:min(len(name), maxReportID)], Ended: true, Mirror: &apiv1.Mirror{Prefix: "/", Dir: dir}}
+		if _, err := cli.Ask(ctx, env, env.Agent().Mirrors.ReportMirror, gone); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// maxReportID is the longest ID that an agent takes, in bytes. The name of a unit may be longer.
+const maxReportID = 64
+
+// JournalsBelow returns the default of --state-dir for a value of XDG_STATE_HOME.
+func JournalsBelow(stateHome string) string { return filepath.Join(stateHome, "syncagent", "mirrors") }
+
+// dropGenerations removes the old generations of a stopped service. Its state directory is that of --state-dir, or the default below
+// the XDG_STATE_HOME of its unit.
+func (s *Service) dropGenerations() error {
+	text, err := os.ReadFile(s.File())
+	if err != nil || s.Kind != Mirror {
+		return err
+	}
+	state := cmp.Or(variableIn(text, "SYNCAGENT_MIRROR_STATE_DIR"), JournalsBelow(filepath.Join(State, s.Name)))
+	for _, dir := range s.Reported() {
+		err = errors.Join(err, mirror.DropGenerations(state, dir))
+	}
+	return err
+}

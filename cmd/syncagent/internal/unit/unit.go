@@ -1,0 +1,156 @@
+// Package unit keeps the settings of services: `syncagent mirror` or `syncagent render --follow` in a unit of systemd, as root.
+//
+// A unit takes its arguments and flags from a file of variables. --service writes that file, the follower of `syncagent services
+// apply` does, and so may people. Remove blocks until systemd has stopped the service.
+package unit
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/sync/template"
+)
+
+// The kinds of services. They are named after their commands.
+const (
+	Mirror = "mirror"
+	Render = "render"
+)
+
+// Service is one unit syncagent-KIND@NAME.
+type Service struct {
+	Kind, Name string
+	From, To   string // the arguments
+	OfGroup    bool   // it was made from the services of a group, not by hand
+}
+
+// These are fixed in the units. Tests change them.
+var (
+	Files = "/etc/syncagent"            // has the settings
+	State = "/var/lib/syncagent-mirror" // has the state of each mirror
+	// Hidden matches the directories that the units hide from their commands, or have of their own.
+	Hidden = regexp.MustCompile(`^/(home|root|run/user|tmp|var/tmp)(/|$)`)
+)
+
+// GroupMark is the first line in the file of a service that is OfGroup.
+const GroupMark = "# Made by `syncagent services apply`. Changes here are undone.\n"
+
+// arguments are the variables for the arguments, by kind.
+var arguments = map[string][2]string{Mirror: {"PREFIX", "DIR"}, Render: {"TEMPLATE", "FILE"}}
+
+// Unit returns the name that systemctl takes.
+func (s *Service) Unit() string { return "syncagent-" + s.Kind + "@" + s.Name }
+
+// File returns the file with the settings.
+func (s *Service) File() string { return filepath.Join(Files, s.Kind+"-"+s.Name+".env") }
+
+var (
+	validName = regexp.MustCompile(`^[\w.][\w.-]{0,99}$`)
+	// refused are characters for which systemd leaves out a variable.
+	refused = regexp.MustCompile(`[^\P{C}\t\n]|\x{FFFD}`)
+	// special are the characters with a meaning between double quotation marks, for systemd as for shells.
+	special = regexp.MustCompile("[\"\\\\$`]")
+	escaped = regexp.MustCompile("\\\\([\"\\\\$`])")
+)
+
+// unitTypes are the endings by which systemctl recognises a whole unit name. It would not add .service to them.
+var unitTypes = []string{".service", ".socket", ".device", ".mount", ".automount", ".swap", ".target", ".path", ".timer", ".slice", ".scope"}
+
+// CheckName refuses a name that cannot be both the instance of a unit and the name of its state directory. What begins the error.
+func CheckName(what, name string) error {
+	switch ending := path.Ext(name); {
+	case !validName.MatchString(name), name == ".", name == "..":
+		return cli.Usagef("%s %q: want a name of letters, digits, dots, - and _", what, name).WithHint("choose a name such as web or certs-1")
+	case slices.Contains(unitTypes, ending):
+		return cli.Usagef("%s %q: systemd would read %s as the type of the unit", what, name, ending).WithHint("leave out %s", ending)
+	}
+	return nil
+}
+
+// CheckVisible refuses files that a service cannot see.
+func CheckVisible(files ...string) error {
+	for _, file := range files {
+		if Hidden.MatchString(file) {
+			return cli.Usagef("%s: a service sees no home directories, and has a /tmp of its own", file).WithHint("choose a place such as /etc or /srv")
+		}
+	}
+	return nil
+}
+
+// Variable sets a flag of the service's command.
+type Variable struct{ Name, Value string }
+
+// Text returns the content of the service's file.
+func (s *Service) Text(flags []Variable) (string, error) {
+	var b strings.Builder
+	if s.OfGroup {
+		b.WriteString(GroupMark)
+	}
+	names := arguments[s.Kind]
+	for _, v := range append([]Variable{{names[0], s.From}, {names[1], s.To}}, flags...) {
+		if refused.MatchString(v.Value) {
+			return "", cli.Usagef("%s has a character that systemd does not take: %q", v.Name, v.Value)
+		}
+		fmt.Fprintf(&b, "%s=\"%s\"\n", v.Name, special.ReplaceAllString(v.Value, `\$0`))
+	}
+	return b.String(), nil
+}
+
+// Unescape returns the value that Text has put between quotation marks.
+func Unescape(text string) string { return escaped.ReplaceAllString(text, "$1") }
+
+// Read reads what a file says about its service.
+func Read(file string) (s Service, err error) {
+	text, err := os.ReadFile(file)
+	s.Kind, s.Name, _ = strings.Cut(strings.TrimSuffix(filepath.Base(file), ".env"), "-")
+	s.From, s.To = variableIn(text, arguments[s.Kind][0]), variableIn(text, arguments[s.Kind][1])
+	s.OfGroup = strings.HasPrefix(string(text), GroupMark)
+	return s, err
+}
+
+// variableIn returns the value of a variable in the file of a service, or nothing.
+func variableIn(text []byte, name string) string {
+	line := regexp.MustCompile(`(?m)^\s*` + name + `=\s*["']?(.*?)["']?\s*$`).FindSubmatch(text)
+	if line == nil {
+		return ""
+	}
+	return Unescape(string(line[1]))
+}
+
+// ReadAll reads the files of all services.
+func ReadAll() (all []Service, err error) {
+	files, _ := filepath.Glob(Files + "/*.env") // the pattern is valid
+	for _, file := range files {
+		if kind, _, _ := strings.Cut(filepath.Base(file), "-"); arguments[kind][0] == "" {
+			continue
+		}
+		s, err := Read(file)
+		if errors.Is(err, os.ErrPermission) {
+			return nil, cli.ReadFailure("file", file, err).WithHint("run this as root")
+		}
+		if err != nil {
+			return nil, cli.ReadFailure("file", file, err)
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+// Reported lists the names under which the agent may know the files of the service.
+func (s *Service) Reported() []string {
+	names := []string{s.To}
+	if s.Kind == Mirror && path.Base(s.From) == filepath.Base(s.To) { // a single file
+		names = append(names, filepath.Dir(s.To))
+	}
+	if file, err := template.Behind(s.To); err == nil && s.Kind == Render {
+		names = append(names, file)
+	}
+	return names
+}
