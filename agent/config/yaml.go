@@ -17,25 +17,27 @@ import (
 // yaml reads a file strictly, over the values already there. It walks the syntax tree itself, because a library's decoder
 // stops at the first fault, and a person who corrects a file wants to see all of them, each with its place.
 func (r *reader) yaml(text []byte) {
+	r.value(r.document(text), setting{value: reflect.ValueOf(&r.config).Elem()})
+}
+
+// document returns the only document of a file; nil if it has none, or a fault.
+func (r *reader) document(text []byte) (body ast.Node) {
 	file, err := parser.ParseBytes(text, 0, parser.AllowDuplicateMapKey())
 	if err != nil {
 		r.syntax(err)
-		return
+		return nil
 	}
-	var body ast.Node
 	for _, doc := range file.Docs {
 		if doc.Body == nil || doc.Body.Type() == ast.CommentType {
 			continue
 		}
 		if body != nil {
 			r.fault(doc.Body, "", "a second document; the file must have one")
-			return
+			return nil
 		}
 		body = doc.Body
 	}
-	if body != nil {
-		r.value(body, setting{value: reflect.ValueOf(&r.config).Elem()})
-	}
+	return body
 }
 
 func (r *reader) syntax(err error) {
