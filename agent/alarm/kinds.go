@@ -100,6 +100,8 @@ var Kinds = []Kind{
 		"fix the first problem, which the message names (a full disk, a read-only part, a directory in the way, a value that a template needs); if a check refused the change, syncagent status there shows its output. The agent tries again", false},
 	{"mirror-unchecked", "the new files of a mirror or template could not be shown to its check, which ran on the old ones: --wait fails, and waves do not count this host",
 		"set `check_in_place: true` (--check-in-place), or let the check read the files in $SYNCAGENT_STAGED", false},
+	{"services", "this host does not run all services of its groups, or cannot verify them: --wait fails, and waves do not count this host",
+		"fix what the message names; to give up a service that was made by hand: syncagent services remove NAME", false},
 	{"mirror-gone", "a service that keeps files of this host (syncagent mirror or render --follow) no longer runs",
 		"start it again (systemctl enable --now syncagent-mirror@NAME); if it was removed on purpose: syncagent mirror confirm DIR", false},
 	{"mirror-failing", "a mirror has failed and tries again", "run syncagent doctor there: if the agent may not write to the directory, it prints what to type; otherwise fix what the message says", false},

@@ -9,6 +9,9 @@ import (
 // ModeTemplate is the mode of a mirror that renders a template.
 const ModeTemplate = "template"
 
+// ServicesPrefix is where `syncagent services apply` publishes the services of groups.
+const ServicesPrefix = "/syncagent/services"
+
 // WithoutQuotes returns a status with names of paths, and without what can quote values or secrets: commands, what they printed,
 // and why a template cannot be rendered.
 func WithoutQuotes(r *apiv1.StatusResponse) *apiv1.StatusResponse {

@@ -163,6 +163,7 @@ const (
 	alarmState         = "mirror-" // before a state
 	alarmGone          = "mirror-gone"
 	alarmUnchecked     = "mirror-unchecked"
+	alarmServices      = "services"
 	alarmTriggerFiles  = "trigger-files"
 	alarmTriggerFailed = "trigger-failed"
 )
@@ -210,7 +211,7 @@ func (s *Set) updateAlarms() {
 		one.addAlarms(now, s.raised)
 	}
 	s.services.addAlarms(now, s.raised, time.Now())
-	codes := []string{alarmGone, alarmUnchecked, alarmTriggerFiles, alarmTriggerFailed}
+	codes := []string{alarmGone, alarmUnchecked, alarmServices, alarmTriggerFiles, alarmTriggerFailed}
 	for _, bad := range alarmingStates {
 		codes = append(codes, alarmState+string(bad))
 	}

@@ -27,6 +27,7 @@ type Mirror struct {
 	paused      bool                   // it does not run
 	closed      string                 // why it cannot run on this host at present; empty: it can
 	rollouts    func() []string        // returns the prefixes whose rollout its files show; nil: not known
+	amend       func(*mirror.Status)   // see Setup
 	log         *slog.Logger
 
 	commands    uint32 // that test a change, see commandsOf
@@ -50,6 +51,8 @@ type Setup struct {
 	Log      *slog.Logger
 	Shell    bool // the settings are flags: check, on_change and probe are a line for the shell each
 	Once     bool // nothing is remembered of the values of a template
+	// Amend adds to each status what the mirror cannot know about its commands. It may be nil.
+	Amend func(*mirror.Status)
 
 	poll time.Duration // see Options.poll
 }
@@ -99,7 +102,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	o.Triggers = trigger.New(commands)
 	one := &Mirror{
 		title: mc.Title(), mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
-		commands: commandsOf(&o), shareOutput: mc.ShareOutput,
+		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend,
 	}
 	o.Await, o.Running = one.await, one.running
 	if s.poll > 0 {
@@ -137,6 +140,9 @@ func (one *Mirror) Status() mirror.Status {
 		for _, prefix := range one.rollouts() {
 			s.Notes = append(s.Notes, "its files have the new values of a rollout: syncagent rollout status "+shell.Quote(prefix))
 		}
+	}
+	if one.amend != nil {
+		one.amend(&s)
 	}
 	if one.closed != "" {
 		s.State, s.LastError = mirror.StateFailing, one.closed

@@ -354,7 +354,11 @@ func (s *services) addAlarms(found, before alarmTexts, now time.Time) {
 			found.add(alarmGone, name, one.status.GetLastError())
 		}
 		found.addState(name, mirror.State(one.status.GetState()), one.status.GetLastError(), before)
-		found.add(alarmUnchecked, name, one.status.GetUnchecked())
+		if why := one.notRun(); why != "" {
+			found.add(alarmServices, name, why)
+		} else {
+			found.add(alarmUnchecked, name, one.status.GetUnchecked())
+		}
 		found.updateHeld(name, one.status.GetNotes())
 		for _, t := range one.triggers {
 			if t.GetLastExit() != 0 {
@@ -387,6 +391,15 @@ func (s *services) shown() (prefixes []string) {
 		}
 	}
 	return prefixes
+}
+
+// notRun says why this host does not run all services of its groups, if this is the mirror that makes them. It reports that as a check
+// that could not see the files: the consequences for waves and --wait are the same.
+func (one *service) notRun() string {
+	if one.Prefix != api.ServicesPrefix {
+		return ""
+	}
+	return one.status.GetUnchecked()
 }
 
 // takes reports whether the files of the service show a path.
@@ -478,7 +491,11 @@ func (s *services) progress(q question) (all fleet.MirrorProgress) {
 			holds = one.takes(q.Path)
 			at.Fault = "mirror " + name + ": " + one.status.GetLastError()
 		} else if a.MirrorAnswer != nil && a.GetVersion() == q.Version.String() {
-			at = withDetail(stageOf(name, one.progressOf(a.MirrorAnswer), a.GetTriggerFault(), q), scopeOf(one.Mode, one.Prefix))
+			p, failed := one.progressOf(a.MirrorAnswer), a.GetTriggerFault()
+			if why := one.notRun(); why != "" {
+				p.Unchecked, failed = false, cmp.Or(failed, why)
+			}
+			at = withDetail(stageOf(name, p, failed, q), scopeOf(one.Mode, one.Prefix))
 		}
 		if holds && (!q.rollouts || one.Rollouts) {
 			all = slowest(all, at)
