@@ -224,7 +224,7 @@ var guards = []guard{
 	{"files with 0777", `case 0o644, 0o664, 0o666, 0o777:`, `case 0o644, 0o664, 0o666:`, "TestImportWidensNoModeInSilence", "disk without modes"},
 	{"modes in archives from git", `case v.FromGit && old != 0:`, `case false:`, "TestImportWidensNoModeInSilence", "in git"},
 	{"warning of a wider mode", `case old != 0 && now&^old&readWrite != 0:`, `case false:`, "TestImportWidensNoModeInSilence", "chmod 755"},
-	{"names of services", `if err := checkServiceName(name); err != nil {`, `if err := error(nil); err != nil {`,
+	{"names of services", `if err := unit.CheckName("--service", name); err != nil {`, `if err := error(nil); err != nil {`,
 		"TestServiceCanBeChangedButNotDoubled", "a.service"},
 	{"generations of a removed service", `if err := s.dropGenerations(); err != nil {`, `if err := error(nil); err != nil {`,
 		"TestRemovedServiceLeavesNoGenerations", ""},
