@@ -53,6 +53,55 @@ func TestAlarmOfMirroredCertificates(t *testing.T) {
 	}
 }
 
+func TestAlarmOfACertificateThatLostItsName(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	files := func(name string) certs.Files {
+		return certs.Files{Cert: filepath.Join(dir, name+".crt"), Key: filepath.Join(dir, name+".key")}
+	}
+	const life = 90 * 24 * time.Hour
+	if err := certs.CreateAuthority(files("ca"), "test", life); err != nil {
+		t.Fatal(err)
+	}
+	ca, err := certs.LoadAuthority(files("ca"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := startAgent(t, func(c *agent.Config) {
+		m := config.Alike[agent.MirrorConfig](config.DefaultMirror())
+		m.Prefix, m.Dir = "/certs", t.TempDir()
+		c.Mirrors = []agent.MirrorConfig{m}
+	})
+	const www, shop = "www.example.com", "shop.example.org"
+	texts := map[string]string{}
+	for _, name := range []string{www, shop} {
+		if err := ca.Server(files(name), []string{name}, life); err != nil {
+			t.Fatal(err)
+		}
+		text, err := os.ReadFile(files(name).Cert)
+		if err != nil {
+			t.Fatal(err)
+		}
+		texts[name] = string(text)
+	}
+	// The alarm for the last path shows that the agent has looked at all of them.
+	for _, put := range [][2]string{{"repaired", www}, {"repaired", shop}, {"repaired", www}, {"replaced", www}, {"replaced", shop}} {
+		if err := a.put("/certs/"+put[0], texts[put[1]]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var raised map[string]string
+	eventually(t, "the alarm", func() bool {
+		raised = map[string]string{}
+		for _, alarm := range a.status().GetAlarms() {
+			if alarm.GetCode() == certs.AlarmNames {
+				raised[alarm.GetSubject()] = alarm.GetMessage()
+			}
+		}
+		return len(raised) == 1 && strings.Contains(raised["/certs/replaced"], www)
+	})
+}
+
 func TestCredentialsOfServices(t *testing.T) {
 	t.Parallel()
 	a := startAgent(t, nil)

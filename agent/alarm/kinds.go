@@ -54,6 +54,8 @@ var Kinds = []Kind{
 		"find out why it was not renewed: `syncagent history PATH` names the host that wrote it, and the ACME client there has a log", false},
 	{certs.AlarmFaulty, "servers cannot use a certificate in files of this host: it does not match its private key, or its chain is broken",
 		"import the certificate and its key again, in one write: syncagent import DIR PREFIX", false},
+	{certs.AlarmNames, "a certificate in files of this host was replaced by one that lacks some of its names; the alarm lasts for three days",
+		"put the right certificate and its key back: `syncagent history PATH` shows when and by whom they were replaced. To accept the new one, put it once more", false},
 	{"paused", "all connections to peers are closed, and no new ones are made", "syncagent peers resume", false},
 	{"old-version", "the policy requires a block format that this version does not support: this host writes nothing",
 		"install the version of syncagent that the other hosts run", false},

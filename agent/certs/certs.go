@@ -1,10 +1,10 @@
-// Package certs makes certificates for the API, and finds certificates among values that expire soon or that no server can use.
+// Package certs makes certificates for the API, and finds certificates among values that expire soon, have lost names, or that no server can use.
 //
 // An Authority signs certificates of servers and clients, for those who have no other authority. No file is ever replaced.
 //
-// Read takes what counts out of a PEM file, and faults compares the files of one directory: both are pure. A Watch follows the values
-// that files of this host show, and keeps the alarms about them. It holds no private key: of each file it remembers dates and
-// hashes of public keys.
+// Read takes what counts out of a PEM file, faults compares the files of one directory, and lossOf the versions of one path: all are
+// pure. A Watch follows the values that files of this host show, and keeps the alarms about them. It holds no private key: of each
+// file it remembers dates, names and hashes of public keys.
 package certs
 
 import (
@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -35,9 +36,11 @@ type File struct {
 	Soon  time.Time // from then on, the next one is late
 	Fault string    // why a server cannot use them
 
-	shown     keyID   // of the first certificate, which a server shows
-	authority bool    // the first certificate may sign others
-	private   []keyID // of the private keys
+	shown     keyID             // of the first certificate, which a server shows
+	authority bool              // the first certificate may sign others
+	private   []keyID           // of the private keys
+	names     []string          // that it is valid for, sorted
+	sum       [sha256.Size]byte // of the first certificate
 }
 
 // keyID is the hash of a public key. It is zero for none.
@@ -66,6 +69,7 @@ func Read(text []byte) (f File, ok bool) {
 	if len(certs) > 0 {
 		f.Fault = brokenChain(certs)
 		f.shown, f.authority = publicID(certs[0].PublicKey), certs[0].IsCA
+		f.names, f.sum = namesOf(certs), sha256.Sum256(certs[0].Raw)
 		last := slices.MinFunc(certs, endsBefore)
 		if f.authority { // a list of those that are trusted: it serves as long as one of them does
 			last = slices.MaxFunc(certs, endsBefore)
@@ -118,13 +122,11 @@ func privateID(der []byte) keyID {
 	return keyID{}
 }
 
-// faults says, by name, why files of one directory cannot be used. A key without its certificate is a fault of the certificate
-// that has its name, as in www.crt and www.key, or else of one that has no key.
+// faults says, by name, why files of one directory cannot be used. A key without its certificate is a fault only of certificates that
+// it is named after: a directory may also hold another party's certificate, and keys for other uses.
 func faults(dir map[string]File) map[string]string {
 	found := map[string]string{}
 	shown, private := map[keyID]bool{}, map[keyID]bool{}
-	byStem := map[string][]string{}
-	var keyless []string
 	for name, f := range dir {
 		if f.Fault != "" {
 			found[name] = f.Fault
@@ -132,31 +134,49 @@ func faults(dir map[string]File) map[string]string {
 		for _, id := range f.private {
 			private[id] = true
 		}
-		if f.shown != (keyID{}) {
-			shown[f.shown] = true
-			byStem[stem(name)] = append(byStem[stem(name)], name)
+		shown[f.shown] = true
+	}
+	byStem, keyless := map[string][]string{}, map[string][]string{} // keyless is by subject
+	for name, f := range dir {
+		if f.shown == (keyID{}) {
+			continue
+		}
+		byStem[stem(name)] = append(byStem[stem(name)], name)
+		if private[f.shown] || f.authority && len(f.names) == 0 {
+			continue
+		}
+		keyless[subject(name)] = append(keyless[subject(name)], name)
+		for _, host := range f.names {
+			if strings.Contains(host, ".") { // acme.sh has fullchain.cer and www.example.com.key
+				keyless[subject(host)] = append(keyless[subject(host)], name)
+			}
 		}
 	}
 	for name, f := range dir {
-		if f.shown != (keyID{}) && !f.authority && !private[f.shown] {
-			keyless = append(keyless, name)
+		if !slices.ContainsFunc(f.private, func(id keyID) bool { return !shown[id] }) {
+			continue
 		}
-	}
-	for name, f := range dir {
-		for _, id := range f.private {
-			if shown[id] {
-				continue
-			}
-			others := byStem[stem(name)]
-			if len(others) == 0 {
-				others = keyless
-			}
-			for _, other := range others {
-				found[other] = "the private key in " + name + " belongs to another certificate"
-			}
+		others := byStem[stem(name)]
+		if len(others) == 0 {
+			others = keyless[subject(name)]
+		}
+		for _, other := range others {
+			found[other] = "the private key in " + name + " belongs to another certificate"
 		}
 	}
 	return found
 }
 
 func stem(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
+
+var (
+	word = regexp.MustCompile(`\pL+|\d+`)
+	// roles are the words in names of files that say what a file is, and not whose.
+	roles = strings.Fields("key privkey privatekey private priv cert certificate crt cer fullchain full chain chained bundle public pem tls ssl server")
+)
+
+// subject returns the name of a file without its role: "www" for www-key.pem and www.crt, and "" for privkey.pem and fullchain.pem.
+func subject(name string) string {
+	words := word.FindAllString(strings.ToLower(name), -1)
+	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return slices.Contains(roles, w) }), " ")
+}

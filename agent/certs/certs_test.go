@@ -40,6 +40,9 @@ func (by *signed) sign(t *testing.T, name string, life, left time.Duration) *sig
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(left - life), NotAfter: now.Add(left),
 		IsCA: strings.HasPrefix(name, "authority"), BasicConstraintsValid: true,
 	}
+	if strings.Contains(name, ".") {
+		template.Subject, template.DNSNames = pkix.Name{}, strings.Fields(name)
+	}
 	if by == nil {
 		by = &signed{template, key}
 	}
@@ -88,6 +91,15 @@ func TestFaultsOfADirectory(t *testing.T) {
 		{"haproxy with an old key", map[string]string{"a.pem": a.certPEM() + b.keyPEM(t)}, map[string]string{"a.pem": stranger}},
 		{"signed by itself", map[string]string{"tls.crt": root.certPEM(), "tls.key": a.keyPEM(t)}, map[string]string{"tls.crt": stranger}},
 		{"a key for other uses beside an authority", map[string]string{"ca.crt": root.certPEM(), "token.key": a.keyPEM(t)}, nil},
+		{"another party's certificate and a key for other uses", map[string]string{"idp.crt": a.certPEM(), "jwt.pem": b.keyPEM(t)}, nil},
+		{"a key of no name beside another party's certificate", map[string]string{"idp.crt": a.certPEM(), "key.pem": b.keyPEM(t)}, nil},
+		{"a pair and a key for other uses", map[string]string{"cert.pem": a.certPEM(), "privkey.pem": a.keyPEM(t), "private.pem": b.keyPEM(t)}, nil},
+		{"an old key beside another party's certificate", map[string]string{
+			"web-cert.pem": a.certPEM(), "web-key.pem": root.keyPEM(t), "idp.crt": b.certPEM(),
+		}, map[string]string{"web-cert.pem": stranger}},
+		{"acme.sh with an old key", map[string]string{
+			"fullchain.cer": middle.sign(t, "www.example.com", 90*day, 60*day).certPEM(), "www.example.com.key": b.keyPEM(t),
+		}, map[string]string{"fullchain.cer": stranger}},
 		{"another authority of that name", map[string]string{"a.crt": a.certPEM() + otherMiddle.certPEM()}, map[string]string{"a.crt": broken}},
 		{"a list of servers", map[string]string{"known.pem": a.certPEM() + b.certPEM()}, nil},
 	} {

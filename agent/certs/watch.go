@@ -2,6 +2,7 @@ package certs
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"math"
 	"path"
@@ -21,6 +22,8 @@ const (
 	AlarmEnds = "certificate-ends"
 	// AlarmFaulty is the code of the alarm that a server cannot use a certificate.
 	AlarmFaulty = "certificate-faulty"
+	// AlarmNames is the code of the alarm that a certificate was replaced by one that lacks some of its names.
+	AlarmNames = "certificate-names"
 
 	interval = 5 * time.Second
 	maxFiles = 10_000 // more are not looked at
@@ -31,6 +34,11 @@ type Store interface {
 	Watch(ctx context.Context, o crdtstore.WatchOptions, fn func(crdtstore.Event) error) error
 }
 
+// historian is a Store that also knows earlier versions, as a crdtstore.Store does.
+type historian interface {
+	Snapshot() (*crdtstore.Snapshot, error)
+}
+
 // Watch looks at each value once when it comes, and at the dates of the certificates every few seconds.
 type Watch struct {
 	store    Store
@@ -39,10 +47,12 @@ type Watch struct {
 	log      *slog.Logger
 	first    prometheus.Gauge
 
-	mu    sync.Mutex
-	files map[string]map[string]File // by directory and name
-	count int
-	whole bool // files has all that there are
+	mu      sync.Mutex
+	files   map[string]map[string]File // by directory and name
+	count   int
+	changed map[string]bool // paths of files whose history has to be read
+	losses  map[string]loss // by path
+	whole   bool            // files has all that there are
 }
 
 // New returns a Watch of the values below the prefixes, which may change. Alarms gets the messages of a code by the paths that they are
@@ -98,6 +108,7 @@ func (w *Watch) clear(whole bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.files, w.count, w.whole = map[string]map[string]File{}, 0, whole
+	w.changed, w.losses = map[string]bool{}, map[string]loss{}
 }
 
 // take takes an event of the store.
@@ -112,16 +123,19 @@ func (w *Watch) take(e crdtstore.Event) error {
 		w.whole = true
 		return nil
 	}
-	dir, name := path.Split(strings.Clone(e.Item.Path))
+	at := strings.Clone(e.Item.Path)
+	dir, name := path.Split(at)
 	if _, known := w.files[dir][name]; known {
 		delete(w.files[dir], name)
+		delete(w.changed, at)
+		delete(w.losses, at)
 		w.count--
 	}
 	if f, ok := Read(e.Item.Value); ok && e.Type == crdtstore.EventPut && w.count < maxFiles {
 		if w.files[dir] == nil {
 			w.files[dir] = map[string]File{}
 		}
-		w.files[dir][name] = f
+		w.files[dir][name], w.changed[at] = f, true
 		w.count++
 	}
 	if len(w.files[dir]) == 0 {
@@ -158,4 +172,39 @@ func (w *Watch) look(now time.Time) {
 	w.first.Set(left)
 	w.alarms(AlarmEnds, ends)
 	w.alarms(AlarmFaulty, faulty)
+
+	if err := w.findLosses(); err != nil {
+		w.log.Error("earlier certificates cannot be looked at, trying again", "error", err)
+	}
+	lost := map[string]string{}
+	for at, l := range w.losses {
+		if l.counts(now) {
+			lost[at] = l.String()
+		}
+	}
+	w.alarms(AlarmNames, lost)
+}
+
+// findLosses compares the files that have changed with their earlier versions.
+func (w *Watch) findLosses() error {
+	store, ok := w.store.(historian)
+	if !ok || len(w.changed) == 0 {
+		return nil
+	}
+	n, err := store.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer n.Close()
+	for at := range w.changed {
+		versions, err := versionsOf(n, at)
+		if err != nil {
+			return fmt.Errorf("%s: %w", at, err)
+		}
+		if l := lossOf(versions); len(l.names) > 0 {
+			w.losses[at] = l
+		}
+		delete(w.changed, at)
+	}
+	return nil
 }

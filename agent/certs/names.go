@@ -1,0 +1,131 @@
+package certs
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/crdtstore"
+)
+
+const (
+	// namesMissed is how long a name that a path has lost raises an alarm. It is less than half of the shortest history, so a
+	// repaired certificate is still recognised as a repair for as long as it could be taken for a loss.
+	namesMissed = 3 * 24 * time.Hour
+	maxVersions = 32 // of one path; older ones are not looked at
+	maxNamed    = 5  // names in a message
+)
+
+// namesOf returns the names that the certificates of a file are valid for, in lower case. A list of authorities has none.
+func namesOf(certs []*x509.Certificate) (names []string) {
+	for _, c := range certs {
+		if c.IsCA && len(certs) > 1 { // alone, it may be a server's that signed itself
+			continue
+		}
+		own := slices.Clone(c.DNSNames)
+		for _, ip := range c.IPAddresses {
+			own = append(own, ip.String())
+		}
+		common := c.Subject.CommonName
+		isHost := strings.Contains(common, ".") && !strings.Contains(common, " ")
+		if len(own) == 0 && common != "" && (isHost || !c.IsCA) {
+			own = []string{common}
+		}
+		for _, name := range own {
+			names = append(names, strings.ToLower(name))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// lacks returns the names that the file is not valid for.
+func (f *File) lacks(names []string) []string {
+	has := func(name string) bool {
+		_, found := slices.BinarySearch(f.names, name)
+		return found
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, parent, _ := strings.Cut(name, ".")
+		return has(name) || has("*."+parent)
+	})
+}
+
+// version is a certificate that a path has had.
+type version struct {
+	File
+	written time.Time
+}
+
+// loss names what the certificate of a path is no longer valid for. The zero value is no loss.
+type loss struct {
+	names []string
+	since time.Time
+}
+
+func (l loss) counts(now time.Time) bool { return len(l.names) > 0 && now.Sub(l.since) < namesMissed }
+
+func (l loss) String() string {
+	names := strings.Join(l.names[:min(len(l.names), maxNamed)], ", ")
+	if more := len(l.names) - maxNamed; more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	return "it replaced a certificate for " + names + ", and is not valid there"
+}
+
+// lossOf compares the last of a path's versions, oldest first, with the last accepted one. A version is accepted if it loses no
+// name, if it is written twice, or if it has stayed for namesMissed. So a repair is no loss of the wrong certificate's names.
+func lossOf(versions []version) (l loss) {
+	var accepted []string
+	for i, v := range versions {
+		if i > 0 {
+			before := versions[i-1]
+			if !l.counts(v.written) || before.sum == v.sum {
+				accepted, l = before.names, loss{}
+			}
+		}
+		if len(l.names) == 0 {
+			l.since = v.written
+		}
+		l.names = v.lacks(accepted)
+	}
+	return l
+}
+
+// versionsOf returns the certificates that a path has had since it was last deleted, oldest first. They come from the history of
+// the store, so a restart forgets no loss, and a host that was off sees the same as the others.
+func versionsOf(n *crdtstore.Snapshot, path string) (versions []version, err error) {
+	shown, visible, err := n.Shown(path)
+	if err != nil || !visible {
+		return nil, err
+	}
+	history, err := n.History(path, false)
+	if err != nil {
+		return nil, err
+	}
+	// Versions before the one that is shown are not due yet, or not allowed.
+	history = history[max(0, slices.IndexFunc(history, func(i crdtstore.Item) bool { return i.Version == shown })):]
+	for _, item := range history[:min(len(history), maxVersions)] {
+		if item.Deleted {
+			break
+		}
+		if item.Size <= 0 || item.Size > maxText {
+			continue
+		}
+		item, err = n.Version(path, item.Version)
+		if errors.Is(err, crdtstore.ErrNotFound) || errors.Is(err, crdtstore.ErrCorrupt) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		if f, _ := Read(item.Value); !f.Ends.IsZero() {
+			versions = append(versions, version{f, time.UnixMilli(item.Version.HLC.Milli())})
+		}
+	}
+	slices.Reverse(versions)
+	return versions, nil
+}
