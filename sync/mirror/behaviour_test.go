@@ -213,6 +213,18 @@ func TestSourceThatIsAlwaysNewerStillArrives(t *testing.T) {
 	b.expect(map[string]string{"hot": fmt.Sprint(n - 1)})
 }
 
+func TestFileThatItsGroupCannotReadIsNoted(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.opt.Group, b.opt.FileMode = fmt.Sprint(os.Getegid()), 0o640
+	b.src.write(put("/p/cert.pem", "1"), putMode("/p/privkey.pem", "1", 0o600))
+	m := b.run()
+	notes := func() string { return strings.Join(m.Status().Notes, "; ") }
+	eventually(t, "the key is named", func() bool { return strings.Contains(notes(), "cannot read 1 files, first privkey.pem") })
+	b.src.write(putMode("/p/privkey.pem", "2", 0o640))
+	eventually(t, "the note goes", func() bool { return notes() == "" })
+}
+
 func TestOwnerIsSetBeforeTheFileAppears(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {

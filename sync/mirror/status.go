@@ -176,6 +176,11 @@ func (s *session) notes() (notes []string) {
 	if len(s.loose) > 0 {
 		notes = append(notes, "the file system does not keep the modes of files: mirror nothing private to it")
 	}
+	if o := &s.m.o; o.Group != "" && o.Group != o.Owner && o.FileMode&0o040 != 0 && len(s.desired.NoGroup) > 0 {
+		notes = append(notes, fmt.Sprintf("the group %s cannot read %d files, first %s, because a stored mode wins over file_mode: "+
+			"always write them with mode 0640, or render them by a template that has file_mode",
+			o.Group, len(s.desired.NoGroup), slices.Min(slices.Collect(maps.Keys(s.desired.NoGroup)))))
+	}
 	if s.owner.unknown != nil {
 		notes = append(notes, fmt.Sprintf("files keep their previous owner and group: %v", s.owner.unknown))
 	}

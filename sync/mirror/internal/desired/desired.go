@@ -20,6 +20,7 @@ type State struct {
 	Files     map[string]plan.Desired
 	below     map[string]int    // directory -> number of files in it and below
 	Shadowed  layout.Set        // files that cannot be, since there are paths below them
+	NoGroup   layout.Set        // files whose stored mode does not let their group read them
 	Refused   map[string]string // path -> why no file can have this name
 	Spellings twins.Spellings   // of files
 }
@@ -29,7 +30,7 @@ func New(prefix string, f *filter.Filter) *State {
 	return &State{
 		Prefix: prefix, filter: f,
 		Files: map[string]plan.Desired{}, below: map[string]int{}, Shadowed: layout.Set{}, Refused: map[string]string{},
-		Spellings: twins.Spellings{},
+		Spellings: twins.Spellings{}, NoGroup: layout.Set{},
 	}
 }
 
@@ -59,6 +60,11 @@ func (w *State) Put(path string, d plan.Desired, dirty func(string)) {
 func (w *State) Set(rel string, d plan.Desired, dirty func(string)) {
 	_, had := w.Files[rel]
 	w.Files[rel] = d
+	if d.SourceMode != 0 && d.SourceMode&0o040 == 0 {
+		w.NoGroup[rel] = true
+	} else {
+		delete(w.NoGroup, rel)
+	}
 	dirty(rel)
 	if !had {
 		w.count(rel, 1, dirty)
@@ -78,6 +84,7 @@ func (w *State) Remove(path string, dirty func(string)) {
 		return
 	}
 	delete(w.Files, rel)
+	delete(w.NoGroup, rel)
 	w.Spellings.Remove(rel)
 	delete(w.Shadowed, rel)
 	dirty(rel)
