@@ -34,6 +34,7 @@ stage() {
 	put 644 configs/syncagent-mirror@.service usr/lib/systemd/system/syncagent-mirror@.service
 	put 644 configs/syncagent-render@.service usr/lib/systemd/system/syncagent-render@.service
 	put 644 configs/syncagent.sysusers usr/lib/sysusers.d/syncagent.conf
+	put 755 configs/acme-hook usr/share/syncagent/acme-hook
 	put 755 configs/dehydrated-hook usr/share/syncagent/dehydrated-hook
 	# Not in /etc: init and join write the configuration there, and an upgrade would ask about every host's, or replace it.
 	put 644 configs/syncagent.yaml usr/share/doc/syncagent/syncagent.yaml

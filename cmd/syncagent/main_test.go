@@ -69,6 +69,7 @@ func TestScripts(t *testing.T) {
 			env.Setenv("XDG_CONFIG_HOME", env.WorkDir+"/.config")
 			env.Setenv("XDG_STATE_HOME", env.WorkDir+"/.state")
 			env.Setenv("GORACE", quickExit)
+			env.Setenv("CONFIGS", filepath.Join(scripts, "../../../../configs"))
 			env.Setenv("SYNCAGENT_TIMEOUT", allowance.String())
 			return nil
 		},

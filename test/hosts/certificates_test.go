@@ -3,11 +3,13 @@ package hosts
 import (
 	"io"
 	"net"
+	"os"
+	"strings"
 	"testing"
 	"time"
 )
 
-// balancer is the address behind www.example.com.
+// balancer is the address behind www.example.com and shop.example.org.
 const balancer = "10.77.0.100"
 
 // balance gives each connection to the next of the hosts that answers.
@@ -46,7 +48,8 @@ func authority(t *testing.T, r *reader) {
 		t.Fatal(err)
 	}
 	balance(t, "80", "10.77.0.1", "10.77.0.2", "10.77.0.3")
-	r.run("web3", `echo `+balancer+` www.example.com >>/etc/hosts
+	r.run("web3", `echo `+balancer+` www.example.com shop.example.org >>/etc/hosts
+echo 10.77.0.1 mail.example.com >>/etc/hosts
 mkdir /etc/pebble; cd /etc/pebble
 syncagent cert server --dir . web3
 echo '{"pebble": {"listenAddress": "0.0.0.0:14000", "managementListenAddress": "0.0.0.0:15000", "httpPort": 80,
@@ -65,66 +68,118 @@ END`)
 	}
 }
 
-// serving is a program for web1. It succeeds when all the hosts that are named serve the certificate that an ACME client got last.
+// serving is a program for web1: serving DOMAIN FILE HOST... succeeds when these hosts serve the certificate in the file, to the port in $PORT.
 const serving = `#!/bin/sh -e
-want=$(openssl x509 -noout -serial -in "$1")
-shift
+domain=$1 want=$(openssl x509 -noout -serial -in "$2")
+shift 2
 for host; do
-	curl -sS --cacert /root/root.pem --connect-to "::$host" https://www.example.com -o /dev/null
-	echo | openssl s_client -connect "$host:443" -servername www.example.com 2>/dev/null | openssl x509 -noout -serial | grep -x "$want"
+	curl -sS --cacert /root/root.pem --connect-to "::$host:${PORT:=443}" "https://$domain" -o /dev/null
+	echo | openssl s_client -connect "$host:$PORT" -servername "$domain" 2>/dev/null | openssl x509 -noout -serial | grep -x "$want"
 done`
 
-// acmeSh stands for acme.sh, of which Debian has no package: it runs the command in a directory where its own settings lie beside the
-// certificate. It answers challenges as lego does.
+// acmeSh stands for acme.sh, of which Debian has no package. It answers challenges as lego does, and runs its command as acme.sh does:
+// with these variables, in a directory where its settings lie beside the certificate.
 const acmeSh = `#!/bin/sh -e
-cd "$(mktemp -d)"
-cp /etc/lego/certificates/www.example.com.crt fullchain.cer
-cp /etc/lego/certificates/www.example.com.key .
+lego --path /root/acme.sh --server https://web3:14000/dir -a -m ops@example.com -d www.example.com --http --http.webroot /var/www/acme run
+cd /root/acme.sh/certificates
+mv www.example.com.crt fullchain.cer
 echo "Le_Domain='www.example.com'" >www.example.com.conf
+export Le_Domain=www.example.com CERT_KEY_PATH=$PWD/www.example.com.key CERT_FULLCHAIN_PATH=$PWD/fullchain.cer
 for command; do :; done
 eval "$command"`
+
+// earlierCertificate gives web1 a certificate that has nothing to do with syncagent.
+const earlierCertificate = `echo 'server { listen 80; server_name mail.example.com; root /var/www/html; }' >/etc/nginx/conf.d/mail.conf
+systemctl reload nginx
+certbot certonly --webroot -w /var/www/html -d mail.example.com`
+
+// typedAgain returns the block of a document that begins with some words.
+func typedAgain(t *testing.T, file, begins string) string {
+	t.Helper()
+	text, err := os.ReadFile("../../" + file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, block := range fences.FindAllStringSubmatch(string(text), -1) {
+		if strings.HasPrefix(block[2], begins) {
+			return block[2]
+		}
+	}
+	t.Fatalf("%s has no block that begins with %q", file, begins)
+	return ""
+}
 
 func TestCertificates(t *testing.T) {
 	r := network(t, 3, 3)
 	authority(t, r)
 	const (
-		certbot = "/etc/letsencrypt/live/www.example.com/cert.pem"
+		page    = "docs/certificates.md"
+		www     = "serving www.example.com /etc/letsencrypt/live/www.example.com/cert.pem"
+		shop    = "serving shop.example.org /etc/letsencrypt/live/shop.example.org/cert.pem"
 		renew   = "certbot renew --force-renewal --no-random-sleep-on-renew"
+		mailKey = "setpriv --reuid=nobody --regid=ssl-cert --clear-groups cat /etc/ssl/private/www.example.com.pem"
+		latest  = `grep -F -e "$(syncagent get /certs/web/www.example.com/fullchain.pem | sed -n 2p)"`
 	)
-	for name, text := range map[string]string{"serving": serving, "acme.sh": acmeSh} {
-		r.run("web1", "cat >/usr/local/bin/"+name+" <<'END'\n"+text+"\nEND\nchmod 755 /usr/local/bin/"+name)
+	secondDomain := "#!/bin/sh -e\n" + strings.Replace(typedAgain(t, page, "name="), "www.example.com", "shop.example.org", 1)
+	for name, text := range map[string]string{"serving": serving, "acme.sh": acmeSh, "second-domain": secondDomain} {
+		r.run("web1", "cat >/usr/local/bin/"+name+" <<'EOF'\n"+text+"\nEOF\nchmod 755 /usr/local/bin/"+name)
 	}
-	r.read("docs/certificates.md",
-		example{begins: "cat > /etc/nginx/conf.d/www.conf", on: "web1 web2 web3"},
-		example{begins: "cat >> /etc/letsencrypt/cli.ini", on: "web1", then: "web1: serving " + certbot + " web1 web2 web3"},
-		example{begins: "frontend web", except: "nginx has the port here"},
+	r.run("web1", earlierCertificate)
+	// nginx has the usual ports here.
+	frontend := strings.NewReplacer(":80 ", ":8080 ", ":443 ", ":8443 ").Replace(typedAgain(t, page, "frontend web"))
+	r.run("web2", "cat >frontend <<'END'\n"+frontend+"END")
+	r.read(page,
+		example{begins: "echo 'include", on: "web1 web2 web3"},
+		example{begins: "cat > /etc/letsencrypt/syncagent.ini", on: "web1"},
 		example{
-			begins: "echo 'HOOK=", on: "web1", then: "web1: serving /var/lib/dehydrated/certs/www.example.com/cert.pem web1 web2 web3",
-			before: "web1: echo www.example.com >/etc/dehydrated/domains.txt; echo CA=https://web3:14000/dir >/etc/dehydrated/conf.d/authority.sh",
+			begins: "name=", on: "web1", then: "web1: " + www + ` web1 web2 web3 '[::1]'
+web1: curl -fsS --connect-to '::[::1]' "http://www.example.com/.well-known/acme-challenge/$(basename "$(syncagent ls /acme | head -n 1)")"`,
+		},
+		example{
+			begins: "mkdir -p /etc/syncagent/templates", on: "web2", with: map[string]string{"exim4": "cron"},
+			before: `web1: second-domain; ` + shop + ` web1 web2 web3
+web2: groupadd -f ssl-cert; install -d -g ssl-cert -m 710 /etc/ssl/private`,
+			then: "web2: " + mailKey + " | grep 'PRIVATE KEY'",
+		},
+		example{begins: "syncagent render", on: "web2", then: "web2: test -s /etc/haproxy/www.example.com.pem"},
+		example{begins: "frontend web", except: "it is typed with other ports before the next block"},
+		example{
+			begins: "echo www.example.com >>", on: "web1",
+			before: `web2: cat frontend >>/etc/haproxy/haproxy.cfg; systemctl restart haproxy
+web1: echo CA=https://web3:14000/dir >/etc/dehydrated/conf.d/authority.sh
+web1: ` + renew + `; ! syncagent ls /certs | grep mail
+web1: ! syncagent put /certs/web/none/https.conf 'server { listen 443 ssl; ssl_certificate /none; }' --wait all --for mirrored --timeout 3s
+web3: test ! -e /etc/ssl/web/none/https.conf
+web1: syncagent rm /certs/web/none/https.conf`,
+			then: `web1: serving www.example.com /var/lib/dehydrated/certs/www.example.com/cert.pem web1 web2 web3
+web1: PORT=8443 serving www.example.com /var/lib/dehydrated/certs/www.example.com/cert.pem web2
+web1: ` + shop + ` web1 web2 web3
+web2: ` + mailKey + " | " + latest,
 		},
 		example{begins: "mkdir -p /var/www/acme", on: "web1"},
 		example{
-			begins: "lego", on: "web1", then: "web3: test -s /etc/ssl/web/www.example.com.key",
-			with: map[string]string{"--accept-tos": "--accept-tos --server https://web3:14000/dir"},
+			begins: "lego", on: "web1", then: "web1: serving www.example.com /etc/lego/certificates/www.example.com.crt web1 web2 web3",
+			with: map[string]string{"lego run": "lego --server https://web3:14000/dir", "--deploy-hook": "run --run-hook"}, // Debian has lego 4
 		},
 		example{
-			begins: "acme.sh", on: "web1",
-			then: "web3: test -s /etc/ssl/web/fullchain.cer && test ! -e /etc/ssl/web/www.example.com.conf && nginx -t",
+			begins: "acme.sh", on: "web1", then: `web1: serving www.example.com /root/acme.sh/certificates/fullchain.cer web1 web2 web3
+web3: test ! -e /etc/ssl/web/www.example.com/www.example.com.conf
+web1: syncagent hosts >hosts; ! grep certificate- hosts`,
 		},
 		example{
 			begins: "syncagent acl revoke web1", on: "web2",
 			before: `web1: syncagent put /demo/void soon
 lab: ip link set vb-web2 down
 web1: until syncagent peers | grep web2 | grep away; do sleep 0.2; done
-web1: ` + renew + `; serving ` + certbot + ` web1 web3; syncagent put /demo/a b --wait connected
+web1: ` + renew + ` --cert-name www.example.com; ` + www + ` web1 web3; syncagent put /demo/a b --wait connected
 lab: ip link set vb-web2 up
-web1: until serving ` + certbot + ` web2; do sleep 0.2; done
+web1: until ` + www + ` web2; do sleep 0.2; done
 web3: systemctl stop pebble
-web1: ! ` + renew + `; serving ` + certbot + ` web1 web2 web3
+web1: ! ` + renew + `; ` + www + ` web1 web2 web3
 web1: syncagent cert ca --dir old --expires 10m; syncagent put /certs/web/old.pem @old/ca.crt # 60 of its 70 minutes are over
 web1: until syncagent hosts | grep -c certificate-ends | grep 3; do sleep 0.2; done
 lab: cp -p /mnt/web1/root/etc/syncagent/admin.key /mnt/web2/root/etc/syncagent/`,
-			then: "web2: ! syncagent get /demo/void\nweb1: serving " + certbot + " web2 web3",
+			then: "web2: ! syncagent get /demo/void\nweb1: " + www + " web2 web3; " + shop + " web2 web3",
 		},
 	)
 }

@@ -83,8 +83,8 @@ func wanted(err error) error {
 }
 
 // foreignVariable is a variable that is none of ours. Installers and Kubernetes set some; mirrors, rollouts and tests give others
-// to the commands that they run, and these may call this program.
-var foreignVariable = regexp.MustCompile(`^SYNCAGENT_(VERSION|(.*_)?PORT(_.*)?|(.*_)?SERVICE_.*|STAGED|PREFIX|DIR|CHANGED|WRITE|HOSTS|FAILPOINT|FAULT|CLOCK|TEST_.*)$`)
+// to the commands that they run, and these may call this program. The hooks of ACME clients read SYNCAGENT_CERTS.
+var foreignVariable = regexp.MustCompile(`^SYNCAGENT_(VERSION|(.*_)?PORT(_.*)?|(.*_)?SERVICE_.*|STAGED|PREFIX|DIR|CHANGED|WRITE|HOSTS|CERTS|FAILPOINT|FAULT|CLOCK|TEST_.*)$`)
 
 // unknownVariables lists the environment variables that look like ours and set nothing, and those that would set something.
 func (env *Env) unknownVariables() (unknown, known []string) {
