@@ -73,6 +73,7 @@ var below = map[string][]string{
 	"configs":              {},
 	"configs/usertext":     {},
 	"test/member":          {"acl", "crdtstore", "crdtstore/record", "p2p"},
+	"test/interop":         {"agent", "agent/agenttest", "agent/api", "agent/client", "crdtstore", "crdtstore/record"},
 	"test/process":         {"agent/api", "agent/client"},
 	"test":                 {"test", "test/member", "test/process", "agent", "agent/api", "agent/client", "agent/rollout", "crdtstore", "p2p", "acl", "crdtstore/record", "crdtstore/fault", "sync/mirror", "sync/trigger", "configs"},
 
@@ -114,9 +115,9 @@ var owners = []struct {
 	except []string // may be imported anywhere
 	tests  []string // folders that may import it, too
 }{
-	{"github.com/ipfs/go-ds-crdt", "crdtstore/internal", nil, nil},
-	{"github.com/ipfs/go-datastore", "crdtstore/internal", nil, nil},
-	{"github.com/ipfs/boxo", "crdtstore/internal", nil, nil},
+	{"github.com/ipfs/go-ds-crdt", "crdtstore/internal", nil, []string{"test/interop"}},
+	{"github.com/ipfs/go-datastore", "crdtstore/internal", nil, []string{"agent/client/datastore", "test/interop"}},
+	{"github.com/ipfs/boxo", "crdtstore/internal", nil, []string{"test/interop"}},
 	{"github.com/dgraph-io/badger", "crdtstore/disk", nil, nil},
 	{"github.com/libp2p", "p2p", []string{"github.com/libp2p/go-libp2p/core/peer", "github.com/libp2p/go-libp2p/core/crypto"}, []string{"test/bench", "test/e2e", "test/virtual"}},
 }
