@@ -124,10 +124,22 @@ func (f *File) HasGroup(name string) bool {
 }
 
 // Names reports whether the text gives anything to a name: an identity, a group or a rule has it.
-func (f *File) Names(name string) bool {
-	return slices.ContainsFunc(f.Identities, func(id Identity) bool { return id.Alias == name }) ||
-		slices.ContainsFunc(f.Groups, func(g Group) bool { return slices.Contains(g.Members, name) }) ||
-		slices.ContainsFunc(f.Rules, func(r Rule) bool { return r.Subject == name })
+func (f *File) Names(name string) bool { return f.names()[name] }
+
+func (f *File) names() map[string]bool {
+	names := make(map[string]bool, len(f.Identities))
+	for _, id := range f.Identities {
+		names[id.Alias] = true
+	}
+	for _, g := range f.Groups {
+		for _, name := range g.Members {
+			names[name] = true
+		}
+	}
+	for _, r := range f.Rules {
+		names[r.Subject] = true
+	}
+	return names
 }
 
 // keywords cannot be aliases, so that no line can be read in two ways.

@@ -42,6 +42,11 @@ func life(host, name string, at float64) record.Sighting {
 	return record.Sighting{By: key(host), Host: key(host), Name: name, At: record.HLCFromMilli(day(at).UnixMilli())}
 }
 
+// beat is life as this release says it.
+func beat(host, name string, at float64, p record.Pulse) record.Sighting {
+	return record.Heartbeat(key(host), name, day(at).UnixMilli(), p)
+}
+
 // described returns what the policy says about some hosts.
 func described(t *testing.T, p *Policy, now float64, seen []record.Sighting) string {
 	t.Helper()
@@ -64,7 +69,7 @@ func TestG2_InvitedHostsWhateverTheOrder(t *testing.T) {
 		for range r.IntN(20) {
 			host, at := hosts[r.IntN(len(hosts))], float64(r.IntN(50))
 			if r.IntN(2) == 0 {
-				seen = append(seen, life(host, []string{"a", "b", "!"}[r.IntN(3)], at))
+				seen = append(seen, beat(host, []string{"a", "b", "!"}[r.IntN(3)], at, record.Pulse(r.IntN(4))))
 			} else {
 				seen = append(seen, admission([]string{"invitation", "other", "writer", "stranger"}[r.IntN(4)], host, at))
 			}
@@ -92,8 +97,14 @@ func TestInvitedHosts(t *testing.T) {
 		{"invited", "", []record.Sighting{admission("invitation", "new", 1), life("new", "web", 1)}, 2, "web" + end, "r,", true},
 		{"without a name", "", []record.Sighting{admission("invitation", "new", 1)}, 2, "host" + end, "r,", true},
 		{"with an invalid name", "", []record.Sighting{admission("invitation", "new", 1), life("new", "a b", 1)}, 2, "host" + end, "r,", true},
-		{"renamed", "", []record.Sighting{admission("invitation", "new", 1), life("new", "b", 1), life("new", "a", 2)}, 2, "a" + end, "r,", true},
-		{"with a long name", "", []record.Sighting{admission("invitation", "new", 1), life("new", strings.Repeat("n", 63), 1)}, 2, strings.Repeat("n", 50) + end, "r,", true},
+		{"renamed", "", []record.Sighting{admission("invitation", "new", 1), beat("new", "b", 1, record.Runs), beat("new", "a", 2, record.Stops)}, 2, "b" + end, "r,", true},
+		{"renamed after an upgrade", "", []record.Sighting{admission("invitation", "new", 1), life("new", "b", 1), beat("new", "a", 2, record.Runs)}, 2, "b" + end, "r,", true},
+		{"silent since less than its time", "", []record.Sighting{admission("invitation", "new", 1), beat("new", "web", 5, record.Runs)}, 35.4, "web" + end, "r,", true},
+		{"silent for too long", "", []record.Sighting{admission("invitation", "new", 1), beat("new", "web", 5, record.Runs)}, 35.6, "web" + end, ",", false},
+		{"stopped", "", []record.Sighting{admission("invitation", "new", 1), beat("new", "web", 5, record.Stops)}, 34.9, "web" + end, "r,", true},
+		{"stopped for too long", "", []record.Sighting{admission("invitation", "new", 1), beat("new", "web", 5, record.Stops)}, 35.1, "web" + end, ",", false},
+		{"renamed by an earlier release", "", []record.Sighting{admission("invitation", "new", 1), life("new", "b", 1), life("new", "a", 2)}, 2, "a" + end, "r,", true},
+		{"with a long name", "", []record.Sighting{admission("invitation", "new", 1), life("new", strings.Repeat("n", 63), 1)}, 2, strings.Repeat("n", 32) + end, "r,", true},
 		{"into two groups", "", []record.Sighting{admission("invitation", "new", 1), admission("other", "new", 1)}, 2, "host" + end, "r,r", true},
 		{"into a group of no members", "", []record.Sighting{admission("other", "new", 1)}, 2, "host" + end, ",r", false},
 		{"on the last day", "", []record.Sighting{admission("invitation", "new", 31)}, 40, "host" + end, "r,", true},

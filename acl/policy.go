@@ -15,6 +15,7 @@ type Policy struct {
 	texts   []*File // whose revoke lines count
 	hash    [32]byte
 	guests  []Guest
+	absent  []record.PublicKey // see Absent
 	judge   [32]byte
 	sys     record.Tag // of /.sys, which the prefix / does not cover
 	root    node       // of the prefix /

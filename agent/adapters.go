@@ -28,7 +28,10 @@ import (
 // ownNetwork is a p2p.Node as package fleet needs it.
 type ownNetwork struct{ *p2p.Node }
 
-var _ fleet.Echoer = ownNetwork{}
+var (
+	_ fleet.Echoer      = ownNetwork{}
+	_ fleet.AddressBook = ownNetwork{}
+)
 
 func (n ownNetwork) Peers() []*apiv1.Peer {
 	list := n.Node.Peers()

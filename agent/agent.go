@@ -103,8 +103,8 @@ func newAgent(c *config.Config, o Options) (*Agent, error) {
 // Alarms is the list of what is wrong with this agent.
 func (a *Agent) Alarms() *Alarms { return (*Alarms)(a.alarms) }
 
-// Run opens the store, listens and serves until ctx ends; then it stops within 5 seconds and returns nil. What keeps it
-// from starting is an *Error. It may be called once.
+// Run opens the store, listens and serves until ctx ends; then it stops within 5 seconds, or 8 if other hosts
+// are slow to take its last writes, and returns nil. What keeps it from starting is an *Error. It may be called once.
 func (a *Agent) Run(ctx context.Context) error { return released(a.run(ctx)) }
 
 func (a *Agent) run(ctx context.Context) error {
@@ -144,6 +144,9 @@ type running struct {
 
 	caughtUp *mirrors.CatchUp
 	rollouts *staging.Taken
+
+	invited    bool   // this host has an invitation
+	savedAlias string // see saveAlias
 }
 
 // open takes hold of everything that another process could have: data directory, ports, socket. Nothing is served yet.
@@ -197,6 +200,7 @@ func (r *running) openStore() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	r.invited = invitation != nil
 	r.store, err = crdtstore.Open(crdtstore.Options{
 		Name: c.AgentName(), Invitation: invitation,
 		Dir: c.DataDir, Network: a.network, Key: a.key, Admins: a.admins, AdminsFixed: c.AdminsFixed, MinSerial: minSerial, MinHash: minHash,
@@ -268,10 +272,10 @@ func (r *running) close() error {
 }
 
 // serve runs all parts. They stop in order: first what takes requests, then the network, then the store, so that a
-// write that was begun is finished and announced. If one part fails all others stop too.
-func (r *running) serve(ctx context.Context) error {
+// write that was begun is finished and handed over. If one part fails all others stop too.
+func (r *running) serve(asked context.Context) error {
 	a := r.agent
-	group, ctx := errgroup.WithContext(ctx)
+	group, ctx := errgroup.WithContext(asked)
 	storeCtx, stopStore := context.WithCancel(context.WithoutCancel(ctx))
 	nodeCtx, stopNode := context.WithCancel(context.WithoutCancel(ctx))
 	nodeDone, frontDone := make(chan struct{}), make(chan struct{})
@@ -295,6 +299,9 @@ func (r *running) serve(ctx context.Context) error {
 		host.Notify("STOPPING=1")
 		a.log.Info("agent stops")
 		<-frontDone
+		if asked.Err() != nil { // else a part has failed
+			r.leave(nodeCtx)
+		}
 		stopNode()
 		<-nodeDone
 		stopStore()
@@ -331,6 +338,7 @@ func (r *running) serveFront(ctx context.Context) error {
 	group.Go(func() error { return repeat(ctx, guardInterval, r.clock.Look) })
 	a.checkNames(time.Now())
 	group.Go(func() error { return repeat(ctx, retryInterval, a.checkNames) })
+	group.Go(func() error { return repeat(ctx, guardInterval, r.saveAlias) })
 	policies := alarm.Policies{Peers: r.clock.Peers, Serial: func() uint64 { return r.store.Policy().Serial() }, Alarms: a.alarms}
 	group.Go(func() error { return repeat(ctx, guardInterval, policies.Look) })
 	disk := r.disk()
@@ -364,7 +372,8 @@ func (r *running) newServer(ctx context.Context) *server.Server {
 // responder answers other members, and describes this agent to the server.
 func (r *running) responder() fleet.Responder {
 	return fleet.Responder{Self: record.KeyOf(r.agent.key), Network: r.agent.network, Store: r.ownStore(), Mirrors: r.mirrors,
-		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL, WhyWaiting: r.mirrors.WhyWaiting}
+		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL, WhyWaiting: r.mirrors.WhyWaiting,
+		Leaver: r.store, Alias: r.alias}
 }
 
 func (r *running) ownStore() staging.Store {

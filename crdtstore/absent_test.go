@@ -36,7 +36,7 @@ func TestInvitedHostThatIsAwayIsRetired(t *testing.T) {
 	if !a.Policy().Member(host.self) {
 		t.Error("the host that lives was retired")
 	}
-	if blocks := host.Stats().Blocks; blocks > 8 {
+	if blocks := host.Stats().Blocks; blocks > 26 {
 		t.Errorf("%d blocks for 21 days", blocks)
 	}
 	next := n.startInvited("next", "invitation")
@@ -94,7 +94,7 @@ func TestKeptHeartbeatReplacesNoAdmission(t *testing.T) {
 	host, _ := n.invite(2, a)
 	host.apply(n.inviting(2))
 	n.clock.advance(5 * 24 * time.Hour)
-	heartbeat := record.Version{HLC: record.HLCFromMilli(n.clock.wall), Write: n.heartbeat(host).ID()}
+	heartbeat := record.Version{HLC: n.heartbeat(host).HLC, Write: n.heartbeat(host).ID()}
 	if err := host.publishHeartbeat(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -174,12 +174,17 @@ func TestHostsThatSleptTogether(t *testing.T) {
 	disk := a.disk
 	a.stop()
 	n.clock.advance(31 * 24 * time.Hour)
-	a = n.start("a", disk)
-	if !a.Policy().Member(host.self) {
-		t.Error("a host that slept takes the others for gone")
+	for start, off := range []time.Duration{0, time.Minute, 3 * time.Hour} {
+		n.clock.advance(off)
+		a = n.start("a", disk)
+		if !a.Policy().Member(host.self) {
+			t.Errorf("a host that slept takes the others for gone at start %d", start+1)
+		}
+		a.stop()
 	}
-	n.clock.advance(2 * time.Hour)
+	a = n.start("a", disk)
 	eventually(t, "the retirement of a host that does not show up", func() bool {
+		n.clock.advance(30 * time.Minute)
 		a.settle()
 		return !a.Policy().Member(host.self)
 	})

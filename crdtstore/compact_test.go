@@ -335,7 +335,7 @@ func TestG10_InventedMarksAreCharged(t *testing.T) {
 		}
 		taken += got.New
 	}
-	if got := len(w.a.loop.Chains.Load().Marks); taken*256 != got || got < freeMarks || got > freeMarks+4*marksOfOne+256 {
+	if got := len(w.a.loop.Chains.Load().Marks); taken*256 != got || got < freeMarks || got > freeMarks+4*chainParts+256 {
 		t.Errorf("%d marks in %d blocks were taken, %d are free", got, taken, freeMarks)
 	}
 }

@@ -23,9 +23,6 @@ func (s *Store) keepCompacted(ctx context.Context) {
 		case <-s.loop.Marked():
 			pause.For(ctx, time.Second) // marks of several chains come together
 		}
-		if err := s.publishHeartbeat(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("no heartbeat published", "error", err)
-		}
 		if _, err := s.compactor.Compact(ctx, false); err != nil && ctx.Err() == nil && !errors.Is(err, ErrHistoryStays) {
 			s.log.Warn("history not compacted", "error", err)
 		}

@@ -11,15 +11,17 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/internal/shell"
 )
 
 // This file is how a host shows its invitation, and how a member admits it. internal/apply judges by the sightings that follow.
 
 const (
-	heartbeats     = 4           // how many there are in the time after which a host counts as gone
-	admissionAhead = time.Minute // how far the clock of a new host may be ahead
-	maxFirstBlock  = 2 << 10     // bytes of the block that a new host shows
+	heartbeatLook  = 5 * time.Second // how often a host looks whether a heartbeat is due
+	heartbeatEarly = time.Minute     // so much before the gap between two is used up
+	admissionAhead = time.Minute     // how far the clock of a new host may be ahead
+	maxFirstBlock  = 2 << 10         // bytes of the block that a new host shows
 )
 
 // ErrInvitation wraps the reason why an invitation does not admit a host.
@@ -31,7 +33,7 @@ func (s *Store) FirstBlock(ctx context.Context) ([]byte, error) {
 	if s.options.Invitation == nil {
 		return nil, nil
 	}
-	if p := s.Policy(); p.Member(s.self) && !slices.ContainsFunc(p.Guests(), func(g acl.Guest) bool { return g.Key == s.self }) {
+	if p := s.Policy(); p.Member(s.self) && !p.Invited(s.self) {
 		return nil, nil // an admin has admitted it since
 	}
 	var block []byte
@@ -45,17 +47,45 @@ func (s *Store) FirstBlock(ctx context.Context) ([]byte, error) {
 	return block, nil
 }
 
-// publishHeartbeat publishes a heartbeat of this host if it came by an invitation and the last one is old.
+// keepAlive publishes the heartbeats of this host until ctx ends.
+func (s *Store) keepAlive(ctx context.Context) {
+	for {
+		next := heartbeatLook
+		if err := s.publishHeartbeat(ctx); err != nil && ctx.Err() == nil {
+			s.log.Warn("no heartbeat published", "error", err)
+			next = historyEvery
+		}
+		if !pause.For(ctx, next) {
+			return
+		}
+	}
+}
+
+// publishHeartbeat publishes a heartbeat if this host came by an invitation, and the last one is old or says that it has stopped.
 func (s *Store) publishHeartbeat(ctx context.Context) error {
-	i := slices.IndexFunc(s.Policy().Guests(), func(g acl.Guest) bool { return g.Key == s.self })
-	if i < 0 {
+	due := func() bool {
+		g, invited := s.Policy().Guest(s.self)
+		age := s.AgentTime().Sub(g.Seen) // below zero if the clock was set back: then a new heartbeat would not be the last one
+		return invited && !s.leaving.Load() && (g.Stopped && age >= 0 || age >= g.HeartbeatGap()-heartbeatEarly)
+	}
+	if !due() {
 		return nil
 	}
-	g := s.Policy().Guests()[i]
-	if s.AgentTime().Sub(g.Seen) < g.Away()/heartbeats {
+	return s.loop.RunTask(ctx, func(t *apply.Turn) error {
+		if !due() { // Leave came first
+			return nil
+		}
+		return t.PublishHeartbeat(record.Runs)
+	})
+}
+
+// Leave publishes that this agent stops, if the host came by an invitation. That frees its place until the store is opened again.
+func (s *Store) Leave(ctx context.Context) error {
+	s.leaving.Store(true)
+	if !s.Policy().Invited(s.self) {
 		return nil
 	}
-	return s.loop.RunTask(ctx, (*apply.Turn).PublishHeartbeat)
+	return s.loop.RunTask(ctx, func(t *apply.Turn) error { return t.PublishHeartbeat(record.Stops) })
 }
 
 // Admit takes the first block of a host that is no member yet. The host must have proved its key. Errors that wrap ErrInvitation are
@@ -75,8 +105,8 @@ func (s *Store) Admit(ctx context.Context, host record.PublicKey, block []byte) 
 		return err
 	}
 	p := s.Policy()
-	if i := slices.IndexFunc(p.Guests(), func(g acl.Guest) bool { return g.Key == host && !g.Until.IsZero() }); i >= 0 {
-		return fmt.Errorf("%w: this host's clock is %s behind", ErrInvitation, s.AgentTime().Sub(p.Guests()[i].Seen).Round(time.Second))
+	if g, _ := p.Guest(host); !g.Until.IsZero() {
+		return fmt.Errorf("%w: this host's clock is %s behind", ErrInvitation, s.AgentTime().Sub(g.Seen).Round(time.Second))
 	}
 	if !p.Member(host) {
 		return fmt.Errorf("%w: the policy names this host or its name, or the group of the invitation may not replicate", ErrInvitation)
@@ -95,6 +125,7 @@ func (s *Store) checkFirst(host record.PublicKey, raw []byte) error {
 	}
 	p, now := s.Policy(), s.AgentTime()
 	var by []acl.Invitation
+	var admitted int64 // the date of the admission
 	for _, w := range b.Writes {
 		seen, ok := record.SightingOf(s.network, w.Author, w.HLC, w.Slots[0])
 		if !ok || len(w.Slots) > 1 || seen.Host != host || b.Origin != host || b.Seq != 1 {
@@ -105,24 +136,75 @@ func (s *Store) checkFirst(host record.PublicKey, raw []byte) error {
 		}
 		for _, i := range p.File().Invitations() {
 			if i.Key == w.Author && !p.Revoked(i.Key) {
-				by = append(by, i)
+				by, admitted = append(by, i), w.HLC.Milli()
 			}
 		}
 	}
 	if len(by) == 0 {
 		return fmt.Errorf("%w: it is revoked, or not known here yet", ErrInvitation)
 	}
-	if i := by[0]; now.After(i.Until) {
+	// A store that is new or was off takes members of long standing for strangers. It has to believe the date of their admission, or
+	// it could never catch up. Anybody with the invitation can forge that date, so all other stores go by their own clock.
+	if admitted <= by[0].Until.UnixMilli() && !s.compactor.Synced() && s.loop.Missed(admitted) {
+		return nil
+	}
+	return checkRoom(p, by[0], host, now)
+}
+
+// checkRoom checks that an invitation admits one more host now.
+func checkRoom(p *acl.Policy, i acl.Invitation, host record.PublicKey, now time.Time) error {
+	if now.After(i.Until) {
 		return fmt.Errorf("%w: it ended on %s; `syncagent acl invite %s` makes another", ErrInvitation, i.Until.Format(time.DateOnly), shell.Quote(i.Group))
 	}
-	live := 0
+	live, stopped := 0, 0
 	for _, g := range p.Guests() {
-		if now.Before(g.Seen.Add(g.Away())) && slices.ContainsFunc(g.By, func(i acl.Invitation) bool { return i.Key == by[0].Key }) {
+		switch {
+		case g.Key == host || !g.CameBy(i.Key) || !now.Before(g.Seen.Add(g.Away())):
+		case g.Stopped:
+			stopped++
+		default:
 			live++
 		}
 	}
-	if live >= by[0].Hosts {
-		return fmt.Errorf("%w: all %d hosts of it are there; retire some, or make another with `syncagent acl invite %s`", ErrInvitation, live, shell.Quote(by[0].Group))
+	if live >= i.Hosts {
+		return fmt.Errorf("%w: all %d hosts of it are there; stop or retire some, or make another with `syncagent acl invite %s`", ErrInvitation, live, shell.Quote(i.Group))
+	}
+	if stopped >= acl.MaxInvited { // or one stolen invitation could add members without end
+		return fmt.Errorf("%w: %d of its hosts have stopped and are not retired yet; make another, with a shorter --away: `syncagent acl invite %s`", ErrInvitation, stopped, shell.Quote(i.Group))
 	}
 	return nil
+}
+
+// admissionsFirst moves the blocks that admit unknown hosts to the front, so that one turn judges all of them before their values
+// come. They begin chains, so no block has to precede them. It checks their signatures, and vouches for these hosts to the limit on chains.
+func (s *Store) admissionsFirst(parcels []*apply.Parcel) []*apply.Parcel {
+	var first, rest []*apply.Parcel
+	policy := s.Policy()
+	for _, p := range parcels {
+		if p.Block != nil && !p.Held && s.admitsItsOrigin(policy, p.Block) {
+			first = append(first, p)
+		} else {
+			rest = append(rest, p)
+		}
+	}
+	s.verifyTogether(first)
+	for _, p := range first {
+		p.Verified = p.Verified || p.Block.Verify(s.network) == nil // check reports an invalid one
+		if p.Verified {
+			s.chainLimit.vouchFor(p.Block.Origin)
+		}
+	}
+	return append(first, rest...)
+}
+
+// admitsItsOrigin reports whether a block begins a chain of an unknown host with its admission. The key of an invitation is known and
+// has no rights, also after it was revoked: the blocks of its hosts remain.
+func (s *Store) admitsItsOrigin(p *acl.Policy, b *record.Block) bool {
+	if b.Bundle == nil || b.Seq != 1 || p.Known(b.Origin) || !b.OnlySightings() {
+		return false
+	}
+	return slices.ContainsFunc(b.Writes, func(w *record.Write) bool {
+		seen, ok := record.SightingOf(s.network, w.Author, w.HLC, w.Slots[0])
+		return ok && seen.Host == b.Origin && p.Known(seen.By) && !p.Live(seen.By)
+	})
 }

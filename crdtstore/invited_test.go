@@ -314,6 +314,6 @@ func TestOlderPolicyThatRevokesGoesOn(t *testing.T) {
 
 // heartbeat returns the write by which a host says now that it lives.
 func (n *testNet) heartbeat(host *node) *record.Write {
-	alive := record.Sighting{By: host.self, Host: host.self, Name: host.options.Name, At: record.HLCFromMilli(n.clock.wall)}
+	alive := record.Heartbeat(host.self, host.options.Name, n.clock.wall, record.Runs)
 	return alive.Write(n.id)
 }

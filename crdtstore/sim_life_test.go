@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/record"
 )
 
 // A life is a year or two of a small network, as its users know it: they write, and hosts compact, crash, are cut off, are revoked, get
@@ -174,7 +175,7 @@ func (l *life) wait(d time.Duration) {
 		for _, n := range l.hosts() {
 			n.drive()
 			if n.id == l.invited {
-				n.do((*apply.Turn).PublishHeartbeat)
+				n.do(func(t *apply.Turn) error { return t.PublishHeartbeat(record.Runs) })
 			}
 			if l.faults&faultCompact != 0 && l.chance(2) {
 				n.compact()

@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,25 +9,27 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/pending"
 )
 
 const (
-	joinRetry      = 3 * time.Second  // how often a host that is no member looks for members, until one has its name
-	joinAgain      = time.Minute      // and then
-	joinHandshakes = 8                // so many are to have it: others at the bootstrap addresses may be no members either
-	offerRetry     = time.Minute      // how often a peer that still refuses is asked again
-	offerEvery     = time.Second      // how often hosts that refuse are looked for
-	absentEvery    = 10 * time.Second // how often one host is tried that was away for too long
-	maxAbsent      = 256              // such hosts whose addresses are kept
+	joinRetry      = 3 * time.Second        // how often a host that is no member looks for members, until one has its name
+	joinAgain      = time.Minute            // and then
+	joinHandshakes = 8                      // so many are to have it: others at the bootstrap addresses may be no members either
+	joinStagger    = 500 * time.Millisecond // after that, an address that does not answer stops holding up the next one
+	offerRetry     = time.Minute            // how often a peer that still refuses is asked again
+	offerEvery     = time.Second            // how often hosts that refuse are looked for
+	unprovenAfter  = 20 * time.Second       // connected to no member but to another peer, then that is reported
+	absentEvery    = 10 * time.Second       // how often one host is tried that was away for too long
+	maxAbsent      = 256                    // such hosts whose addresses are kept
 )
 
 const (
@@ -34,13 +37,15 @@ const (
 	AlarmRefused = "refused"
 	// AlarmInvitation says that members do not take this host's invitation.
 	AlarmInvitation = "invitation"
+	// AlarmUnproven says that this host reaches only peers that it cannot take for members.
+	AlarmUnproven = "peer-unknown"
 )
 
 // admission handles hosts that are no members, or that others take for none: this host as well as its peers. It starts the handshake
-// of strangers (admit_handshake.go) in three cases: while this host is no member, when members keep refusing it, and when another
-// host may have been away for too long.
+// of strangers (admit_handshake.go) in four cases: while this host is no member, when it reaches no member but a bootstrap peer
+// that may be one, when members keep refusing it, and when another host may have been away for too long.
 //
-// Its goroutines are joinLoop, offerLoop and absentLoop, one for each case; libp2p calls handshakeAsMember. Only pending has a lock.
+// Its goroutines are joinLoop, proofLoop, offerLoop and absentLoop, one for each case; libp2p calls handshakeAsMember. Only pending has a lock.
 type admission struct {
 	n       *Node
 	pending *pending.Hosts
@@ -66,32 +71,81 @@ func (ad *admission) joinLoop(ctx context.Context) {
 	}
 }
 
-// join makes handshakes at the bootstrap addresses. It returns when to do so again, and why the invitation was not taken.
+// join makes handshakes at the bootstrap addresses. It returns when to do so again, and why the invitation was not taken. The hosts
+// that an old invitation names may be gone, so it does not wait long for one before it asks the next.
 func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) {
 	targets := ad.n.gate.bootstrap()
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
-	met := 0
-	for _, t := range targets {
-		err := ad.handshakeWith(ctx, t.ID, t.Addr)
+	type outcome struct {
+		addr string
+		err  error
+	}
+	outcomes := make(chan outcome, len(targets))
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for met, open := 0, 0; met < joinHandshakes && len(targets)+open > 0; {
+		var impatient <-chan time.Time
+		if len(targets) > 0 {
+			t := targets[0]
+			asking.Go(func() { outcomes <- outcome{t.Text, ad.handshakeWith(ctx, t.ID, t.Addr)} })
+			targets, open, impatient = targets[1:], open+1, time.After(joinStagger)
+		}
+		var o outcome
+		select {
+		case <-impatient:
+			continue
+		case o = <-outcomes:
+			open--
+		}
 		if ad.n.replica.Rights().Member(ad.n.self) {
 			ad.n.dialer.Wake()
 			break
 		}
-		ad.n.log.Debug("still no member", "addr", t.Text, "err", err)
-		if why, ok := errors.AsType[notTakenError](err); ok {
-			refusal = t.Text + ": " + why.Error()
+		ad.n.log.Debug("still no member", "addr", o.addr, "err", o.err)
+		if why, ok := errors.AsType[notTakenError](o.err); ok {
+			refusal = o.addr + ": " + why.Error()
 		}
-		if err == nil || errors.Is(err, errOlderPeer) || refusal != "" {
+		if o.err == nil || errors.Is(o.err, errOlderPeer) || refusal != "" {
 			next = time.Now().Add(joinAgain)
 		}
-		if err == nil {
+		if o.err == nil {
 			met++
-		}
-		if met == joinHandshakes {
-			break
 		}
 	}
 	return next, refusal
+}
+
+// proofLoop asks bootstrap peers to prove that they are members, as long as this host is connected to no other. They may have come by
+// invitations that it has not heard of. If that fails for long, it raises an alarm: the host is connected, and yet gets no values.
+func (ad *admission) proofLoop(ctx context.Context) {
+	var next, stuckSince time.Time
+	alarm := ""
+	for pause.For(ctx, offerEvery) {
+		peers, message := ad.n.allSessions(), ""
+		switch {
+		case len(peers) == 0 || len(ad.n.members()) > 0 || !ad.n.replica.Rights().Member(ad.n.self):
+			stuckSince = time.Time{}
+		case time.Now().Before(next):
+			continue
+		default:
+			stuckSince = cmp.Or(stuckSince, time.Now())
+			p := peers[rand.IntN(len(peers))].id
+			err := ad.offerPolicy(ctx, p)
+			stuck := time.Since(stuckSince)
+			next = time.Now().Add(min(stuck/4, offerRetry))
+			if why, ok := errors.AsType[unprovenError](err); ok {
+				message = why.Error()
+			} else if stuck > unprovenAfter && len(ad.n.replica.Rights().Members()) > 1 && ad.n.gate.role(p) != member {
+				message = p.String() + " is no member as far as this host knows, and no other host is reached"
+			}
+		}
+		if message != alarm {
+			alarm = message
+			ad.n.o.Alarm(AlarmUnproven, message)
+		}
+	}
 }
 
 // offerLoop shows the policy in force to members that keep refusing this host, and raises an alarm about those that still do.
@@ -170,11 +224,7 @@ func (ad *admission) absentLoop(ctx context.Context) {
 
 // absentPeers returns the hosts that may come back after they were away for too long.
 func (ad *admission) absentPeers() (peers []peer.ID) {
-	rights, ok := ad.n.replica.Rights().(interface{ Absent() []record.PublicKey }) // no part of record.Rights, which others implement, too
-	if !ok {
-		return nil
-	}
-	all := rights.Absent() // the last to go comes first
+	all := ad.guests().Absent()
 	for _, k := range all[:min(len(all), maxAbsent)] {
 		peers = append(peers, k.PeerID())
 	}

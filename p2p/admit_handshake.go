@@ -22,7 +22,8 @@ import (
 // keys and send one message, and the connection ends.
 //
 // A host that is no member says its name, so that an admin can admit it. If it came by an invitation, it also shows the block that
-// proves that, and the member knows it from then on.
+// proves that, and the member knows it from then on. A member that came by an invitation answers with its own such block: the other
+// host takes blocks from members only, so it could not learn in another way that this is one.
 //
 // A host that was away goes by an old policy. It takes hosts that were admitted since for strangers and hangs up, so the newer
 // policy could never reach it. Therefore both exchange the policies in force. An admin's signature proves the text; it does not matter
@@ -31,6 +32,7 @@ import (
 //	stranger  length(u8) name
 //	member    1: it takes no more than the name, as agents of December 2026; 2: it also wants what follows
 //	both      size(u32) policy size(u32) more         more: the block; in the answer, why the block was not taken
+//	member    size(u32) block                         only to a host that is a member for it now, and not from earlier releases
 
 const (
 	onlyName, nameAndPolicy = 1, 2
@@ -45,6 +47,9 @@ var errOlderPeer = errors.New("its version exchanges no policies with strangers"
 type notTakenError string
 
 func (e notTakenError) Error() string { return string(e) }
+
+// unprovenError says why this host does not take a peer for the member that it claims to be.
+type unprovenError struct{ error }
 
 // handshakeAsMember is what the member says and takes.
 func (ad *admission) handshakeAsMember(ctx context.Context, s sec.SecureConn) error {
@@ -74,7 +79,36 @@ func (ad *admission) handshakeAsMember(ctx context.Context, s sec.SecureConn) er
 			refusal = err.Error()
 		}
 	}
-	return errors.Join(err, ad.writePolicy(s, []byte(refusal)))
+	return errors.Join(err, ad.writePolicy(s, []byte(refusal)), ad.writeProof(ctx, s))
+}
+
+// writeProof sends the first block of this host to a member, if it has one.
+func (ad *admission) writeProof(ctx context.Context, s sec.SecureConn) error {
+	if ad.n.gate.role(s.RemotePeer()) != member {
+		return nil
+	}
+	block, err := ad.n.replica.FirstBlock(ctx)
+	if err != nil || block == nil {
+		return err
+	}
+	_, err = s.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(block))), block...))
+	return err
+}
+
+// readProof takes the first block of the peer, if it sends one.
+func (ad *admission) readProof(ctx context.Context, s sec.SecureConn) error {
+	key, err := record.PublicKeyOf(s.RemotePeer())
+	if err != nil || ad.n.replica.Rights().Member(key) {
+		return err
+	}
+	block, err := codec.ReadPayload(s, maxMore)
+	if err != nil {
+		return nil //nolint:nilerr // the connection ends here if the peer has none
+	}
+	if err := ad.n.replica.Admit(ctx, key, block); err != nil {
+		return unprovenError{fmt.Errorf("%s came by an invitation, which this host does not accept from it: %w", key, err)}
+	}
+	return nil
 }
 
 // handshakeWith says who this host is to a member that takes it for a stranger, and exchanges policies with it. If p is empty, any peer at the
@@ -94,6 +128,7 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 			continue
 		}
 		defer s.Close() //nolint:errcheck // all was said
+		defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 		if p != "" && s.RemotePeer() != p || s.RemotePeer() == ad.n.self.PeerID() {
 			err = fmt.Errorf("%s answers there", s.RemotePeer())
 			continue
@@ -126,7 +161,10 @@ func (ad *admission) handshakeAsStranger(ctx context.Context, s sec.SecureConn) 
 	if len(refusal) > 0 {
 		return notTakenError(codec.Visible(refusal))
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return ad.readProof(ctx, s)
 }
 
 // readName reads the length of a name in one byte, and the name.

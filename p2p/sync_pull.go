@@ -118,7 +118,7 @@ func (sy *syncer) askMissing(ctx context.Context, s *session, f *codec.Conn, r *
 // differ, one of the two stores is damaged.
 func (sy *syncer) compareHeads(ctx context.Context, s *session, f *codec.Conn, r *synced) error {
 	ours := sy.n.replica.Heads()
-	if err := f.Write(codec.FrameHeads, codec.EncodeDigests(ours)); err != nil {
+	if err := f.Write(codec.FrameHeads, codec.EncodeHeads(ours)); err != nil {
 		return err
 	}
 	err := sy.receive(ctx, s, f, r)
@@ -132,7 +132,7 @@ func (sy *syncer) compareHeads(ctx context.Context, s *session, f *codec.Conn, r
 	if err := sy.askMissing(ctx, s, f, r, askRounds); err != nil {
 		return err
 	}
-	same := r.blocks == 0 && r.unknown == 0 && r.note.Digest != sy.n.replica.BlockDigest() && slices.Equal(ours, sy.n.replica.Heads())
+	same := len(ours) <= codec.MaxDigests && r.blocks == 0 && r.unknown == 0 && r.note.Digest != sy.n.replica.BlockDigest() && slices.Equal(ours, sy.n.replica.Heads())
 	s.mu.Lock()
 	if same {
 		s.sameRounds++

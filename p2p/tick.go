@@ -46,8 +46,9 @@ func (n *Node) tickLoop(ctx context.Context) {
 			nextLook = now.Add(syncEvery)
 			n.listenAgain()
 			n.addrs.announce()
+			absent := n.admission.absentPeers()
 			n.book.Forget(func(id peer.ID) bool {
-				return id == n.self.PeerID() || n.gate.role(id) != stranger || n.Paused() || slices.Contains(n.admission.absentPeers(), id)
+				return id == n.self.PeerID() || n.gate.role(id) != stranger || n.Paused() || slices.Contains(absent, id)
 			})
 			n.addrs.unsaved.Notify()
 		}

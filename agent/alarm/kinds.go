@@ -40,6 +40,8 @@ var Kinds = []Kind{
 		"one of the two hosts rejects the other's policy: compare `admins` in their configurations, and look for \"policy from a peer not taken\" in their logs", false},
 	{p2p.AlarmRefused, "other hosts refuse this one, although it showed them its policy: they run an older version, or do not know the admin who signed it",
 		"on the host that refuses: syncagent join TOKEN --peer HOST:PORT, with the token that syncagent token prints here, and an address of this host; compare `admins` in both configurations", false},
+	{p2p.AlarmUnproven, "this host is connected only to hosts that it cannot take for members, so it gets no values; they may be invited hosts that run an older version",
+		"name another member: syncagent join TOKEN --peer HOST:PORT, then syncagent reload; or install this version on that host", false},
 	{p2p.AlarmInvitation, "other hosts reject the invitation of this host; the message says why",
 		"on the host with the admin key, admit this host: syncagent acl admit NAME, as syncagent acl pending lists it; or make a new invitation: syncagent acl invite @GROUP; then here: syncagent join @FILE, and restart the agent", false},
 	{p2p.AlarmClosed, "a part of the configuration cannot work on this host, so it is closed; everything else runs",

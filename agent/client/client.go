@@ -14,14 +14,15 @@ import (
 
 // Client calls the API of an agent. It is safe for concurrent use. ErrorOf says what the errors of its calls mean.
 type Client struct {
-	KV      apiv1connect.KVClient
-	Agent   apiv1connect.AgentClient
-	Policy  apiv1connect.PolicyClient
-	Mirrors apiv1connect.MirrorsClient
-	Fleet   apiv1connect.FleetClient
-	Storage apiv1connect.StorageClient
-	Work    apiv1connect.WorkClient
-	Writes  apiv1connect.WritesClient
+	KV         apiv1connect.KVClient
+	Agent      apiv1connect.AgentClient
+	Policy     apiv1connect.PolicyClient
+	Mirrors    apiv1connect.MirrorsClient
+	Fleet      apiv1connect.FleetClient
+	Membership apiv1connect.MembershipClient
+	Storage    apiv1connect.StorageClient
+	Work       apiv1connect.WorkClient
+	Writes     apiv1connect.WritesClient
 
 	queue  *queue
 	http   *http.Client
@@ -65,18 +66,19 @@ func DialTargets(targets ...Target) (*Client, error) {
 		connect.WithAcceptCompression("gzip", nil, nil),
 	}
 	c := &Client{
-		KV:      apiv1connect.NewKVClient(h, anyAgent, options...),
-		Agent:   apiv1connect.NewAgentClient(h, anyAgent, options...),
-		Policy:  apiv1connect.NewPolicyClient(h, anyAgent, options...),
-		Mirrors: apiv1connect.NewMirrorsClient(h, anyAgent, options...),
-		Fleet:   apiv1connect.NewFleetClient(h, anyAgent, options...),
-		Storage: apiv1connect.NewStorageClient(h, anyAgent, options...),
-		Work:    apiv1connect.NewWorkClient(h, anyAgent, options...),
-		Writes:  apiv1connect.NewWritesClient(h, anyAgent, options...),
-		queue:   &queue{},
-		http:    h,
-		agents:  len(targets),
-		from:    f,
+		KV:         apiv1connect.NewKVClient(h, anyAgent, options...),
+		Agent:      apiv1connect.NewAgentClient(h, anyAgent, options...),
+		Policy:     apiv1connect.NewPolicyClient(h, anyAgent, options...),
+		Mirrors:    apiv1connect.NewMirrorsClient(h, anyAgent, options...),
+		Fleet:      apiv1connect.NewFleetClient(h, anyAgent, options...),
+		Membership: apiv1connect.NewMembershipClient(h, anyAgent, options...),
+		Storage:    apiv1connect.NewStorageClient(h, anyAgent, options...),
+		Work:       apiv1connect.NewWorkClient(h, anyAgent, options...),
+		Writes:     apiv1connect.NewWritesClient(h, anyAgent, options...),
+		queue:      &queue{},
+		http:       h,
+		agents:     len(targets),
+		from:       f,
 	}
 	if key := ownKey(targets); key != "" {
 		c.KV, c.queue.alone = signing{KVClient: c.KV, file: key}, true

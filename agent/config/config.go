@@ -251,6 +251,9 @@ func (c *Config) TokenFile() string { return c.beside("network.token") }
 // PeersFile is where the agent keeps the addresses of others.
 func (c *Config) PeersFile() string { return filepath.Join(c.DataDir, "peers") }
 
+// AliasFile is where the agent of an invited host keeps its identity line.
+func (c *Config) AliasFile() string { return filepath.Join(c.DataDir, "alias") }
+
 // PolicyFile is the signed policy that an agent without any takes at its start.
 func (c *Config) PolicyFile() string { return c.beside("policy.txt") }
 

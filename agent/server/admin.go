@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -50,7 +51,14 @@ func (s *service) ResumePeers(ctx context.Context, _ *connect.Request[apiv1.Resu
 }
 
 func (s *service) ID(context.Context, *connect.Request[apiv1.IDRequest]) (*connect.Response[apiv1.IDResponse], error) {
-	return connect.NewResponse(&apiv1.IDResponse{Name: s.Name, PeerId: s.Self.String(), Addrs: s.Options.Peers.Addrs()}), nil
+	r := &apiv1.IDResponse{Name: s.Name, PeerId: s.Self.String(), Addrs: s.Options.Peers.Addrs()}
+	if s.Alias != nil {
+		r.Name = cmp.Or(s.Alias(), r.Name)
+	}
+	if book, ok := s.Options.Peers.(fleet.AddressBook); ok {
+		r.Members = book.MemberAddrs()
+	}
+	return connect.NewResponse(r), nil
 }
 
 func (s *service) ConfirmMirror(ctx context.Context, r *connect.Request[apiv1.ConfirmMirrorRequest]) (*connect.Response[apiv1.ConfirmMirrorResponse], error) {

@@ -43,6 +43,7 @@ func (s *Server) services() map[string]http.Handler {
 	}))
 	add(apiv1connect.NewWritesHandler(writes{s}, own))
 	add(apiv1connect.NewAgentHandler(s.service, own))
+	add(apiv1connect.NewMembershipHandler(s.service, own))
 	add(apiv1connect.NewMirrorsHandler(s.service, own))
 	add(apiv1connect.NewStorageHandler(s.service, own))
 	add(apiv1connect.NewWorkHandler(s.service, own))

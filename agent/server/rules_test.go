@@ -117,13 +117,14 @@ var expected = map[string]struct{ in, sent string }{
 	"/syncagent.v1.Agent/Backup":         {"auditor owner", `{}`},
 	"/syncagent.v1.Agent/Compare":        {"auditor owner", `{}`},
 
-	"/syncagent.v1.Fleet/Hosts":    {anyCaller, `{"timeout":"0.01s"}`},
-	"/syncagent.v1.Fleet/Waiting":  {"control owner person", `{}`},
-	"/syncagent.v1.Policy/Show":    {"control owner person", `{}`},
-	"/syncagent.v1.Policy/Apply":   {"control owner person", `{}`}, // the signature of an admin is judged
-	"/syncagent.v1.Policy/Log":     {"control owner person", `{}`},
-	"/syncagent.v1.Policy/Preview": {"auditor owner", `{}`},
-	"/syncagent.v1.Policy/Written": {"auditor owner", `{}`},
+	"/syncagent.v1.Fleet/Hosts":      {anyCaller, `{"timeout":"0.01s"}`},
+	"/syncagent.v1.Membership/Leave": {"control owner", `{"timeout":"0.01s"}`},
+	"/syncagent.v1.Fleet/Waiting":    {"control owner person", `{}`},
+	"/syncagent.v1.Policy/Show":      {"control owner person", `{}`},
+	"/syncagent.v1.Policy/Apply":     {"control owner person", `{}`}, // the signature of an admin is judged
+	"/syncagent.v1.Policy/Log":       {"control owner person", `{}`},
+	"/syncagent.v1.Policy/Preview":   {"auditor owner", `{}`},
+	"/syncagent.v1.Policy/Written":   {"auditor owner", `{}`},
 
 	"/grpc.health.v1.Health/Check":                                   {anyCaller, `{}`},
 	"/grpc.health.v1.Health/Watch":                                   {anyCaller, `{}`},

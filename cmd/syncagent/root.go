@@ -86,6 +86,7 @@ func addCommands(env *cli.Env, root *cobra.Command) {
 			mirrorcmd.ServicesRemove(env),
 		),
 		hostcmd.Token(env),
+		hostcmd.Leave(env),
 		nest(hostcmd.ID(env),
 			hostcmd.IDNew(env),
 		),

@@ -13,6 +13,33 @@ type Sighting struct {
 	At       HLC
 }
 
+// MaxHeartbeatName is how many bytes of a name a heartbeat has room for.
+const MaxHeartbeatName = len(ID{})
+
+// Pulse is what a heartbeat says beyond the time. It stands in the counter of the heartbeat's clock reading, which earlier releases
+// leave at zero and do not look at.
+type Pulse uint16
+
+// The pulses. Unknown ones count as Runs.
+const (
+	Renames Pulse = iota // of earlier releases: the host runs, and has this name from now on
+	Runs                 // the name counts only if the host has none yet
+	Stops                // the same, and the agent is about to end
+)
+
+// Heartbeat returns the sighting by which a host says that it lives, at a time in Unix milliseconds.
+func Heartbeat(host PublicKey, name string, ms int64, p Pulse) Sighting {
+	return Sighting{By: host, Host: host, Name: name, At: HLCFromMilli(ms) | HLC(p)}
+}
+
+// Pulse returns the pulse of a heartbeat.
+func (s *Sighting) Pulse() Pulse { return Pulse(s.At - HLCFromMilli(s.At.Milli())) }
+
+// NamesAlike reports whether two heartbeats say the same about the name of their host.
+func (s *Sighting) NamesAlike(o *Sighting) bool {
+	return s.Name == o.Name && (s.Pulse() == Renames) == (o.Pulse() == Renames)
+}
+
 // Sightings are slots like marks: agents that do not know them take the block, and see a path that they may not read. All of a
 // host have one path key, and those of all hosts begin alike, so a store finds them in one range of its rows.
 var (
@@ -43,6 +70,16 @@ func (s *Sighting) Write(network NetworkID) *Write {
 // IsSighting reports whether tags belong to a sighting, and to no path.
 func IsSighting(tags []Tag) bool {
 	return len(tags) == 3 && (tags[1] == admissionTag || tags[1] == lifeTag) && bytes.HasPrefix(tags[2][:], sightingPlace)
+}
+
+// OnlySightings reports whether a block says nothing about paths.
+func (b *Bundle) OnlySightings() bool {
+	for _, w := range b.Writes {
+		if len(w.Slots) != 1 || !IsSighting(w.Slots[0].Tags) {
+			return false
+		}
+	}
+	return true
 }
 
 // SightingOf returns what a slot says about a host, if it says anything.

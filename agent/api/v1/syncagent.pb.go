@@ -548,7 +548,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -1593,7 +1593,8 @@ type WaitRequest struct {
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// The write's version; with an index it is that of the path.
 	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	// Number of agents, this one among them. 0: all members that may read one of the paths, or hosts.
+	// Number of agents, this one among them. 0: hosts, or else all members that may read one of the paths, but for invited
+	// ones that have stopped.
 	Agents int32 `protobuf:"varint,3,opt,name=agents,proto3" json:"agents,omitempty"`
 	// At most 10 minutes; absent: 10 seconds.
 	Timeout *durationpb.Duration `protobuf:"bytes,4,opt,name=timeout,proto3" json:"timeout,omitempty"`
@@ -4518,11 +4519,14 @@ func (*IDRequest) Descriptor() ([]byte, []int) {
 }
 
 type IDResponse struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	PeerId string                 `protobuf:"bytes,2,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For a host that came by an invitation, its name in the policy.
+	Name   string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	PeerId string `protobuf:"bytes,2,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
 	// Multiaddresses actually listened on, with /p2p/ID.
-	Addrs         []string `protobuf:"bytes,3,rep,name=addrs,proto3" json:"addrs,omitempty"`
+	Addrs []string `protobuf:"bytes,3,rep,name=addrs,proto3" json:"addrs,omitempty"`
+	// Addresses of some other members, with /p2p/ID, at which a new host can join.
+	Members       []string `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4578,6 +4582,121 @@ func (x *IDResponse) GetAddrs() []string {
 	return nil
 }
 
+func (x *IDResponse) GetMembers() []string {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+type LeaveRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 10 minutes; absent: one minute.
+	Timeout       *durationpb.Duration `protobuf:"bytes,1,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeaveRequest) Reset() {
+	*x = LeaveRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeaveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeaveRequest) ProtoMessage() {}
+
+func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
+func (*LeaveRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *LeaveRequest) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+type LeaveResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Values of this host, and older versions of them, that other members hold.
+	HandedOver int64 `protobuf:"varint,1,opt,name=handed_over,json=handedOver,proto3" json:"handed_over,omitempty"`
+	// Those that no other member may read. They go with this host.
+	Private int64 `protobuf:"varint,2,opt,name=private,proto3" json:"private,omitempty"`
+	// The host came by an invitation, and its place is free.
+	Invited       bool `protobuf:"varint,3,opt,name=invited,proto3" json:"invited,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeaveResponse) Reset() {
+	*x = LeaveResponse{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeaveResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeaveResponse) ProtoMessage() {}
+
+func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
+func (*LeaveResponse) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *LeaveResponse) GetHandedOver() int64 {
+	if x != nil {
+		return x.HandedOver
+	}
+	return 0
+}
+
+func (x *LeaveResponse) GetPrivate() int64 {
+	if x != nil {
+		return x.Private
+	}
+	return 0
+}
+
+func (x *LeaveResponse) GetInvited() bool {
+	if x != nil {
+		return x.Invited
+	}
+	return false
+}
+
 type ReloadRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -4586,7 +4705,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4598,7 +4717,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4611,7 +4730,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
 }
 
 type ReloadResponse struct {
@@ -4630,7 +4749,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4642,7 +4761,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4655,7 +4774,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -4694,7 +4813,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4706,7 +4825,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4719,7 +4838,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
 }
 
 type ScrubResponse struct {
@@ -4730,7 +4849,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4742,7 +4861,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4755,7 +4874,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
 }
 
 type ResetClockRequest struct {
@@ -4766,7 +4885,7 @@ type ResetClockRequest struct {
 
 func (x *ResetClockRequest) Reset() {
 	*x = ResetClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4778,7 +4897,7 @@ func (x *ResetClockRequest) String() string {
 func (*ResetClockRequest) ProtoMessage() {}
 
 func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4791,7 +4910,7 @@ func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockRequest.ProtoReflect.Descriptor instead.
 func (*ResetClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
 }
 
 type ResetClockResponse struct {
@@ -4808,7 +4927,7 @@ type ResetClockResponse struct {
 
 func (x *ResetClockResponse) Reset() {
 	*x = ResetClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4820,7 +4939,7 @@ func (x *ResetClockResponse) String() string {
 func (*ResetClockResponse) ProtoMessage() {}
 
 func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4833,7 +4952,7 @@ func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockResponse.ProtoReflect.Descriptor instead.
 func (*ResetClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ResetClockResponse) GetBackS() float64 {
@@ -4865,7 +4984,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4877,7 +4996,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4890,7 +5009,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
 }
 
 type BackupResponse struct {
@@ -4912,7 +5031,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4924,7 +5043,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4937,7 +5056,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -4990,7 +5109,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5002,7 +5121,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5015,7 +5134,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
 }
 
 type ShowResponse struct {
@@ -5035,7 +5154,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5047,7 +5166,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5060,7 +5179,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ShowResponse) GetSigned() []byte {
@@ -5116,7 +5235,7 @@ type Trust struct {
 
 func (x *Trust) Reset() {
 	*x = Trust{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5128,7 +5247,7 @@ func (x *Trust) String() string {
 func (*Trust) ProtoMessage() {}
 
 func (x *Trust) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5141,7 +5260,7 @@ func (x *Trust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trust.ProtoReflect.Descriptor instead.
 func (*Trust) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Trust) GetNetwork() string {
@@ -5189,7 +5308,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5201,7 +5320,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5214,7 +5333,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ApplyRequest) GetSigned() []byte {
@@ -5235,7 +5354,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5247,7 +5366,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5260,7 +5379,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ApplyResponse) GetSerial() uint64 {
@@ -5285,7 +5404,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5297,7 +5416,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5310,7 +5429,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
 }
 
 type LogResponse struct {
@@ -5324,7 +5443,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5336,7 +5455,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5349,7 +5468,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *LogResponse) GetTexts() []*PolicyText {
@@ -5385,7 +5504,7 @@ type PolicyText struct {
 
 func (x *PolicyText) Reset() {
 	*x = PolicyText{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5397,7 +5516,7 @@ func (x *PolicyText) String() string {
 func (*PolicyText) ProtoMessage() {}
 
 func (x *PolicyText) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5410,7 +5529,7 @@ func (x *PolicyText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyText.ProtoReflect.Descriptor instead.
 func (*PolicyText) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *PolicyText) GetSigned() []byte {
@@ -5472,7 +5591,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5484,7 +5603,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5497,7 +5616,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *PreviewRequest) GetText() []byte {
@@ -5518,7 +5637,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5530,7 +5649,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5543,7 +5662,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PreviewResponse) GetChanges() []*PathChange {
@@ -5573,7 +5692,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5585,7 +5704,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5598,7 +5717,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -5638,7 +5757,7 @@ type PathChange struct {
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5650,7 +5769,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5663,7 +5782,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PathChange) GetPath() string {
@@ -5706,7 +5825,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5718,7 +5837,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5731,7 +5850,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -5757,7 +5876,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5769,7 +5888,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5782,7 +5901,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -5804,7 +5923,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5816,7 +5935,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5829,7 +5948,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -5860,7 +5979,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5872,7 +5991,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5885,7 +6004,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -5920,7 +6039,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5932,7 +6051,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5945,7 +6064,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -5985,7 +6104,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5997,7 +6116,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6010,7 +6129,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -6090,7 +6209,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6102,7 +6221,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6115,7 +6234,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -6170,7 +6289,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6182,7 +6301,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6195,7 +6314,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -6243,7 +6362,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6255,7 +6374,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6268,7 +6387,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -6303,7 +6422,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6315,7 +6434,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6328,7 +6447,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -6357,7 +6476,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6369,7 +6488,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6382,7 +6501,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -6411,7 +6530,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6423,7 +6542,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6436,7 +6555,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -6462,7 +6581,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6474,7 +6593,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6487,7 +6606,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -6511,15 +6630,17 @@ type Host struct {
 	// Absent: it did not answer, or its version does not report.
 	Report *HostReport `protobuf:"bytes,7,opt,name=report,proto3" json:"report,omitempty"`
 	// The names of the invitations by which it came; empty: the policy names it.
-	Invitations   []string `protobuf:"bytes,8,rep,name=invitations,proto3" json:"invitations,omitempty"`
-	Echo          Echo     `protobuf:"varint,9,opt,name=echo,proto3,enum=syncagent.v1.Echo" json:"echo,omitempty"`
+	Invitations []string `protobuf:"bytes,8,rep,name=invitations,proto3" json:"invitations,omitempty"`
+	Echo        Echo     `protobuf:"varint,9,opt,name=echo,proto3,enum=syncagent.v1.Echo" json:"echo,omitempty"`
+	// It came by an invitation and has said that it stops, so it takes no place of the invitation.
+	Stopped       bool `protobuf:"varint,10,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6531,7 +6652,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6544,7 +6665,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Host) GetName() string {
@@ -6610,6 +6731,13 @@ func (x *Host) GetEcho() Echo {
 	return Echo_ECHO_UNSPECIFIED
 }
 
+func (x *Host) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
 // HostReport is what an agent tells another member about itself.
 type HostReport struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -6634,14 +6762,16 @@ type HostReport struct {
 	// Peer IDs of the admins that it trusts now. Empty: its release follows no handover.
 	Admins []string `protobuf:"bytes,20,rep,name=admins,proto3" json:"admins,omitempty"`
 	// Its configuration says that it follows no handover.
-	AdminsFixed   bool `protobuf:"varint,21,opt,name=admins_fixed,json=adminsFixed,proto3" json:"admins_fixed,omitempty"`
+	AdminsFixed bool `protobuf:"varint,21,opt,name=admins_fixed,json=adminsFixed,proto3" json:"admins_fixed,omitempty"`
+	// It knows that the asking member has stopped. Only between members.
+	AskerStopped  bool `protobuf:"varint,22,opt,name=asker_stopped,json=askerStopped,proto3" json:"asker_stopped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6653,7 +6783,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6666,7 +6796,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -6767,6 +6897,13 @@ func (x *HostReport) GetAdminsFixed() bool {
 	return false
 }
 
+func (x *HostReport) GetAskerStopped() bool {
+	if x != nil {
+		return x.AskerStopped
+	}
+	return false
+}
+
 // WaveQuestion asks a member whether its mirrors have run a change. Only between members.
 type WaveQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6786,7 +6923,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6798,7 +6935,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6811,7 +6948,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -6870,7 +7007,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6882,7 +7019,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6895,7 +7032,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -6982,7 +7119,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6994,7 +7131,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7007,7 +7144,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -7086,7 +7223,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7098,7 +7235,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7111,7 +7248,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -7251,7 +7388,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7263,7 +7400,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7276,7 +7413,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -7300,7 +7437,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7312,7 +7449,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7325,7 +7462,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -7362,7 +7499,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7374,7 +7511,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7387,7 +7524,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -7431,7 +7568,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7443,7 +7580,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7456,7 +7593,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -7523,7 +7660,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7535,7 +7672,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7548,7 +7685,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -7594,7 +7731,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7606,7 +7743,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7619,7 +7756,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -7675,7 +7812,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7687,7 +7824,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7700,7 +7837,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -7743,7 +7880,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7755,7 +7892,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7768,7 +7905,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -7849,7 +7986,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7861,7 +7998,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7874,7 +8011,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 type WaitingResponse struct {
@@ -7887,7 +8024,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7899,7 +8036,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7912,7 +8049,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -7937,7 +8074,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7949,7 +8086,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7962,7 +8099,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -8003,7 +8140,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8015,7 +8152,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8072,7 +8209,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8084,7 +8221,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8519,12 +8656,20 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bremovals\x18\x01 \x01(\x03R\bremovals\x12\x1b\n" +
 	"\tall_hosts\x18\x02 \x01(\x03R\ballHosts\x12\x18\n" +
 	"\achanges\x18\x03 \x01(\x03R\achanges\"\v\n" +
-	"\tIDRequest\"O\n" +
+	"\tIDRequest\"i\n" +
 	"\n" +
 	"IDResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x14\n" +
-	"\x05addrs\x18\x03 \x03(\tR\x05addrs\"\x0f\n" +
+	"\x05addrs\x18\x03 \x03(\tR\x05addrs\x12\x18\n" +
+	"\amembers\x18\x04 \x03(\tR\amembers\"C\n" +
+	"\fLeaveRequest\x123\n" +
+	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"d\n" +
+	"\rLeaveResponse\x12\x1f\n" +
+	"\vhanded_over\x18\x01 \x01(\x03R\n" +
+	"handedOver\x12\x18\n" +
+	"\aprivate\x18\x02 \x01(\x03R\aprivate\x12\x18\n" +
+	"\ainvited\x18\x03 \x01(\bR\ainvited\"\x0f\n" +
 	"\rReloadRequest\"z\n" +
 	"\x0eReloadResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x03(\tR\aapplied\x12\x18\n" +
@@ -8647,7 +8792,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x12\n" +
 	"\x04echo\x18\x02 \x01(\bR\x04echo\"9\n" +
 	"\rHostsResponse\x12(\n" +
-	"\x05hosts\x18\x01 \x03(\v2\x12.syncagent.v1.HostR\x05hosts\"\xa6\x02\n" +
+	"\x05hosts\x18\x01 \x03(\v2\x12.syncagent.v1.HostR\x05hosts\"\xc0\x02\n" +
 	"\x04Host\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x18\n" +
@@ -8657,7 +8802,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06behind\x18\x06 \x01(\x03R\x06behind\x120\n" +
 	"\x06report\x18\a \x01(\v2\x18.syncagent.v1.HostReportR\x06report\x12 \n" +
 	"\vinvitations\x18\b \x03(\tR\vinvitations\x12&\n" +
-	"\x04echo\x18\t \x01(\x0e2\x12.syncagent.v1.EchoR\x04echo\"\xd5\x03\n" +
+	"\x04echo\x18\t \x01(\x0e2\x12.syncagent.v1.EchoR\x04echo\x12\x18\n" +
+	"\astopped\x18\n" +
+	" \x01(\bR\astopped\"\xfa\x03\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -8675,7 +8822,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x03api\x18\v \x01(\tR\x03api\x12,\n" +
 	"\x04wave\x18\f \x01(\v2\x18.syncagent.v1.WaveAnswerR\x04wave\x12\x16\n" +
 	"\x06admins\x18\x14 \x03(\tR\x06admins\x12!\n" +
-	"\fadmins_fixed\x18\x15 \x01(\bR\vadminsFixed\"\x9c\x01\n" +
+	"\fadmins_fixed\x18\x15 \x01(\bR\vadminsFixed\x12#\n" +
+	"\rasker_stopped\x18\x16 \x01(\bR\faskerStopped\"\x9c\x01\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -8872,7 +9020,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bProgress\x12\x1d.syncagent.v1.ProgressRequest\x1a\x1e.syncagent.v1.ProgressResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x012\xa5\x01\n" +
 	"\x05Fleet\x12J\n" +
 	"\x05Hosts\x12\x1a.syncagent.v1.HostsRequest\x1a\x1b.syncagent.v1.HostsResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x01\x12P\n" +
-	"\aWaiting\x12\x1c.syncagent.v1.WaitingRequest\x1a\x1d.syncagent.v1.WaitingResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x012\x89\x03\n" +
+	"\aWaiting\x12\x1c.syncagent.v1.WaitingRequest\x1a\x1d.syncagent.v1.WaitingResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x012X\n" +
+	"\n" +
+	"Membership\x12J\n" +
+	"\x05Leave\x12\x1a.syncagent.v1.LeaveRequest\x1a\x1b.syncagent.v1.LeaveResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x012\x89\x03\n" +
 	"\x06Policy\x12G\n" +
 	"\x04Show\x12\x19.syncagent.v1.ShowRequest\x1a\x1a.syncagent.v1.ShowResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x01\x12H\n" +
 	"\x05Apply\x12\x1a.syncagent.v1.ApplyRequest\x1a\x1b.syncagent.v1.ApplyResponse\"\x06\xa2\xbb\x18\x02\b\x02\x12D\n" +
@@ -8894,7 +9045,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 110)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 112)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(EventType)(0),                     // 1: syncagent.v1.EventType
@@ -8962,86 +9113,88 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*ConfirmMirrorResponse)(nil),      // 63: syncagent.v1.ConfirmMirrorResponse
 	(*IDRequest)(nil),                  // 64: syncagent.v1.IDRequest
 	(*IDResponse)(nil),                 // 65: syncagent.v1.IDResponse
-	(*ReloadRequest)(nil),              // 66: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 67: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 68: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 69: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 70: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 71: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 72: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 73: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 74: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 75: syncagent.v1.ShowResponse
-	(*Trust)(nil),                      // 76: syncagent.v1.Trust
-	(*ApplyRequest)(nil),               // 77: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 78: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 79: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 80: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 81: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 82: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 83: syncagent.v1.PreviewResponse
-	(*LivePaths)(nil),                  // 84: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 85: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 86: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 87: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 88: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 89: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 90: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 91: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 92: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 93: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 94: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 95: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 96: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 97: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 98: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 99: syncagent.v1.Host
-	(*HostReport)(nil),                 // 100: syncagent.v1.HostReport
-	(*WaveQuestion)(nil),               // 101: syncagent.v1.WaveQuestion
-	(*WaveAnswer)(nil),                 // 102: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 103: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 104: syncagent.v1.ReportMirrorRequest
-	(*MirrorPreparation)(nil),          // 105: syncagent.v1.MirrorPreparation
-	(*WaitingValue)(nil),               // 106: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 107: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 108: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 109: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 110: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 111: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 112: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 113: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 114: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 115: syncagent.v1.WaitingHost
-	nil,                                // 116: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 117: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 118: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 119: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 120: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 121: google.protobuf.MethodOptions
+	(*LeaveRequest)(nil),               // 66: syncagent.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 67: syncagent.v1.LeaveResponse
+	(*ReloadRequest)(nil),              // 68: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 69: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 70: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 71: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 72: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 73: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 74: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 75: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 76: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 77: syncagent.v1.ShowResponse
+	(*Trust)(nil),                      // 78: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 79: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 80: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 81: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 82: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 83: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 84: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 85: syncagent.v1.PreviewResponse
+	(*LivePaths)(nil),                  // 86: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 87: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 88: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 89: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 90: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 91: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 92: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 93: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 94: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 95: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 96: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 97: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 98: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 99: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 100: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 101: syncagent.v1.Host
+	(*HostReport)(nil),                 // 102: syncagent.v1.HostReport
+	(*WaveQuestion)(nil),               // 103: syncagent.v1.WaveQuestion
+	(*WaveAnswer)(nil),                 // 104: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 105: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 106: syncagent.v1.ReportMirrorRequest
+	(*MirrorPreparation)(nil),          // 107: syncagent.v1.MirrorPreparation
+	(*WaitingValue)(nil),               // 108: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 109: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 110: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 111: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 112: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 113: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 114: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 115: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 116: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 117: syncagent.v1.WaitingHost
+	nil,                                // 118: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 119: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 120: syncagent.v1.KnownResponse.Answer
+	(*timestamppb.Timestamp)(nil),      // 121: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 122: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 123: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	7,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	119, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	119, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	120, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	121, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	121, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	122, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	11,  // 4: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	12,  // 5: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	13,  // 6: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
 	14,  // 7: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
 	18,  // 8: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
 	15,  // 9: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	89,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	91,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	10,  // 11: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	116, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	117, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	118, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	120, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	118, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	119, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	120, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	122, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 16: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	25,  // 17: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 18: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	120, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	122, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	25,  // 20: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	94,  // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	96,  // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	32,  // 22: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
 	10,  // 23: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
 	10,  // 24: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
@@ -9054,144 +9207,147 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	53,  // 31: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
 	49,  // 32: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	44,  // 33: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	119, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	121, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	44,  // 35: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	119, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	121, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	51,  // 37: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	119, // 38: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	76,  // 39: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	81,  // 40: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	76,  // 41: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	119, // 42: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	85,  // 43: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	84,  // 44: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	10,  // 45: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	10,  // 46: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	119, // 47: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	88,  // 48: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	10,  // 49: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	92,  // 50: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	2,   // 51: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	3,   // 52: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	11,  // 53: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	31,  // 54: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	94,  // 55: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	10,  // 56: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	120, // 57: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	99,  // 58: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	5,   // 59: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	100, // 60: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	4,   // 61: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	50,  // 62: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	115, // 63: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	102, // 64: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	106, // 65: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	8,   // 66: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	103, // 67: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	106, // 68: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	52,  // 69: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	53,  // 70: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	112, // 71: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	110, // 72: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	106, // 73: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	106, // 74: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	105, // 75: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	106, // 76: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	111, // 77: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	109, // 78: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	107, // 79: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	106, // 80: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	60,  // 81: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	61,  // 82: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	89,  // 83: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	115, // 84: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	119, // 85: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	10,  // 86: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	121, // 87: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	9,   // 88: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	11,  // 89: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	33,  // 90: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	35,  // 91: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	37,  // 92: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	12,  // 93: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	14,  // 94: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	39,  // 95: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	19,  // 96: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	23,  // 97: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	28,  // 98: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	29,  // 99: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	31,  // 100: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	93,  // 101: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	95,  // 102: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	26,  // 103: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	21,  // 104: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	42,  // 105: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	54,  // 106: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	56,  // 107: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	58,  // 108: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	64,  // 109: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	66,  // 110: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	62,  // 111: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	90,  // 112: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	68,  // 113: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	70,  // 114: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	72,  // 115: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	60,  // 116: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	104, // 117: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	16,  // 118: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	45,  // 119: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	47,  // 120: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	97,  // 121: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	113, // 122: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	74,  // 123: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	77,  // 124: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	79,  // 125: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	82,  // 126: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	86,  // 127: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	15,  // 128: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	34,  // 129: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	36,  // 130: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	38,  // 131: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	15,  // 132: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	15,  // 133: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	40,  // 134: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	20,  // 135: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	24,  // 136: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	15,  // 137: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	30,  // 138: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	15,  // 139: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	15,  // 140: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	96,  // 141: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	27,  // 142: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	22,  // 143: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	43,  // 144: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	55,  // 145: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	57,  // 146: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	59,  // 147: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	65,  // 148: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	67,  // 149: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	63,  // 150: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	91,  // 151: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	69,  // 152: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	71,  // 153: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	73,  // 154: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	61,  // 155: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	108, // 156: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	17,  // 157: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	46,  // 158: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	48,  // 159: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	98,  // 160: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	114, // 161: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	75,  // 162: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	78,  // 163: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	80,  // 164: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	83,  // 165: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	87,  // 166: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	128, // [128:167] is the sub-list for method output_type
-	89,  // [89:128] is the sub-list for method input_type
-	88,  // [88:89] is the sub-list for extension type_name
-	87,  // [87:88] is the sub-list for extension extendee
-	0,   // [0:87] is the sub-list for field type_name
+	122, // 38: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	121, // 39: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	78,  // 40: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	83,  // 41: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	78,  // 42: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	121, // 43: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	87,  // 44: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	86,  // 45: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	10,  // 46: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	10,  // 47: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	121, // 48: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	90,  // 49: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	10,  // 50: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	94,  // 51: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	2,   // 52: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	3,   // 53: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	11,  // 54: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	31,  // 55: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	96,  // 56: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	10,  // 57: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	122, // 58: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	101, // 59: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	5,   // 60: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	102, // 61: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	4,   // 62: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	50,  // 63: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	117, // 64: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	104, // 65: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	108, // 66: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	8,   // 67: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	105, // 68: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	108, // 69: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	52,  // 70: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	53,  // 71: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	114, // 72: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	112, // 73: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	108, // 74: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	108, // 75: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	107, // 76: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	108, // 77: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	113, // 78: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	111, // 79: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	109, // 80: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	108, // 81: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	60,  // 82: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	61,  // 83: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	91,  // 84: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	117, // 85: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	121, // 86: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	10,  // 87: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	123, // 88: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	9,   // 89: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	11,  // 90: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	33,  // 91: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	35,  // 92: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	37,  // 93: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	12,  // 94: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	14,  // 95: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	39,  // 96: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	19,  // 97: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	23,  // 98: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	28,  // 99: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	29,  // 100: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	31,  // 101: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	95,  // 102: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	97,  // 103: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	26,  // 104: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	21,  // 105: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	42,  // 106: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	54,  // 107: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	56,  // 108: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	58,  // 109: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	64,  // 110: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	68,  // 111: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	62,  // 112: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	92,  // 113: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	70,  // 114: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	72,  // 115: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	74,  // 116: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	60,  // 117: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	106, // 118: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	16,  // 119: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	45,  // 120: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	47,  // 121: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	99,  // 122: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	115, // 123: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	66,  // 124: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	76,  // 125: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	79,  // 126: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	81,  // 127: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	84,  // 128: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	88,  // 129: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	15,  // 130: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	34,  // 131: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	36,  // 132: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	38,  // 133: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	15,  // 134: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	15,  // 135: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	40,  // 136: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	20,  // 137: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	24,  // 138: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	15,  // 139: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	30,  // 140: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	15,  // 141: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	15,  // 142: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	98,  // 143: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	27,  // 144: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	22,  // 145: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	43,  // 146: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	55,  // 147: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	57,  // 148: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	59,  // 149: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	65,  // 150: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	69,  // 151: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	63,  // 152: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	93,  // 153: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	71,  // 154: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	73,  // 155: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	75,  // 156: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	61,  // 157: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	110, // 158: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	17,  // 159: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	46,  // 160: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	48,  // 161: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	100, // 162: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	116, // 163: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	67,  // 164: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	77,  // 165: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	80,  // 166: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	82,  // 167: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	85,  // 168: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	89,  // 169: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	130, // [130:170] is the sub-list for method output_type
+	90,  // [90:130] is the sub-list for method input_type
+	89,  // [89:90] is the sub-list for extension type_name
+	88,  // [88:89] is the sub-list for extension extendee
+	0,   // [0:88] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -9220,9 +9376,9 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   110,
+			NumMessages:   112,
 			NumExtensions: 1,
-			NumServices:   8,
+			NumServices:   9,
 		},
 		GoTypes:           file_agent_api_v1_syncagent_proto_goTypes,
 		DependencyIndexes: file_agent_api_v1_syncagent_proto_depIdxs,

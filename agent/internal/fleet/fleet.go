@@ -41,6 +41,12 @@ type Peers interface {
 	Report(ctx context.Context, peer record.PublicKey) ([]byte, error)
 }
 
+// AddressBook is Peers that know where other members are.
+type AddressBook interface {
+	// MemberAddrs returns addresses of some other members, at which a new host can join.
+	MemberAddrs() []string
+}
+
 // Mirrors are the mirrors of the configuration.
 type Mirrors interface {
 	Status() ([]*apiv1.Mirror, []*apiv1.Trigger)

@@ -33,14 +33,13 @@ func (q *Querier) Hosts(ctx context.Context, r *connect.Request[apiv1.HostsReque
 	if line, ok := q.own.Peers.(Echoer); ok && r.Msg.GetEcho() {
 		q.echo(ctx, line, hosts)
 	}
-	invitations := map[string][]string{}
-	for _, g := range p.Guests() {
-		for _, i := range g.By {
-			invitations[g.Key.String()] = append(invitations[g.Key.String()], i.Name)
-		}
-	}
 	for _, h := range hosts {
-		h.Invitations = invitations[h.PeerId]
+		key, _ := record.ParsePublicKey(h.PeerId) // AskHosts has checked it
+		g, _ := p.Guest(key)
+		for _, i := range g.By {
+			h.Invitations = append(h.Invitations, i.Name)
+		}
+		h.Stopped = g.Stopped
 	}
 	return connect.NewResponse(&apiv1.HostsResponse{Hosts: hosts}), nil
 }
@@ -104,6 +103,10 @@ func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.
 		}
 		h := &apiv1.Host{Name: PeerName(peer), PeerId: peer.GetPeerId(), Version: peer.GetVersion()}
 		hosts = append(hosts, h)
+		if p.Stopped(key) && !peer.GetConnected() {
+			h.State, h.Error = apiv1.HostState_HOST_STATE_AWAY, "its agent was stopped"
+			continue
+		}
 		all.Go(func() {
 			q.describe(ctx, h, key, peer.GetEqual(), own.Report.GetBlocks())
 			if h.Report == nil && !peer.GetConnected() {

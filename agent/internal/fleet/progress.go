@@ -209,7 +209,7 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 	defer cancel()
 	ctx, cancelTimeout := context.WithTimeout(ctx, timeout)
 	defer cancelTimeout()
-	hosts := q.readersOf(placed)
+	hosts := q.withoutStopped(q.readersOf(placed))
 	q.follow(ctx, hosts, progress.StageNone, func() bool { return false })
 	q.askWhyWaiting(ctx, hosts)
 	for _, h := range hosts {

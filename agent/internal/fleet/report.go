@@ -22,7 +22,7 @@ const (
 func (o Responder) Report(asker record.PublicKey) []byte {
 	p := o.Store.Policy()
 	r := narrowed(o.report(), func(prefix string) bool { return p.MayReadPath(asker, prefix) })
-	r.Waiting = o.Peers.Waiting()
+	r.Waiting, r.AskerStopped = o.Peers.Waiting(), p.Stopped(asker)
 	b, err := proto.Marshal(r)
 	if err != nil { // only for text that is not UTF-8
 		return nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"syncagent/acl"
 	"syncagent/agent/alarm"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
@@ -12,7 +13,7 @@ import (
 	"syncagent/internal/progress"
 )
 
-// Responder answers the questions of other members. It reveals nothing about paths that the asker may not read.
+// Responder answers the questions of other members. It reveals nothing about paths that the asker may neither read nor write.
 type Responder struct {
 	Self    record.PublicKey
 	Network record.NetworkID
@@ -22,6 +23,8 @@ type Responder struct {
 	Peers   Peers
 	Serves  func() bool   // false while the agent starts or stops
 	URL     func() string // of the API by TLS, see listen.Listeners
+	Leaver  Leaver        // nil: this agent cannot leave
+	Alias   func() string // the name by which the policy knows an invited host, empty for others; may be nil
 
 	// WhyWaiting asks a host why its files wait for other hosts, see mirrors.Set. It may be nil.
 	WhyWaiting func(ctx context.Context, host record.PublicKey, of []progress.PathVersion) string
@@ -42,7 +45,11 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 	}
 	defer snap.Close()
 	for i, placed := range list {
-		if record.Reserved(placed.Path) || asker != o.Self && !rights.MayReadPath(asker, placed.Path) {
+		if record.Reserved(placed.Path) {
+			continue
+		}
+		if asker != o.Self && !rights.MayReadPath(asker, placed.Path) {
+			out.Of[i] = o.forWriter(snap, rights, asker, placed)
 			continue
 		}
 		if asker != o.Self && !rights.MayReadPath(o.Self, placed.Path) {
@@ -56,6 +63,17 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 		out.Of[i], out.Fault = reached, cmp.Or(out.Fault, fault)
 	}
 	return out
+}
+
+// forWriter tells a host that may only write a path whether a version is stored here, and nothing else. It needs that to leave.
+func (o Responder) forWriter(snap kv.Snapshot, rights *acl.Policy, asker record.PublicKey, placed progress.PathVersion) (r progress.Reached) {
+	if !rights.MayWritePath(asker, placed.Path) || !rights.MayReadPath(o.Self, placed.Path) {
+		return r
+	}
+	if stored, err := snap.Holds(o.Network.PathKey(placed.Path), placed.Version); err == nil && stored {
+		r.Stage = progress.StageStored
+	}
+	return r
 }
 
 // one returns how far the agent is with one path, and what holds it up on the way to want.

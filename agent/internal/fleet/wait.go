@@ -48,6 +48,9 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	if r.Msg.GetConnected() {
 		hosts = q.connected(hosts)
 	}
+	if r.Msg.GetAgents() == 0 && len(r.Msg.GetHosts()) == 0 {
+		hosts = q.withoutStopped(hosts)
+	}
 	goal := goal{stage: stage, of: hosts, count: int(r.Msg.GetAgents())}
 	if goal.count > len(hosts) {
 		return nil, &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("%d agents are asked for, and %d may read %s", goal.count, len(hosts), paths[0]),
@@ -154,6 +157,12 @@ func (q *Querier) connected(hosts []*hostProgress) []*hostProgress {
 	return slices.DeleteFunc(hosts, func(h *hostProgress) bool {
 		return h.key != q.own.Self && !slices.ContainsFunc(peers, func(p *apiv1.Peer) bool { return p.GetConnected() && p.GetPeerId() == h.key.String() })
 	})
+}
+
+// withoutStopped leaves out the invited hosts that have said that they stop and are not connected. Most never come back.
+func (q *Querier) withoutStopped(hosts []*hostProgress) []*hostProgress {
+	rights, there := q.values.Store.Policy(), q.connected(slices.Clone(hosts))
+	return slices.DeleteFunc(hosts, func(h *hostProgress) bool { return rights.Stopped(h.key) && !slices.Contains(there, h) })
 }
 
 // place completes the version of a write by the index that it has at each path, and checks that it is here.

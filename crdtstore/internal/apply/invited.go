@@ -1,11 +1,14 @@
 package apply
 
 import (
+	"cmp"
+	"encoding/binary"
 	"slices"
 	"time"
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/clock"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
@@ -13,12 +16,12 @@ import (
 
 // A host that came by an invitation is judged as if the policy named it (acl.Policy.WithHosts). What admits it are sightings:
 // signed writes of one slot each, which spread and are stored and renewed as all writes are. They stand in blocks of their own,
-// and a turn ends before the blocks of a host that they admit. So what such a host wrote is judged when it comes, and its
+// and a turn ends before the values of a host that they admit. So what such a host wrote is judged when it comes, and its
 // entries need not be asked for again. A restore has nobody to ask, so it takes all sightings first (Foresee).
 
 const (
 	invitedEvery  = time.Hour     // how often is looked which hosts were away for too long; after a sleep they have as long to show up
-	firstBlockFor = 6 * time.Hour // after that a host shows another one: its heartbeat must be younger than any host may be away
+	firstBlockFor = 6 * time.Hour // after that a host shows another one, unless it knows that it may be away for longer
 )
 
 // Judge returns the policy of a text with the hosts that came by its invitations.
@@ -26,7 +29,7 @@ func (l *Loop) Judge(in *acl.Signed, texts []*acl.Signed) (*acl.Policy, error) {
 	v := l.DB.View()
 	defer v.Close()
 	seen, err := l.sightings(v)
-	return acl.Compile(l.Network, in, texts).WithHosts(l.Network, seen, acl.Observer{Self: l.Self, Now: l.Clock.Time(), Slept: l.Clock.SleptFor()}), err
+	return acl.Compile(l.Network, in, texts).WithHosts(l.Network, seen, acl.Observer{Self: l.Self, Now: l.Clock.Time(), Slept: l.Clock.Sleep().For}), err
 }
 
 func (l *Loop) sightings(v disk.View) (seen []record.Sighting, err error) {
@@ -46,6 +49,7 @@ func (l *Loop) sightings(v disk.View) (seen []record.Sighting, err error) {
 func (t *Turn) judgeInvited() error {
 	l := t.loop
 	l.invitedJudged = t.now
+	l.storeSleep(t.rows)
 	if t.policy == nil || len(t.policy.File().Invitations()) == 0 {
 		return nil
 	}
@@ -63,6 +67,38 @@ func (t *Turn) judgeInvited() error {
 	}
 	t.putInForce(p, l.texts, stay)
 	return nil
+}
+
+// storeSleep stores the last sleep while it counts, so that a restart does not end the time in which others may show up.
+func (l *Loop) storeSleep(r *disk.Rows) {
+	if s := l.Clock.Sleep(); s.For > 0 {
+		r.Set(schema.SleepKey, append(schema.U64(uint64(s.For.Milliseconds())), schema.U64(uint64(s.Woke))...))
+	}
+}
+
+// loadSleep reads what storeSleep stored. Without it, hosts are only retired sooner.
+func (l *Loop) loadSleep(v disk.View) error {
+	row, _, err := v.Get(schema.SleepKey)
+	if len(row) == 16 {
+		l.Clock.SetSleep(clock.Sleep{For: time.Duration(binary.BigEndian.Uint64(row)) * time.Millisecond, Woke: int64(binary.BigEndian.Uint64(row[8:]))})
+	}
+	return err
+}
+
+// Missed reports whether this store cannot know of a host that was admitted at a time, Unix milliseconds: it did not exist yet or its
+// agent was off, and it has nothing that another host began later.
+func (l *Loop) Missed(at int64) bool {
+	now, slept := l.Clock.Milli(), l.Clock.Sleep().For
+	wasOff := slept > 0 && at >= now-(slept+clock.SleepFrom).Milliseconds()
+	if at >= l.born && !wasOff {
+		return false
+	}
+	for id := range l.Chains.Load().Ends {
+		if id.Origin != l.Self && id.Began() > at && id.Began() <= now {
+			return false
+		}
+	}
+	return true
 }
 
 // judgesNoRow reports whether a policy adds hosts to the one in force and nothing else, and no writes of them are held. Then there
@@ -93,15 +129,18 @@ func (t *Turn) noteUnknownAuthor(author record.PublicKey, tags []record.Tag) {
 	}
 }
 
-// waitsForAdmission reports whether a block is of a host that a sighting in this turn may admit.
+// waitsForAdmission reports whether a block has values of a host that a sighting in this turn may admit. Further sightings do not
+// wait, so a turn judges hundreds of hosts at once.
 func (t *Turn) waitsForAdmission(b *record.Block) bool {
-	return t.loop.invitedJudged == 0 && b.Bundle != nil && !t.policy.Known(b.Origin)
+	return t.loop.invitedJudged == 0 && b.Bundle != nil && !t.policy.Known(b.Origin) && !b.OnlySightings()
 }
 
-// FirstBlock returns a block that shows the invitation of this host and that it lives. It makes one unless the last is recent.
+// FirstBlock returns a block that shows the invitation of this host and that it lives. It makes one unless the last is recent: each
+// costs all hosts a chain.
 func (t *Turn) FirstBlock() ([]byte, error) {
 	l := t.loop
-	if age := t.now - l.firstBlockAt; l.firstBlock != nil && age >= 0 && age < firstBlockFor.Milliseconds() {
+	g, _ := t.policy.Guest(l.Self)
+	if age := t.now - l.firstBlockAt; l.firstBlock != nil && age >= 0 && age < max(firstBlockFor, g.Away()/4).Milliseconds() {
 		return l.firstBlock, nil
 	}
 	seen, err := l.sightings(t.view)
@@ -119,19 +158,25 @@ func (t *Turn) FirstBlock() ([]byte, error) {
 	if err := t.EndChain(); err != nil {
 		return nil, err
 	}
-	l.firstBlock, err = t.publishSightings(w, l.heartbeat(t.now))
+	l.firstBlock, err = t.publishSightings(w, t.heartbeat(record.Runs))
 	l.firstBlockAt = t.now
 	return l.firstBlock, err
 }
 
-// PublishHeartbeat publishes that this host lives.
-func (t *Turn) PublishHeartbeat() error {
-	_, err := t.publishSightings(t.loop.heartbeat(t.now))
+// PublishHeartbeat publishes that this host lives, and whether its agent stops.
+func (t *Turn) PublishHeartbeat(p record.Pulse) error {
+	_, err := t.publishSightings(t.heartbeat(p))
 	return err
 }
 
-func (l *Loop) heartbeat(now int64) *record.Write {
-	sign := record.Sighting{By: l.Self, Host: l.Self, Name: l.Name, At: record.HLCFromMilli(now)}
+// heartbeat repeats the name that the host has: earlier releases go by the last one.
+func (t *Turn) heartbeat(p record.Pulse) *record.Write {
+	l, now := t.loop, t.now
+	g, _ := t.policy.Guest(l.Self)
+	if last := g.Seen.UnixMilli(); now <= last && last < now+time.Second.Milliseconds() {
+		now = last + 1 // the later of two must count
+	}
+	sign := record.Heartbeat(l.Self, cmp.Or(g.Name, l.Name), now, p)
 	return sign.Write(l.Network)
 }
 

@@ -115,6 +115,7 @@ func (l *Loop) start() error {
 	if err := l.addSparePolicies(r); err != nil {
 		return err
 	}
+	l.storeSleep(r)
 	l.counters.AddFeed(r, l.run, nil)
 	mark := fingerprint(l.texts, l.Policy())
 	r.Set(schema.PolicyMarkKey, mark[:])
@@ -143,6 +144,9 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 	l.born = int64(binary.BigEndian.Uint64(born))
 	l.counters, err = schema.ReadCounters(v)
 	if err != nil {
+		return err
+	}
+	if err := l.loadSleep(v); err != nil {
 		return err
 	}
 	l.Clock.Set(l.counters.AgentTime)

@@ -22,8 +22,19 @@ func (c systemClock) Now() (time.Time, time.Duration) {
 	return now.Add(fault.ClockOffset()), now.Sub(c.start)
 }
 
-// sleepFrom is by how much agent time has to jump to count as a sleep, and for how long after it SleptFor reports it.
-const sleepFrom = time.Hour
+// SleepFrom is by how much agent time has to jump to count as a sleep, and for how long the agent runs after it until it stops counting.
+const SleepFrom = time.Hour
+
+// Sleep is a jump of agent time, because the agent was off or its machine slept.
+type Sleep struct {
+	For  time.Duration
+	Woke int64 // agent time after it, Unix milliseconds
+}
+
+// counts reports whether the sleep still counts at an agent time.
+func (s Sleep) counts(now int64) bool {
+	return s.For > 0 && now >= s.Woke && now-s.Woke <= SleepFrom.Milliseconds()
+}
 
 // Agent reads agent time, by which writes are dated: the wall clock, but it never goes back, neither when the clock is set nor
 // over a restart.
@@ -32,8 +43,7 @@ type Agent struct {
 	mu    sync.Mutex
 	time  int64         // agent time at its last reading, Unix milliseconds
 	mono  time.Duration // monotonic clock at that reading
-	slept time.Duration // by how much agent time jumped last, because this agent was off or its machine slept
-	woke  int64         // agent time after that
+	sleep Sleep         // the last one
 	jumps uint64        // how often agent time was set, or jumped ahead
 	steps steps
 }
@@ -65,22 +75,34 @@ func (c *Agent) Milli() int64 {
 	c.mono += time.Duration(elapsed) * time.Millisecond
 	before := c.time
 	c.time = max(wall.UnixMilli(), before+elapsed)
-	if jump := c.time - before - elapsed; before != 0 && jump > sleepFrom.Milliseconds() {
-		c.slept, c.woke = time.Duration(jump)*time.Millisecond, c.time
+	if jump := c.time - before - elapsed; before != 0 && jump > SleepFrom.Milliseconds() {
+		if !c.sleep.counts(before) {
+			c.sleep = Sleep{Woke: c.time - jump}
+		}
+		// Two sleeps with a short run between them count as one. That run is taken off the hour, so the hour ends.
+		c.sleep.For += time.Duration(jump) * time.Millisecond
+		c.sleep.Woke += jump
 		c.jumps++
 	}
 	return c.time
 }
 
-// SleptFor returns for how long this agent was off, or its machine slept, if that ended less than an hour ago.
-func (c *Agent) SleptFor() time.Duration {
+// Sleep returns the last sleep if it still counts, or else the zero value.
+func (c *Agent) Sleep() Sleep {
 	now := c.Milli()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now-c.woke > sleepFrom.Milliseconds() {
-		return 0
+	if !c.sleep.counts(now) {
+		return Sleep{}
 	}
-	return c.slept
+	return c.sleep
+}
+
+// SetSleep sets the last sleep of an earlier run.
+func (c *Agent) SetSleep(s Sleep) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sleep = s
 }
 
 // Jumps counts how often agent time was set, or jumped ahead by more than an hour. A comparison with other clocks holds until the next jump.

@@ -64,8 +64,9 @@ func (c *Compactor) takeNeeded(w *window, b *record.Block) (needed, others []*re
 // replaced them.
 func (c *Compactor) flagNeeded(v disk.View, w *window, r *view.Rules, alive func() error) error {
 	var path record.Tag
-	var lone record.Version // of an old delete, if the path has shown no other slot yet
-	replaced := false       // by an allowed and due slot above
+	var lone record.Version   // of an old delete, if the path has shown no other slot yet
+	replaced := false         // by an allowed and due slot above
+	var newer record.Sighting // the heartbeat above the present slot
 	// The highest slot of a path comes first.
 	return schema.ScanSlots(v, nil, nil, true, func(_ []byte, sl *view.Slot) (bool, error) {
 		if err := alive(); err != nil {
@@ -79,11 +80,14 @@ func (c *Compactor) flagNeeded(v disk.View, w *window, r *view.Rules, alive func
 			w.set(lone.Write, true) // it hides this one
 			lone = record.Version{}
 		}
-		if record.IsSighting(sl.Tags) { // an admission counts for ever, and of the heartbeats the last one that is due
+		if record.IsSighting(sl.Tags) { // an admission counts for ever; of the heartbeats the last one that is due, and those that name the host
 			seen, ok := sl.Sighting(c.loop.Network)
 			heartbeat := ok && seen.By == seen.Host
-			if !heartbeat || !replaced {
+			if !heartbeat || !replaced || !seen.NamesAlike(&newer) {
 				w.set(version.Write, true)
+			}
+			if heartbeat {
+				newer = seen
 			}
 			replaced = replaced || heartbeat && r.Due(version)
 			return true, nil

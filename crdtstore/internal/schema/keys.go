@@ -33,6 +33,7 @@ var (
 	BornKey       = []byte("mb") // when the store got its incarnation
 	OldPeerKey    = []byte("mo") // when a member of format 1 was met last
 	PolicyMarkKey = []byte("mp") // a hash of the policies by which the rows are judged, or being judged
+	SleepKey      = []byte("mw") // for how long the agent was off last, and when it woke
 	ScrubKey      = []byte("mx") // nothing: rewrite the store at the next start
 )
 

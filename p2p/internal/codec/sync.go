@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"math/rand/v2"
 	"slices"
 
 	"syncagent/crdtstore/record"
@@ -71,4 +72,13 @@ func ParseDone(b []byte) (d Done, err error) {
 	}
 	d.Note, err = ParseDigestNote(b)
 	return d, err
+}
+
+// EncodeHeads is EncodeDigests for heads. Of more than fit, it takes a random part, so that repeated syncs compare all of them.
+func EncodeHeads(heads []record.Digest) []byte {
+	if len(heads) <= MaxDigests {
+		return EncodeDigests(heads)
+	}
+	from := rand.IntN(len(heads))
+	return EncodeDigests(slices.Concat(heads[from:], heads[:from]))
 }

@@ -40,6 +40,8 @@ const (
 	WorkName = "syncagent.v1.Work"
 	// FleetName is the fully-qualified name of the Fleet service.
 	FleetName = "syncagent.v1.Fleet"
+	// MembershipName is the fully-qualified name of the Membership service.
+	MembershipName = "syncagent.v1.Membership"
 	// PolicyName is the fully-qualified name of the Policy service.
 	PolicyName = "syncagent.v1.Policy"
 )
@@ -120,6 +122,8 @@ const (
 	FleetHostsProcedure = "/syncagent.v1.Fleet/Hosts"
 	// FleetWaitingProcedure is the fully-qualified name of the Fleet's Waiting RPC.
 	FleetWaitingProcedure = "/syncagent.v1.Fleet/Waiting"
+	// MembershipLeaveProcedure is the fully-qualified name of the Membership's Leave RPC.
+	MembershipLeaveProcedure = "/syncagent.v1.Membership/Leave"
 	// PolicyShowProcedure is the fully-qualified name of the Policy's Show RPC.
 	PolicyShowProcedure = "/syncagent.v1.Policy/Show"
 	// PolicyApplyProcedure is the fully-qualified name of the Policy's Apply RPC.
@@ -1406,6 +1410,80 @@ func (UnimplementedFleetHandler) Hosts(context.Context, *connect.Request[v1.Host
 
 func (UnimplementedFleetHandler) Waiting(context.Context, *connect.Request[v1.WaitingRequest]) (*connect.Response[v1.WaitingResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Fleet.Waiting is not implemented"))
+}
+
+// MembershipClient is a client for the syncagent.v1.Membership service.
+type MembershipClient interface {
+	// Leave waits until other members hold what this host wrote. A host that came by an invitation then frees its place, until its agent
+	// starts again. It fails if that is not confirmed in time.
+	Leave(context.Context, *connect.Request[v1.LeaveRequest]) (*connect.Response[v1.LeaveResponse], error)
+}
+
+// NewMembershipClient constructs a client for the syncagent.v1.Membership service. By default, it
+// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
+// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
+// connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewMembershipClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) MembershipClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	membershipMethods := v1.File_agent_api_v1_syncagent_proto.Services().ByName("Membership").Methods()
+	return &membershipClient{
+		leave: connect.NewClient[v1.LeaveRequest, v1.LeaveResponse](
+			httpClient,
+			baseURL+MembershipLeaveProcedure,
+			connect.WithSchema(membershipMethods.ByName("Leave")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// membershipClient implements MembershipClient.
+type membershipClient struct {
+	leave *connect.Client[v1.LeaveRequest, v1.LeaveResponse]
+}
+
+// Leave calls syncagent.v1.Membership.Leave.
+func (c *membershipClient) Leave(ctx context.Context, req *connect.Request[v1.LeaveRequest]) (*connect.Response[v1.LeaveResponse], error) {
+	return c.leave.CallUnary(ctx, req)
+}
+
+// MembershipHandler is an implementation of the syncagent.v1.Membership service.
+type MembershipHandler interface {
+	// Leave waits until other members hold what this host wrote. A host that came by an invitation then frees its place, until its agent
+	// starts again. It fails if that is not confirmed in time.
+	Leave(context.Context, *connect.Request[v1.LeaveRequest]) (*connect.Response[v1.LeaveResponse], error)
+}
+
+// NewMembershipHandler builds an HTTP handler from the service implementation. It returns the path
+// on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewMembershipHandler(svc MembershipHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	membershipMethods := v1.File_agent_api_v1_syncagent_proto.Services().ByName("Membership").Methods()
+	membershipLeaveHandler := connect.NewUnaryHandler(
+		MembershipLeaveProcedure,
+		svc.Leave,
+		connect.WithSchema(membershipMethods.ByName("Leave")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/syncagent.v1.Membership/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case MembershipLeaveProcedure:
+			membershipLeaveHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedMembershipHandler returns CodeUnimplemented from all methods.
+type UnimplementedMembershipHandler struct{}
+
+func (UnimplementedMembershipHandler) Leave(context.Context, *connect.Request[v1.LeaveRequest]) (*connect.Response[v1.LeaveResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Membership.Leave is not implemented"))
 }
 
 // PolicyClient is a client for the syncagent.v1.Policy service.

@@ -24,6 +24,7 @@ type inviteOptions struct {
 	adminKey    string
 	until, away string
 	hosts       int
+	peers       []string
 }
 
 // Invite returns the command `syncagent acl invite`.
@@ -41,6 +42,8 @@ The invitation is a secret: anyone who has it can add hosts to the group until i
 policy, such a host has its name and the end of its key. A host that is away for longer than
 --away is retired: it loses its rights, and what it wrote stays.
 
+It has the addresses of several members. If it will outlive them, add a DNS name with --peer.
+
   syncagent acl retire INVITATION   ends it; the hosts stay
   syncagent acl revoke INVITATION   also removes its hosts, and voids what they wrote
   syncagent acl admit HOST          makes one of its hosts an ordinary member
@@ -54,6 +57,7 @@ While the network is split, each part can admit as many hosts as --hosts allows.
 	cmd.Flags().StringVar(&o.until, "until", "30d", "admit hosts until the date or for the time `T`")
 	cmd.Flags().IntVar(&o.hosts, "hosts", 1000, "admit at most `N` hosts at a time")
 	cmd.Flags().StringVar(&o.away, "away", "30d", "retire a host that has been silent for `D`, in days")
+	hostcmd.AddPeerFlag(cmd, &o.peers)
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
 	return cmd
 }
@@ -96,6 +100,10 @@ func runInvite(ctx context.Context, env *cli.Env, args []string, o inviteOptions
 	if err != nil {
 		return err
 	}
+	peers, err := hostcmd.CheckPeers(o.peers)
+	if err != nil {
+		return err
+	}
 	cfg, err := env.LoadNetworkConfig()
 	if err != nil {
 		return err
@@ -122,7 +130,7 @@ func runInvite(ctx context.Context, env *cli.Env, args []string, o inviteOptions
 	if err != nil {
 		return err
 	}
-	token, err := hostcmd.NewToken(ctx, env, cfg, genesis, admin, time.Until(i.Until))
+	token, err := hostcmd.NewToken(ctx, env, cfg, genesis, admin, time.Until(i.Until), peers...)
 	if err != nil {
 		return err
 	}
@@ -145,7 +153,9 @@ func listInvitations(ctx context.Context, env *cli.Env) error {
 	invitations, count := now.File.Invitations(), map[string]int{}
 	for _, h := range answer.GetHosts() {
 		for _, name := range slices.Compact(h.GetInvitations()) {
-			count[name]++
+			if !h.GetStopped() {
+				count[name]++
+			}
 		}
 	}
 	if len(invitations) == 0 {

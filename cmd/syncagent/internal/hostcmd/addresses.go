@@ -1,6 +1,8 @@
 package hostcmd
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -11,11 +13,19 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/spf13/cobra"
+
 	"syncagent/acl"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
+	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/peeraddr"
 )
+
+// maxGiven is how many addresses --peer may put into a token. So many always fit beside the three other kinds.
+const maxGiven = acl.MaxBootstrap / 4
 
 // Free ports are picked below the range that Linux uses for outgoing connections, so that they are still free when the agent
 // starts.
@@ -107,17 +117,78 @@ func anyRemote(addresses []string) bool {
 	})
 }
 
-// bootstrapAddresses returns the addresses in a token: this agent's first, then those that it bootstraps from itself. If not all
-// fit, each kind gets half of the room.
-func bootstrapAddresses(cfg config.Config) (addresses []string) {
-	if key, err := keys.Load(cfg.IdentityFile()); err == nil { // without a key, only the others are listed
-		for _, a := range cfg.Addresses() {
-			addresses = append(addresses, withPeer(a, record.KeyOf(key).String()))
+// AddPeerFlag lets the admin put addresses into a token. CheckPeers checks them.
+func AddPeerFlag(cmd *cobra.Command, peers *[]string) {
+	cmd.Flags().StringSliceVar(peers, "peer", nil, "new hosts also connect to `ADDR`, such as a DNS name for several members: host:port or a multiaddress")
+}
+
+// CheckPeers returns the addresses of --peer for a token.
+func CheckPeers(given []string) ([]string, error) {
+	peers := trimPeers(given)
+	if len(peers) > maxGiven {
+		return nil, cli.Usagef("--peer has %d addresses, the limit is %d", len(peers), maxGiven)
+	}
+	for _, a := range peers {
+		if len(a) > acl.MaxAddress || strings.ContainsFunc(a, func(c rune) bool { return c <= ' ' || c > '~' }) {
+			return nil, cli.Usagef("--peer %.80q: want at most %d ASCII characters, without spaces", a, acl.MaxAddress)
+		}
+		if err := cmp.Or(peeraddr.CheckBootstrap(a), peeraddr.CheckHost(a)); err != nil {
+			return nil, cli.Usagef("--peer: %v", err)
 		}
 	}
-	own := min(len(addresses), max(acl.MaxBootstrap/2, acl.MaxBootstrap-len(cfg.Bootstrap)))
-	addresses = append(addresses[:own], cfg.Bootstrap...)
-	return addresses[:min(len(addresses), acl.MaxBootstrap)]
+	return peers, nil
+}
+
+// trimPeers removes the spaces that people type after a comma.
+func trimPeers(given []string) (peers []string) {
+	for _, a := range given {
+		if trimmed := strings.TrimSpace(a); trimmed != "" {
+			peers = append(peers, trimmed)
+		}
+	}
+	return peers
+}
+
+// tokenAddresses returns the addresses for a token: the given ones, this host's, those of other members, and those that this host
+// bootstraps from. Without a configuration, the agent that the flags name stands for this host.
+func tokenAddresses(ctx context.Context, env *cli.Env, cfg *config.Config, given []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, cli.ShortTimeout)
+	defer cancel()
+	if cfg == nil {
+		id, _ := cli.Ask(ctx, env, env.Agent().Agent.ID, &apiv1.IDRequest{}) // callers warn of a token without addresses
+		return shareRoom(given, id.GetAddrs(), id.GetMembers())
+	}
+	key, err := keys.Load(cfg.IdentityFile())
+	if err != nil { // without a key, only the others are listed
+		return shareRoom(given, cfg.Bootstrap)
+	}
+	self := record.KeyOf(key).String()
+	var own, members []string
+	for _, a := range cfg.Addresses() {
+		own = append(own, withPeer(a, self))
+	}
+	local := &cli.Env{Socket: cfg.API.Socket} // whatever agent the flags name
+	if id, err := cli.Ask(ctx, local, local.Agent().Agent.ID, &apiv1.IDRequest{}); err == nil && id.GetPeerId() == self {
+		members = id.GetMembers()
+	}
+	return shareRoom(given, own, members, cfg.Bootstrap)
+}
+
+// shareRoom joins lists of addresses, without doubles. If not all fit into a token, the longest lists lose their last ones.
+func shareRoom(lists ...[]string) []string {
+	for most := acl.MaxBootstrap; ; most-- {
+		var all []string
+		for _, list := range lists {
+			for _, a := range list[:min(len(list), most)] {
+				if !slices.Contains(all, a) {
+					all = append(all, a)
+				}
+			}
+		}
+		if len(all) <= acl.MaxBootstrap {
+			return all
+		}
+	}
 }
 
 // withPeer appends the peer ID to a multiaddress without one. HOST:PORT has no place for it.

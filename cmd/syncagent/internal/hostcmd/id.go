@@ -4,14 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/config"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
 )
 
@@ -21,7 +25,7 @@ func ID(env *cli.Env) *cobra.Command {
 		Use:        "id",
 		SuggestFor: []string{"whoami", "identity"},
 		Short:      "Print the identity and addresses of this agent",
-		Long:       "Print the identity of this agent and the addresses on which it listens. If the agent does not\nrun, these are the addresses in the configuration.",
+		Long:       "Print the identity of this agent and the addresses on which it listens. If the agent does not\nrun, these are the addresses in the configuration. An invited host prints its name in the\npolicy, which {self} stands for.",
 		RunE:       cli.Run(env, runID),
 	}
 }
@@ -53,9 +57,21 @@ func configuredID(env *cli.Env, why error) (*apiv1.IDResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	id := &apiv1.IDResponse{Name: cfg.AgentName(), PeerId: record.KeyOf(key).String()}
+	id := &apiv1.IDResponse{Name: configuredName(cfg, record.KeyOf(key)), PeerId: record.KeyOf(key).String()}
 	for _, a := range cfg.Listen {
 		id.Addrs = append(id.Addrs, strings.TrimSuffix(a, "/")+"/p2p/"+id.GetPeerId())
 	}
 	return id, nil
+}
+
+// configuredName returns the name of a host whose agent does not run. An invited one has its name in the policy.
+func configuredName(cfg config.Config, self record.PublicKey) string {
+	saved, _ := os.ReadFile(cfg.AliasFile()) // the agent writes it once it has joined
+	if words := strings.Fields(string(saved)); len(words) == 3 && words[2] == self.String() && acl.CheckAlias(words[1]) == nil {
+		return words[1]
+	}
+	if userfile.IsRegular(cfg.InvitationFile()) {
+		return acl.GuestAlias(cfg.AgentName(), self)
+	}
+	return cfg.AgentName()
 }

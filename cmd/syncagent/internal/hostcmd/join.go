@@ -63,10 +63,7 @@ func runJoin(_ context.Context, env *cli.Env, args []string, o joinOptions) erro
 	if err != nil {
 		return err
 	}
-	for i, peer := range o.peers { // people type a space after a comma
-		o.peers[i] = strings.TrimSpace(peer)
-	}
-	o.peers = slices.DeleteFunc(o.peers, func(peer string) bool { return peer == "" })
+	o.peers = trimPeers(o.peers)
 	s, err := beginSetup(env, o.setupOptions)
 	switch {
 	case err != nil:

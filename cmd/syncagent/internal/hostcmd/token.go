@@ -29,6 +29,7 @@ const DefaultTokenLife = 30 * 24 * time.Hour
 type tokenOptions struct {
 	adminKey string
 	expires  string
+	peers    []string
 }
 
 // Token returns the command `syncagent token`.
@@ -39,13 +40,14 @@ func Token(env *cli.Env) *cobra.Command {
 		Short: "Print a token with which other hosts can join",
 		Long: `Print a token with which other hosts can join. It can be used any number of times until it
 expires, and is not secret: it contains the network ID, the public keys of the admins, and
-the addresses of agents. A host that joined has no rights until it is admitted.
+the addresses of several members. A host that joined has no rights until it is admitted.
 
 The token must be signed with an admin key with which the network was created. The default is
 admin.key beside the configuration.`,
 		RunE: cli.RunWith(env, runToken, &o),
 	}
 	cmd.Flags().StringVar(&o.expires, "expires", "30d", "the token is valid for `D`, or until that time")
+	AddPeerFlag(cmd, &o.peers)
 	AddAdminKeyFlag(cmd, &o.adminKey)
 	return cmd
 }
@@ -55,11 +57,15 @@ func runToken(ctx context.Context, env *cli.Env, _ []string, o tokenOptions) err
 	if err != nil {
 		return err
 	}
+	peers, err := CheckPeers(o.peers)
+	if err != nil {
+		return err
+	}
 	cfg, err := env.LoadNetworkConfig()
 	if err != nil {
 		return err
 	}
-	return printToken(ctx, env, cfg, o.adminKey, life)
+	return printToken(ctx, env, cfg, o.adminKey, life, peers...)
 }
 
 // PolicyKey reads the key that signs policies for the network.
@@ -104,12 +110,12 @@ func TokenKey(cfg config.Config, adminKey string) (key ed25519.PrivateKey, g rec
 }
 
 // printToken prints a new token for this host's network.
-func printToken(ctx context.Context, env *cli.Env, cfg config.Config, adminKey string, life time.Duration) error {
+func printToken(ctx context.Context, env *cli.Env, cfg config.Config, adminKey string, life time.Duration, peers ...string) error {
 	key, genesis, err := TokenKey(cfg, adminKey)
 	if err != nil {
 		return err
 	}
-	token, err := NewToken(ctx, env, cfg, genesis, key, life)
+	token, err := NewToken(ctx, env, cfg, genesis, key, life, peers...)
 	if err != nil {
 		return err
 	}
@@ -156,14 +162,14 @@ func (t SignedToken) save(cfg config.Config) error {
 	return userfile.Write(cfg.TokenFile(), []byte(t.Text+"\n"), 0o644)
 }
 
-// NewToken signs a join token with this host's addresses and the policy in force.
-func NewToken(ctx context.Context, env *cli.Env, cfg config.Config, g record.Genesis, key ed25519.PrivateKey, life time.Duration) (SignedToken, error) {
+// NewToken signs a join token with the addresses of peers and of some members, and the policy in force.
+func NewToken(ctx context.Context, env *cli.Env, cfg config.Config, g record.Genesis, key ed25519.PrivateKey, life time.Duration, peers ...string) (SignedToken, error) {
 	network, admins, err := cfg.Trust()
 	if err != nil {
 		return SignedToken{}, err
 	}
 	t := &acl.Token{
-		Network: network, Genesis: g, Admins: admins, Bootstrap: bootstrapAddresses(cfg), Expires: time.Now().Add(life),
+		Network: network, Genesis: g, Admins: admins, Bootstrap: tokenAddresses(ctx, env, &cfg, peers), Expires: time.Now().Add(life),
 	}
 	if p := policyInForce(ctx, env, cfg); p != nil {
 		t.PolicySerial, t.PolicyHash = p.Serial, p.Hash

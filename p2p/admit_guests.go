@@ -1,0 +1,75 @@
+package p2p
+
+import (
+	"math/rand/v2"
+	"net"
+	"slices"
+
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"syncagent/crdtstore/record"
+)
+
+// joinMembers is how many other members a token names. Each host that joins with it stays connected to all of them.
+const joinMembers = 5
+
+// MemberAddrs returns addresses of some other members, with their peer IDs. Connected members come first, and among equals those that
+// the policy names: they last longer than invited ones.
+func (n *Node) MemberAddrs() (addrs []string) {
+	if !n.isRunning() {
+		return nil
+	}
+	rights, guests := n.replica.Rights(), n.admission.guests()
+	var ranks [4][]record.PublicKey
+	for _, k := range rights.Members() {
+		rank := 0
+		if n.memberSession(k) == nil {
+			rank += 2
+		}
+		if guests.Invited(k) {
+			rank++
+		}
+		ranks[rank] = append(ranks[rank], k)
+	}
+	for _, keys := range ranks {
+		rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+	}
+	members := 0
+	for _, k := range slices.Concat(ranks[:]...) {
+		r, known := n.book.Get(k.PeerID())
+		if !known || k == n.self || guests.Stopped(k) || members == joinMembers {
+			continue
+		}
+		var reached net.IP
+		if conns := n.host.Network().ConnsToPeer(k.PeerID()); len(conns) > 0 {
+			reached, _ = manet.ToIP(conns[0].RemoteMultiaddr())
+		}
+		best := r.ForNewHosts(reached)
+		for _, a := range best {
+			addrs = append(addrs, a.String()+"/p2p/"+k.String())
+		}
+		members += min(len(best), 1)
+	}
+	return addrs
+}
+
+// guestList is what a policy says about invited hosts. It is no part of record.Rights, which others implement, too.
+type guestList interface {
+	Invited(k record.PublicKey) bool
+	Stopped(k record.PublicKey) bool
+	Absent() []record.PublicKey // the last to go comes first
+}
+
+// noGuests is the guestList of a policy without invitations.
+type noGuests struct{}
+
+func (noGuests) Invited(record.PublicKey) bool { return false }
+func (noGuests) Stopped(record.PublicKey) bool { return false }
+func (noGuests) Absent() []record.PublicKey    { return nil }
+
+func (ad *admission) guests() guestList {
+	if list, ok := ad.n.replica.Rights().(guestList); ok {
+		return list
+	}
+	return noGuests{}
+}
