@@ -39,6 +39,9 @@ import (
 // guardInterval is how often the guards of package alarm look.
 const guardInterval = 5 * time.Second
 
+// stallInterval is how often replication is checked for progress.
+const stallInterval = 2 * time.Second
+
 // retryInterval is how often what a setting names, and this host lacked, is looked for again.
 const retryInterval = 10 * time.Second
 
@@ -50,6 +53,8 @@ type Options struct {
 	OnReady func()       // called once when the agent serves
 	// Load reads the configuration again, for reloads by the API and by ReloadFile; nil: there are none.
 	Load func() (Config, error)
+	// Supervised says that a service manager starts the process again when Run fails. Run then fails if only that can repair a mirror.
+	Supervised bool
 }
 
 // Agent is one agent. Make it with New; its methods are safe for concurrent use.
@@ -136,6 +141,7 @@ type running struct {
 	store   *crdtstore.Store
 	node    *p2p.Node
 	clock   alarm.Clock
+	syncs   alarm.Replication
 	mirrors *mirrors.Set
 	indexes *index.Set
 	server  *server.Server // while it serves
@@ -171,6 +177,7 @@ func (r *running) open() error {
 		return err
 	}
 	r.clock = alarm.Clock{Peers: ownNetwork{r.node}.Peers, Alarms: a.alarms, Ahead: r.store.ClockAhead, Refuse: r.store.RefuseWrites}
+	r.syncs = alarm.Replication{Peers: r.node.Peers, Missing: func() int { return r.store.Stats().Missing }, Alarms: a.alarms}
 	var err error
 	r.mirrors, err = mirrors.NewSet(c, mirrors.Options{
 		Store: r.ownStore(), CatchUp: r.caughtUp, Alarms: a.alarms, Log: a.log.With("part", "mirrors"),
@@ -283,7 +290,7 @@ func (r *running) serve(asked context.Context) error {
 	group.Go(func() error { return r.store.Run(storeCtx) })
 	group.Go(func() error {
 		defer close(nodeDone)
-		err := r.node.Run(nodeCtx, r.store)
+		err := r.node.Run(nodeCtx, watchedStore{r.store, r.syncs.Arrived})
 		if nodeCtx.Err() != nil && errors.Is(err, context.Canceled) {
 			return nil // stopped while it was still starting
 		}
@@ -341,6 +348,10 @@ func (r *running) serveFront(ctx context.Context) error {
 	group.Go(func() error { return repeat(ctx, guardInterval, r.saveAlias) })
 	policies := alarm.Policies{Peers: r.clock.Peers, Serial: func() uint64 { return r.store.Policy().Serial() }, Alarms: a.alarms}
 	group.Go(func() error { return repeat(ctx, guardInterval, policies.Look) })
+	group.Go(func() error { return repeat(ctx, stallInterval, r.syncs.Look) })
+	if a.options.Supervised {
+		group.Go(func() error { return r.restartWhenUnbound(ctx) })
+	}
 	disk := r.disk()
 	group.Go(func() error { return repeat(ctx, time.Second, disk.Look) })
 	group.Go(func() error { return host.TidyMemory(ctx) })

@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 )
 
 // checkMembership raises an alarm when the policy in force, which may be nil, does not let this host replicate: nobody else
@@ -29,9 +30,9 @@ func (a *Agent) checkMembership(p *acl.Policy) {
 	case p.Member(self):
 		a.alarms.Clear(alarm.CodeNoMember, "")
 	case p.Revoked(self):
-		a.alarms.Raise(alarm.CodeNoMember, "", fmt.Sprintf("the policy with serial %d revokes the key of this host: its writes are void, and no peer connects", p.Serial()))
+		a.alarms.RaiseFor(cause.Revoked, alarm.CodeNoMember, "", fmt.Sprintf("the policy with serial %d revokes the key of this host: its writes are void, and no peer connects", p.Serial()))
 	default:
-		a.alarms.Raise(alarm.CodeNoMember, "", fmt.Sprintf("the policy with serial %d does not have this host as a member: no peer connects, and nothing is replicated; %s", p.Serial(), a.howToAdmit()))
+		a.alarms.RaiseFor(cause.Unlisted, alarm.CodeNoMember, "", fmt.Sprintf("the policy with serial %d does not have this host as a member: no peer connects, and nothing is replicated; %s", p.Serial(), a.howToAdmit()))
 	}
 }
 

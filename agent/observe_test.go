@@ -33,9 +33,13 @@ func knownMetrics(t *testing.T) map[string]string {
 		known[m[1]] = m[2]
 	}
 	// Those that depend on what there is, from one that has a peer, a mirror and an alarm.
-	a = newFleet(t, 2, nil, func(_ int, c *agent.Config) { mirrorTo(c, "true") })[0]
+	a = newFleet(t, 2, nil, func(_ int, c *agent.Config) {
+		mirrorTo(c, "true")
+		c.Mirrors[0].Name = "m"
+	})[0]
 	a.agent.Alarms().Raise("paused", "", "m")
 	eventually(t, "the clock of the peer is known", func() bool {
+		a.agent.Alarms().Raise("mirror-held", "m", "m") // the agent soon finds that it is not so
 		families, err := a.agent.Registry().Gather()
 		if err != nil {
 			t.Fatal(err)
@@ -43,7 +47,7 @@ func knownMetrics(t *testing.T) map[string]string {
 		for _, f := range families {
 			known[f.GetName()] = f.GetHelp()
 		}
-		return known["syncagent_peer_clock_skew_seconds"] != ""
+		return known["syncagent_peer_clock_skew_seconds"] != "" && known["syncagent_mirror_alarm"] != ""
 	})
 	return known
 }

@@ -1,5 +1,5 @@
 // Package alarm has the list of what is wrong with an agent, and looks for what no other part of the agent notices: a disk
-// that hangs, a clock that is off, and peers with another policy.
+// that hangs, a clock that is off, peers with another policy, and replication that makes no progress.
 //
 // Raise puts an alarm on the list, and Clear takes it off. An alarm that is raised again keeps its time and is not logged
 // again, so a part may raise it at each look. Kinds describes every code; to add one, add it there and to the table of
@@ -53,13 +53,17 @@ func New(log *slog.Logger) *Alarms {
 
 // Raise puts an alarm on the list. One that is there already keeps its time and takes the new message; only a new one
 // is logged.
-func (a *Alarms) Raise(code, subject, message string) {
+func (a *Alarms) Raise(code, subject, message string) { a.RaiseFor("", code, subject, message) }
+
+// RaiseFor is Raise with the advice for one of the alarm's causes, see package cause.
+func (a *Alarms) RaiseFor(why, code, subject, message string) {
+	hint := cmp.Or(advice[why], hintOf(code))
 	a.mu.Lock()
 	key := alarmKey{code, subject}
 	old, known := a.active[key]
 	full := !known && len(a.active) >= maxAlarms
 	if !full {
-		alarm := Alarm{Code: code, Subject: subject, Since: a.now(), Message: message, Hint: hintOf(code)}
+		alarm := Alarm{Code: code, Subject: subject, Since: a.now(), Message: message, Hint: hint}
 		if known {
 			alarm.Since = old.Since
 		}
@@ -67,7 +71,7 @@ func (a *Alarms) Raise(code, subject, message string) {
 	}
 	a.mu.Unlock()
 	if !known && !full {
-		a.log.Warn("alarm raised", "code", code, "subject", subject, "message", message, "hint", hintOf(code))
+		a.log.Warn("alarm raised", "code", code, "subject", subject, "message", message, "hint", hint)
 	}
 }
 
@@ -97,13 +101,18 @@ func (a *Alarms) SetFor(code, subject, message string) {
 
 // Replace makes the alarms of a code those of now, which has a message for each subject.
 func (a *Alarms) Replace(code string, now map[string]string) {
+	a.ReplaceFor(nil, code, now)
+}
+
+// ReplaceFor is Replace with a cause for some of the subjects.
+func (a *Alarms) ReplaceFor(causes map[string]string, code string, now map[string]string) {
 	for _, old := range a.List() {
 		if _, still := now[old.Subject]; old.Code == code && !still {
 			a.Clear(code, old.Subject)
 		}
 	}
 	for subject, message := range now {
-		a.Raise(code, subject, message)
+		a.RaiseFor(causes[subject], code, subject, message)
 	}
 }
 
@@ -142,4 +151,9 @@ func (a *Alarms) Messages() []*apiv1.Alarm {
 		list = append(list, &apiv1.Alarm{Code: x.Code, Subject: x.Subject, Since: timestamppb.New(x.Since), Message: x.Message, Hint: x.Hint})
 	}
 	return list
+}
+
+// OfMirror reports whether an alarm is about a mirror, or about one of its commands.
+func OfMirror(a *apiv1.Alarm, m *apiv1.Mirror) bool {
+	return a.GetSubject() == m.GetName() && (strings.HasPrefix(a.GetCode(), "mirror-") || strings.HasPrefix(a.GetCode(), "trigger-"))
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+
+	"syncagent/internal/cause"
 )
 
 const (
@@ -133,7 +135,11 @@ func (g *Clock) look() {
 		g.Alarms.Clear(codeClock, "")
 		return
 	}
-	g.Alarms.Raise(codeClock, "", g.alarm)
+	why := cause.WrongClock
+	if refused != "" || agreesWithClock(ahead, skews) {
+		why = cause.TimeAhead
+	}
+	g.Alarms.RaiseFor(why, codeClock, "", g.alarm)
 }
 
 // hangsAfter is how long a step of the store may wait for the disk. A slow disk finishes each within some seconds.

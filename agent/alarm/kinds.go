@@ -59,6 +59,10 @@ var Kinds = []Kind{
 	{certs.AlarmNames, "a certificate in files of this host was replaced by one that lacks some of its names; the alarm lasts for three days",
 		"put the right certificate and its key back: `syncagent history PATH` shows when and by whom they were replaced. To accept the new one, put it once more", false},
 	{"paused", "all connections to peers are closed, and no new ones are made", "syncagent peers resume", false},
+	{codeIsolated, "this host has reached no other member for five minutes: it reads, writes and mirrors with what it has",
+		"syncagent doctor there names the addresses that do not answer; if the other hosts are gone for good: syncagent acl retire NAME", false},
+	{codeSyncStalled, "this host lacks blocks or values, and nothing of them has arrived for 30 seconds",
+		"syncagent hosts shows whether the host that has them is away; syncagent doctor on this host finds a network that drops large packets", false},
 	{"old-version", "the policy requires a block format that this version does not support: this host writes nothing",
 		"install the version of syncagent that the other hosts run", false},
 	{"disk-full", "less than store.min_free is left: the agent refuses writes and data from other agents", "free space on the disk of data_dir, or lower store.min_free", false},
@@ -107,7 +111,9 @@ var Kinds = []Kind{
 	{"services", "this host does not run all services of its groups, or cannot verify them: --wait fails, and waves do not count this host",
 		"fix what the message names; to give up a service that was made by hand: syncagent services remove NAME", false},
 	{"mirror-gone", "a service that keeps files of this host (syncagent mirror or render --follow) no longer runs",
-		"start it again (systemctl enable --now syncagent-mirror@NAME); if it was removed on purpose: syncagent mirror confirm DIR", false},
+		"start it again (systemctl enable --now syncagent-mirror@NAME); if it was removed on purpose: syncagent mirror confirm NAME", false},
+	{"mirror-stalled", "a mirror or template has made no progress for 30 seconds, without an error: its files may be old",
+		"check the file system of its directory, and of the files that it reads (findmnt, dmesg); it continues when that answers", false},
 	{"mirror-failing", "a mirror has failed and tries again", "run syncagent doctor there: if the agent may not write to the directory, it prints what to type; otherwise fix what the message says", false},
 }
 

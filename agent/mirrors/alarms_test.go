@@ -18,6 +18,7 @@ import (
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )
@@ -48,12 +49,12 @@ func TestAlarmOfTwoTriggersWithOneCommand(t *testing.T) {
 func TestAlarmStaysUntilTheOutcomeIsKnown(t *testing.T) {
 	t.Parallel()
 	before, now, after := alarmTexts{}, alarmTexts{}, alarmTexts{}
-	before.addState("m", mirror.StateIncomplete, "a file is in the way", nil)
-	now.addState("m", mirror.StateSyncing, "", before)
+	before.addState("m", mirror.StateIncomplete, "a file is in the way", "", nil)
+	now.addState("m", mirror.StateSyncing, "", "", before)
 	if got := now[alarmState+"incomplete"]["m"]; got != "a file is in the way" {
 		t.Errorf("the message is %q", got)
 	}
-	after.addState("m", mirror.StateOK, "", now)
+	after.addState("m", mirror.StateOK, "", "", now)
 	if len(after) > 0 {
 		t.Errorf("alarms of a mirror that is well: %v", after)
 	}
@@ -62,8 +63,8 @@ func TestAlarmStaysUntilTheOutcomeIsKnown(t *testing.T) {
 func TestAlarmDoesNotBlameAValueThatWasRepaired(t *testing.T) {
 	t.Parallel()
 	before, now := alarmTexts{}, alarmTexts{}
-	before.addState("m", mirror.StateHeld, mirror.HeldBack+"web1 stopped it", nil)
-	now.addState("m", mirror.StateSyncing, "", before)
+	before.addState("m", mirror.StateHeld, mirror.HeldBack+"web1 stopped it", "", nil)
+	now.addState("m", mirror.StateSyncing, "", "", before)
 	now.updateHeld("m", []string{mirror.WaitsForTurn + "web1 is trying it"})
 	if got := now[alarmState+"held"]["m"]; strings.Contains(got, "stopped") || !strings.Contains(got, "web1 is trying it") {
 		t.Errorf("the message is %q", got)
@@ -158,8 +159,34 @@ func eventually(t *testing.T, what string, ok func() bool) {
 func TestAlarmNamesItsMirrorOnce(t *testing.T) {
 	t.Parallel()
 	found := alarmTexts{}
-	found.addState("/srv/a", mirror.StateHeld, "mirror /srv/a: too many files", nil)
+	found.addState("/srv/a", mirror.StateHeld, "mirror /srv/a: too many files", "", nil)
 	if got := found[alarmState+"held"]["/srv/a"]; got != "too many files" {
 		t.Errorf("the message is %q", got)
+	}
+}
+
+func TestAlarmGivesTheAdviceForItsCause(t *testing.T) {
+	services, err := newServices(nil, "", quiet())
+	if err != nil {
+		t.Fatal(err)
+	}
+	set := &Set{o: Options{Alarms: alarm.New(quiet())}, services: services, now: &group{}}
+	for _, c := range []struct{ state, cause, want, not string }{
+		{"held", cause.Removals, "syncagent restore", "acl revert"},
+		{"syncing", "", "syncagent restore", "acl revert"},
+		{"held", cause.Retained, "acl revert", "better value"},
+		{"held", cause.Stopped, "better value", "acl revert"},
+		{"held", "of a later release", "acl revert", "syncagent restore"},
+		{"failing", cause.Stalled, "findmnt", "doctor"},
+	} {
+		r := report("/d", "pull")
+		r.Mirror.State, r.Mirror.Cause, r.Mirror.LastError = c.state, c.cause, "why"
+		if _, err := services.take(r, nil, nil, lastGood{}); err != nil {
+			t.Fatal(err)
+		}
+		set.updateAlarms()
+		if list := set.o.Alarms.List(); len(list) != 1 || !strings.Contains(list[0].Hint, c.want) || strings.Contains(list[0].Hint, c.not) {
+			t.Errorf("%+v: %+v", c, list)
+		}
 	}
 }

@@ -2,13 +2,11 @@ package mirrors
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -33,6 +31,9 @@ func (s *Set) Status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
 	others, theirs := s.services.status()
 	return append(list, others...), append(triggers, theirs...)
 }
+
+// Configured returns how many mirrors and templates the configuration has. They come first in Status.
+func (s *Set) Configured() int { return len(s.current().list) }
 
 // Ask implements fleet.Mirrors.
 func (s *Set) Ask(list []progress.PathVersion) { s.services.ask(s.targetsOf(list)) }
@@ -91,21 +92,19 @@ func (s *Set) Reset(ctx context.Context, title string, dryRun bool) (*apiv1.Rese
 	return result.GetStartAnew(), err
 }
 
-// named finds a mirror by its title. A standalone mirror is named by its directory; its prefix works too, if it is unique.
+// named finds a mirror by its title. A service is also found by its directory, and by its prefix if that is unique.
 func (s *Set) named(title string) (controlled, error) {
-	var titles []string
 	for _, one := range s.current().list {
 		if one.title == title {
 			return one, nil
 		}
-		titles = append(titles, one.title)
 	}
 	one, others := s.services.find(title, true)
 	if one != nil {
 		return runningService{s.services, one}, nil
 	}
 	hint := "it has none at present"
-	titles = append(titles, others...)
+	titles := append(s.titles(), others...)
 	if len(titles) > 0 {
 		hint = "its mirrors are " + strings.Join(titles, ", ")
 	}
@@ -130,7 +129,7 @@ func mirrorStatus(title, mode string, s mirror.Status) *apiv1.Mirror {
 	return &apiv1.Mirror{
 		Name: title, Prefix: s.Prefix, Dir: s.Dir, Mode: mode, State: string(s.State),
 		Files: int64(s.Files), Pending: int64(s.Pending), LastError: s.LastError, LastOutput: s.LastOutput, Replaced: s.Replaced,
-		Notes: s.Notes, Unchecked: s.Unchecked, Rollouts: takesRollouts(mode),
+		Notes: s.Notes, Unchecked: s.Unchecked, Cause: s.Cause, Rollouts: takesRollouts(mode),
 	}
 }
 
@@ -154,85 +153,6 @@ func triggerStatus(r *trigger.Runner) (all []*apiv1.Trigger) {
 		all = append(all, out)
 	}
 	return all
-}
-
-// alarmingStates are the states that raise an alarm, whose code has the state at its end.
-var alarmingStates = []mirror.State{mirror.StateHalted, mirror.StateHeld, mirror.StateIncomplete, mirror.StateFailing, statePaused}
-
-const (
-	alarmState         = "mirror-" // before a state
-	alarmGone          = "mirror-gone"
-	alarmUnchecked     = "mirror-unchecked"
-	alarmServices      = "services"
-	alarmTriggerFiles  = "trigger-files"
-	alarmTriggerFailed = "trigger-failed"
-)
-
-// alarmTexts are the messages of alarms, by code and name of the mirror.
-type alarmTexts map[string]map[string]string
-
-func (t alarmTexts) add(code, name, message string) {
-	if message == "" {
-		return
-	}
-	if t[code] == nil {
-		t[code] = map[string]string{}
-	}
-	t[code][name] = message
-}
-
-// addState adds what the state of a mirror means. While it writes changes the outcome is not known, so what was true before stays.
-func (t alarmTexts) addState(name string, state mirror.State, why string, before alarmTexts) {
-	why = strings.TrimPrefix(why, "mirror "+name+": ") // an alarm is shown after the name
-	for _, bad := range alarmingStates {
-		code := alarmState + string(bad)
-		switch state {
-		case bad:
-			t.add(code, name, cmp.Or(why, string(state)))
-		case mirror.StateSyncing:
-			t.add(code, name, before[code][name])
-		}
-	}
-}
-
-// updateHeld has the alarm about a stopped change say what its successor waits for, in place of blaming a value that is gone.
-func (t alarmTexts) updateHeld(name string, notes []string) {
-	code := alarmState + string(mirror.StateHeld)
-	i := slices.IndexFunc(notes, func(note string) bool { return strings.HasPrefix(note, mirror.WaitsForTurn) })
-	if i >= 0 && strings.HasPrefix(t[code][name], mirror.HeldBack) {
-		t[code][name] = mirror.HeldBack + notes[i]
-	}
-}
-
-// updateAlarms raises and clears the alarms of all mirrors.
-func (s *Set) updateAlarms() {
-	now := alarmTexts{}
-	for _, one := range s.current().list {
-		one.addAlarms(now, s.raised)
-	}
-	s.services.addAlarms(now, s.raised, time.Now())
-	codes := []string{alarmGone, alarmUnchecked, alarmServices, alarmTriggerFiles, alarmTriggerFailed}
-	for _, bad := range alarmingStates {
-		codes = append(codes, alarmState+string(bad))
-	}
-	for _, code := range codes {
-		s.o.Alarms.Replace(code, now[code])
-	}
-	s.raised = now
-}
-
-// addAlarms adds what is wrong with the mirror. It names the path of a failed command and not the command, which can hold a secret: alarms
-// go to logs, to other hosts and to support.
-func (one *Mirror) addAlarms(now, before alarmTexts) {
-	status := one.Status()
-	now.addState(one.title, status.State, status.LastError, before)
-	now.add(alarmUnchecked, one.title, status.Unchecked)
-	now.updateHeld(one.title, status.Notes)
-	now.add(alarmTriggerFiles, one.title, one.triggerErr)
-	triggers := one.triggers.Status()
-	if i := slices.IndexFunc(triggers, func(t trigger.Status) bool { return t.LastError != "" }); i >= 0 {
-		now.add(alarmTriggerFailed, one.title, "the command after a change of "+triggers[i].Path+": "+triggers[i].LastError)
-	}
 }
 
 // controlled is a mirror that takes commands: one of the configuration, or one in a process of its own.

@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"cmp"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"sync/atomic"
@@ -10,7 +11,9 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/internal/fleet"
+	"syncagent/internal/cause"
 	"syncagent/internal/shell"
+	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 	"syncagent/sync/trigger"
@@ -20,6 +23,7 @@ import (
 type Mirror struct {
 	*mirror.Mirror
 	title, mode string
+	service     string                 // see Setup.Service
 	template    *template.Source       // nil: it mirrors a prefix
 	rendered    *config.TemplateConfig // of the template
 	triggers    *trigger.Runner        // nil: none
@@ -34,6 +38,7 @@ type Mirror struct {
 	shareOutput bool
 	gate        *waveGate // nil: the agent does not decide about its changes
 	prepare     preparer  // nil: it has no agent on this host
+	disk        stall.Probe[fileState]
 
 	awaitsValue bool        // see AwaitValue
 	endReports  func()      // of Serve
@@ -43,6 +48,7 @@ type Mirror struct {
 // Setup is what a mirror needs besides its settings.
 type Setup struct {
 	StateDir string         // for journals, outside of all mirrors
+	Service  string         // the name of the service that this process is; empty: it has none
 	Host     string         // names conflict copies
 	Exclude  []string       // patterns, in addition to those of the settings
 	Triggers []trigger.Spec // in addition to on_change
@@ -101,7 +107,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	}
 	o.Triggers = trigger.New(commands)
 	one := &Mirror{
-		title: mc.Title(), mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
+		title: mc.Title(), service: s.Service, mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
 		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend,
 	}
 	o.Await, o.Running = one.await, one.running
@@ -135,6 +141,9 @@ func (one *Mirror) Status() mirror.Status {
 		if s.LastError != "" && len(s.Problems) == 1 { // of its only file
 			s.LastError = s.Problems[0].Reason
 		}
+		if s.Cause == cause.Unwritable {
+			s.Cause = cause.Unrendered
+		}
 	}
 	if one.rollouts != nil {
 		for _, prefix := range one.rollouts() {
@@ -144,11 +153,49 @@ func (one *Mirror) Status() mirror.Status {
 	if one.amend != nil {
 		one.amend(&s)
 	}
+	if why := one.stalled(); why != "" {
+		s.State, s.LastError, s.Cause = mirror.StateFailing, why, cause.Stalled
+	}
 	if one.closed != "" {
-		s.State, s.LastError = mirror.StateFailing, one.closed
+		s.State, s.LastError, s.Cause = mirror.StateFailing, one.closed, cause.Closed
 	}
 	if one.paused {
-		s.State, s.LastError = statePaused, "its configuration says so: files do not follow, and no command runs"
+		s.State, s.LastError, s.Cause = statePaused, "its configuration says so: files do not follow, and no command runs", ""
 	}
 	return s
+}
+
+// stalled says which part of the mirror makes no progress; empty: none.
+func (one *Mirror) stalled() string {
+	var what string
+	switch {
+	case one.Stalled():
+		what = "its directory, its journal or its check does not answer"
+	case one.template != nil && one.template.Stalled():
+		what = "the rendering does not end, or a file that it reads does not answer"
+	case one.triggers != nil && one.triggers.Stalled():
+		what = "a command has not ended at its timeout"
+	default:
+		return ""
+	}
+	return fmt.Sprintf("no progress for %s: %s", stall.Limit, what)
+}
+
+// Progress is that of mirror.Mirror, which looks at the disk. If the disk hangs, the file counts as missing: reports to the agent and
+// answers to other hosts must continue.
+func (one *Mirror) Progress(path string) (p mirror.Progress, mirrored bool) {
+	if !one.Takes(path) {
+		return p, false
+	}
+	f, answered := one.disk.Call(func() (f fileState) {
+		f.Progress, f.mirrored = one.Mirror.Progress(path)
+		return f
+	})
+	if !answered {
+		f = fileState{Progress: mirror.Progress{Missing: true}, mirrored: true}
+	}
+	if f.Fault == "" && one.stalled() != "" {
+		f.Fault = "the mirror makes no progress"
+	}
+	return f.Progress, f.mirrored
 }

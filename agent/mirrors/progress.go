@@ -94,12 +94,12 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (s mirror.P
 	}
 	changed := trigger.Change{Path: path, Write: v.WriteString()}
 	if one.template == nil {
-		s, mirrored = one.Mirror.Progress(path)
+		s, mirrored = one.Progress(path)
 	} else {
 		var used, text record.Version
 		used, text, mirrored = one.template.Uses(path)
 		changed = trigger.Change{Path: one.template.Path(), Write: text.WriteString()}
-		s, _ = one.Mirror.Progress(changed.Path)
+		s, _ = one.Progress(changed.Path)
 		s.Missing = s.Missing || s.Version != text || text.IsZero()
 		switch {
 		case !s.FaultOf.IsZero() && (s.FaultOf != text || visible && used.Compare(v) < 0): // of an earlier text

@@ -88,20 +88,24 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 	if len(waves) > 0 { // else only the probe has a hold, and agents refuse it
 		r.HoldMs = hold.Milliseconds()
 	}
+	var revision uint32       // of the agent, by its last answer
 	var away time.Time        // when the agent last did not answer
 	var accepted, warned bool // the agent has taken a report; the log says that it takes none at present
 	for ctx.Err() == nil {
 		status := one.Status()
 		if status.State == mirror.StateFailing && time.Since(away) < reconnectTime {
 			one.RetryNow()
-			status.State, status.LastError = mirror.StateStarting, ""
+			status.State, status.LastError, status.Cause = mirror.StateStarting, "", ""
 		}
 		if one.superseded.Load() { // the value was its problem
-			status.State, status.LastError, status.Problems = mirror.StateSyncing, "", nil
+			status.State, status.LastError, status.Cause, status.Problems = mirror.StateSyncing, "", "", nil
 		}
-		r.Mirror, r.Triggers = mirrorStatus("", one.mode, status), triggerStatus(one.triggers)
+		r.Mirror, r.Triggers = mirrorStatus(one.service, one.mode, status), triggerStatus(one.triggers)
 		if r.Tests == 0 { // the agent has not said that it knows revision 1
 			r.Mirror.Unchecked = ""
+		}
+		if revision < 2 {
+			r.Mirror.Cause = ""
 		}
 		r.Include, r.Exclude = one.Patterns()
 		if one.template != nil {
@@ -114,11 +118,15 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 			good := one.lastGood()
 			r.Refused, r.Behind, r.BehindKnown = waitingValues(one.valuesOf(one.Refused())), waitingValues(good.behind), good.known
 		}
+		api.RepairText(r)
 		answer, err := c.Mirrors.ReportMirror(ctx, connect.NewRequest(r))
 		r.Answers, r.Result = nil, nil
 		newer := r.Tests != 0
-		r.Tests, r.ShareOutput = 0, false
-		if answer != nil && answer.Msg.GetRevision() >= 1 {
+		r.Tests, r.ShareOutput, revision = 0, false, 0
+		if answer != nil {
+			revision = answer.Msg.GetRevision()
+		}
+		if revision >= 1 {
 			r.Tests, r.ShareOutput = one.waveSettings().Tests, one.shareOutput
 		}
 		switch e := kv.ErrorOf(err); {

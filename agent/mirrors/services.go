@@ -23,16 +23,17 @@ import (
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
 )
 
 const (
 	reportHeld     = time.Second      // how long a report waits for questions
 	reportKept     = 15 * time.Second // how long a process counts that does not report
-	restartTime    = 30 * time.Second // how long a service may be away before that is an alarm
+	restartTime    = stall.Limit      // how long a service may be away before that is an alarm
 	answerWait     = 250 * time.Millisecond
 	commandWait    = 15 * time.Second // how long a process may take for a command
-	reportRevision = 1                // see apiv1.ReportMirrorResponse
+	reportRevision = 2                // see apiv1.ReportMirrorResponse
 	maxServices    = 200
 	maxQuestions   = 10_000 // for one of them
 
@@ -47,6 +48,7 @@ type services struct {
 	waves *waves
 	file  string // empty: nothing is kept
 	log   *slog.Logger
+	taken func() []string // returns the names of the mirrors in the configuration
 
 	mu       sync.Mutex
 	list     map[string]*service    // by the ID of the process
@@ -57,6 +59,7 @@ type services struct {
 
 // serviceInfo is what is kept of a service.
 type serviceInfo struct {
+	Name     string   `json:"name,omitempty"` // that its user chose; status has the one that it is shown by
 	Prefix   string   `json:"prefix"`
 	Mode     string   `json:"mode"`
 	Rollouts bool     `json:"rollouts,omitempty"`
@@ -91,7 +94,7 @@ type mirrorAnswer struct {
 
 // newServices reads the file. After an error none are known. All count as gone until they report.
 func newServices(waves *waves, file string, log *slog.Logger) (*services, error) {
-	s := &services{waves: waves, file: file, log: log, list: map[string]*service{}, answered: make(chan struct{})}
+	s := &services{waves: waves, file: file, log: log, taken: func() []string { return nil }, list: map[string]*service{}, answered: make(chan struct{})}
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
@@ -135,7 +138,7 @@ func (s *services) ended(id string) {
 	dir := one.status.GetDir()
 	one.gone, one.triggers = time.Now(), nil
 	one.status = &apiv1.Mirror{
-		Name: dir, Dir: dir, Prefix: one.Prefix, Mode: one.Mode, Rollouts: one.Rollouts, State: stateGone,
+		Name: cmp.Or(one.status.GetName(), dir), Dir: dir, Prefix: one.Prefix, Mode: one.Mode, Rollouts: one.Rollouts, State: stateGone,
 		LastError: "its service does not run: the files stay as they are",
 	}
 	for _, other := range s.list {
@@ -185,7 +188,10 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	if err != nil {
 		return nil, err
 	}
-	m.Prefix, m.Name = prefix, m.GetDir()
+	m.Prefix = prefix
+	if !serviceName.MatchString(m.GetName()) { // earlier releases ignored it
+		m.Name = ""
+	}
 	one, err := s.take(r, waiting, refused, lastGood{behind, r.GetBehindKnown()})
 	if one == nil {
 		return &apiv1.ReportMirrorResponse{}, err
@@ -239,7 +245,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting, refused []mirror.
 	if !reflect.DeepEqual(settings, one.Waves) {
 		one.gate = s.waves.newGate(m.GetDir(), settings)
 	}
-	one.serviceInfo = serviceInfo{m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses(), settings}
+	one.serviceInfo = serviceInfo{m.GetName(), m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses(), settings}
 	one.status, one.triggers, one.seen, one.gone, one.waiting = m, r.GetTriggers(), time.Now(), time.Time{}, slices.Concat(waiting, refused)
 	one.good = good
 	if one.gate != nil {
@@ -247,6 +253,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting, refused []mirror.
 		one.gate.note(m, one.triggers, refused)
 	}
 	s.forget(m.GetDir()) // it is back
+	s.rename()
 	maps.DeleteFunc(one.answers, func(_ string, a mirrorAnswer) bool { return one.seen.Sub(a.at) > reportKept })
 	for _, a := range r.GetAnswers() {
 		one.answers[a.GetPath()] = mirrorAnswer{a, one.seen}
@@ -304,9 +311,9 @@ func waitingOf(list []*apiv1.WaitingValue) (waiting []mirror.Planned, err error)
 	return waiting, nil
 }
 
-// find returns the service with a directory, or with a prefix if no other one has that, among those that run or those that do not. If
-// there is none it returns all directories.
-func (s *services) find(name string, runs bool) (one *service, dirs []string) {
+// find returns the service with a name or directory, or with a prefix if no other one has that, among those that run or those that do
+// not. If there is none it returns all names.
+func (s *services) find(name string, runs bool) (one *service, names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var same []*service
@@ -314,19 +321,19 @@ func (s *services) find(name string, runs bool) (one *service, dirs []string) {
 		if one.gone.IsZero() != runs {
 			continue
 		}
-		if one.status.GetDir() == name {
+		if one.status.GetName() == name || one.status.GetDir() == name {
 			return one, nil
 		}
 		if one.Prefix == name {
 			same = append(same, one)
 		}
-		dirs = append(dirs, one.status.GetDir())
+		names = append(names, one.status.GetName())
 	}
 	if len(same) == 1 {
 		return same[0], nil
 	}
-	slices.Sort(dirs)
-	return nil, dirs
+	slices.Sort(names)
+	return nil, names
 }
 
 // confirmEnd has the agent forget a service that does not run.
@@ -345,15 +352,17 @@ func (s *services) confirmEnd(name string) bool {
 func (s *services) addAlarms(found, before alarmTexts, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.rename()
 	for id, one := range s.list {
 		if one.gone.IsZero() && now.Sub(one.seen) > reportKept {
 			s.ended(id)
+			one.gone = one.seen // it hangs since then
 		}
 		name := one.status.GetName()
 		if !one.gone.IsZero() && now.Sub(one.gone) > restartTime {
 			found.add(alarmGone, name, one.status.GetLastError())
 		}
-		found.addState(name, mirror.State(one.status.GetState()), one.status.GetLastError(), before)
+		found.addState(name, mirror.State(one.status.GetState()), one.status.GetLastError(), one.status.GetCause(), before)
 		if why := one.notRun(); why != "" {
 			found.add(alarmServices, name, why)
 		} else {
@@ -372,6 +381,7 @@ func (s *services) addAlarms(found, before alarmTexts, now time.Time) {
 func (s *services) status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.rename()
 	all := slices.SortedFunc(maps.Values(s.list), func(a, b *service) int { return cmp.Compare(a.status.GetDir(), b.status.GetDir()) })
 	for _, one := range all {
 		list, triggers = append(list, one.status), append(triggers, one.triggers...)

@@ -83,6 +83,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	if err != nil {
 		o.Log.Warn("the services that kept files of this host are not known any more", "error", err)
 	}
+	s.services.taken = s.titles
 	s.now, err = s.build(c)
 	return s, err
 }
@@ -146,6 +147,13 @@ func (s *Set) current() *group {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.now
+}
+
+func (s *Set) titles() (titles []string) {
+	for _, one := range s.current().list {
+		titles = append(titles, one.title)
+	}
+	return titles
 }
 
 // Run keeps the files until ctx ends or a mirror fails.

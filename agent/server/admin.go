@@ -6,17 +6,20 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
+	"syncagent/internal/printable"
 )
 
 // service serves all services but KV and Writes. The calls that ask other hosts come from its Querier.
@@ -155,11 +158,15 @@ func publicStatus(r *apiv1.StatusResponse) *apiv1.StatusResponse {
 		Peers: publicPeers(r.Peers),
 	}
 	for _, a := range r.Alarms {
-		public.Alarms = append(public.Alarms, &apiv1.Alarm{Code: a.Code, Since: a.Since, Hint: a.Hint})
+		seen := &apiv1.Alarm{Code: a.Code, Since: a.Since, Hint: a.Hint}
+		if i := slices.IndexFunc(r.Mirrors, func(m *apiv1.Mirror) bool { return alarm.OfMirror(a, m) }); i >= 0 {
+			seen.Subject = publicName(r.Mirrors[i], i)
+		}
+		public.Alarms = append(public.Alarms, seen)
 	}
 	for i, m := range r.Mirrors {
 		public.Mirrors = append(public.Mirrors, &apiv1.Mirror{
-			Name: publicName(m, i), Mode: m.Mode, State: m.State, Files: m.Files, Pending: m.Pending,
+			Name: publicName(m, i), Mode: m.Mode, State: m.State, Cause: m.Cause, Files: m.Files, Pending: m.Pending,
 		})
 	}
 	for _, t := range r.Triggers {
@@ -189,7 +196,7 @@ func publicName(m *apiv1.Mirror, i int) string {
 	if m.GetName() == m.GetPrefix() || m.GetName() == m.GetDir() {
 		return fmt.Sprintf("mirrors[%d]", i)
 	}
-	return m.GetName()
+	return printable.Text(m.GetName())
 }
 
 func (s *service) Compact(ctx context.Context, r *connect.Request[apiv1.CompactRequest]) (*connect.Response[apiv1.CompactResponse], error) {

@@ -17,7 +17,9 @@ import (
 // infoOf returns an error as callers get it.
 func infoOf(err error) *apiv1.ErrorInfo {
 	e := kv.ErrorOf(err)
-	return &apiv1.ErrorInfo{Code: string(e.Code), Message: e.Message, Hint: e.Hint}
+	info := &apiv1.ErrorInfo{Code: string(e.Code), Message: e.Message, Hint: e.Hint}
+	api.RepairText(info)
+	return info
 }
 
 // toConnect returns the error that Connect sends, with an ErrorInfo as its detail.

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -10,8 +11,11 @@ import (
 	"connectrpc.com/connect"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"google.golang.org/protobuf/proto"
 
+	"syncagent/agent/alarm"
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/access"
@@ -46,13 +50,13 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector. A new metric of the agent's state is one line here.
 func (c collector) Collect(out chan<- prometheus.Metric) {
-	metric := func(name, help string, value float64, label ...string) { // none, or a name and its value
+	metric := func(name, help string, value float64, label ...string) { // names and their values
 		kind, labels := prometheus.GaugeValue, prometheus.Labels{}
 		if strings.HasSuffix(name, "_total") {
 			kind = prometheus.CounterValue
 		}
-		if len(label) == 2 {
-			labels[label[0]] = label[1]
+		for pair := range slices.Chunk(label, 2) {
+			labels[pair[0]] = pair[1]
 		}
 		out <- prometheus.MustNewConstMetric(prometheus.NewDesc("syncagent_"+name, help, nil, labels), kind, value)
 	}
@@ -85,6 +89,11 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	for i, m := range s.GetMirrors() {
 		metric("mirror_files", "Files of a mirror.", float64(m.GetFiles()), "mirror", publicName(m, i))
 		metric("mirror_failing", "1 when a mirror has an error.", asFloat(m.GetLastError() != "" && m.GetState() != fleet.MirrorPaused), "mirror", publicName(m, i))
+		for _, a := range s.GetAlarms() {
+			if alarm.OfMirror(a, m) {
+				metric("mirror_alarm", "1 while `mirror` has the alarm `code`.", 1, "mirror", publicName(m, i), "code", a.GetCode())
+			}
+		}
 	}
 	var runs, failing, pending float64
 	for _, t := range s.GetTriggers() {
@@ -156,6 +165,11 @@ func (o observer) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		o.s.answered(ctx, methodOf(r.Spec()), false, err, time.Since(start))
 		if err != nil {
 			return nil, toConnect(err)
+		}
+		switch answer := response.Any().(type) {
+		case *apiv1.GetResponse, *apiv1.ListResponse: // they are many, and have only text that the store has checked
+		case proto.Message:
+			api.RepairText(answer)
 		}
 		return response, nil
 	}

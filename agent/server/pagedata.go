@@ -18,6 +18,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fleet"
+	"syncagent/internal/cause"
 	"syncagent/internal/printable"
 )
 
@@ -45,6 +46,7 @@ var pageTemplate = sync.OnceValue(func() *template.Template {
 		"tail":    endOf,
 		"trigger": triggerState,
 		"mirror":  mirrorLevel,
+		"held":    heldBecause,
 	}).Parse(pageFile("page.html")))
 })
 
@@ -207,7 +209,23 @@ func (p *pageHost) describe(h *apiv1.Host) {
 
 // aboutAlarm returns the subject and the message of an alarm, as far as they are known.
 func aboutAlarm(a *apiv1.Alarm) string {
-	return strings.TrimPrefix(a.GetSubject()+": "+a.GetMessage(), ": ")
+	if a.GetSubject() == "" || a.GetMessage() == "" {
+		return a.GetSubject() + a.GetMessage()
+	}
+	return a.GetSubject() + ": " + a.GetMessage()
+}
+
+// heldBecause says why a mirror is held, in words that name no path.
+func heldBecause(m *apiv1.Mirror) string {
+	switch m.GetCause() {
+	case cause.Removals:
+		return "too many files would be removed at once"
+	case cause.Retained:
+		return "its files are no longer in the store, but nobody deleted them"
+	case cause.Stopped:
+		return "another host has stopped the change"
+	}
+	return ""
 }
 
 func mirrorLevel(m *apiv1.Mirror) string {

@@ -17,7 +17,7 @@ var publicFields = strings.Fields(`
 	alarms alarms.code alarms.since alarms.hint
 	peers peers.peer_id peers.alias peers.name peers.version peers.connected peers.addr peers.error peers.lag_blocks peers.equal
 	peers.last_sync_s peers.rtt_ms peers.clock_skew_ms peers.policy_serial
-	mirrors mirrors.name mirrors.mode mirrors.state mirrors.files mirrors.pending
+	mirrors mirrors.name mirrors.mode mirrors.state mirrors.cause mirrors.files mirrors.pending
 	triggers triggers.runs triggers.last_exit triggers.pending
 	indexes indexes.name indexes.entries indexes.values indexes.left_out indexes.ready`)
 

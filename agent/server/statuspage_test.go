@@ -16,6 +16,7 @@ import (
 	"syncagent/agent/internal/fake"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 )
 
 // TestPageView holds the one word for each state, and what is left out for who may not see names of paths.
@@ -233,5 +234,16 @@ func TestStatusPageSpellsOutDirectionMarks(t *testing.T) {
 	s.service.Alarms.Raise("paused", "", "\x1b[2J")
 	if _, page := s.do(t, http.MethodGet, "/", ""); strings.ContainsAny(page, "\u202e\x1b") || !strings.Contains(page, `/a\u202egpj.exe`) {
 		t.Errorf("%q", page)
+	}
+}
+
+// Without the right to see paths, the page still names the mirror of an alarm, and says why it is held.
+func TestPageSaysWhyAChangeIsHeld(t *testing.T) {
+	text := shownPage(t, publicStatus(&apiv1.StatusResponse{
+		Alarms:  []*apiv1.Alarm{{Code: "mirror-held", Subject: "web", Message: "SECRET"}, {Code: "mirror-held", Subject: "/SECRET"}},
+		Mirrors: []*apiv1.Mirror{{Name: "web", State: "held", Cause: cause.Stopped, LastError: "SECRET"}, {Name: "/SECRET", Prefix: "/SECRET"}},
+	}), false)
+	if strings.Contains(text, "SECRET") || !strings.Contains(text, "<br>web") || !strings.Contains(text, "another host has stopped the change") {
+		t.Error(text)
 	}
 }

@@ -289,7 +289,7 @@ func (s *session) fetch(ctx context.Context, items []plan.Item, fn func(i plan.I
 			return nil
 		}
 		delete(gone, f.Path)
-		return fn(i, f, r)
+		return fn(i, f, s.m.work.Reader(r))
 	})
 	if err != nil {
 		return nil, fmt.Errorf("fetch files: %w", err)

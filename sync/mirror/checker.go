@@ -33,7 +33,7 @@ func (c *checker) runs() bool    { return len(c.s.m.o.Check) > 0 && !c.s.stepper
 // job returns a command that judges a change of relative paths.
 func (c *checker) job(args, paths []string) check.Job {
 	o := &c.s.m.o
-	j := check.Job{Command: trigger.Command{Args: args, Timeout: o.Timeout}, Prefix: o.Prefix, Dir: o.Dir, Runner: c.s.m.run}
+	j := check.Job{Command: trigger.Command{Args: args, Timeout: o.Timeout}, Prefix: o.Prefix, Dir: o.Dir, Runner: c.s.m.run, Work: &c.s.m.work}
 	for _, path := range paths {
 		j.Paths = append(j.Paths, c.s.desired.Absolute(path))
 	}

@@ -70,7 +70,10 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, err error) {
 	m.o.Triggers.Changing(ctx)
 	if m.o.Await != nil {
-		if err := m.o.Await(ctx); err != nil {
+		resume := m.work.Pause() // the agent reports a store that does not catch up
+		err := m.o.Await(ctx)
+		resume()
+		if err != nil {
 			return false, err
 		}
 	}
@@ -128,6 +131,7 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 			expired = time.After(time.Until(s.stepper.NextExpiry))
 		}
 	wait:
+		s.m.work.Allow(rootCheckEvery) // the guard ends the wait by then
 		select {
 		case <-expired:
 		case <-guard.C:

@@ -88,6 +88,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/fsys"
@@ -147,6 +148,7 @@ type runState struct {
 type shared struct {
 	wake     chan struct{} // receives after Confirm, Decide, Reset and RetryNow
 	gate     *step.Gate
+	work     stall.Timer   // runs while Run does, except while it waits for something to do
 	filled   atomic.Bool   // a first change is live, although it may be on trial
 	unmarked atomic.Uint64 // inode of a directory that the last session left because only the marker was gone
 
@@ -182,6 +184,7 @@ type Status struct {
 	Files       int       // that the mirror wrote and keeps
 	Pending     int       // paths that are not as wanted
 	LastError   string    // why the state is not ok
+	Cause       string    // of LastError, in one stable word; empty: the state says all
 	LastOutput  string    // of the check or trial that refused a change, up to an hour ago; the last 1,000 bytes
 	Problems    []Problem // at most 20, in order of the paths
 	Replaced    string    // where files are kept that were there before the mirror; empty: nowhere
@@ -202,6 +205,9 @@ func (m *Mirror) Status() Status {
 	s.Problems, s.Notes = slices.Clone(s.Problems), slices.Clone(s.Notes)
 	return s
 }
+
+// Stalled reports whether the mirror has had work for 30 seconds, and its disk, its source or its check has not answered.
+func (m *Mirror) Stalled() bool { return m.work.Stalled() }
 
 // Filled reports whether the directory has had all files since the start that it could have then.
 func (m *Mirror) Filled() bool { return m.filled.Load() }
@@ -252,6 +258,8 @@ func (m *Mirror) setStatus(change func(*Status)) {
 // triggers as well.
 func (m *Mirror) Run(ctx context.Context) error {
 	defer m.o.Triggers.Ignore()
+	m.work.Begin()
+	defer m.work.End()
 	var j *journal.Journal
 	for failures := 0; j == nil; failures++ {
 		var err error
@@ -369,13 +377,13 @@ func (m *Mirror) failed(err error) {
 
 // setError makes err the mirror's state. Changed reports whether that is new.
 func (m *Mirror) setError(err error) (state State, changed bool) {
-	state = StateFailing
+	state, why := StateFailing, ""
 	if errors.Is(err, ErrHalted) {
-		state = StateHalted
+		state, why = StateHalted, rootdir.CauseOf(err)
 	}
 	m.setStatus(func(s *Status) {
 		changed = s.State != state || s.LastError != err.Error()
-		s.State, s.LastError = state, err.Error()
+		s.State, s.LastError, s.Cause = state, err.Error(), why
 	})
 	return state, changed
 }
@@ -386,6 +394,7 @@ func (m *Mirror) backOff(ctx context.Context, failures int) bool {
 	if failures == 0 {
 		return ctx.Err() == nil
 	}
+	defer m.work.Pause()()
 	most := min(200*time.Millisecond<<min(failures-1, 10), 30*time.Second)
 	select {
 	case <-ctx.Done():

@@ -109,7 +109,7 @@ func New(src Source, o Options) (*Mirror, error) {
 		return nil, fmt.Errorf("mirror %s: max_delete is negative", o.Dir)
 	}
 	m := &Mirror{
-		src: src, disk: fsys.OS{}, o: withDefaults(o), run: runCommand, lookUp: lookUpIDs, settle: settleTime, grace: generationGrace,
+		src: src, o: withDefaults(o), run: runCommand, lookUp: lookUpIDs, settle: settleTime, grace: generationGrace,
 		runState: runState{
 			verified: map[string]plan.Fingerprint{}, feedback: map[string]feedback{}, tooLarge: map[string]refusedFile{},
 		},
@@ -117,8 +117,9 @@ func New(src Source, o Options) (*Mirror, error) {
 	}
 	m.gate = step.NewGate(m.wake)
 	m.journalPath = statedir.JournalPath(o.StateDir, filepath.Join(o.Dir, o.File))
+	disk := fsys.OS{}
 	if o.File != "" {
-		m.disk = fsys.SharedOS(o.File)
+		disk = fsys.SharedOS(o.File)
 		m.filter = filter.Only(o.File)
 	} else {
 		m.filter, err = filter.New(o.Include, o.Exclude, o.Prefix, o.Dir)
@@ -126,6 +127,8 @@ func New(src Source, o Options) (*Mirror, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mirror %s: %w", o.Dir, err)
 	}
+	disk.Work = &m.work
+	m.disk = disk
 	if err := m.o.check(); err != nil {
 		return nil, fmt.Errorf("mirror %s: %w", o.Dir, err)
 	}

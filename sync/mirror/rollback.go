@@ -239,6 +239,7 @@ func (rb *rollback) try(ctx context.Context, paths []string) trigger.Result {
 	for i, path := range paths {
 		changes[i].Path = s.desired.Absolute(path)
 	}
+	defer s.m.work.Pause()() // the triggers watch their commands
 	return s.m.o.Triggers.Try(ctx, trigger.Command{Args: s.m.o.Trial, Timeout: s.m.o.Timeout}, s.m.run, changes)
 }
 

@@ -119,6 +119,7 @@ func (m *Mirror) openRoot(j *journal.Journal, owner ids) (*rootdir.Root, error) 
 	if mount := o.Header.Mount; errors.As(err, &halt) && mount != "" && m.disk.MountPoint(mount) != mount {
 		halt.Reason += ", and nothing is mounted at " + mount + " any more"
 		if errors.Is(unix.Access(m.o.Dir, unix.W_OK), unix.EROFS) {
+			halt.Unbound = true
 			halt.Reason += ". If a deployment replaced the directory, restart this service and do not reset the mirror: " +
 				"ReadWritePaths= of systemd stays with the old directory, unless it names the one above"
 		}

@@ -160,6 +160,7 @@ func (s *session) closeDirs() {
 func (s *session) list(ctx context.Context) (cursor string, err error) {
 	s.desired = desired.New(s.m.o.Prefix, s.m.filter)
 	cursor, err = s.m.src.List(ctx, s.m.o.Prefix, func(f File) error {
+		s.m.work.Step()
 		s.show(f, s.mark)
 		return nil
 	})
@@ -342,6 +343,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	missing := map[string]time.Time{}
 	p := plan.Make(func(yield func(plan.Item) bool) {
 		for _, path := range paths {
+			s.m.work.Step()
 			i := plan.Item{Path: path, ChangedBy: s.dirty[path]}
 			i.Desired, i.HasDesired = s.desired.At(path)
 			i.Base, i.HasBase = s.j.Base(path)

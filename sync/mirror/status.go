@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/step"
@@ -124,7 +125,7 @@ func (s *session) report() {
 	}
 	reasons := s.reasons()
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults(reasons)
-	changed := len(s.changes) > 0
+	changed, mainCause := len(s.changes) > 0, s.mainCause(waiting > 0 && turn.Held, len(reasons))
 	files, notes := s.j.FileCount(), s.notes()
 	if s.stepper.FillHeld == "" {
 		s.m.filled.Store(true)
@@ -133,6 +134,7 @@ func (s *session) report() {
 		if why != "" && why != st.LastError {
 			s.m.o.Log.Warn("mirror is not equal to its prefix", "dir", s.m.o.Dir, "state", string(state), "error", why)
 		}
+		st.Cause = mainCause
 		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.m.lastOutput.Show(s.failing), problems
 		for _, n := range notes {
 			if !slices.Contains(st.Notes, n) {
@@ -153,6 +155,25 @@ func (s *session) report() {
 			st.LastChange = st.LastCheck
 		}
 	})
+}
+
+// mainCause returns why the mirror is held, or else why it is incomplete with so many paths.
+func (s *session) mainCause(stopped bool, incomplete int) string {
+	switch {
+	case len(s.held) > 0:
+		return cause.Removals
+	case len(s.retained) > 0:
+		return cause.Retained
+	case stopped:
+		return cause.Stopped
+	case incomplete == 0:
+		return ""
+	case s.stepper.Pending.Refused, s.rollback.failure != "":
+		return cause.Refused
+	case len(s.drifted) == incomplete:
+		return cause.Drifted
+	}
+	return cause.Unwritable
 }
 
 // notes returns what the operator has to know, although nothing failed.
@@ -218,11 +239,17 @@ type pathFault struct {
 	version record.Version
 }
 
+// Takes reports whether the mirror keeps a file for a path of the source.
+func (m *Mirror) Takes(path string) bool {
+	rel := record.Relative(m.o.Prefix, path)
+	return record.Covers(m.o.Prefix, path) && !record.Reserved(path) && rel != "" && m.filter.Takes(rel)
+}
+
 // Progress returns how far the mirror is with a path of the source; false if it does not mirror the path. Fault names no
 // other path and repeats no output of commands, because the asking host may not be allowed to read them.
 func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	rel := record.Relative(m.o.Prefix, path)
-	if !record.Covers(m.o.Prefix, path) || record.Reserved(path) || rel == "" || !m.filter.Takes(rel) {
+	if !m.Takes(path) {
 		return p, false
 	}
 	m.mu.Lock()

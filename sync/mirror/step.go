@@ -21,7 +21,7 @@ func (s *session) newStepper(once bool) *step.Stepper {
 	o := step.Options{
 		Dir: &directory{s: s, displaced: displaced.Files{State: m.state()}}, Journal: s.j, Gate: m.gate,
 		Prefix: m.o.Prefix, File: m.o.File, Direction: m.o.Mode.direction(), RestoreDrift: m.o.Drift == DriftRestore,
-		Waves: waves, Guarded: waves || m.o.canRefuse(), Once: once, Running: m.o.Running,
+		Waves: waves, Guarded: waves || m.o.canRefuse(), Once: once, Running: m.o.Running, Work: &m.work,
 		Commands: fmt.Sprintf("%s %q %q", m.digestCheck(), m.o.Trial, m.o.Probe),
 	}
 	o.Takes = func(path string) bool { // other hosts name these paths

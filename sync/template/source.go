@@ -20,6 +20,7 @@ import (
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/pause"
 	"syncagent/internal/safepath"
+	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
 )
 
@@ -64,6 +65,7 @@ type Source struct {
 	store  Store
 	o      Options
 	tracks atomic.Bool // see TrackValues
+	work   stall.Timer // runs while Watch does, except while it waits for a change
 
 	mu       sync.Mutex
 	last     *rendering
@@ -253,11 +255,14 @@ func (s *Source) Absences(context.Context, map[string]record.Version) (map[strin
 
 // Watch implements mirror.Source. The cursor is that of the last text.
 func (s *Source) Watch(ctx context.Context, _, _ string, fn func(mirror.Change) error) error {
+	s.work.Begin()
+	defer s.work.End()
 	now := s.latest()
 	for {
 		if err := s.changed(ctx, now, fn); err != nil {
 			return err
 		}
+		s.work.Allow(now.took)
 		pause.For(ctx, now.took-time.Since(now.at)) // values that change all the time take half a processor at most
 		next, err := s.render(ctx)
 		if err != nil {
@@ -271,6 +276,9 @@ func (s *Source) Watch(ctx context.Context, _, _ string, fn func(mirror.Change) 
 		now = next
 	}
 }
+
+// Stalled reports whether Watch hangs, for instance on a file of this host that the template reads.
+func (s *Source) Stalled() bool { return s.work.Stalled() }
 
 var errChanged = errors.New("a used value has changed")
 
@@ -297,9 +305,11 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 	} else if err := reached(mirror.Change{}); err != nil {
 		return err
 	}
-	ticker := time.NewTicker(max(pollEvery, 20*r.took)) // what cannot be rendered may take long to say so
+	every := max(pollEvery, 20*r.took) // what cannot be rendered may take long to say so
+	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	for {
+		s.work.Allow(every)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()

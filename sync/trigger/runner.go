@@ -16,6 +16,7 @@ import (
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/internal/stall"
 )
 
 // Change is one path that changed on disk.
@@ -249,6 +250,14 @@ func (r *Runner) Status() []Status {
 	return out
 }
 
+// Stalled reports whether a command has not ended 30 seconds after its timeout. Not even SIGKILL ends one that waits for a hung disk.
+func (r *Runner) Stalled() bool {
+	round := r.o.Round
+	round.mu.Lock()
+	defer round.mu.Unlock()
+	return slices.ContainsFunc(round.triggers, func(t *state) bool { return t.runner == r && t.work.Stalled() })
+}
+
 // Failed returns why the last run of a trigger failed that saw this change of a path, or a later one; empty: none failed.
 func (r *Runner) Failed(c Change) string {
 	for _, t := range r.triggers {
@@ -304,9 +313,13 @@ func (r *Runner) runOnce(ctx context.Context, t *state, runs int, limitAttempts 
 		maps.Copy(changed.paths, parts[i].paths)
 	}
 	longest := slices.MaxFunc(all, func(a, b *state) int { return cmp.Compare(a.spec.Timeout, b.spec.Timeout) })
+	t.work.Begin()
+	defer t.work.End()
+	t.work.Allow(longest.spec.command().Timeout)
 	res := longest.run(ctx, changed.stdin(t.spec.Null),
 		"SYNCAGENT_PREFIX="+r.o.Prefix, "SYNCAGENT_DIR="+r.o.Dir,
 		"SYNCAGENT_CHANGED="+strconv.Itoa(len(changed.paths)), "SYNCAGENT_WRITE="+changed.writes())
+	t.work.Step()
 	fault.Point("trigger.ran")
 	stopped := ctx.Err() != nil
 	for i, one := range all {
@@ -349,6 +362,7 @@ type state struct {
 	run    func(ctx context.Context, stdin []byte, env ...string) Result
 	trial  bool          // see Runner.Try
 	wake   chan struct{} // receives when something was added
+	work   stall.Timer   // of its command
 
 	doneMu sync.Mutex // held while done runs
 	done   Done       // nil: nobody wants to know

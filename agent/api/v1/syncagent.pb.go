@@ -3780,7 +3780,9 @@ type Mirror struct {
 	// How long a good change takes until it is on all hosts, as it goes to some of them first. 0: it goes to all at once.
 	WavesMs int64 `protobuf:"varint,13,opt,name=waves_ms,json=wavesMs,proto3" json:"waves_ms,omitempty"`
 	// Why its check could not see the files that it last judged. Empty: it could. In a ReportMirrorRequest: revision 1.
-	Unchecked     string `protobuf:"bytes,14,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
+	Unchecked string `protobuf:"bytes,14,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
+	// Which of several causes the state has, such as "removals" for held. It may be empty. In a ReportMirrorRequest: revision 2.
+	Cause         string `protobuf:"bytes,20,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3909,6 +3911,13 @@ func (x *Mirror) GetWavesMs() int64 {
 func (x *Mirror) GetUnchecked() string {
 	if x != nil {
 		return x.Unchecked
+	}
+	return ""
+}
+
+func (x *Mirror) GetCause() string {
+	if x != nil {
+		return x.Cause
 	}
 	return ""
 }
@@ -7186,7 +7195,7 @@ type ReportMirrorRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Chosen by the mirror, at random: the same in all its calls.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Its name is ignored.
+	// Its name is that of its service, if it has one.
 	Mirror   *Mirror         `protobuf:"bytes,2,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	Triggers []*Trigger      `protobuf:"bytes,3,rep,name=triggers,proto3" json:"triggers,omitempty"`
 	Answers  []*MirrorAnswer `protobuf:"bytes,4,rep,name=answers,proto3" json:"answers,omitempty"`
@@ -8603,7 +8612,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05error\x18\r \x01(\tR\x05errorB\x0e\n" +
 	"\f_last_sync_sB\t\n" +
 	"\a_rtt_msB\x10\n" +
-	"\x0e_clock_skew_ms\"\xe7\x02\n" +
+	"\x0e_clock_skew_ms\"\xfd\x02\n" +
 	"\x06Mirror\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x12\n" +
@@ -8621,7 +8630,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05notes\x18\v \x03(\tR\x05notes\x12\x1a\n" +
 	"\brollouts\x18\f \x01(\bR\brollouts\x12\x19\n" +
 	"\bwaves_ms\x18\r \x01(\x03R\awavesMs\x12\x1c\n" +
-	"\tunchecked\x18\x0e \x01(\tR\tunchecked\"\xd1\x01\n" +
+	"\tunchecked\x18\x0e \x01(\tR\tunchecked\x12\x14\n" +
+	"\x05cause\x18\x14 \x01(\tR\x05cause\"\xd1\x01\n" +
 	"\aTrigger\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\acommand\x18\x02 \x01(\tR\acommand\x12\x12\n" +

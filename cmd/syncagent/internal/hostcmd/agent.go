@@ -15,7 +15,10 @@ import (
 	"syncagent/cmd/syncagent/internal/systemd"
 )
 
-type agentOptions struct{ readyFD int }
+type agentOptions struct {
+	readyFD    int
+	supervised bool
+}
 
 // Agent returns the command `syncagent agent`.
 func Agent(env *cli.Env) *cobra.Command {
@@ -35,6 +38,7 @@ syncagent: the service could not open the files afterwards.`,
 		RunE: cli.RunWith(env, runAgent, &o),
 	}
 	cmd.Flags().IntVar(&o.readyFD, "ready-fd", -1, "write a line to file descriptor `N` when ready")
+	cmd.Flags().BoolVar(&o.supervised, "supervised", false, "exit if only a restart by the service manager can make a replaced directory writable")
 	return cmd
 }
 
@@ -64,7 +68,7 @@ func runAgent(ctx context.Context, env *cli.Env, _ []string, o agentOptions) err
 	}
 	a, err := agent.New(cfg, agent.Options{
 		Version: env.Program.BuildInfo().Version, Log: log, Levels: levels,
-		OnReady: func() { notifyReady(ready) }, Load: load,
+		OnReady: func() { notifyReady(ready) }, Load: load, Supervised: o.supervised,
 	})
 	if err != nil {
 		return err

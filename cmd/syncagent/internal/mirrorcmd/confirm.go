@@ -19,7 +19,7 @@ func Confirm(env *cli.Env) *cobra.Command {
 		Use:   "confirm NAME",
 		Short: "Let a mirror make the changes that it is holding",
 		Long: `Let a mirror on this host make the changes that it holds. NAME is its name in the configuration,
-else its prefix; for a mirror that runs as "syncagent mirror PREFIX DIR" it is the directory.
+else its prefix. For a service it is the name given to --service, or the directory.
 
 A mirror holds removals, and reports that in status, if
 

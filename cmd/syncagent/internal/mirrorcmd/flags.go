@@ -84,7 +84,7 @@ func newSetup(env *cli.Env, f *fileFlags, m *config.ChangeConfig) (s mirrors.Set
 	case m.Debounce.Min > 0 && m.Rollback:
 		return s, cli.Usagef("--debounce cannot be used with --rollback, which runs --on-change at once")
 	}
-	s.Shell = true
+	s.Shell, s.Service = true, unit.OwnName()
 	s.StateDir, err = f.journalDir()
 	if err != nil {
 		return s, err

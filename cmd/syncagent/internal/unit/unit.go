@@ -51,6 +51,17 @@ func (s *Service) Unit() string { return "syncagent-" + s.Kind + "@" + s.Name }
 // File returns the file with the settings.
 func (s *Service) File() string { return filepath.Join(Files, s.Kind+"-"+s.Name+".env") }
 
+// OwnName returns the name of the service that this process is, or nothing. The units of all releases give each service a state
+// directory of that name.
+func OwnName() string {
+	above, name := filepath.Split(os.Getenv("XDG_STATE_HOME"))
+	kind, ours := strings.CutPrefix(filepath.Base(above), "syncagent-")
+	if _, known := arguments[kind]; !ours || !known {
+		return ""
+	}
+	return name
+}
+
 var (
 	validName = regexp.MustCompile(`^[\w.][\w.-]{0,99}$`)
 	// refused are characters for which systemd leaves out a variable.

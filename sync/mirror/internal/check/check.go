@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/sandbox"
 	"syncagent/sync/trigger"
 )
@@ -34,6 +35,14 @@ type Job struct {
 	Prefix, Dir string   // of the mirror
 	Paths       []string // that change, as the store names them
 	Runner      Runner
+	Work        *stall.Timer // of the mirror; may be nil
+}
+
+// run calls Runner. A command within its timeout counts as progress.
+func (j *Job) run(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+	j.Work.Allow(c.Timeout)
+	defer j.Work.Step()
+	return j.Runner(ctx, c, stdin, env)
 }
 
 // input returns the standard input of the command.
@@ -50,12 +59,12 @@ func (j *Job) env(more ...string) []string {
 
 // Run runs the command once.
 func (j *Job) Run(ctx context.Context) trigger.Result {
-	return j.Runner(ctx, j.Command, j.input(), j.env())
+	return j.run(ctx, j.Command, j.input(), j.env())
 }
 
 // On runs a check as any other command runs. Files is the directory with all files after the change.
 func (j *Job) On(ctx context.Context, files string) trigger.Result {
-	return j.Runner(ctx, j.Command, j.input(), j.env(stagedVariable+"="+files))
+	return j.run(ctx, j.Command, j.input(), j.env(stagedVariable+"="+files))
 }
 
 // Staged runs a check for a change that is staged in view.Next. The check sees the new files under their real names, unless it
@@ -95,7 +104,7 @@ func (j *Job) inSandbox(ctx context.Context, view sandbox.Spec, staged string) (
 	defer view.Clean()
 	c := j.Command
 	c.Via = sandbox.Launcher()
-	r = j.Runner(ctx, c, stdin, j.env(stagedVariable+"="+staged))
+	r = j.run(ctx, c, stdin, j.env(stagedVariable+"="+staged))
 	if notStarted, ok := errors.AsType[*fs.PathError](r.Err); ok {
 		return r, errors.New("no mount namespace: " + notStarted.Err.Error())
 	}

@@ -49,6 +49,7 @@ func (p *Probe) succeedsFor(ctx context.Context, d time.Duration) trigger.Result
 	loadedAt := began
 	var goodSince time.Time // zero: the last run failed
 	for {
+		p.Work.Step()
 		start := time.Now()
 		loaded, err := p.Loaded()
 		r := trigger.Result{Exit: -1, Err: err}

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/internal/safepath"
+	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/layout"
 )
 
@@ -74,12 +75,14 @@ type File interface {
 // files, which begin with layout.OwnPrefix, have a mark on disk. Callers do not see the mark, nor the marked names of others.
 type OS struct {
 	mark string // what own names begin with in place of layout.OwnPrefix; empty: the directory is the mirror's alone
+
+	Work *stall.Timer // each operation on an open directory is a step of it; may be nil
 }
 
 // SharedOS returns the file system for a mirror of one file, which shares its directory.
 func SharedOS(file string) OS {
 	sum := sha256.Sum256([]byte(file))
-	return OS{layout.OwnPrefix + "." + hex.EncodeToString(sum[:4])}
+	return OS{mark: layout.OwnPrefix + "." + hex.EncodeToString(sum[:4])}
 }
 
 // MarkerOf returns the name of the marker that the mirror of one file keeps beside that file.
@@ -119,36 +122,48 @@ type osDir struct {
 	disk OS
 }
 
-func (d osDir) Stat() (fs.FileInfo, error) { return d.root.Stat(".") }
+// WorkOf returns the OS.Work of a directory, for long reads of its files. It may be nil.
+func WorkOf(d Dir) *stall.Timer {
+	local, _ := d.(osDir)
+	return local.disk.Work
+}
 
-func (d osDir) Lstat(name string) (fs.FileInfo, error) { return d.root.Lstat(d.disk.NameOnDisk(name)) }
+// at returns the directory for one operation. That it begins shows that the one before has ended.
+func (d osDir) at() *os.Root {
+	d.disk.Work.Step()
+	return d.root
+}
 
-func (d osDir) Readlink(name string) (string, error) { return d.root.Readlink(d.disk.NameOnDisk(name)) }
+func (d osDir) Stat() (fs.FileInfo, error) { return d.at().Stat(".") }
 
-func (d osDir) Remove(name string) error { return d.root.Remove(d.disk.NameOnDisk(name)) }
+func (d osDir) Lstat(name string) (fs.FileInfo, error) { return d.at().Lstat(d.disk.NameOnDisk(name)) }
 
-func (d osDir) RemoveAll(name string) error { return d.root.RemoveAll(d.disk.NameOnDisk(name)) }
+func (d osDir) Readlink(name string) (string, error) { return d.at().Readlink(d.disk.NameOnDisk(name)) }
+
+func (d osDir) Remove(name string) error { return d.at().Remove(d.disk.NameOnDisk(name)) }
+
+func (d osDir) RemoveAll(name string) error { return d.at().RemoveAll(d.disk.NameOnDisk(name)) }
 
 func (d osDir) Symlink(target, name string) error {
-	return d.root.Symlink(target, d.disk.NameOnDisk(name))
+	return d.at().Symlink(target, d.disk.NameOnDisk(name))
 }
 
 func (d osDir) OpenDir(name string) (Dir, error) {
-	return d.disk.folder(d.root.OpenRoot(d.disk.NameOnDisk(name)))
+	return d.disk.folder(d.at().OpenRoot(d.disk.NameOnDisk(name)))
 }
 
 func (d osDir) Close() error { return d.root.Close() }
 
 func (d osDir) Mkdir(name string, mode fs.FileMode) error {
-	return d.root.Mkdir(d.disk.NameOnDisk(name), mode)
+	return d.at().Mkdir(d.disk.NameOnDisk(name), mode)
 }
 
 func (d osDir) Touch(name string, at time.Time) error {
-	return d.root.Chtimes(d.disk.NameOnDisk(name), at, at)
+	return d.at().Chtimes(d.disk.NameOnDisk(name), at, at)
 }
 
 func (d osDir) Open(name string, flag int, mode fs.FileMode) (File, error) {
-	f, err := d.root.OpenFile(d.disk.NameOnDisk(name), flag, mode)
+	f, err := d.at().OpenFile(d.disk.NameOnDisk(name), flag, mode)
 	if err != nil {
 		return nil, err // no *os.File that is nil
 	}
@@ -213,7 +228,7 @@ func (d osDir) SetAttrs(owner, group int, mode fs.FileMode) error {
 
 // self calls fn with the directory as an open file.
 func (d osDir) self(fn func(*os.File) error) error {
-	f, err := d.root.Open(".")
+	f, err := d.at().Open(".")
 	if err != nil {
 		return err
 	}
@@ -222,7 +237,7 @@ func (d osDir) self(fn func(*os.File) error) error {
 
 func (d osDir) Rename(name string, to Dir, as string) error {
 	if to == Dir(d) {
-		return d.root.Rename(d.disk.NameOnDisk(name), d.disk.NameOnDisk(as))
+		return d.at().Rename(d.disk.NameOnDisk(name), d.disk.NameOnDisk(as))
 	}
 	return d.with(to, func(a, b int) error {
 		if err := unix.Renameat(a, d.disk.NameOnDisk(name), b, d.disk.NameOnDisk(as)); err != nil {

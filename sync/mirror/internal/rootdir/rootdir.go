@@ -17,6 +17,7 @@ import (
 	"syscall"
 
 	"syncagent/crdtstore/fault"
+	"syncagent/internal/cause"
 	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -53,6 +54,21 @@ type HaltError struct {
 	Reason  string
 	Journal string // removing this file resets the mirror, which then owns no file in Dir
 	Behind  string // where Dir leads if it is a symbolic link
+	Unbound bool   // a new directory has the name, without the bind mount that made the old one writable
+}
+
+// CauseOf returns the cause of a halt, see package cause.
+func CauseOf(err error) string {
+	halt, ok := errors.AsType[*HaltError](err)
+	switch {
+	case !ok:
+		return ""
+	case halt.Unbound:
+		return cause.Unbound
+	case halt.Behind != "":
+		return cause.Link
+	}
+	return cause.Replaced
 }
 
 func (e *HaltError) Error() string { return fmt.Sprintf("mirror %s: halted: %s", e.Dir, e.Reason) }

@@ -30,7 +30,9 @@ func (s *Stepper) BeginFill(ctx context.Context) error {
 		return nil
 	}
 	if s.Waves && s.Running != nil {
+		resume := s.Work.Pause() // each host that is asked has a timeout
 		differs, known, err := s.Running(ctx)
+		resume()
 		if err != nil && now.Fill != journal.Refill {
 			return fmt.Errorf("ask what other hosts run: %w", err)
 		}

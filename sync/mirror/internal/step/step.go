@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -62,10 +63,11 @@ type Options struct {
 	Takes        func(path string) bool
 	Direction    plan.Direction
 	RestoreDrift bool
-	Waves        bool   // changes wait for their turn
-	Guarded      bool   // a change can wait or be refused
-	Once         bool   // the session ends when everything is done
-	Commands     string // names the commands that can refuse a change
+	Waves        bool         // changes wait for their turn
+	Guarded      bool         // a change can wait or be refused
+	Once         bool         // the session ends when everything is done
+	Commands     string       // names the commands that can refuse a change
+	Work         *stall.Timer // of the mirror
 	// Running is mirror.Options.Running.
 	Running func(ctx context.Context) (differs map[string]record.Version, known bool, err error)
 }

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -277,6 +278,7 @@ func (t *Tree) Entries(dir string) ([]fs.DirEntry, error) {
 // UnchangedFile reads a regular file that must have the same fingerprint from its opening to its end; else reading fails with
 // ErrChanged. So the content, of any size, is one that the file had as a whole.
 type UnchangedFile struct {
+	work   *stall.Timer
 	file   fsys.File
 	before plan.Fingerprint
 	read   int64
@@ -297,11 +299,12 @@ func (t *Tree) OpenUnchanged(rel string, before plan.Fingerprint) (*UnchangedFil
 	if err != nil {
 		return nil, err
 	}
-	return &UnchangedFile{file: f, before: before, sum: sha256.New()}, nil
+	return &UnchangedFile{file: f, work: fsys.WorkOf(t.Root), before: before, sum: sha256.New()}, nil
 }
 
 func (s *UnchangedFile) Read(p []byte) (int, error) {
 	n, err := s.file.Read(p)
+	s.work.Step()
 	s.read += int64(n)
 	s.sum.Write(p[:n])
 	if s.read > s.before.Size {

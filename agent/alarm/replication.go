@@ -1,0 +1,153 @@
+package alarm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"syncagent/agent/api"
+	"syncagent/internal/stall"
+	"syncagent/p2p"
+)
+
+const (
+	codeIsolated    = "isolated"
+	codeSyncStalled = "sync-stalled"
+
+	// aloneLimit is how long a host may reach no other member. It covers the reboot of its only peer.
+	aloneLimit = 5 * time.Minute
+	namedPeers = 3 // in a message
+)
+
+// One cause has one alarm. These already say why a host reaches nobody, and why it stores nothing.
+var (
+	explainIsolation = []string{CodeNoPolicy, CodeNoMember, "paused", p2p.AlarmRefused, p2p.AlarmInvitation, p2p.AlarmCopied}
+	explainStall     = append([]string{codeIsolated, "disk-full", "not-stored", codeDiskHangs}, explainIsolation...)
+)
+
+// Replication applies the rule of package stall to what this host lacks, and notices a host that reaches no other member. Arrived is
+// safe for concurrent use; Look is for one goroutine, which calls it every few seconds.
+type Replication struct {
+	Peers   func() []p2p.PeerStatus
+	Missing func() int // values that this host may read and lacks
+	Alarms  *Alarms
+
+	arrived atomic.Bool // since the last look
+
+	blocks, values stall.Timer
+	looked         time.Time
+	reached        time.Time // when a member was last connected, or there was none to reach
+	crawled        bool      // part of a frame arrived before the last look
+	missing        int       // at the last look
+	from           []string  // the peers that blocks is about
+}
+
+// Arrived notes that a sync or a fetch has brought something new. Gossip does not count: small writes may pass where large ones do not.
+func (g *Replication) Arrived() { g.arrived.Store(true) }
+
+// Look raises and clears the alarms.
+func (g *Replication) Look(now time.Time) {
+	members := slices.DeleteFunc(g.Peers(), func(p p2p.PeerStatus) bool { return !p.Member })
+	connected := slices.DeleteFunc(slices.Clone(members), func(p p2p.PeerStatus) bool { return !p.Connected })
+	if len(connected) > 0 || len(members) == 0 || g.reached.IsZero() {
+		g.reached = now
+	}
+	// A handshake looks like a piece of a frame. A transfer shows in two looks in a row.
+	crawls := slices.ContainsFunc(connected, func(p p2p.PeerStatus) bool { return p.LastArriving.After(g.looked) })
+	if g.arrived.Swap(false) || crawls && g.crawled {
+		g.blocks.Step()
+		g.values.Step()
+	}
+	g.lookAtBlocks(connected, now)
+	g.lookAtValues()
+	g.looked, g.crawled = now, crawls
+
+	g.set(codeIsolated, g.isolation(members, now), explainIsolation)
+	g.set(codeSyncStalled, g.stall(), explainStall)
+}
+
+func (g *Replication) lookAtBlocks(connected []p2p.PeerStatus, now time.Time) {
+	if len(connected) == 0 { // where large packets vanish, connections come and go: a short break changes nothing
+		if now.Sub(g.reached) >= stall.Limit/2 {
+			g.blocks.End()
+		}
+		return
+	}
+	from := toSyncWith(connected)
+	if len(from) == 0 {
+		g.blocks.End()
+		return
+	}
+	g.from = namesOf(from)
+	g.blocks.Begin()
+	if slices.ContainsFunc(from, func(p p2p.PeerStatus) bool { return p.LastSync.After(g.looked) }) {
+		g.blocks.Step()
+	}
+}
+
+// toSyncWith returns the peers with one of which a sync is due: those that are known to have more, or all if none has the same blocks.
+// A single peer that differs may just be behind, which is for it to report.
+func toSyncWith(connected []p2p.PeerStatus) []p2p.PeerStatus {
+	ahead := slices.DeleteFunc(slices.Clone(connected), func(p p2p.PeerStatus) bool { return p.Lag == 0 })
+	if len(ahead) > 0 || slices.ContainsFunc(connected, func(p p2p.PeerStatus) bool { return p.Equal }) {
+		return ahead
+	}
+	return connected
+}
+
+func (g *Replication) lookAtValues() {
+	missing := g.Missing()
+	switch {
+	case missing == 0:
+		g.values.End()
+	case missing < g.missing:
+		g.values.Step()
+	default:
+		g.values.Begin()
+	}
+	g.missing = missing
+}
+
+func (g *Replication) isolation(members []p2p.PeerStatus, now time.Time) string {
+	if now.Sub(g.reached) < aloneLimit {
+		return ""
+	}
+	message := "no other member has been reached since " + api.UTC(g.reached)
+	if i := slices.IndexFunc(members, func(p p2p.PeerStatus) bool { return p.DialError != "" }); i >= 0 {
+		message += fmt.Sprintf("; %s: %s", nameOf(members[i]), members[i].DialError)
+	}
+	return message
+}
+
+func (g *Replication) stall() string {
+	switch {
+	case g.blocks.Stalled():
+		return fmt.Sprintf("this host differs from %s, and no sync has made progress for %s", strings.Join(g.from, ", "), stall.Limit)
+	case g.values.Stalled():
+		return fmt.Sprintf("this host lacks %s, and none has arrived for %s", api.Counted(g.missing, "value"), stall.Limit)
+	}
+	return ""
+}
+
+// set raises or clears an alarm. It is left out while one of some others is raised.
+func (g *Replication) set(code, message string, unless []string) {
+	if message != "" && slices.ContainsFunc(g.Alarms.List(), func(a Alarm) bool { return slices.Contains(unless, a.Code) }) {
+		message = ""
+	}
+	g.Alarms.Set(code, message)
+}
+
+func nameOf(p p2p.PeerStatus) string { return cmp.Or(p.Alias, p.Peer.String()) }
+
+func namesOf(peers []p2p.PeerStatus) (names []string) {
+	for _, p := range peers[:min(len(peers), namedPeers)] {
+		names = append(names, nameOf(p))
+	}
+	if len(peers) > namedPeers {
+		names = append(names, fmt.Sprintf("%d more", len(peers)-namedPeers))
+	}
+	return names
+}

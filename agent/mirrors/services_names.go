@@ -1,0 +1,52 @@
+package mirrors
+
+import (
+	"regexp"
+
+	"google.golang.org/protobuf/proto"
+
+	"syncagent/agent/api"
+)
+
+// serviceName matches the names that services can have. They are no paths, so metrics and the status page show them to everybody.
+var serviceName = regexp.MustCompile(`^[\w.:-]{1,100}$`)
+
+// rename gives each service the first of its names that nothing else on this host claims. Alarms, metrics and commands tell mirrors
+// apart by name alone. The caller holds mu.
+func (s *services) rename() {
+	claims := map[string]int{}
+	for _, name := range s.taken() {
+		claims[name]++
+	}
+	for _, one := range s.list {
+		for _, name := range one.names() {
+			claims[name]++
+		}
+	}
+	for _, one := range s.list {
+		chosen := one.status.GetDir()
+		for _, name := range one.names() {
+			if claims[name] == 1 {
+				chosen = name
+				break
+			}
+		}
+		if one.status.GetName() != chosen {
+			one.status = proto.CloneOf(one.status) // callers of status may still read the old one
+			one.status.Name = chosen
+		}
+	}
+}
+
+// names returns the name of a service and that of its unit, if it has them.
+func (one *service) names() []string {
+	switch {
+	case one.Name == "" && one.Prefix == api.ServicesPrefix:
+		return []string{"syncagent-services"}
+	case one.Name == "":
+		return nil
+	case one.Mode == api.ModeTemplate:
+		return []string{one.Name, "syncagent-render@" + one.Name}
+	}
+	return []string{one.Name, "syncagent-mirror@" + one.Name}
+}

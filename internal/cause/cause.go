@@ -1,0 +1,35 @@
+// Package cause names the causes of alarms that have several. The part that finds a problem knows its cause, and package alarm has
+// the advice for each. Services send these words to their agent, so they are stable; an unknown one gets the alarm's general advice.
+package cause
+
+// Of a mirror that is held.
+const (
+	Removals = "removals" // too many files would go at once
+	Retained = "retained" // the store no longer shows values that nobody deleted
+	Stopped  = "stopped"  // another host has stopped the change
+)
+
+// Of a mirror that is incomplete.
+const (
+	Refused    = "refused"    // a command refused the change, or failed after it
+	Drifted    = "drifted"    // files differ from the store, and the settings say to report that
+	Unwritable = "unwritable" // paths cannot be written, removed or published
+	Unrendered = "unrendered" // the file of a template cannot be made
+)
+
+// Of a mirror that is halted or failing.
+const (
+	Replaced = "replaced" // the directory is gone, or is another one
+	Link     = "link"     // it is a symbolic link
+	Unbound  = "unbound"  // it was replaced, and the bind mount that made it writable stayed with the old one
+	Closed   = "closed"   // its settings cannot work on this host
+	Stalled  = "stalled"  // see package stall
+)
+
+// Of the agent.
+const (
+	Revoked    = "revoked"     // the policy revokes the key of this host
+	Unlisted   = "unlisted"    // it does not name this host
+	WrongClock = "wrong-clock" // the clock of this host, or of its peers, is wrong
+	TimeAhead  = "time-ahead"  // the clock is right, but agent time is ahead of it
+)
