@@ -26,7 +26,11 @@ func Status(env *cli.Env) *cobra.Command {
 		Use:        "status",
 		SuggestFor: []string{"info", "health", "logs", "state"},
 		Short:      "Show the state of this host's agent",
-		RunE:       cli.RunWith(env, runStatus, &o),
+		Long: `Show the state of this host's agent: its alarms with what to do, then mirrors, peers and store.
+
+On a terminal, -v adds blocks and digests. A pipe always gets them, before the mirrors.
+The exit code is 0 whenever the agent answers; syncagent doctor fails if it has an alarm.`,
+		RunE: cli.RunWith(env, runStatus, &o),
 	}
 	cmd.Flags().BoolVar(&o.all, "all", false, "show all hosts, as syncagent hosts does")
 	return cmd
@@ -55,39 +59,73 @@ func printStatus(env *cli.Env, s *apiv1.StatusResponse) {
 	}
 	fmt.Fprintf(env.Stdout, "%s  %s  syncagent %s, up %s\n", s.GetName(), s.GetPeerId(), s.GetVersion(),
 		time.Duration(s.GetUptimeS()*float64(time.Second)).Round(time.Second))
+	cli.Table(env.Stdout, nil, statusRows(env, s, env.Stdout.IsTerminal()))
+}
+
+// statusRows returns the table of a status. A terminal gets the mirrors first, and the internals of the store only with --verbose.
+// Scripts read the other form, so its rows and their order stay as they are.
+func statusRows(env *cli.Env, s *apiv1.StatusResponse, terminal bool) [][]string {
+	state := stateOf(env, s)
+	if n := len(s.GetAlarms()); terminal && n > 0 {
+		state += ", with " + env.Stdout.Paint(cli.Red, api.Counted(n, "alarm"))
+	}
+	first, files := [][]string{{"state", state}}, fileRows(env, s, terminal)
+	var indexes [][]string
+	for _, x := range s.GetIndexes() {
+		indexes = append(indexes, []string{"index", indexLine(x)})
+	}
+	if terminal {
+		return slices.Concat(first, files, storeRows(env, s, env.Verbose), indexes)
+	}
+	return slices.Concat(first, storeRows(env, s, true), files, indexes)
+}
+
+// storeRows describes the policy, the peers and the store.
+func storeRows(env *cli.Env, s *apiv1.StatusResponse, internals bool) (rows [][]string) {
 	connected := slices.DeleteFunc(slices.Clone(s.GetPeers()), func(p *apiv1.Peer) bool { return !p.GetConnected() })
 	equal := slices.DeleteFunc(slices.Clone(connected), func(p *apiv1.Peer) bool { return !p.GetEqual() })
 	policy := "none yet: nothing can be read or written"
 	if s.GetPolicySerial() > 0 {
 		policy = fmt.Sprintf("serial %d", s.GetPolicySerial())
 	}
-	var rows [][]string
 	add := func(what, format string, args ...any) {
-		rows = append(rows, []string{what, strings.TrimSpace(fmt.Sprintf(format, args...))})
+		rows = append(rows, []string{what, fmt.Sprintf(format, args...)})
 	}
-	add("state", "%s", stateOf(env, s))
 	add("policy", "%s", policy)
 	add("peers", "%d known, %d connected, %d of them with the same blocks", len(s.GetPeers()), len(connected), len(equal))
 	add("entries", "%s", entriesLine(s))
-	add("view", "%s", s.GetViewDigest())
-	add("blocks", "%d, %d heads, digest %s", s.GetBlocks(), s.GetHeads(), s.GetBlockDigest())
+	if internals {
+		add("view", "%s", s.GetViewDigest())
+		add("blocks", "%d, %d heads, digest %s", s.GetBlocks(), s.GetHeads(), s.GetBlockDigest())
+	}
 	add("disk", "%s free", api.ByteCount(s.GetDiskFree()))
-	add("network", "%s", s.GetNetwork())
+	if internals {
+		add("network", "%s", s.GetNetwork())
+	}
 	if page := env.PageAddress(); page != "" {
 		add("page", "%s", page)
 	}
-	if h := s.GetOwnHistory(); h != nil {
+	if h := s.GetOwnHistory(); h != nil && internals {
 		add("history", "%s", historyLine(h))
 	}
+	return rows
+}
+
+// fileRows describes mirrors, templates and triggers. With names, a mirror that has one begins with it.
+func fileRows(env *cli.Env, s *apiv1.StatusResponse, names bool) (rows [][]string) {
 	for _, m := range s.GetMirrors() {
 		kind, name := "mirror", m.GetPrefix()+" -> "+m.GetDir()
 		if m.GetMode() == api.ModeTemplate {
 			kind = "template"
 		}
-		if m.GetPrefix() == "" { // it is not for this caller
+		switch {
+		case m.GetPrefix() == "": // it is not for this caller
 			name = m.GetName()
+		case names && m.GetName() != m.GetPrefix() && m.GetName() != m.GetDir():
+			name = m.GetName() + ": " + name
 		}
-		add(kind, "%s: %s, %d files, %d pending  %s", name, env.Stdout.Paint(mirrorColour(m), m.GetState()), m.GetFiles(), m.GetPending(), m.GetLastError())
+		line := fmt.Sprintf("%s: %s, %d files, %d pending  %s", name, env.Stdout.Paint(mirrorColour(m), m.GetState()), m.GetFiles(), m.GetPending(), m.GetLastError())
+		rows = append(rows, []string{kind, strings.TrimSpace(line)})
 		notes := m.GetNotes()
 		if m.GetReplaced() != "" {
 			notes = slices.Insert(slices.Clone(notes), 0, "files that were there before are kept for 30 days in "+m.GetReplaced())
@@ -98,15 +136,12 @@ func printStatus(env *cli.Env, s *apiv1.StatusResponse) {
 		rows = append(rows, outputRows(m.GetLastOutput())...)
 	}
 	for _, t := range s.GetTriggers() {
-		add("trigger", "%s", triggerLine(t))
+		rows = append(rows, []string{"trigger", triggerLine(t)})
 		if t.GetLastExit() != 0 {
 			rows = append(rows, outputRows(t.GetLastOutput())...)
 		}
 	}
-	for _, x := range s.GetIndexes() {
-		add("index", "%s", indexLine(x))
-	}
-	cli.Table(env.Stdout, nil, rows)
+	return rows
 }
 
 // stateOf describes the state of an agent in a few words.

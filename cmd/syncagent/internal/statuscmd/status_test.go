@@ -1,0 +1,34 @@
+package statuscmd
+
+import (
+	"strings"
+	"testing"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+func TestOrderOfStatus(t *testing.T) {
+	s := &apiv1.StatusResponse{Mirrors: []*apiv1.Mirror{{Name: "web", Prefix: "/p", Dir: "/d"}}}
+	for _, c := range []struct {
+		terminal, verbose bool
+		rows, mirror      string
+	}{
+		{false, false, "state policy peers entries view blocks disk network mirror", "/p -> /d"},
+		{true, false, "state mirror policy peers entries disk", "web: /p -> /d"},
+		{true, true, "state mirror policy peers entries view blocks disk network", "web: /p -> /d"},
+	} {
+		var names []string
+		for _, row := range statusRows(&cli.Env{Stdout: &cli.Output{}, Socket: "/none", Verbose: c.verbose}, s, c.terminal) {
+			if row[0] == "mirror" && !strings.HasPrefix(row[1], c.mirror) {
+				t.Errorf("%+v: %q", c, row)
+			}
+			if row[0] != "page" {
+				names = append(names, row[0])
+			}
+		}
+		if got := strings.Join(names, " "); got != c.rows {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
