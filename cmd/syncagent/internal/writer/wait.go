@@ -172,12 +172,15 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, what st
 	if !w.env.JSON() {
 		w.env.PrintHostProgress(ctx, w.env.Stderr, r.GetHosts(), false)
 	}
-	var lacking, failed []string
-	stage := w.wait.GetStage()
+	var lacking, failed, idle []string
+	stage, named := w.wait.GetStage(), w.wait.GetHosts()
 	unmirrored := stage > apiv1.Stage_STAGE_STORED
 	for _, h := range r.GetHosts() {
 		switch {
-		case h.GetStage() >= stage, h.GetUnmirrored() && h.GetStage() > 0:
+		case len(named) > 0 && !slices.Contains(named, h.GetPeerId()):
+		case h.GetUnmirrored() && h.GetStage() > 0 && stage > apiv1.Stage_STAGE_STORED:
+			idle = append(idle, h.GetName())
+		case h.GetStage() >= stage:
 		case h.GetStage() > 0 && h.GetError() != "":
 			failed = append(failed, h.GetName())
 		default:
@@ -197,6 +200,13 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, what st
 	}
 	if len(lacking) > 0 {
 		f.Message += ": not confirmed by " + strings.Join(lacking, ", ")
+	}
+	// Without names or a number, hosts that have no mirror are not waited for.
+	if len(idle) > 0 && (len(named) > 0 || w.wait.GetAgents() > 0 && !unmirrored) {
+		f.Message += ": no mirror for it on " + strings.Join(idle, ", ")
+		if len(failed)+len(lacking) == 0 {
+			f.Hint = "wait only for hosts that have a mirror for it (`syncagent hosts PATH` shows them), or use --for stored"
+		}
 	}
 	if unmirrored {
 		f.Message += ": no agent has a mirror for it"

@@ -67,3 +67,15 @@ func TestFailedWaitBlamesNoCommand(t *testing.T) {
 		t.Errorf("%s; hint: %s", e.Message, e.Hint)
 	}
 }
+
+func TestFailedWaitBlamesTheHostThatWasAskedFor(t *testing.T) {
+	w := &Writer{env: &cli.Env{Format: "json"}, wait: &apiv1.WaitRequest{Stage: apiv1.Stage_STAGE_TRIGGERED, Hosts: []string{"2"}}}
+	e := api.ErrorOf(w.waitFailure(t.Context(), &apiv1.WaitResponse{Hosts: []*apiv1.HostProgress{
+		{Name: "web1", PeerId: "1", Stage: apiv1.Stage_STAGE_MIRRORED},
+		{Name: "web2", PeerId: "2", Stage: apiv1.Stage_STAGE_STORED, Unmirrored: true},
+		{Name: "web3", PeerId: "3"},
+	}}, ""))
+	if !strings.HasSuffix(e.Message, "agents: no mirror for it on web2") {
+		t.Error(e.Message)
+	}
+}
