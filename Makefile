@@ -69,6 +69,7 @@ chaos: ## SEEDS (10000) simulated histories, partitions in virtual time, ROUNDS 
 	$(GO) test ./acl ./agent/index ./sync/template ./sync/mirror/... -count=1
 	$(GO) test ./agent/mirrors -timeout 0 -run '^TestG14_SimulatedHosts$$' -hosts.seeds=200
 	$(GO) test ./test/e2e -timeout 0 -run ThreeHostsEdit -v -both=2m
+	$(GO) test ./test/e2e -timeout 0 -run AlertsInPrometheus -v -prometheus
 	$(GO) test ./test/chaos -timeout 0 -v -rounds=$(ROUNDS)
 
 faults: ## tests of the tests: planted faults must be found, dying at any named step must be survived

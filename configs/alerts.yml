@@ -1,4 +1,7 @@
 # Alert rules for Prometheus. Scrape api.http of every agent as job "syncagent". docs/monitoring.md says what to do for each.
+#
+# Alarms that docs/operations.md calls "now" have the severity page. One cause gives one alert: a rule is silent while another one says
+# more, and alarms that one value or one host causes on many hosts are counted, without the label instance.
 groups:
   - name: syncagent
     rules:
@@ -9,62 +12,130 @@ groups:
         annotations:
           summary: "syncagent on {{ $labels.instance }} does not answer"
           description: "Not scraped for 5 minutes. On the host: systemctl status syncagent, journalctl -u syncagent."
+
+      # Alarms about one host. Only agents of earlier releases raise those of mirrors without syncagent_mirror_alarm.
+      - alert: SyncagentAlarm
+        expr: >-
+          (syncagent_alarm{code=~"disk-full|disk-hangs|clock-off|identity-reused|mirror-(failing|gone|halted|incomplete|stalled)|trigger-failed"} > 0
+            or syncagent_alarm{code="not-stored"} > 0 unless on (instance) syncagent_alarm{code="disk-full"})
+          unless on (instance, code) syncagent_mirror_alarm
+        for: 2m
+        labels: {severity: page}
+        annotations: &alarm
+          summary: "{{ $labels.instance }} raises {{ $labels.code }}"
+          description: "syncagent status there says since when and what to do."
+      - alert: SyncagentAlarm
+        expr: >-
+          syncagent_alarm{
+            code!~"disk-full|disk-hangs|clock-off|identity-reused|mirror-(failing|gone|halted|incomplete|stalled)|trigger-failed|not-stored",
+            code!~"certificate-.*|fork|invalid-data|entry-lost|sync-stalled|isolated|diverged"} > 0
+          unless on (instance, code) syncagent_mirror_alarm
+        for: 2m
+        labels: {severity: warning}
+        annotations: *alarm
+
+      # Alarms that many hosts raise for one cause.
+      - alert: SyncagentAlarm
+        expr: count by (job, code) (syncagent_alarm{code=~"certificate-.*|fork|invalid-data", code!="certificate-ends"} > 0)
+        for: 2m
+        labels: {severity: page}
+        annotations: &shared
+          summary: "{{ $labels.code }} on {{ $value }} host(s)"
+          description: "syncagent hosts -l names them, and says what to do."
+      - alert: SyncagentAlarm
+        expr: >-
+          count by (job, code) (syncagent_alarm{code=~"entry-lost|sync-stalled"} > 0
+            or syncagent_alarm{code="certificate-ends"} > 0 unless on (instance) syncagent_certificate_seconds < 86400)
+        for: 2m
+        labels: {severity: warning}
+        annotations: *shared
+      - alert: SyncagentCertificateExpires
+        expr: count by (job) (syncagent_certificate_seconds < 86400 and on (instance) syncagent_alarm{code="certificate-ends"} > 0)
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "a certificate on {{ $value }} host(s) has expired, or expires within a day"
+          description: "syncagent hosts -l names it, and syncagent history PATH the host that should have renewed it."
+      - alert: SyncagentDiverged
+        expr: count by (job) (syncagent_alarm{code="diverged"} > 0)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "agents show different content, and nothing explains it"
+          description: "syncagent hosts names them. Run syncagent doctor PEER on both."
+
+      # Mirrors: by host if the cause is there, and once for all hosts if a value can be the cause.
+      - alert: SyncagentMirrorFailing
+        expr: syncagent_mirror_alarm{code=~"mirror-(failing|gone|halted|stalled)"} > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "mirror {{ $labels.mirror }} on {{ $labels.instance }} raises {{ $labels.code }}"
+          description: "syncagent status there shows the error."
+      - alert: SyncagentMirrorFailing
+        expr: >-
+          count by (job, mirror, code) (syncagent_mirror_alarm{code="mirror-incomplete"} > 0
+            or on (instance, mirror) syncagent_mirror_alarm{code="trigger-failed"} > 0)
+        for: 2m
+        labels: {severity: page}
+        annotations: &mirrors
+          summary: "mirror {{ $labels.mirror }} raises {{ $labels.code }} on {{ $value }} host(s)"
+          description: "syncagent hosts -l names them, and says what to do."
+      - alert: SyncagentMirrorFailing
+        expr: >-
+          count by (job, mirror, code) (syncagent_mirror_alarm{code!~"mirror-(failing|gone|halted|stalled|incomplete|held)|trigger-failed"} > 0
+            or syncagent_mirror_alarm{code="mirror-held"} > 0
+              unless on (job, mirror) syncagent_mirror_alarm{code=~"mirror-incomplete|trigger-failed"})
+        for: 2m
+        labels: {severity: warning}
+        annotations: *mirrors
+
+      # The condition of the alarm isolated, which earlier releases do not have.
       - alert: SyncagentIsolated
-        expr: syncagent_peers_connected == 0 and syncagent_peers_known > 0
-        for: 10m
+        expr: >-
+          syncagent_peers_connected == 0 and syncagent_peers_known > 0
+          unless on (instance) syncagent_alarm{code=~"no-policy|no-member|paused|refused|invitation|copied"}
+        for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has no connected peer"
           description: "It reads, writes and mirrors with what it has, but nothing replicates. syncagent doctor there names addresses that do not answer."
-      - alert: SyncagentDiverged
-        expr: count(count_values("digest", syncagent_state_digest)) > 1 and max(max_over_time(syncagent_peer_lag_blocks[15m])) == 0
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: "agents show different content and none is behind"
-          description: "Expected where agents have different read rights: leave this rule out there. Otherwise run syncagent doctor PEER on the hosts."
       - alert: SyncagentBehind
-        expr: min_over_time(syncagent_peer_lag_blocks[10m]) > 0
+        expr: >-
+          max by (job, instance) (min_over_time(syncagent_peer_lag_blocks[10m])) > 0
+          unless on (instance) syncagent_alarm{code=~"sync-stalled|disk-full|disk-hangs|not-stored"}
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} lacks blocks that {{ $labels.peer }} has"
+          summary: "{{ $labels.instance }} lacks blocks that a peer has"
           description: "For 20 minutes without catching up. syncagent doctor on the host."
       - alert: SyncagentEntriesMissing
-        expr: min_over_time(syncagent_entries_missing[30m]) > 0
+        expr: >-
+          min_over_time(syncagent_entries_missing[30m]) > 0 and syncagent_entries_missing > 0
+          unless on (instance) syncagent_alarm{code=~"sync-stalled|isolated|paused|disk-full|disk-hangs|not-stored"}
+        for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} waits for entries that nobody sends"
           description: "A host that has them is away, or its policy does not let it serve them. At least two hosts should have read on /."
-      - alert: SyncagentAlarm
-        expr: syncagent_alarm > 0
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} raises {{ $labels.code }}"
-          description: "syncagent status there says since when and what to do."
-      - alert: SyncagentMirrorFailing
-        expr: syncagent_mirror_failing > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "mirror {{ $labels.mirror }} on {{ $labels.instance }} fails"
-          description: "syncagent status there shows the error."
+      # A host that disagrees with most of its peers. They disagree only with that one.
       - alert: SyncagentClockSkew
-        expr: max by (instance) (abs(syncagent_peer_clock_skew_seconds)) > 10
+        expr: >-
+          count by (job, instance) (abs(syncagent_peer_clock_skew_seconds) > 10) > count by (job, instance) (syncagent_peer_clock_skew_seconds) / 2
+          unless on (instance) syncagent_alarm{code="clock-off"}
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "the clocks of {{ $labels.instance }} and a peer differ by {{ $value | humanizeDuration }}"
+          summary: "the clock of {{ $labels.instance }} differs from those of most peers by more than 10 seconds"
           description: "The later write wins by these clocks. From 5 minutes on an agent refuses writes. Fix the time service."
       - alert: SyncagentGarbage
-        expr: increase(syncagent_peer_garbage_total[15m]) > 0
+        expr: increase(syncagent_peer_garbage_total[15m]) > 0 unless on (instance) syncagent_alarm{code="invalid-data"}
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} gets malformed data from a peer"
           description: "A broken or hostile member, or a version that does not fit. The agent's log names it."
       - alert: SyncagentDiskFilling
-        expr: predict_linear(syncagent_store_free_bytes[6h], 24 * 3600) < 0
+        expr: predict_linear(syncagent_store_free_bytes[6h], 24 * 3600) < 0 unless on (instance) syncagent_alarm{code="disk-full"}
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -15,9 +15,9 @@ tests:
       - {series: 'syncagent_peer_lag_blocks{instance="b",peer="a"}', values: '0 0 0 0 90 0 0 0 0 0x1600'}
       - {series: 'syncagent_entries_missing{instance="a"}', values: '2x1600'}
       - {series: 'syncagent_entries_missing{instance="b"}', values: '2 0x1600'}
-      - {series: 'syncagent_alarm{instance="a",code="fork"}', values: '1x1600'}
-      - {series: 'syncagent_mirror_failing{instance="a",mirror="certs"}', values: '1x1600'}
-      - {series: 'syncagent_mirror_failing{instance="b",mirror="certs"}', values: '0x1600'}
+      - {series: 'syncagent_alarm{instance="a",code="bad-reload"}', values: '1x1600'}
+      - {series: 'syncagent_mirror_alarm{instance="a",mirror="certs",code="mirror-halted"}', values: '1x1600'}
+      - {series: 'syncagent_peer_clock_skew_seconds{instance="b",peer="a"}', values: '400x1600'}
       - {series: 'syncagent_peer_clock_skew_seconds{instance="a",peer="b"}', values: '-400x1600'}
       - {series: 'syncagent_peer_clock_skew_seconds{instance="b",peer="c"}', values: '0.1x1600'}
       - {series: 'syncagent_peer_garbage_total{instance="a"}', values: '0+1x1600'}
@@ -38,14 +38,33 @@ tests:
           - {labels: '{alertname="SyncagentGarbage", instance="a"}', value: 1}
           - {labels: '{alertname="SyncagentDiskFilling", instance="a"}', value: 1}
 
-  - name: contents differ and nobody is behind
+  - name: each cause shows on several hosts, and gives one alert
     interval: 1m
     input_series:
-      - {series: 'syncagent_state_digest{instance="a"}', values: '11x60'}
-      - {series: 'syncagent_state_digest{instance="b"}', values: '12x60'}
-      - {series: 'syncagent_peer_lag_blocks{instance="a",peer="b"}', values: '0x60'}
+      - {series: 'syncagent_alarm{instance="a",code="mirror-incomplete"}', values: '1x10'}
+      - {series: 'syncagent_mirror_alarm{instance="a",mirror="web",code="mirror-incomplete"}', values: '1x10'}
+      - {series: 'syncagent_alarm{instance="b",code="mirror-held"}', values: '1x10'}
+      - {series: 'syncagent_mirror_alarm{instance="b",mirror="web",code="mirror-held"}', values: '1x10'}
+      - {series: 'syncagent_alarm{instance="a",code="certificate-ends"}', values: '1x10'}
+      - {series: 'syncagent_alarm{instance="b",code="certificate-ends"}', values: '1x10'}
+      - {series: 'syncagent_certificate_seconds{instance="a"}', values: '-5x10'}
+      - {series: 'syncagent_certificate_seconds{instance="b"}', values: '-5x10'}
+      - {series: 'syncagent_alarm{instance="a",code="diverged"}', values: '1x10'}
+      - {series: 'syncagent_alarm{instance="b",code="diverged"}', values: '1x10'}
     promql_expr_test:
-      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 10m}
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
-        eval_time: 40m
-        exp_samples: [{labels: '{alertname="SyncagentDiverged"}', value: 1}]
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="SyncagentMirrorFailing", severity="page"}', value: 1}
+          - {labels: '{alertname="SyncagentCertificateExpires", severity="page"}', value: 1}
+          - {labels: '{alertname="SyncagentDiverged", severity="warning"}', value: 1}
+
+  - name: a certificate with a week left wakes nobody
+    interval: 1m
+    input_series:
+      - {series: 'syncagent_alarm{instance="a",code="certificate-ends"}', values: '1x10'}
+      - {series: 'syncagent_certificate_seconds{instance="a"}', values: '604800x10'}
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{severity="warning"}', value: 1}]

@@ -98,6 +98,18 @@ func init() { ports.Store(10_000 + rand.Int32N(8_000)) }
 // loopback returns addresses that only this machine can reach.
 func loopback(t testing.TB) []string {
 	t.Helper()
+	port := freePort(t)
+	return []string{fmt.Sprint("/ip4/127.0.0.1/tcp/", port), fmt.Sprintf("/ip4/127.0.0.1/udp/%d/quic-v1", port)}
+}
+
+// FreeAddress returns HOST:PORT for a server on loopback.
+func FreeAddress(t testing.TB) string {
+	t.Helper()
+	return fmt.Sprint("127.0.0.1:", freePort(t))
+}
+
+func freePort(t testing.TB) int32 {
+	t.Helper()
 	for {
 		port := ports.Add(1)
 		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
@@ -107,7 +119,7 @@ func loopback(t testing.TB) []string {
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
-		return []string{fmt.Sprint("/ip4/127.0.0.1/tcp/", port), fmt.Sprintf("/ip4/127.0.0.1/udp/%d/quic-v1", port)}
+		return port
 	}
 }
 
