@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -15,7 +16,8 @@ import (
 )
 
 const (
-	writers   = 2 // for each host
+	writers   = 2  // for each host
+	hotPaths  = 20 // that all hosts write and mirror
 	faultTime = 6 * time.Second
 	leastAcks = 20 // by each host in a round, for the round to count
 )
@@ -60,10 +62,19 @@ func newWorld(t *testing.T, r *rand.Rand) *world {
 		w.hosts = append(w.hosts, &host{Host: h, place: i, disk: own})
 	}
 	f := process.Join(t, hosts...)
+	for i, h := range w.hosts {
+		h.mirror(t, i == 1 && long())
+	}
 	f.StartWith(process.Everything)
 	f.Converge()
+	for _, h := range w.hosts {
+		h.watchFiles(t)
+	}
 	return w
 }
+
+// long reports whether the run has time for a fault that lasts until the agent has noticed it.
+func long() bool { return *rounds >= len(hostFaults) || *only != "" }
 
 // possible returns the host faults that were asked for and that this machine can do, and names the others.
 func (w *world) possible(t *testing.T) (faults []fault) {
@@ -71,7 +82,7 @@ func (w *world) possible(t *testing.T) (faults []fault) {
 	for _, f := range hostFaults {
 		switch {
 		case *only != "" && !slices.Contains(asked, f.name):
-		case f.disk != "" && len(w.with(f.disk)) == 0 || f.seam && os.Getenv("SYNCAGENT_TEST_PROGRAM") != "":
+		case len(w.with(f)) == 0 || f.seam && os.Getenv("SYNCAGENT_TEST_PROGRAM") != "":
 			t.Logf("not done here: %s", f.name)
 		default:
 			faults = append(faults, f)
@@ -83,10 +94,10 @@ func (w *world) possible(t *testing.T) (faults []fault) {
 	return faults
 }
 
-// with returns the hosts that have this kind of disk.
-func (w *world) with(kind string) (hosts []*host) {
+// with returns the hosts that a fault can befall.
+func (w *world) with(f fault) (hosts []*host) {
 	for _, h := range w.hosts {
-		if kind == "" || h.disk.kind == kind {
+		if (f.disk == "" || h.disk.kind == f.disk) && (!f.mount || h.files.server != nil) {
 			hosts = append(hosts, h)
 		}
 	}
@@ -96,7 +107,7 @@ func (w *world) with(kind string) (hosts []*host) {
 // round lets a fault of a host and one of the network happen under traffic, heals them, and looks. It gives how long the
 // agents took to be equal.
 func (w *world) round(t *testing.T, number int, f fault) (time.Duration, error) {
-	hosts := w.with(f.disk)
+	hosts := w.with(f)
 	h := hosts[w.r.IntN(len(hosts))]
 	n := fault{name: "good", begin: func(*world, *host) error { return nil }}
 	if !f.alone {
@@ -198,7 +209,7 @@ func (w *world) check() error {
 			return fmt.Errorf("%s: list: %w", h.Name, err)
 		}
 		w.history.read(h.Name, all)
-		if err := w.history.check(h.Name, all); err != nil {
+		if err := errors.Join(w.history.check(h.Name, all), h.truthful()); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"syncagent/test/process"
 	"syscall"
 	"time"
@@ -27,6 +28,7 @@ type fault struct {
 	name    string
 	alone   bool // no fault of the network beside it
 	disk    string
+	mount   bool // the files of the host have to be on a mount that can hang
 	seam    bool // the program has to be built with the seam for faults
 	rebuilt bool // its store is built again, and G11 says nothing of how soon that is equal
 	begin   func(w *world, h *host) error
@@ -72,6 +74,7 @@ var networkFaults = []fault{
 		}
 		return w.lan.apply()
 	}},
+	{name: "slow line", begin: func(w *world, h *host) error { return w.lan.slowDown(h.place, 32<<w.r.IntN(4)) }},
 	{name: "each alone", begin: func(w *world, _ *host) error {
 		for i := range w.hosts {
 			for j := range w.hosts {
@@ -137,6 +140,14 @@ var hostFaults = []fault{
 		h.Env = settings
 		return nil
 	}},
+	{name: "clock far off", seam: true, alone: true, begin: clockFarOff},
+	{name: "reader of the log gone", begin: func(_ *world, h *host) error { return h.logToPipe(true) }, end: survivedLog},
+	{name: "reader of the log hangs", begin: func(_ *world, h *host) error { return h.logToPipe(false) }, end: survivedLog},
+	{name: "hung mount", mount: true, alone: true,
+		begin: func(_ *world, h *host) error { return h.files.server.Process.Signal(syscall.SIGSTOP) },
+		end: func(_ *world, h *host) error {
+			return errors.Join(h.truthful(), h.files.server.Process.Signal(syscall.SIGCONT))
+		}},
 	{name: "bootstrap peers gone", alone: true, begin: func(w *world, _ *host) error {
 		if err := eventually(*limit, func() error { return acquainted(w.hosts) }); err != nil {
 			return err
@@ -164,6 +175,44 @@ var hostFaults = []fault{
 		}
 		return nil
 	}},
+}
+
+// clockFarOff runs a host with a clock that is wrong by hours or years, until it has noticed that. Its clients
+// are kept away: other hosts would show a write from the future only when its time comes.
+func clockFarOff(w *world, h *host) error {
+	h.quiet.Lock()
+	defer h.quiet.Unlock()
+	h.Kill()
+	off := []string{"2h", "8760h", "-2h", "-480000h"}[w.r.IntN(4)]
+	h.Env = append(slices.Clone(settings), "SYNCAGENT_CLOCK="+off)
+	if err := h.start(); err != nil {
+		return err
+	}
+	if err := eventually(startLimit, func() error {
+		if !h.alarmed("clock-off") {
+			return fmt.Errorf("%s has no alarm for a clock that is off by %s", h.Name, off)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	h.Kill()
+	h.Env = settings
+	return h.start()
+}
+
+// survivedLog requires that an agent whose log is dead still takes writes, and ends it, so that it starts with its file again.
+func survivedLog(w *world, h *host) error {
+	defer func() {
+		h.Kill()
+		_ = h.logReader.Close() // it may be closed
+	}()
+	values := map[string]string{"/log/" + h.Name: fmt.Sprint(w.r.Uint64())}
+	return eventually(startLimit, func() error {
+		version, err := h.write(values)
+		w.history.wrote(h.Name, values, version, err)
+		return err
+	})
 }
 
 // reboot gives a host the disk as it is after a restart of the machine. Its agent is started by the caller.

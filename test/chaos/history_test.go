@@ -147,7 +147,7 @@ func (y *history) writer(h *host, id, first int, r *rand.Rand, stop <-chan struc
 		}
 		dir := fmt.Sprintf("/own/%s/%d", h.Name, id)
 		own := fmt.Sprintf("%s/%d", dir, n)
-		hot := fmt.Sprintf("/hot/%d", r.IntN(20))
+		hot := fmt.Sprintf("/hot/%d", r.IntN(hotPaths))
 		value := fmt.Sprintf("%s %d %d +%d", h.Name, id, n, drawSize(r))
 		values := map[string]string{}
 		if n == first {

@@ -3,6 +3,7 @@ package chaos
 import (
 	"context"
 	"errors"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
@@ -29,6 +32,9 @@ type host struct {
 	*process.Host
 	place int
 	disk  *disk
+	files files
+
+	logReader *os.File // see logToPipe
 
 	// outages is odd from when the disk is taken away until it is back. Linux (6.18) answers a sync with success that is
 	// overtaken by the end of its file system, so what is acknowledged in between may be lost, as in a power cut.
@@ -43,6 +49,31 @@ func (h *host) start() error {
 		return nil
 	}
 	return h.TryStart()
+}
+
+// logToPipe restarts the agent with a log of each request, which goes to a pipe that nobody reads. With gone, the reader closes it.
+func (h *host) logToPipe(gone bool) (err error) {
+	h.Kill()
+	kept := h.Log() + ".kept"
+	if err := errors.Join(os.Rename(h.Log(), kept), syscall.Mkfifo(h.Log(), 0o600)); err != nil {
+		return err
+	}
+	h.Env = append(slices.Clone(settings), "SYNCAGENT_LOG_LEVEL=debug")
+	defer func() {
+		h.Env = settings
+		err = errors.Join(err, os.Rename(kept, h.Log()))
+	}()
+	h.logReader, err = os.OpenFile(h.Log(), os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	if _, err := unix.FcntlInt(h.logReader.Fd(), unix.F_SETPIPE_SZ, 4096); err != nil { // so it is soon full
+		return err
+	}
+	if err := h.start(); err != nil || !gone {
+		return err
+	}
+	return h.logReader.Close()
 }
 
 // signal sends a signal to the agent, if one was started.

@@ -1,10 +1,13 @@
 // Package chaos tests five real agents, each in a network namespace of its own, some on file systems of their own, while
-// clients write to all of them and faults befall them: kills, stalls, partitions, loss, full, read-only and damaged
-// disks, power cuts. A run has rounds of two phases. First faults, then everything is healed, and then: no acknowledged
+// clients write to all of them and faults befall them: kills, stalls, partitions, loss, slow lines, wrong clocks, dead logs,
+// a hung mount, full, read-only and damaged disks, power cuts. All along, no host may say that it is ok while the files of
+// its mirror differ from its store for longer than package stall allows.
+//
+// A run has rounds of two phases. First faults, then everything is healed, and then: no acknowledged
 // write is lost, nobody saw a version go back, all agents are equal. A round with too little traffic is void, which is a
 // failure.
 //
-// It needs root, iproute2, nftables and util-linux, and xfsprogs and e2fsprogs for faults of disks. What cannot be done
+// It needs root, iproute2, nftables and util-linux, and xfsprogs and e2fsprogs for faults of disks, and bindfs for the mount. What cannot be done
 // on a machine is named. No library stands between Go and the kernel that could give a process a wrong clock, so the
 // agents are built with the seam for faults, which can.
 //
@@ -48,7 +51,7 @@ func need(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root may make network namespaces")
 	}
-	for _, tool := range []string{"ip", "nft", "nsenter", "mount"} {
+	for _, tool := range []string{"ip", "tc", "nft", "nsenter", "mount"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("%s is not installed", tool)
 		}

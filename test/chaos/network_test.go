@@ -15,6 +15,7 @@ type lan struct {
 	hosts int
 	cut   map[link]bool
 	loss  []int // percent of packets that a host does not get
+	slow  []int // the hosts whose line is limited
 }
 
 type link struct{ from, to int }
@@ -59,6 +60,12 @@ func (l *lan) unplug(i int, out bool) error {
 	return command("", "ip", "-n", l.name, "link", "set", l.port(i), state)
 }
 
+// slowDown limits what a host receives to so many kbit/s.
+func (l *lan) slowDown(i, kbit int) error {
+	l.slow = append(l.slow, i)
+	return command("", "tc", "-n", l.name, "qdisc", "add", "dev", l.port(i), "root", "tbf", "rate", fmt.Sprint(kbit, "kbit"), "burst", "4kb", "latency", "400ms")
+}
+
 // apply puts cuts and losses in force.
 func (l *lan) apply() error {
 	for i := range l.hosts {
@@ -89,6 +96,12 @@ func (l *lan) apply() error {
 func (l *lan) heal() error {
 	clear(l.cut)
 	clear(l.loss)
+	for _, i := range l.slow {
+		if err := command("", "tc", "-n", l.name, "qdisc", "del", "dev", l.port(i), "root"); err != nil {
+			return err
+		}
+	}
+	l.slow = nil
 	for i := range l.hosts {
 		if err := l.unplug(i, false); err != nil {
 			return err
