@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/chunks"
+	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/record"
 )
@@ -26,6 +27,13 @@ func (s *Store) ChunkWants(peer record.PublicKey, limit int) (wants []record.Chu
 		s.loop.Wake()
 	}
 	return wants
+}
+
+// Recall asks other agents for earlier versions of paths that are not here, such as large values that were replaced before this agent
+// joined. It does not wait for them: Snapshot.Version finds each once it has come. After ten minutes without another call, they are
+// history like any other. It ignores versions of which no block is held, and those that the policy does not allow.
+func (s *Store) Recall(ctx context.Context, versions map[string]record.Version) error {
+	return s.loop.RunTask(ctx, func(t *apply.Turn) error { t.Recall(versions); return nil })
 }
 
 // storeChunk stores a pinned chunk, and notes which values are complete with it.

@@ -155,6 +155,47 @@ func cheapValue(version, chunks int) string {
 	return string(value)
 }
 
+func TestRecallFetchesALargeValueThatWasReplacedBeforeTheHostJoined(t *testing.T) {
+	t.Parallel()
+	n, a, b, c := three(t, 1)
+	a.putLarge("/p/x", cheapValue(1, 2))
+	snap, err := a.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	old, _, _ := snap.Shown("/p/x")
+	snap.Close()
+	a.put("/p/x", "new")
+	has := func(nd *node) bool {
+		snap, err := nd.Snapshot()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer snap.Close()
+		item, err := snap.Version("/p/x", old)
+		return err == nil && !item.Partial
+	}
+	for _, nd := range []*node{b, c} {
+		nd.pull(a)
+		if nd.fetchChunks(a); has(nd) {
+			t.Fatal("it came unasked")
+		}
+		if err := nd.Recall(t.Context(), map[string]record.Version{"/p/x": old, "/p/unknown": {HLC: 1}}); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "it is wanted", func() bool { return nd.Stats().Missing == 1 })
+	}
+	b.fetch(a)
+	b.fetchChunks(a)
+	n.after(time.Hour, b, c) // c has reached nobody
+	for _, nd := range []*node{b, c} {
+		eventually(t, "nothing is wanted", func() bool { return nd.Stats().Missing == 0 })
+		if has(nd) != (nd == b) || nd.get("/p/x") != "new" || nd.alarmed("entry-lost") {
+			t.Errorf("%s has it: %t, shows %q, alarm %q", nd.name, has(nd), nd.get("/p/x"), nd.alarmText("entry-lost"))
+		}
+	}
+}
+
 func TestChunkThatCannotBeStoredRaisesAnAlarm(t *testing.T) {
 	t.Parallel()
 	n, a, b, _ := three(t, 1)

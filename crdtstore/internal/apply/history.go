@@ -3,9 +3,11 @@ package apply
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"time"
 
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
@@ -78,4 +80,22 @@ func (t *Turn) forgetHidden(s *view.Slot) error {
 		t.rows.Delete(schema.HiddenKey(s.PathKey(), s.Version))
 	}
 	return err
+}
+
+// recallFor is how long a recalled version is fetched and kept after the last request for it.
+const recallFor = 10 * time.Minute
+
+// Recall has replaced versions fetched, by path. No row records that: the caller asks again after a restart.
+func (t *Turn) Recall(versions map[string]record.Version) {
+	l := t.loop
+	if l.recalled == nil {
+		l.recalled = map[record.Version]int64{}
+	}
+	maps.DeleteFunc(l.recalled, func(_ record.Version, until int64) bool { return until <= t.now })
+	for path, v := range versions {
+		if !v.IsZero() {
+			l.recalled[v] = t.now + recallFor.Milliseconds()
+			l.Wants.LookAgain(missing.Look{Path: l.Network.PathKey(path), Version: v})
+		}
+	}
 }

@@ -137,6 +137,8 @@ type memory struct {
 	unready *missing.Writes                              // writes of which something is missing
 	minute  int64                                        // agent time of the last look at old unready writes
 
+	recalled map[record.Version]int64 // see view.Rules
+
 	lost     lostPaths          // values that no host has
 	released map[record.ID]bool // unready writes that EndFilling shows
 

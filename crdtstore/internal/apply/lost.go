@@ -65,6 +65,9 @@ func (t *Turn) noteLost(p *pathState) {
 		if s.Holds() && !s.EndedTooSoon(t.now) {
 			continue // it has lost a chunk or its entry: that is the alarm value-lost
 		}
+		if shown := p.result.Shown; shown != nil && s.Version.Compare(shown.Version) < 0 {
+			continue // it was recalled, and its caller says what is missing
+		}
 		if known && s.Version.Compare(reported) <= 0 {
 			stillWanted = true
 			break

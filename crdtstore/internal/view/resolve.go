@@ -33,6 +33,8 @@ type Rules struct {
 	Reads   func(*Slot) bool // this agent may read it
 	Ready   func(record.ID) bool
 	Voided  int64 // when the policy in force came into force here, Unix milliseconds
+	// Recalled has the replaced versions that somebody needs, and until when: they are fetched and kept. It may be nil.
+	Recalled map[record.Version]int64
 }
 
 // Due reports whether a version is dated so that it may be shown now.
@@ -53,7 +55,7 @@ func (r *Rules) Shows(s *Slot) bool {
 // Verdict is what resolve finds for one path.
 type Verdict struct {
 	Shown   *Slot   // highest allowed, due, readable slot with a held entry in a ready write; nil if none
-	Wants   []*Slot // allowed, readable, not held, above what is shown, or held and partial; highest first
+	Wants   []*Slot // allowed, readable, not held, above what is shown or recalled, or held and partial; highest first
 	Drops   []*Slot // entries that need not be kept
 	Changes []int64 // agent times in milliseconds at which something falls due or expires
 	Release []int64 // agent times in milliseconds at which something may be dropped
@@ -107,6 +109,11 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 			if !r.Holds(s) {
 				out.Wants = append(out.Wants, s)
 				out.expires(s, r)
+			}
+		case reads && r.Recalled[s.Version] > r.Now:
+			out.Changes = append(out.Changes, r.Recalled[s.Version])
+			if !r.Holds(s) || s.Partial && !s.Over(r.Now) {
+				out.Wants = append(out.Wants, s)
 			}
 		case s.Has():
 			out.retire(s, above, r, authors, &older)
