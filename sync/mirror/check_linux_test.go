@@ -147,6 +147,17 @@ func TestCheckSeesEachFileOnce(t *testing.T) {
 	}
 }
 
+// withoutSandbox runs the commands of a mirror as on a host that allows no namespaces.
+func withoutSandbox(m *Mirror) {
+	run := m.run
+	m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+		if len(c.Via) > 0 {
+			return trigger.Result{Exit: sandbox.ExitFailed, Output: []byte(c.Via[1] + "no room"), Err: errors.New("exit status 125")}
+		}
+		return run(ctx, c, stdin, env)
+	}
+}
+
 func TestBlindCheckHasNotPassed(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
@@ -154,15 +165,12 @@ func TestBlindCheckHasNotPassed(t *testing.T) {
 	unchecked := func(sandboxWorks bool) bool {
 		t.Helper()
 		m := b.mirror()
-		m.run = func(_ context.Context, c trigger.Command, _ []byte, _ []string) trigger.Result {
-			if len(c.Via) > 0 && !sandboxWorks {
-				return trigger.Result{Exit: sandbox.ExitFailed, Output: []byte(sandbox.Launcher()[1] + "no room"), Err: errors.New("exit status 125")}
-			}
-			return trigger.Result{}
+		m.run = func(context.Context, trigger.Command, []byte, []string) trigger.Result { return trigger.Result{} }
+		if !sandboxWorks {
+			withoutSandbox(m)
 		}
-		if err := m.Once(t.Context()); err != nil {
-			t.Error(err)
-		}
+		defer b.start(m)()
+		eventually(t, "the first pass", func() bool { return m.Status().State == StateOK })
 		s := m.Status()
 		p, _ := m.Progress("/p/a")
 		if p.Unchecked != (strings.Contains(s.Unchecked, "no room") && strings.Contains(s.Unchecked, "check_in_place") && len(s.Notes) == 1) {
@@ -183,5 +191,23 @@ func TestBlindCheckHasNotPassed(t *testing.T) {
 	b.opt.CheckInPlace = true
 	if unchecked(false) {
 		t.Error("the setting that the alarm names does not end it")
+	}
+}
+
+func TestOnceChecksInPlaceWhatItCannotShow(t *testing.T) {
+	t.Parallel()
+	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
+		b := newBench(t)
+		b.opt.Swap, b.opt.Check = swap, shell("grep -q good '"+b.path("a")+"'")
+		for _, step := range []struct{ put, want string }{{"good", "good"}, {"bad", "good"}, {"good again", "good again"}} {
+			b.src.write(put("/p/a", step.put))
+			m := b.mirror()
+			withoutSandbox(m)
+			err := m.Once(t.Context())
+			got, _ := os.ReadFile(b.path("a"))
+			if string(got) != step.want || (err == nil) != (step.put == step.want) || m.Status().Unchecked != "" {
+				t.Errorf("swap %s, after %q the file has %q: error %v, status %+v", swap, step.put, got, err, m.Status())
+			}
+		}
 	}
 }

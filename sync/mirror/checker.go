@@ -17,17 +17,19 @@ import (
 )
 
 // checker runs Options.Check: while a change is staged, or with Options.CheckInPlace when its files are in place. Such a change is on
-// trial, but the journal does not call it live before the check has passed. So a crash takes it back, too.
+// trial, but the journal does not call it live before the check has passed. So a crash takes it back, too. Once has no alarm and
+// no waves that could stand in for a check which cannot see staged files, and must not report a success: it checks them in place.
 type checker struct {
 	s *session
 
+	fellBack  bool             // Once has found that the check cannot see staged files
 	withholds bool             // files move for a check in place, and no trigger may learn of it
 	withheld  []trigger.Change // those files
 }
 
 // staged and inPlace report whether the step that is under way is checked in that way.
-func (c *checker) staged() bool  { return c.runs() && !c.s.m.o.CheckInPlace }
-func (c *checker) inPlace() bool { return c.runs() && c.s.m.o.CheckInPlace }
+func (c *checker) staged() bool  { return c.runs() && !c.inPlace() }
+func (c *checker) inPlace() bool { return c.runs() && (c.s.m.o.CheckInPlace || c.fellBack) }
 func (c *checker) runs() bool    { return len(c.s.m.o.Check) > 0 && !c.s.stepper.Forced() }
 
 // job returns a command that judges a change of relative paths.
@@ -59,7 +61,12 @@ func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) 
 		return fmt.Errorf("show the staged files to the check: %w", err)
 	}
 	job := c.checkJob(p)
+	job.NeverBlind = c.s.stepper.Once
 	r, blind := job.Staged(ctx, view)
+	if blind != "" && job.NeverBlind {
+		c.fellBack = true
+		return ctx.Err()
+	}
 	return c.judge(ctx, r, blind)
 }
 

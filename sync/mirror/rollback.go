@@ -35,7 +35,10 @@ type rollback struct {
 }
 
 // onTrial reports whether the step that is under way may be rolled back.
-func (rb *rollback) onTrial() bool { return rb.s.m.o.rollsBack() && !rb.s.stepper.Forced() }
+func (rb *rollback) onTrial() bool { return rb.possible() && !rb.s.stepper.Forced() }
+
+// possible reports whether the session may take a change back when its files are in place.
+func (rb *rollback) possible() bool { return rb.s.m.o.rollsBack() || rb.s.checker.fellBack }
 
 func undoPaths(trial []journal.Undo) []string {
 	paths := make([]string, len(trial))

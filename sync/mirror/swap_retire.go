@@ -37,7 +37,7 @@ func (g *generations) retire(dir string) {
 		s.m.o.Log.Warn("files of a replaced generation are still shared with the live one", "dir", s.m.o.Dir, "generation", dir, "error", err)
 	}
 	moved := s.m.state().TakeGeneration(s.root.Dir, s.m.o.Dir, dir)
-	if moved != nil && !s.m.o.Triggers.Empty() && !s.m.o.rollsBack() { // it goes before the commands run
+	if moved != nil && !s.m.o.Triggers.Empty() && !s.rollback.possible() { // it goes before the commands run
 		if err := s.top.ClearDir(dir); err != nil {
 			s.m.o.Log.Warn("an old generation cannot be removed", "dir", s.m.o.Dir, "generation", dir, "error", err)
 		}
@@ -49,7 +49,7 @@ func (g *generations) retire(dir string) {
 func (g *generations) unshare(dir string) (err error) {
 	s := g.s
 	const small = 64 << 10
-	durable := s.m.o.rollsBack() // it may go live again
+	durable := s.rollback.possible() // it may go live again
 	defer s.top.CloseDirs()
 	walked := s.top.Walk(dir, func(path string) error {
 		info, failed := s.top.Lstat(path)

@@ -35,6 +35,7 @@ type Job struct {
 	Prefix, Dir string   // of the mirror
 	Paths       []string // that change, as the store names them
 	Runner      Runner
+	NeverBlind  bool         // Staged does not run a check that would see the old files
 	Work        *stall.Timer // of the mirror; may be nil
 }
 
@@ -88,6 +89,9 @@ func (j *Job) Staged(ctx context.Context, view sandbox.Spec) (r trigger.Result, 
 	}
 	if !looks {
 		blind = err.Error()
+	}
+	if blind != "" && j.NeverBlind {
+		return trigger.Result{}, blind
 	}
 	return j.On(ctx, staged), blind
 }
