@@ -171,6 +171,18 @@ var guards = []guard{
 	{"a split commit is undone", `if err := db.undoSplit(); err != nil {`, `if err := error(nil); err != nil {`,
 		"TestG5_SplitCommitIsAllOrNothing", "killed at step"},
 
+	// What keeps a bad change on one host.
+	{"the probe judges a change", `if rb.probes(trial) {`, `if false && rb.probes(trial) {`, "TestProbeRollsBackWhatAReloadAccepted", ""},
+	{"the probe passes only what was loaded", `if loaded && err == nil {`, `if r.Err, loaded = nil, true; loaded {`, "TestProbeDoesNotPassWhatNoCommandLoaded", ""},
+	{"a lost directory gets its last good state", `if s.mayGoBack && (s.Waves || now.Refusals.Any()) {`, `if false {`,
+		"TestLostDirectoryIsFilledWithTheLastGoodState", ""},
+	{"a new directory gets what others run", `if err == nil && known {`, `if err == nil && known && false {`, "TestNewHostFillsWithWhatOthersRun", ""},
+	{"a new directory waits for a stopped change", `s.Unsure = true`, `s.Unsure = false`, "TestG14_NewHostHoldsWhileNobodySaysWhatItRuns", "stopped a change"},
+	{"void files leave the last good state", `case why == TakenBack, why.void() && next.IsZero():`, `case why == TakenBack:`,
+		"TestStepsApplyOnTopOfTheLastGoodState", ""},
+	{"a blind check proves nothing", `e.tests && !w.files[i].Unchecked {`, `e.tests {`, "TestG14_HostThatProvesNothingLetsNoBadFileThrough", "stopped it"},
+	{"an added file repairs nothing by itself", `o.Earlier, o.Refused = true, g.Refused.stands(`, `o.Earlier, o.Refused = true, false && g.Refused.stands(`,
+		"TestG14_UnrelatedWriteDoesNotPassOnAStoppedChange", "put a stopped file again"},
 	// What a mirror does to the files of a host.
 	{"links above a mirror", `if err := safepath.Check(o.Path); err != nil {`, `if err := safepath.Check("/"); err != nil {`,
 		"TestG8_LinkOfAnotherUserAboveTheRootHalts", ""},

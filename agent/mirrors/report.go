@@ -113,10 +113,11 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		}
 		change := one.Waiting()
 		r.Waiting = waitingValues(one.valuesOf(change))
-		r.Refused, r.Behind, r.BehindKnown = nil, nil, false
+		r.Refused, r.Behind, r.BehindKnown, r.Grounds = nil, nil, false, 0
 		if r.Tests != 0 { // the agent knows revision 1
 			good := one.lastGood()
 			r.Refused, r.Behind, r.BehindKnown = waitingValues(one.valuesOf(one.Refused())), waitingValues(good.behind), good.known
+			r.Grounds = uint32(one.Grounds())
 		}
 		api.RepairText(r)
 		answer, err := c.Mirrors.ReportMirror(ctx, connect.NewRequest(r))

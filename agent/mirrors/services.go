@@ -85,6 +85,7 @@ type service struct {
 	gate      *waveGate                        // nil: its changes do not wait for other hosts
 	waiting   []mirror.Planned                 // for them, or refused
 	good      lastGood
+	grounds   progress.Grounds // of the refusal
 }
 
 type mirrorAnswer struct {
@@ -247,7 +248,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting, refused []mirror.
 	}
 	one.serviceInfo = serviceInfo{m.GetName(), m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses(), settings}
 	one.status, one.triggers, one.seen, one.gone, one.waiting = m, r.GetTriggers(), time.Now(), time.Time{}, slices.Concat(waiting, refused)
-	one.good = good
+	one.good, one.grounds = good, groundsOf(r.GetGrounds())
 	if one.gate != nil {
 		m.WavesMs = one.gate.duration().Milliseconds()
 		one.gate.note(m, one.triggers, refused)
@@ -434,7 +435,7 @@ func (s *services) witnesses(of []progress.PathVersion) (all []witness) {
 		if one.gate == nil {
 			continue
 		}
-		w := witness{gate: one.gate, status: one.status, triggers: one.triggers, good: one.good}
+		w := witness{gate: one.gate, status: one.status, triggers: one.triggers, good: one.good, grounds: one.grounds}
 		for _, p := range of {
 			f, a := fileState{Progress: mirror.Progress{Missing: true}, mirrored: one.takes(p.Path)}, one.answers[p.Path]
 			if one.gone.IsZero() && a.GetVersion() == p.Version.String() {

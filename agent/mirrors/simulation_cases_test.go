@@ -154,3 +154,164 @@ func TestNewHostHoldsIfTheStoppedChangeIsTooLargeToName(t *testing.T) {
 		}
 	}, hostKind{service: true})
 }
+
+// stopBadSite has the first of three hosts refuse a site, and returns the good state.
+func (w *world) stopBadSite() (good string) {
+	w.bootAllButLast()
+	good = w.state()
+	w.settle(map[string]string{"site": "bad"})
+	return good
+}
+
+func (h *simHost) switchOff() {
+	h.stop()
+	h.stop = nil
+}
+
+func (w *world) wantStatus(h *simHost, state, part string) {
+	w.t.Helper()
+	if h.state() != state || !strings.Contains(h.String(), part) {
+		w.t.Errorf("want %q and %q: %s", state, part, h)
+	}
+}
+
+func TestG14_HostThatProvesNothingLetsNoBadFileThrough(t *testing.T) {
+	withHosts(t, func(w *world) {
+		first := w.hosts[0].hostKind
+		for _, h := range w.hosts[1:] {
+			h.hostKind = hostKind{check: true}
+		}
+		w.bootAllButLast()
+		good := w.state()
+		w.publish("bad")
+		time.Sleep(simSettle)
+		w.boot(w.hosts[3])
+		time.Sleep(simSettle / 4)
+		for _, h := range w.hosts[2:] {
+			w.wantStatus(h, good, w.hosts[1].name+" stopped it")
+		}
+		if first.blind {
+			w.wantStatus(w.hosts[0], w.state(), "the check saw the old files")
+		}
+	}, hostKind{push: true}, hostKind{blind: true, service: true})
+}
+
+func TestG14_UnrelatedWriteDoesNotPassOnAStoppedChange(t *testing.T) {
+	withHosts(t, func(w *world) {
+		good := w.stopBadSite()
+		w.hosts[0].switchOff()
+		w.settle(map[string]string{"extra": "1"})
+		for _, h := range w.started() {
+			h.stop()
+			h.start()
+		}
+		w.settle(map[string]string{"extra": "2"})
+		time.Sleep(6 * time.Minute)
+		for _, h := range w.started() {
+			w.wantStatus(h, good, "put a stopped file again")
+		}
+		w.settle(map[string]string{"site": "better"})
+		w.wantCurrent(w.started()...)
+	}, hostKind{rollback: true}, hostKind{template: true, probe: true, service: true})
+}
+
+// The repair is a file that the refused change did not have.
+func TestG14_CheckTriesAnAddedFileWhileTheFirstHostIsOff(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.hosts[1].check = false
+		w.bootAllButLast()
+		w.settle(map[string]string{"crt": "1"})
+		w.hosts[0].switchOff()
+		w.write(map[string]string{"key": "1"})
+		time.Sleep(simSettle)
+		w.wantCurrent(w.started()...)
+	}, hostKind{check: true, service: true})
+}
+
+func TestG14_NewFirstHostLeavesTheNextTryToTheOldOne(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.hosts = append(w.hosts[1:], w.hosts[0])
+		w.stopBadSite()
+		w.boot(w.hosts[3])
+		time.Sleep(simSettle / 4)
+		w.settle(map[string]string{"extra": "1"})
+		w.settle(map[string]string{"extra": "2"})
+		w.wantBadOnFirstOnly()
+	}, hostKind{check: true}, hostKind{service: true})
+}
+
+func TestG14_FirstHostWhoseServiceHasDied(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.bootAllButLast()
+		good := w.state()
+		w.makeIll(w.hosts[0])
+		w.settle(map[string]string{"site": "better"})
+		if !w.hosts[0].probe { // the change may have taken it down
+			w.wantStatus(w.hosts[1], good, "stopped it")
+			time.Sleep(5 * time.Minute)
+		}
+		w.wantCurrent(w.hosts[1:3]...)
+		w.settle(map[string]string{"site": "best"})
+		w.wantCurrent(w.hosts[1:3]...)
+	}, hostKind{probe: true, service: true}, hostKind{probe: true, check: true}, hostKind{rollback: true})
+}
+
+func TestG14_ChangeThatTakesAServiceDownForGoodStaysStopped(t *testing.T) {
+	withHosts(t, func(w *world) {
+		for _, h := range w.hosts {
+			w.must(os.MkdirAll(h.top, 0o700))
+			w.must(os.WriteFile(filepath.Join(h.top, "frail"), nil, 0o600))
+		}
+		w.stopBadSite()
+		time.Sleep(11 * time.Minute)
+		for n, h := range w.started() {
+			if saw := strings.Contains(fmt.Sprint(h.saw("ran")), "bad"); saw != (n == 0 || n == 1 && !h.probe) {
+				w.t.Errorf("host %d saw it: %t", n+1, saw)
+			}
+		}
+	}, hostKind{probe: true}, hostKind{rollback: true, service: true})
+}
+
+func TestG14_NewHostHoldsWhileNobodySaysWhatItRuns(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.hosts[2].hostKind = hostKind{idle: true}
+		good, late := w.stopBadSite(), w.hosts[3]
+		for _, h := range w.started() {
+			h.switchOff()
+		}
+		w.hosts[2].start()
+		w.boot(late)
+		time.Sleep(simSettle)
+		w.wantStatus(late, "", w.hosts[0].name+" stopped a change")
+		switch {
+		case late.template:
+			w.settle(map[string]string{"site": "better"})
+			w.wantCurrent(late)
+		case late.check:
+			status, _ := late.running().Status()
+			_, err := late.running().Confirm(w.t.Context(), status[0].GetName(), nil)
+			w.must(err)
+			time.Sleep(simSettle / 4)
+			w.wantCurrent(late)
+		default:
+			w.hosts[1].start()
+			time.Sleep(simSettle)
+			w.wantStatus(late, good, "stopped it")
+		}
+	}, hostKind{service: true}, hostKind{check: true, service: true}, hostKind{template: true, rollback: true})
+}
+
+// The hosts of a group may all be gone, as after scaling to zero.
+func TestNewHostFillsAloneIfNoChangeIsStopped(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.hosts[2].hostKind = hostKind{idle: true}
+		w.bootAllButLast()
+		w.settle(map[string]string{"crt": "1"})
+		w.settle(map[string]string{"key": "1"})
+		w.hosts[0].switchOff()
+		w.hosts[1].switchOff()
+		w.boot(w.hosts[3])
+		time.Sleep(time.Second)
+		w.wantCurrent(w.hosts[3])
+	}, hostKind{rollback: true})
+}

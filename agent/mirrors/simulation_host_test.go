@@ -33,9 +33,15 @@ import (
 type hostKind struct {
 	template, both, swap bool
 	check, rollback      bool
+	probe                bool // its on_change accepts everything, as a reload does a site that answers 500
+	blind                bool // its check cannot see changes, and its on_change accepts everything
+	push                 bool // it publishes the file built
 	idle                 bool // it has neither waves nor commands, so it tries nothing
 	service              bool
 }
+
+// judges reports whether the commands of the host can refuse a change.
+func (k hostKind) judges() bool { return !k.idle && !k.blind && !k.push }
 
 // simHost is the part of an agent that keeps files, with its service if it has one.
 type simHost struct {
@@ -58,10 +64,17 @@ type simHost struct {
 func (h *simHost) out() string { return filepath.Join(h.top, "out") }
 
 // simCommand notes the words in the files of the directory $1 in the log $2. It fails for a bad site, for a crt that is not its key,
-// and on a host that has the file ill beside that log.
+// and on a host that has the file ill beside that log. A host with the file frail falls ill of anything bad.
 const simCommand = `s=; for f in "$1"/*; do if [ -f "$f" ]; then read -r v <"$f"; s="$s $v"; fi; done; echo $s >>"$2"
+case "$s" in *bad*) [ ! -e "${2%/*}/frail" ] || : >"${2%/*}/ill";; esac
 [ ! -e "${2%/*}/ill" ] || exit 1
 crt="${s#*crt=}"; key="${s#* key=}"; case "$s" in *bad*) exit 1;; esac; [ "${crt%% *}" = "${key%% *}" ]`
+
+// simAccepts is simCommand for a command that never fails.
+const simAccepts = "(" + simCommand + "); true"
+
+// simBlind is a check that says what the launcher of a sandbox says where no mounts are allowed, if it is started in one.
+const simBlind = `case "$(printenv SYNCAGENT_"STAGED")" in */files) printf 'view of a check\nno mounts'; exit 125;; esac`
 
 // configure writes the settings of the host, and returns them as the agent reads them.
 func (h *simHost) configure() *config.Config {
@@ -73,14 +86,26 @@ func (h *simHost) configure() *config.Config {
 		h.w.must(os.WriteFile(source, []byte(`{{range ls "/app"}}{{.Value}} {{end}}`), 0o600))
 		h.w.must(os.MkdirAll(h.out(), 0o755))
 		keeper, list = map[string]any{"source": source, "destination": filepath.Join(h.out(), "all")}, "templates"
+	case h.push:
+		keeper["mode"], keeper["include"] = "push", []string{"built"}
 	case h.both:
 		keeper["mode"], keeper["exclude"] = "both", []string{".foreign"}
 	case h.swap:
 		keeper["swap"] = "directory"
 	}
-	if !h.idle {
+	command := func(script, log string) []string {
+		return []string{"/bin/sh", "-c", script, "sh", h.out(), filepath.Join(h.top, log)}
+	}
+	if !h.idle && !h.push {
 		keeper["waves"], keeper["hold"], keeper["rollback"] = []string{"1", "all"}, "2s", h.rollback
-		keeper["on_change"] = []string{"/bin/sh", "-c", simCommand, "sh", h.out(), filepath.Join(h.top, "ran")}
+	}
+	switch {
+	case h.blind:
+		keeper["on_change"], keeper["check"] = command(simAccepts, "ran"), []string{"/bin/sh", "-c", simBlind}
+	case h.probe:
+		keeper["on_change"], keeper["probe"] = command(simAccepts, "ran"), command(simCommand, "probed")
+	case h.judges():
+		keeper["on_change"] = command(simCommand, "ran")
 	}
 	if h.check {
 		keeper["check"] = []string{"/bin/sh", "-c", `set -- "$SYNCAGENT_STAGED" "$1" "$SYNCAGENT_DIR"; ` + simCommand, "sh", filepath.Join(h.top, "checked")}
@@ -132,7 +157,7 @@ func (h *simHost) start() {
 
 // newService makes what `syncagent mirror` or `syncagent render --follow` runs.
 func (h *simHost) newService(c *config.Config, store staging.Store, log *slog.Logger) (service *Mirror) {
-	if !h.both {
+	if !h.both && !h.push {
 		store = store.Files()
 	}
 	source, setup := Source{direct: kv.NewDirect(store)}, Setup{StateDir: filepath.Join(h.top, "state"), Log: log, poll: simPoll}

@@ -29,7 +29,7 @@ import (
 // rollouts, on one real store. It leaves out replication, HTTP and inotify. The model knows only what the user wrote, and requires:
 //
 //	a. Every state that a command sees is one that the store had, apart from what expires, is revoked, or is rolled out.
-//	b. A bad site reaches one host with waves at most; templates and mirrors have a first host each.
+//	b. A bad file reaches one host at most whose commands can refuse it; templates and mirrors have a first host each.
 //	c. When the store is good and quiet, all hosts reach it without a confirmation, and their last run saw it.
 //	d. What expired or was revoked leaves every disk. A foreign file is never published, and never lost.
 //	e. The files after each event are the same with restarts at any point, and with agent and service exchanged.
@@ -86,8 +86,7 @@ type world struct {
 	logo    string            // that a rollout has brought to all hosts; empty: none is under way
 	serial  int               // of the policy
 	revoked bool
-	reached map[string][]string // bad site and kind of host -> hosts
-	joined  bool                // a host has joined, which may have become the first one
+	reached map[string][]string // bad file and kind of host -> hosts
 }
 
 func (w *world) must(err error) {
@@ -101,7 +100,7 @@ func (w *world) must(err error) {
 func simulate(t *testing.T, seed uint64, v variant) (trace []string) {
 	synctest.Test(t, func(t *testing.T) {
 		w, disturb := newWorld(t, seed, v), rand.New(rand.NewPCG(seed, 2))
-		events := []func() string{w.goodChange, w.badSite, w.badSite, w.badPair, w.halfRepair, w.toggleExtra, w.expiry, w.theft, w.rollOut, w.loseFile, w.join, w.reboot}
+		events := []func() string{w.goodChange, w.badSite, w.badSite, w.badPair, w.halfRepair, w.toggleExtra, w.expiry, w.theft, w.rollOut, w.loseFile, w.join, w.reboot, w.build}
 		for n := range simEvents + 1 {
 			event := events[w.dice.IntN(len(events))]
 			if n == simEvents {
@@ -139,10 +138,11 @@ func newWorld(t *testing.T, seed uint64, v variant) *world {
 	var kinds []hostKind
 	for n := range 4 + dice.IntN(2) {
 		one := func(in int) bool { return dice.IntN(in) == 0 }
-		kind := hostKind{template: one(4), both: one(5), swap: one(3), check: one(2), rollback: one(2), service: one(2) != v.exchanged}
+		kind := hostKind{template: one(4), both: one(5), swap: one(3), check: one(2), rollback: one(2), probe: one(3), service: one(2) != v.exchanged}
 		kind.both = kind.both && !kind.template
-		if n == 0 && one(2) {
-			kind = hostKind{idle: true, service: kind.service}
+		if n == 0 {
+			kind = []hostKind{kind, {idle: true}, {push: true}, {push: true}, {blind: true}}[dice.IntN(5)]
+			kind.service = one(2) != v.exchanged
 		}
 		kinds = append(kinds, kind)
 	}
@@ -302,8 +302,27 @@ func (w *world) toggleExtra() string {
 	return w.write(map[string]string{"extra": w.next("")})
 }
 
+// build has the publisher edit its file, which may be bad.
+func (w *world) build() string {
+	return w.publish(w.next([]string{"good", "bad"}[w.dice.IntN(2)]))
+}
+
+func (w *world) publish(value string) string {
+	if !w.hosts[0].push {
+		return w.write(map[string]string{"built": value})
+	}
+	w.must(os.WriteFile(filepath.Join(w.hosts[0].out(), "built"), []byte("built="+value), 0o644))
+	w.values["built"] = value
+	w.had[core(w.state())] = true
+	return "the publisher builds " + value
+}
+
 // repair makes the store good, and touches only what is bad.
 func (w *world) repair() string {
+	if strings.HasPrefix(w.values["built"], "bad") {
+		w.publish(w.next("good"))
+		time.Sleep(simSettle)
+	}
 	values := map[string]string{"key": w.values["crt"]}
 	if strings.HasPrefix(w.values["site"], "bad") {
 		values["site"] = w.next("good")
@@ -391,7 +410,7 @@ func (w *world) rollOut() string {
 func (w *world) loseFile() string {
 	hosts := w.started()
 	h := hosts[w.dice.IntN(len(hosts))]
-	if h.both { // that would be an edit
+	if h.both || h.push { // that would be an edit
 		return "nothing"
 	}
 	file := filepath.Join(h.out(), "site")
@@ -416,7 +435,7 @@ func (w *world) reboot() string {
 	name := "a reboot, which wipes"
 	for _, h := range w.started() {
 		h.stop()
-		if w.dice.IntN(3) > 0 && !h.both {
+		if w.dice.IntN(3) > 0 && !h.both && !h.push {
 			w.must(os.RemoveAll(h.out()))
 			h.wiped, name = true, name+" "+h.name
 		}
@@ -430,7 +449,7 @@ func (w *world) reboot() string {
 // join starts the last host, if another one of its kind can tell it what to run.
 func (w *world) join() string {
 	h := w.hosts[len(w.hosts)-1]
-	if h.stop != nil || !slices.ContainsFunc(w.started(), func(o *simHost) bool { return !o.idle && o.template == h.template }) {
+	if h.stop != nil || !slices.ContainsFunc(w.started(), func(o *simHost) bool { return o.judges() && o.template == h.template }) {
 		return w.loseFile()
 	}
 	w.boot(h)
@@ -438,7 +457,6 @@ func (w *world) join() string {
 	if seen := fmt.Sprint(h.saw("checked"), h.saw("ran")); strings.Contains(seen, "bad") || strings.Contains(seen, "wrong") || h.state() == "" {
 		w.t.Errorf("b: the new host saw %s", seen)
 	}
-	w.joined = true
 	return h.name + " joins"
 }
 
@@ -446,6 +464,9 @@ func (w *world) join() string {
 func (w *world) check(good bool) {
 	t := w.t
 	for _, h := range w.started() {
+		if h.push { // the store shows what it has published
+			continue
+		}
 		state, ran := h.state(), h.saw("ran")
 		for _, seen := range slices.Concat(ran, h.saw("checked")) {
 			if !w.had[core(seen)] {
@@ -453,13 +474,11 @@ func (w *world) check(good bool) {
 			}
 		}
 		for _, seen := range slices.Concat(h.sawSince("ran"), h.sawSince("checked")) {
-			_, key, bad := strings.Cut(core(seen), "site=bad")
-			if w.joined { // the old first host and the new one may each try a change that has the same site
-				key = fmt.Sprint(key, " in ", seen, " at ", time.Now())
-			}
-			key = fmt.Sprint("bad", key, " template=", h.template)
-			if bad && !slices.Contains(w.reached[key], h.name) {
-				w.reached[key] = append(w.reached[key], h.name)
+			for word := range strings.FieldsSeq(seen) {
+				key := fmt.Sprint(word, " template=", h.template)
+				if h.judges() && strings.Contains(word, "=bad") && !slices.Contains(w.reached[key], h.name) {
+					w.reached[key] = append(w.reached[key], h.name)
+				}
 			}
 		}
 		if !w.had[core(state)] {
@@ -480,9 +499,9 @@ func (w *world) check(good bool) {
 			t.Errorf("d: %v", err)
 		}
 	}
-	for site, hosts := range w.reached {
+	for file, hosts := range w.reached {
 		if len(hosts) > 1 {
-			t.Errorf("b: %s reached %v", site, hosts)
+			t.Errorf("b: %s reached %v", file, hosts)
 		}
 	}
 	snap, err := w.store.Snapshot()

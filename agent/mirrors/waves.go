@@ -103,6 +103,7 @@ type waveGate struct {
 
 	triggerFails bool // in its last run
 	hasRefused   bool // a check or trial has refused a change, and the mirror has not worked since
+	blind        bool // its check could not see the last change
 }
 
 // decision is the result of a look.
@@ -280,6 +281,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 		g.begin(change, awaited)
 	}
 	g.turn.Members(members)
+	g.turn.Checks(g.checks())
 	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer { return g.askAll(ctx, ids, hosts, asked) })
 	if ctx.Err() != nil || g.cannotAsk() != "" { // the others did not answer because of this host
 		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
@@ -291,8 +293,15 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 		g.memory.took(g.dir, awaited, v.Hosts)
 		return decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
 	}
-	g.memory.waits(g.dir, change, v.Obstacle)
+	g.memory.waits(g.dir, change, awaited, v.Obstacle)
 	return decision{Turn: mirror.Turn{Held: v.Held, Why: g.reason(v, hosts, awaited)}, obstacle: v.Obstacle, at: now, until: time.Now().Add(v.Again)}
+}
+
+// checks reports whether the mirror has a check that sees changes.
+func (g *waveGate) checks() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.Tests&testsCheck != 0 && !g.blind
 }
 
 // cannotAsk returns why the silence of other hosts means nothing at present; empty: they can be asked.
@@ -314,7 +323,7 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 	if slices.ContainsFunc(g.before, func(p mirror.Planned) bool { return versions[p.Path] != p.Version }) {
 		g.turn.Replaced()
 	}
-	g.turn.Recall(g.memory.obstacle(g.dir, change))
+	g.turn.Recall(g.memory.obstacle(g.dir, change, versions))
 	g.before = awaited
 	g.outputs.Clear()
 }
@@ -322,8 +331,11 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 // reason says why a change waits: for which host, in which step, and because of which file.
 func (g *waveGate) reason(v wave.Verdict, hosts map[wave.ID]p2p.PeerStatus, awaited []mirror.Planned) string {
 	why := v.Why
+	if v.Held && v.Obstacle.Earlier && v.Obstacle.Refused {
+		why += "; it cannot try what was written since, so put a stopped file again to have another host try"
+	}
 	if who, named := hosts[v.Who]; named {
-		why = cmp.Or(who.Alias, who.Name, who.Peer.String()) + " " + why
+		why = nameOfHost(who) + " " + why
 	} else if v.Who != (wave.ID{}) {
 		why = "a host that is no longer a member " + why
 	}
@@ -340,6 +352,8 @@ func (g *waveGate) reason(v wave.Verdict, hosts map[wave.ID]p2p.PeerStatus, awai
 	}
 	return why
 }
+
+func nameOfHost(p p2p.PeerStatus) string { return cmp.Or(p.Alias, p.Name, p.Peer.String()) }
 
 // awaited returns those versions of a change in which other hosts can go first, the newest first. The others go live at once: what a
 // rollout shows or ends, for somebody looks after it; a return to an earlier version, since its author lost the right to write or a

@@ -53,8 +53,9 @@ type witness struct {
 	gate     *waveGate
 	status   *apiv1.Mirror
 	triggers []*apiv1.Trigger
-	files    []fileState // for each path of the question
-	good     lastGood    // for a question without paths
+	files    []fileState      // for each path of the question
+	good     lastGood         // for a question without paths
+	grounds  progress.Grounds // if it has refused its change
 }
 
 // fileState is how far a mirror is with a path: the results of Mirror.file.
@@ -87,6 +88,7 @@ func (s *Set) allWitnesses(of []progress.PathVersion) []witness {
 			state, failed, mirrored := one.file(p.Path, p.Version, true)
 			w.files = append(w.files, fileState{state, failed, mirrored})
 		}
+		w.grounds = one.Grounds() // last, so that it is not older than a fault
 		all = append(all, w)
 	}
 	return all
@@ -124,12 +126,16 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		return messageOf(wave.Answer{Kind: wave.Waits, Fault: s.whyWaiting(q.GetWhy(), mayRead)}), nil
 	}
 	if len(q.GetPrefixes()) > 0 {
-		return answerFill(s.witnesses(q.GetWaves(), nil), q, mayRead), nil
+		return s.waves.withStop(answerFill(s.witnesses(q.GetWaves(), nil), q, mayRead), q, mayRead)
 	}
 	change = slices.DeleteFunc(change, func(p mirror.Planned) bool { return record.Reserved(p.Path) || !mayRead(p.Path) })
+	if q.GetStopped() || q.GetWorks() {
+		s.waves.memory.noteStop(stop{Host: s.waves.place(asker), Steps: q.GetWaves(), Tests: q.GetTests(), Change: savedChangeOf(change)}, q.GetStopped())
+		return messageOf(wave.Answer{Kind: wave.Apart}), nil
+	}
 	e := evidence{change: change, tests: q.GetTests(), now: time.Now()}
 	witnesses := s.witnesses(q.GetWaves(), pathVersions(change))
-	e.stored, err = s.stored(e.paths(witnesses))
+	e.stored, err = s.waves.stored(e.paths(witnesses))
 	if err != nil {
 		return nil, err
 	}
@@ -168,8 +174,8 @@ type storedState struct {
 	deleted bool
 }
 
-func (s *Set) stored(paths []string) (map[string]storedState, error) {
-	snap, err := s.o.Store.Files().Snapshot()
+func (w *waves) stored(paths []string) (map[string]storedState, error) {
+	snap, err := w.Store.Files().Snapshot()
 	if err != nil {
 		return nil, err
 	}
@@ -317,7 +323,7 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 		}
 	}
 	causeDeleted := e.stored[memory.FailsAt].deleted
-	if oldestRefused >= 0 && memory.failedBefore(e.change[oldestRefused].Version, e.change, causeDeleted) {
+	if oldestRefused >= 0 && (w.grounds == progress.GroundsBefore || memory.failedBefore(e.change[oldestRefused].Version, e.change, causeDeleted)) {
 		return false
 	}
 	for i := range e.change {
@@ -331,7 +337,7 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 		return len(outcomes) > 0 && outcomes[0] == well && memory.wellWith(e.change[0].Version)
 	}
 	p := e.change[oldestRefused]
-	e.refuser, e.refusal = w, wave.Answer{Kind: wave.Refused, Fault: faults[oldestRefused], Path: p.Path}
+	e.refuser, e.refusal = w, wave.Answer{Kind: wave.Refused, Fault: faults[oldestRefused], Path: p.Path, Grounds: w.grounds}
 	if memory.FailsAt != "" && (!causeDeleted || memory.FailsAt == p.Path) {
 		return false
 	}
@@ -397,8 +403,14 @@ func (g *waveGate) note(status *apiv1.Mirror, triggers []*apiv1.Trigger, refused
 	works := status.GetState() == string(mirror.StateOK) && !open
 	g.mu.Lock()
 	g.triggerFails = failing(triggers)
-	g.hasRefused = !works && (g.hasRefused || len(refused) > 0 && !g.triggerFails)
+	refuses := len(refused) > 0 && status.GetState() != string(mirror.StateHeld) // a first fill that is held looks like a refusal
+	g.hasRefused = !works && (g.hasRefused || refuses && !g.triggerFails)
+	g.blind = status.GetUnchecked() != ""
+	stopped := (refuses || g.triggerFails) && status.GetState() != string(mirror.StateSyncing)
 	g.mu.Unlock()
+	if works || stopped {
+		g.announce(stopped)
+	}
 	if works {
 		g.memory.update(g.dir, (*gateMemory).recovered)
 	}

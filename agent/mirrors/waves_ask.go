@@ -15,6 +15,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
@@ -103,7 +104,7 @@ func answerFrom(m *apiv1.WaveAnswer, asked []mirror.Planned) wave.Answer {
 	}
 	duration := func(ms int64) time.Duration { return time.Duration(min(max(ms, 0), math.MaxInt32)) * time.Millisecond }
 	a := wave.Answer{
-		Partial: m.GetPartial(), Fault: oneLine(m.GetFault()), Path: path(m.GetPath()),
+		Partial: m.GetPartial(), Fault: oneLine(m.GetFault()), Path: path(m.GetPath()), Grounds: groundsOf(m.GetGrounds()),
 		For: duration(m.GetForMs()), Hosts: int(min(m.GetHosts(), math.MaxUint16)), Queued: m.GetQueued(),
 	}
 	for kind, code := range kinds {
@@ -114,18 +115,24 @@ func answerFrom(m *apiv1.WaveAnswer, asked []mirror.Planned) wave.Answer {
 	if o := m.GetObstacle(); len(o.GetHost()) == len(wave.ID{}) {
 		a.Obstacle = wave.Obstacle{
 			Host: wave.ID(o.GetHost()), Silent: duration(o.GetSilentMs()), Refused: o.GetRefused(), Fault: oneLine(o.GetFault()), Path: path(o.GetPath()),
+			Grounds: groundsOf(o.GetGrounds()), Earlier: o.GetEarlier(),
 		}
 	}
 	return a
 }
 
+func groundsOf(number uint32) progress.Grounds { return progress.Grounds(min(number, math.MaxUint8)) }
+
 // messageOf is the reverse of answerFrom.
 func messageOf(a wave.Answer) *apiv1.WaveAnswer {
 	m := &apiv1.WaveAnswer{
 		Kind: kinds[a.Kind], Partial: a.Partial, Fault: oneLine(a.Fault), Path: a.Path, ForMs: a.For.Milliseconds(), Hosts: uint32(a.Hosts), Queued: a.Queued,
+		Grounds: uint32(a.Grounds),
 	}
 	if o := a.Obstacle; o.Host != (wave.ID{}) {
-		m.Obstacle = &apiv1.WaveObstacle{Host: o.Host[:], SilentMs: o.Silent.Milliseconds(), Refused: o.Refused, Fault: o.Fault, Path: o.Path}
+		m.Obstacle = &apiv1.WaveObstacle{
+			Host: o.Host[:], SilentMs: o.Silent.Milliseconds(), Refused: o.Refused, Fault: o.Fault, Path: o.Path, Grounds: uint32(o.Grounds), Earlier: o.Earlier,
+		}
 	}
 	return m
 }

@@ -42,6 +42,19 @@ func wasFailing(report *apiv1.HostReport, v record.Version) bool {
 	})
 }
 
+// holdsBack reports whether the waves of such a host hold back a change below some prefixes. For a template, its alarm has one text
+// for all reasons.
+func holdsBack(report *apiv1.HostReport, prefixes []string, tests uint32) bool {
+	reason := mirror.HeldBack
+	if tests&testsTemplate != 0 {
+		reason = "the file is not up to date"
+	}
+	return slices.ContainsFunc(report.GetAlarms(), func(a *apiv1.Alarm) bool {
+		concerns := slices.ContainsFunc(prefixes, func(p string) bool { return overlap(p, a.GetPrefix()) })
+		return concerns && a.GetCode() == alarmState+string(mirror.StateHeld) && strings.Contains(a.GetMessage(), reason)
+	})
+}
+
 // idleFaults are parts of the faults of hosts whose files do not follow at present, so that they say nothing about a change. Released
 // agents send these texts.
 var idleFaults = []string{": it is paused", ": the mirror is halted", ": the mirror is failing", ": the directory of the mirror is gone",

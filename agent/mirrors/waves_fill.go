@@ -26,13 +26,19 @@ const (
 )
 
 // running returns where the files of other hosts with these waves differ from the store below some prefixes: the version that they
-// run, or zero for no file. Known is false if no such host answered. It is an error if they cannot say it. It blocks while it asks.
+// run, or zero for no file. Known is false if no such host answered. It is an error if they cannot say it, or if none answered and a
+// change is known to be stopped. It blocks while it asks.
 func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[string]record.Version, known bool, err error) {
 	hosts := slices.DeleteFunc(g.Peers(), func(p p2p.PeerStatus) bool { return !p.Member })
 	slices.SortFunc(hosts, func(a, b p2p.PeerStatus) int { // the last step first: it keeps the old files longest
 		x, y := g.place(a.Peer), g.place(b.Peer)
 		return bytes.Compare(y[:], x[:])
 	})
+	own, err := g.withStop(messageOf(wave.Answer{Kind: wave.Apart}), g.fillQuestion(prefixes), func(string) bool { return true })
+	if err != nil {
+		return nil, false, err
+	}
+	doubt := g.stopIn(own, hosts)
 	var answers, ofFailing [][]mirror.Planned
 	var unsaid bool
 	var mu sync.Mutex
@@ -40,16 +46,20 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 		var all sync.WaitGroup
 		for _, host := range some {
 			all.Go(func() {
-				behind, kind := g.askRunning(ctx, host.Peer, prefixes)
+				behind, report := g.askRunning(ctx, host.Peer, prefixes)
 				mu.Lock()
 				defer mu.Unlock()
-				switch kind {
+				switch report.GetWave().GetKind() {
 				case apiv1.WaveAnswer_KIND_WELL:
 					answers = append(answers, behind)
 				case apiv1.WaveAnswer_KIND_REFUSED:
 					ofFailing = append(ofFailing, behind)
 				case apiv1.WaveAnswer_KIND_WAITS:
 					unsaid = true
+				}
+				doubt = cmp.Or(doubt, g.stopIn(report.GetWave(), hosts))
+				if holdsBack(report, prefixes, g.Tests) {
+					doubt = "hosts of an earlier release hold back a change, and cannot say which files they run"
 				}
 			})
 		}
@@ -62,10 +72,29 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 		answers = ofFailing
 	}
 	differs = commonest(answers)
-	if unsaid && len(differs) == 0 {
-		return nil, false, api.Errorf(api.CodeBusy, "they hold back a change of too many paths to name; the directory is filled when that has ended")
+	switch {
+	case unsaid && len(differs) == 0:
+		doubt = "other hosts hold back a change of too many paths to name"
+	case len(answers) > 0:
+		return differs, true, nil
+	case doubt == "":
+		return nil, false, nil
 	}
-	return differs, len(answers) > 0, nil
+	return nil, false, api.Errorf(api.CodeBusy, "%s; the directory stays empty until that is repaired or confirmed", doubt)
+}
+
+// stopIn says which member has stopped a change by an answer to a fill; empty: none.
+func (g *waveGate) stopIn(answer *apiv1.WaveAnswer, members []p2p.PeerStatus) string {
+	o := answerFrom(answer, nil).Obstacle
+	i := slices.IndexFunc(members, func(p p2p.PeerStatus) bool { return o.Refused && g.place(p.Peer) == o.Host })
+	if i < 0 {
+		return ""
+	}
+	return nameOfHost(members[i]) + " stopped a change, and no host with these waves says which files it runs"
+}
+
+func (g *waveGate) fillQuestion(prefixes []string) *apiv1.WaveQuestion {
+	return &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Prefixes: prefixes[:min(len(prefixes), wavesPaths)]}
 }
 
 // commonest returns the state that most hosts run, of those that are behind the store; if as many run another one, the one that is
@@ -94,50 +123,57 @@ func commonest(answers [][]mirror.Planned) (best map[string]record.Version) {
 	return best
 }
 
-// askRunning asks one host. The kind is WELL if it has such a mirror that works, REFUSED if a trigger of that mirror fails, and WAITS
-// if it cannot say at present what it runs.
-func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefixes []string) ([]mirror.Planned, apiv1.WaveAnswer_Kind) {
+// askRunning asks one host; the report is nil if it does not answer. The kind is WELL if it has such a mirror that works, REFUSED if a
+// trigger of that mirror fails, and WAITS if it cannot say at present what it runs.
+func (g *waveGate) askRunning(ctx context.Context, host record.PublicKey, prefixes []string) ([]mirror.Planned, *apiv1.HostReport) {
 	rights := g.Store.Policy()
 	readable := slices.DeleteFunc(slices.Clone(prefixes), func(p string) bool { return !rights.MayReadPath(host, p) })
 	if len(readable) == 0 {
-		return nil, apiv1.WaveAnswer_KIND_APART
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
 	defer cancel()
-	report, err := g.send(ctx, host, &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Prefixes: readable[:min(len(readable), wavesPaths)]})
+	report, err := g.send(ctx, host, g.fillQuestion(readable))
 	if err != nil {
-		return nil, apiv1.WaveAnswer_KIND_APART
+		return nil, nil
 	}
 	behind, err := waitingOf(report.GetWave().GetBehind())
 	if err != nil {
-		return nil, apiv1.WaveAnswer_KIND_APART
+		return nil, nil
 	}
-	return slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(readable, p.Path) }), report.GetWave().GetKind()
+	return slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(readable, p.Path) }), report
 }
 
 func below(prefixes []string, path string) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return record.Covers(prefix, path) })
 }
 
+func overlap(a, b string) bool { return record.Covers(a, b) || record.Covers(b, a) }
+
 // answerFill answers running, for the mirrors of the same kind that work.
 func answerFill(witnesses []witness, q *apiv1.WaveQuestion, mayRead func(path string) bool) *apiv1.WaveAnswer {
 	m, waits := messageOf(wave.Answer{Kind: wave.Apart}), false
 	for _, w := range witnesses {
-		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool {
-			return mayRead(p) && (record.Covers(p, w.scope()) || record.Covers(w.scope(), p))
-		})
+		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool { return mayRead(p) && overlap(p, w.scope()) })
+		w.gate.mu.Lock()
+		pending := w.gate.pending
+		w.gate.mu.Unlock()
+		if !w.good.known && len(pending) > 0 && w.status.GetFiles() > 0 && w.status.GetState() == string(mirror.StateHeld) {
+			w.good = lastGood{pending, true} // a service of an earlier release names only what waits
+		}
 		if !overlaps || !w.runs() || !w.good.known || q.GetTests()&kindOf(w.status.GetMode()) == 0 {
 			continue
 		}
-		w.gate.mu.Lock()
-		waits = waits || len(w.gate.pending) > 0
-		w.gate.mu.Unlock()
+		waits = waits || len(pending) > 0
 		kind := apiv1.WaveAnswer_KIND_WELL
 		if failing(w.triggers) {
 			kind = apiv1.WaveAnswer_KIND_REFUSED
 			if len(w.good.behind) == 0 { // it has never run well
 				continue
 			}
+		}
+		if proves := w.gate.Tests&q.GetTests() == q.GetTests() && w.status.GetUnchecked() == ""; !proves && len(w.good.behind) == 0 {
+			continue // it may run what the asking mirror would refuse
 		}
 		behind := slices.Clone(w.good.behind)
 		behind = slices.DeleteFunc(behind, func(p mirror.Planned) bool { return !below(q.GetPrefixes(), p.Path) || !mayRead(p.Path) })

@@ -46,6 +46,32 @@ type gateMemory struct {
 
 	Change   string        `json:"change,omitempty"` // that waits
 	Obstacle wave.Obstacle `json:"obstacle,omitzero"`
+	Refused  savedChange   `json:"refused,omitempty"` // by that obstacle
+
+	Tried     savedChange `json:"tried,omitempty"`     // what the gate has let through since the mirror last worked
+	Announced savedChange `json:"announced,omitempty"` // what the members were told that it has stopped
+	Stops     []stop      `json:"stops,omitempty"`     // only under the name ofOthers
+}
+
+// savedChange has the versions of a change, by path.
+type savedChange map[string]string
+
+func savedChangeOf(change []mirror.Planned) savedChange {
+	saved := make(savedChange, len(change))
+	for _, p := range change {
+		saved[p.Path] = p.Version.String()
+	}
+	return saved
+}
+
+// stands reports whether it is a change of which nothing has been replaced.
+func (c savedChange) stands(now func(path string) record.Version) bool {
+	for path, v := range c {
+		if now(path).String() != v {
+			return false
+		}
+	}
+	return len(c) > 0
 }
 
 type takenVersion struct {
@@ -100,7 +126,13 @@ func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int) {
 		for _, path := range newest[min(len(newest), maxTaken):] {
 			delete(g.Taken, path)
 		}
-		g.Hosts, g.Change, g.Obstacle = hosts, "", wave.Obstacle{}
+		g.Hosts, g.Change, g.Obstacle, g.Refused = hosts, "", wave.Obstacle{}, nil
+		tried := savedChangeOf(change[:min(len(change), wavesPaths)])
+		if g.FailsAt != "" && g.Tried != nil && len(g.Tried)+len(tried) <= wavesPaths { // without a rollback, the earlier files are still live
+			maps.Copy(g.Tried, tried)
+		} else {
+			g.Tried = tried
+		}
 		return true
 	})
 }
@@ -114,20 +146,30 @@ func (g *gateMemory) version(path string) (v record.Version) {
 }
 
 // waits records what a change waits for.
-func (m *waveMemory) waits(dir, change string, o wave.Obstacle) {
+func (m *waveMemory) waits(dir, change string, awaited []mirror.Planned, o wave.Obstacle) {
 	o.Silent = 0 // a host that starts again gives the obstacle its full time
 	m.update(dir, func(g *gateMemory) bool {
 		changed := g.Obstacle != o || g.Change != change && o != wave.Obstacle{}
+		switch {
+		case !o.Refused, len(awaited) > maxTaken: // every write counts as the repair of a change that is too large to remember
+			g.Refused = nil
+		case changed && (!o.Earlier || g.Refused == nil):
+			g.Refused = savedChangeOf(awaited)
+		}
 		g.Change, g.Obstacle = change, o
 		return changed
 	})
 }
 
-// obstacle returns what waits has recorded, if it was for this change.
-func (m *waveMemory) obstacle(dir, change string) (o wave.Obstacle) {
+// obstacle returns what waits has recorded, if it was for this change, or names a host that refused an earlier one.
+func (m *waveMemory) obstacle(dir, change string, versions map[string]record.Version) (o wave.Obstacle) {
 	m.update(dir, func(g *gateMemory) bool {
-		if g.Change == change {
+		switch {
+		case g.Change == change:
 			o = g.Obstacle
+		case g.Obstacle.Refused, g.Obstacle.Earlier:
+			o = g.Obstacle
+			o.Earlier, o.Refused = true, g.Refused.stands(func(path string) record.Version { return versions[path] })
 		}
 		return false
 	})

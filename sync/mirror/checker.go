@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -135,7 +136,7 @@ func (c *checker) judge(ctx context.Context, r trigger.Result, blind string) err
 		return nil
 	}
 	s.m.o.Log.Warn("check refused a change", "dir", s.m.o.Dir, "exit", r.Exit, "error", r.Err, "took", r.Took)
-	refusal := s.stepper.NewRefusal(fmt.Sprintf("the check refused it: %v", r.Err))
+	refusal := s.stepper.NewRefusal(fmt.Sprintf("the check refused it: %v", r.Err), progress.GroundsCheck)
 	if blind != "" {
 		refusal.Why += "; it could only see the old files"
 	}

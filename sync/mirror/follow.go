@@ -19,6 +19,8 @@ const (
 	watchWait = 200 * time.Millisecond
 	// rootCheckEvery is how often a mirror looks whether its directory was replaced, which no watch of it reports.
 	rootCheckEvery = 2 * time.Second
+	// fillAgain is how often a mirror whose first fill is held asks again what the others run.
+	fillAgain = 5 * time.Second
 	// maxPasses is how often a mirror looks again while the source moves on.
 	maxPasses = 50
 	// retryMin and retryMax bound the delay after which paths that failed are tried again.
@@ -97,6 +99,9 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 func (s *session) follow(ctx context.Context, ended chan error) (synced bool, err error) {
 	recheck := time.NewTimer(jitter(s.m.o.Recheck))
 	defer recheck.Stop()
+	if s.stepper.FillHeld != "" {
+		recheck.Reset(jitter(min(s.m.o.Recheck, fillAgain)))
+	}
 	s.watchLocal()
 	defer s.local.Close()
 	retry := time.NewTimer(time.Hour)
@@ -147,7 +152,7 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 			}
 			return synced, fmt.Errorf("watch %s: %w", s.m.o.Prefix, err)
 		case <-s.inbox.Wakes():
-			if s.stepper.Pinned {
+			if s.stepper.Pinned || s.stepper.Unsure {
 				return synced, errStartAgain
 			}
 			s.m.o.Triggers.Changing(ctx)

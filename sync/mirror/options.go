@@ -70,7 +70,8 @@ type Options struct {
 	Waves []string
 	Hold  time.Duration
 	// Running returns, before a first fill with Waves, the paths at which other hosts run another version than the source shows, with
-	// that version; a zero one is no file. Known is false if no such host answers. It may block, and may be nil.
+	// that version; a zero one is no file. Known is false if no such host answers. An error keeps a new directory empty, and is
+	// shown as the reason. It may block, and may be nil.
 	Running func(ctx context.Context) (differs map[string]record.Version, known bool, err error)
 	// Await blocks until the source has what was written elsewhere while it was away. Run calls it before each list. It may be nil.
 	Await    func(ctx context.Context) error

@@ -39,6 +39,12 @@ func (rb *rollback) probe(ctx context.Context, paths []string, judge func(*check
 	}, ctx)
 }
 
+// isDown reports whether the service is known to fail with the files as they are.
+func (rb *rollback) isDown(ctx context.Context) bool {
+	job := rb.s.checker.job(rb.s.m.o.Probe, nil)
+	return rb.failure != "" || len(rb.s.m.o.Probe) > 0 && job.Run(ctx).Err != nil
+}
+
 const probeNote = "the probe runs"
 
 func isProbeNote(note string) bool { return note == probeNote }

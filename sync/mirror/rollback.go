@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/fault"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -209,7 +210,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 // is at fault, and stays refused. Otherwise a service may not be up yet, and the change is tried again.
 func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.Result, byProbe bool) error {
 	s, paths := rb.s, undoPaths(trial)
-	refusal := s.stepper.NewRefusal(fmt.Sprintf("it was rolled back: %v", r.Err))
+	refusal := s.stepper.NewRefusal(fmt.Sprintf("it was rolled back: %v", r.Err), progress.GroundsRan)
 	if err := s.stepper.Refuse(refusal, rb.goesBack(trial)); err != nil {
 		return err
 	}
@@ -226,6 +227,12 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 	refusal.Retry = rb.failure != "" && !rb.recovered || s.stepper.Incomplete
 	if byProbe && rb.failure == "" && rb.probe(ctx, paths, (*check.Probe).Answers).Err != nil {
 		refusal.Why, refusal.Retry = refusal.Why+"; it did not succeed with the files before it either; it is tried again", true
+	}
+	switch {
+	case !refusal.Retry:
+		refusal.Grounds = progress.GroundsRan
+	case rb.failure != "" && len(s.m.o.Probe) == 0 && refusal.Grounds != progress.GroundsBefore:
+		refusal.Grounds = progress.GroundsUnclear
 	}
 	s.m.lastOutput = check.NewOutput(refusal.Why, r.Output)
 	return s.stepper.Refuse(refusal, journal.Record{})

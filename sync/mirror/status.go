@@ -76,7 +76,7 @@ func (s *session) problems(reasons map[string]string, most int) (first []Problem
 }
 
 // HeldBack begins the Fault of a path whose change waits because of another host.
-const HeldBack = "held back: "
+const HeldBack = step.HeldBack
 
 // WaitsForTurn begins the note about a change that waits for other hosts, and that none has stopped.
 const WaitsForTurn = "a change waits for its turn: "
@@ -117,6 +117,9 @@ func (s *session) report() {
 	if waiting > 0 && turn.Held {
 		state, why = StateHeld, strings.TrimPrefix(why+"; ", "; ")+HeldBack+turn.Why
 	}
+	if s.stepper.Unsure {
+		state, why = StateHeld, HeldBack+s.stepper.FillHeld
+	}
 	if s.outdated > 0 || s.publisher.unsettled() || waiting > 0 && state == StateOK {
 		state = StateSyncing
 	}
@@ -125,7 +128,7 @@ func (s *session) report() {
 	}
 	reasons := s.reasons()
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults(reasons)
-	changed, mainCause := len(s.changes) > 0, s.mainCause(waiting > 0 && turn.Held, len(reasons))
+	changed, mainCause := len(s.changes) > 0, s.mainCause(waiting > 0 && turn.Held || s.stepper.Unsure, len(reasons))
 	files, notes := s.j.FileCount(), s.notes()
 	if s.stepper.FillHeld == "" {
 		s.m.filled.Store(true)
@@ -183,7 +186,7 @@ func (s *session) notes() (notes []string) {
 		notes = append(notes, fmt.Sprintf("%d symbolic links or devices are not published, first %s: publish the files that they lead to, "+
 			"or exclude them", n, first))
 	}
-	if s.stepper.FillHeld != "" {
+	if s.stepper.FillHeld != "" && !s.stepper.Unsure {
 		notes = append(notes, "the directory stays empty until the present values may go live: "+s.stepper.FillHeld)
 	}
 	if s.unwatched != "" {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/step"
 )
@@ -33,6 +34,17 @@ func (m *Mirror) Refused() []Planned {
 		return planned(p.Files)
 	}
 	return nil
+}
+
+// Grounds returns what the refusal of that change rests on.
+func (m *Mirror) Grounds() (none progress.Grounds) {
+	m.mu.Lock()
+	j := m.journal
+	m.mu.Unlock()
+	if j == nil {
+		return none
+	}
+	return j.Summary().Refusals.Whole.Grounds
 }
 
 func planned(files map[string]step.Planned) (list []Planned) {

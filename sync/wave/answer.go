@@ -3,6 +3,8 @@ package wave
 import (
 	"bytes"
 	"time"
+
+	"syncagent/internal/progress"
 )
 
 // ID gives a host its place in the order of all hosts, which must be the same everywhere.
@@ -29,8 +31,9 @@ type Answer struct {
 	// Partial: it tries only a part of the change, or with fewer commands. Its refusal counts, and its success does not.
 	Partial bool
 
-	Fault string // Refused: why
-	Path  string // Refused: the file at fault
+	Fault   string           // Refused: why
+	Path    string           // Refused: the file at fault
+	Grounds progress.Grounds // Refused
 
 	For   time.Duration // Well: since how long at least; 0: the asking host measures it
 	Hosts int           // Well: Verdict.Hosts of when it took the change
@@ -47,7 +50,12 @@ type Obstacle struct {
 	Refused bool          // it refused the change; else it may have it
 	Fault   string        // as in Answer
 	Path    string
+	Grounds progress.Grounds
+	Earlier bool // it refused an earlier change, and is to try this one; with Refused, all of that change is in this one
 }
+
+// blames reports whether the host has refused this change or an earlier one.
+func (o Obstacle) blames() bool { return o.Refused || o.Earlier }
 
 // Verdict is what to do about a change.
 type Verdict struct {

@@ -65,6 +65,7 @@ type place struct {
 	id         ID
 	up         bool
 	back       time.Duration // when it starts again; 0: never
+	wasOff     time.Duration // when it was off last
 	half       int
 	slow       time.Duration // how long its commands take
 	ill        time.Duration // since when its command fails whatever the version; 0: it does not
@@ -245,6 +246,7 @@ func (n *network) step(i int) {
 	h := &n.hosts[i]
 	switch {
 	case !h.up:
+		h.wasOff = n.now
 		if h.back > 0 && n.now >= h.back {
 			h.up, h.back = true, 0
 			n.start(h)
@@ -372,16 +374,30 @@ func (n *network) ask(h *place, ids []ID) map[ID]Answer {
 }
 
 // judge holds G14: of the hosts that this one is connected with, fewer have the version than the steps allow for those that have been
-// well with it.
+// well with it. A step is a part of the hosts that the first one has counted: it may have missed, or included, only those that have
+// been off since the write.
 func (n *network) judge(i int) {
 	h := &n.hosts[i]
 	have, well, all := 0, 0, 1
+	written, cameBack, wentOff := n.writes[h.has-1].at, 0, 0
+	if h.wasOff >= written {
+		cameBack++
+	}
 	for j := range n.hosts {
 		o := &n.hosts[j]
-		if j == i || o.ill > 0 || o.apart || o.partial && !h.partial || !n.connected(h, o) {
+		if j == i || o.ill > 0 || o.apart || o.partial && !h.partial {
+			continue
+		}
+		if !n.connected(h, o) {
+			if !o.up && o.wasOff >= written {
+				wentOff++
+			}
 			continue
 		}
 		all++
+		if o.wasOff >= written {
+			cameBack++
+		}
 		if o.done == h.has && o.kind != Refused {
 			have++
 			if o.kind == Well && n.now-o.wellSince >= holdFor {
@@ -390,12 +406,9 @@ func (n *network) judge(i int) {
 		}
 	}
 	may := 0
-	for _, counted := range []int{all, all - all/10, all + all/10 + 1} { // hosts come and go after the first step has counted them
+	for counted := all - cameBack; counted <= all+wentOff; counted++ {
 		_, allowed := n.steps.current(well, counted)
 		may = max(may, allowed)
-		if !n.faults {
-			break
-		}
 	}
 	if n.cutNow() { // the first step may have counted both halves
 		_, allowed := n.steps.current(well, len(n.hosts))

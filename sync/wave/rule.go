@@ -21,6 +21,7 @@ type state struct {
 	since   time.Duration // for how long it is known to be of that kind
 	partial bool          // see Answer
 	idle    bool          // it waits, but not for its turn
+	weak    bool          // Refused: one host that is well with the change outweighs that
 	hosts   int           // see Answer
 	fault   string
 }
@@ -54,7 +55,8 @@ func count(hold time.Duration, self ID, others []state) tally {
 		switch {
 		case h.kind == Away && !earlier: // it cannot have had its turn
 			continue
-		case h.kind == Away && h.since >= giveUpAfter, h.kind == Tries && h.since >= giveUpAfter+hold: // a probe takes the hold
+		case h.kind == Away && h.since >= giveUpAfter, h.kind == Tries && h.since >= giveUpAfter+hold, // a probe takes the hold
+			h.kind == Refused && h.weak && t.healthy > 0:
 			t.lost++
 			continue
 		case !h.partial:

@@ -2,7 +2,6 @@ package wave
 
 import (
 	"maps"
-	"slices"
 	"time"
 )
 
@@ -27,6 +26,7 @@ type Turn struct {
 	refusers []*host  // have refused the change that waits, and may have succeeded since
 	replaced bool     // see Replaced; until the next Look
 	recalled Obstacle // see Recall; the same
+	checks   bool     // see Checks
 
 	change string    // what waits; empty: nothing
 	since  time.Time // something has waited from then on without a break
@@ -56,6 +56,7 @@ type about struct {
 	told    bool      // another host waits for it, so it may have the change
 	passive bool      // it left its turn unused
 	refusal Obstacle  // it refused the change, and has not been well since
+	blamed  time.Time // when that became known here
 }
 
 // NewTurn returns the Turn of the host self.
@@ -96,8 +97,11 @@ func (t *Turn) Idle() { t.change = "" }
 // with the old one is not waited for any more.
 func (t *Turn) Replaced() { t.replaced = true }
 
-// Recall gives the next Look the obstacle that its change had before a restart.
+// Recall gives the next Look the obstacle that its change had before a restart, or that an earlier change had: see Obstacle.Earlier.
 func (t *Turn) Recall(o Obstacle) { t.recalled = o }
+
+// Checks says whether this host has a check that sees a change before any service loads it.
+func (t *Turn) Checks(checks bool) { t.checks = checks }
 
 // Look decides about a change, which is any text that names exactly the versions. Ask returns what hosts say; those that do not
 // answer in time are missing. It is called with connected hosts and members only, and may block.
@@ -122,8 +126,8 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 	}
 	if h := t.hosts[v.Who]; h != nil {
 		h.passive = h.passive || !v.Held && now.Sub(t.unused) >= idle
-		v.Obstacle = h.refusal
-		if v.Obstacle.Refused || h.seen.After(t.lately) {
+		v.Obstacle = t.refusalOf(h)
+		if v.Obstacle.blames() || h.seen.After(t.lately) {
 			v.Obstacle.Host, v.Obstacle.Silent = v.Who, min(now.Sub(h.seen), giveUpAfter)
 		}
 	}
@@ -151,28 +155,6 @@ func (t *Turn) begin(now time.Time, change string) {
 	t.change, t.last, t.refusers = change, Verdict{}, nil
 }
 
-// hear takes in what another host, or this one before a restart, knew of an obstacle. A host's own word weighs more.
-func (t *Turn) hear(now time.Time, o Obstacle) {
-	if o.Host == (ID{}) || o.Host == t.self {
-		return
-	}
-	h := t.host(o.Host)
-	if seen := now.Add(-o.Silent); seen.After(h.seen) {
-		h.seen = seen
-	}
-	h.told = true
-	if o.Refused && h.answer.Kind != Well {
-		t.noteRefusal(h, o)
-	}
-}
-
-func (t *Turn) noteRefusal(h *host, o Obstacle) {
-	h.refusal = o
-	if !slices.Contains(t.refusers, h) {
-		t.refusers = append(t.refusers, h)
-	}
-}
-
 // note takes in what a host says of itself.
 func (t *Turn) note(now time.Time, h *host, a Answer) {
 	h.away = a.Kind == Away
@@ -185,7 +167,7 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 	h.answer, h.at, h.seen, h.apart, h.suspect = a, now, now, a.Kind == Apart, false
 	switch a.Kind {
 	case Refused:
-		t.noteRefusal(h, Obstacle{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path})
+		t.noteRefusal(now, h, Obstacle{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path, Grounds: a.Grounds})
 	case Well:
 		h.refusal = Obstacle{}
 	}
@@ -203,8 +185,8 @@ func (h *host) held() time.Duration {
 func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 	s := state{id: h.id, kind: h.answer.Kind, since: h.held(), partial: h.answer.Partial, hosts: h.answer.Hosts}
 	switch {
-	case h.refusal.Refused:
-		s.kind, s.fault = Refused, h.refusal.Fault
+	case h.refusal.Refused, t.prefers(now, h):
+		s = t.refuser(now, h, s)
 	case h.apart, h.suspect && now.Sub(t.since) >= muteRepair:
 		return s, false
 	case h.away:
@@ -213,8 +195,7 @@ func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 	case !h.at.IsZero() && h.asked.Sub(h.at) > mute: // it is connected, but has stopped answering
 		s.kind, s.since = Away, now.Sub(h.at)
 	case s.kind == Waits: // also if it has not answered yet
-		o := h.answer.Obstacle
-		s.idle = h.passive && !h.answer.Queued || o.Refused && o.Host == t.self // then this host is the one to try again
+		s.idle = h.passive && !h.answer.Queued || t.leavesItHere(h)
 	}
 	return s, true
 }

@@ -6925,7 +6925,10 @@ type WaveQuestion struct {
 	// In place of a change: where do the files below these prefixes differ from the store? A new mirror asks this.
 	Prefixes []string `protobuf:"bytes,4,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
 	// In place of all the above: why does one of these paths wait for other hosts? The answer has the reason as its fault.
-	Why           []string `protobuf:"bytes,5,rep,name=why,proto3" json:"why,omitempty"`
+	Why []string `protobuf:"bytes,5,rep,name=why,proto3" json:"why,omitempty"`
+	// This is no question. The asker says that it has refused the change, or that it runs it after all.
+	Stopped       bool `protobuf:"varint,6,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	Works         bool `protobuf:"varint,7,opt,name=works,proto3" json:"works,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6995,21 +6998,38 @@ func (x *WaveQuestion) GetWhy() []string {
 	return nil
 }
 
+func (x *WaveQuestion) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
+func (x *WaveQuestion) GetWorks() bool {
+	if x != nil {
+		return x.Works
+	}
+	return false
+}
+
 // WaveAnswer is wave.Answer, whose comments say what the fields mean.
 type WaveAnswer struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Kind     WaveAnswer_Kind        `protobuf:"varint,1,opt,name=kind,proto3,enum=syncagent.v1.WaveAnswer_Kind" json:"kind,omitempty"`
-	Partial  bool                   `protobuf:"varint,2,opt,name=partial,proto3" json:"partial,omitempty"`
-	Fault    string                 `protobuf:"bytes,3,opt,name=fault,proto3" json:"fault,omitempty"`
-	Path     string                 `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
-	ForMs    int64                  `protobuf:"varint,5,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
-	Hosts    uint32                 `protobuf:"varint,6,opt,name=hosts,proto3" json:"hosts,omitempty"`
-	Queued   bool                   `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"`
-	Obstacle *WaveObstacle          `protobuf:"bytes,8,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Kind    WaveAnswer_Kind        `protobuf:"varint,1,opt,name=kind,proto3,enum=syncagent.v1.WaveAnswer_Kind" json:"kind,omitempty"`
+	Partial bool                   `protobuf:"varint,2,opt,name=partial,proto3" json:"partial,omitempty"`
+	Fault   string                 `protobuf:"bytes,3,opt,name=fault,proto3" json:"fault,omitempty"`
+	Path    string                 `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
+	ForMs   int64                  `protobuf:"varint,5,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
+	Hosts   uint32                 `protobuf:"varint,6,opt,name=hosts,proto3" json:"hosts,omitempty"`
+	Queued  bool                   `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"`
+	// To a question with prefixes, with the kind APART: a host that has said that it stopped a change there.
+	Obstacle *WaveObstacle `protobuf:"bytes,8,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
 	// The end of what the command printed that refused the change, if share_output allows that.
 	Output string `protobuf:"bytes,9,opt,name=output,proto3" json:"output,omitempty"`
 	// To a question with prefixes, with the kind WELL or REFUSED: the values whose last good version is the one in had.
-	Behind        []*WaitingValue `protobuf:"bytes,10,rep,name=behind,proto3" json:"behind,omitempty"`
+	Behind []*WaitingValue `protobuf:"bytes,10,rep,name=behind,proto3" json:"behind,omitempty"`
+	// Of a refusal, as progress.Grounds.
+	Grounds       uint32 `protobuf:"varint,11,opt,name=grounds,proto3" json:"grounds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7114,6 +7134,13 @@ func (x *WaveAnswer) GetBehind() []*WaitingValue {
 	return nil
 }
 
+func (x *WaveAnswer) GetGrounds() uint32 {
+	if x != nil {
+		return x.Grounds
+	}
+	return 0
+}
+
 // WaveObstacle is wave.Obstacle.
 type WaveObstacle struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7122,6 +7149,8 @@ type WaveObstacle struct {
 	Refused       bool                   `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`
 	Fault         string                 `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
 	Path          string                 `protobuf:"bytes,5,opt,name=path,proto3" json:"path,omitempty"`
+	Grounds       uint32                 `protobuf:"varint,6,opt,name=grounds,proto3" json:"grounds,omitempty"`
+	Earlier       bool                   `protobuf:"varint,7,opt,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7191,6 +7220,20 @@ func (x *WaveObstacle) GetPath() string {
 	return ""
 }
 
+func (x *WaveObstacle) GetGrounds() uint32 {
+	if x != nil {
+		return x.Grounds
+	}
+	return 0
+}
+
+func (x *WaveObstacle) GetEarlier() bool {
+	if x != nil {
+		return x.Earlier
+	}
+	return false
+}
+
 type ReportMirrorRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Chosen by the mirror, at random: the same in all its calls.
@@ -7224,8 +7267,10 @@ type ReportMirrorRequest struct {
 	// refuse it.
 	Prepare *MirrorPreparation `protobuf:"bytes,16,opt,name=prepare,proto3" json:"prepare,omitempty"`
 	// Revision 1, with waves: the values whose last good version, in had, is not the one in the store. It counts if behind_known is set.
-	Behind        []*WaitingValue `protobuf:"bytes,17,rep,name=behind,proto3" json:"behind,omitempty"`
-	BehindKnown   bool            `protobuf:"varint,18,opt,name=behind_known,json=behindKnown,proto3" json:"behind_known,omitempty"`
+	Behind      []*WaitingValue `protobuf:"bytes,17,rep,name=behind,proto3" json:"behind,omitempty"`
+	BehindKnown bool            `protobuf:"varint,18,opt,name=behind_known,json=behindKnown,proto3" json:"behind_known,omitempty"`
+	// Revision 1: what the refusal of the values in refused rests on, as progress.Grounds.
+	Grounds       uint32 `protobuf:"varint,23,opt,name=grounds,proto3" json:"grounds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7384,6 +7429,13 @@ func (x *ReportMirrorRequest) GetBehindKnown() bool {
 		return x.BehindKnown
 	}
 	return false
+}
+
+func (x *ReportMirrorRequest) GetGrounds() uint32 {
+	if x != nil {
+		return x.Grounds
+	}
+	return 0
 }
 
 // MirrorPreparation waits until the agent has what other hosts wrote while it was down, or until it reaches none of them.
@@ -8833,13 +8885,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04wave\x18\f \x01(\v2\x18.syncagent.v1.WaveAnswerR\x04wave\x12\x16\n" +
 	"\x06admins\x18\x14 \x03(\tR\x06admins\x12!\n" +
 	"\fadmins_fixed\x18\x15 \x01(\bR\vadminsFixed\x12#\n" +
-	"\rasker_stopped\x18\x16 \x01(\bR\faskerStopped\"\x9c\x01\n" +
+	"\rasker_stopped\x18\x16 \x01(\bR\faskerStopped\"\xcc\x01\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
 	"\x05tests\x18\x03 \x01(\rR\x05tests\x12\x1a\n" +
 	"\bprefixes\x18\x04 \x03(\tR\bprefixes\x12\x10\n" +
-	"\x03why\x18\x05 \x03(\tR\x03why\"\xbb\x03\n" +
+	"\x03why\x18\x05 \x03(\tR\x03why\x12\x18\n" +
+	"\astopped\x18\x06 \x01(\bR\astopped\x12\x14\n" +
+	"\x05works\x18\a \x01(\bR\x05works\"\xd5\x03\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -8852,7 +8906,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bobstacle\x18\b \x01(\v2\x1a.syncagent.v1.WaveObstacleR\bobstacle\x12\x16\n" +
 	"\x06output\x18\t \x01(\tR\x06output\x122\n" +
 	"\x06behind\x18\n" +
-	" \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\"m\n" +
+	" \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12\x18\n" +
+	"\agrounds\x18\v \x01(\rR\agrounds\"m\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -8862,13 +8917,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tKIND_WELL\x10\x03\x12\x10\n" +
 	"\fKIND_REFUSED\x10\x04\x12\x0e\n" +
 	"\n" +
-	"KIND_APART\x10\x05\"\x83\x01\n" +
+	"KIND_APART\x10\x05\"\xb7\x01\n" +
 	"\fWaveObstacle\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\fR\x04host\x12\x1b\n" +
 	"\tsilent_ms\x18\x02 \x01(\x03R\bsilentMs\x12\x18\n" +
 	"\arefused\x18\x03 \x01(\bR\arefused\x12\x14\n" +
 	"\x05fault\x18\x04 \x01(\tR\x05fault\x12\x12\n" +
-	"\x04path\x18\x05 \x01(\tR\x04path\"\xb4\x05\n" +
+	"\x04path\x18\x05 \x01(\tR\x04path\x12\x18\n" +
+	"\agrounds\x18\x06 \x01(\rR\agrounds\x12\x18\n" +
+	"\aearlier\x18\a \x01(\bR\aearlier\"\xce\x05\n" +
 	"\x13ReportMirrorRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06mirror\x18\x02 \x01(\v2\x14.syncagent.v1.MirrorR\x06mirror\x121\n" +
@@ -8888,7 +8945,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\arefused\x18\x0f \x03(\v2\x1a.syncagent.v1.WaitingValueR\arefused\x129\n" +
 	"\aprepare\x18\x10 \x01(\v2\x1f.syncagent.v1.MirrorPreparationR\aprepare\x122\n" +
 	"\x06behind\x18\x11 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12!\n" +
-	"\fbehind_known\x18\x12 \x01(\bR\vbehindKnown\"'\n" +
+	"\fbehind_known\x18\x12 \x01(\bR\vbehindKnown\x12\x18\n" +
+	"\agrounds\x18\x17 \x01(\rR\agrounds\"'\n" +
 	"\x11MirrorPreparation\x12\x12\n" +
 	"\x04fill\x18\x01 \x03(\tR\x04fill\"N\n" +
 	"\fWaitingValue\x12\x12\n" +

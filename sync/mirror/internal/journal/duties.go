@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 )
 
 // This file has the part of the state that decides what a mirror does next, so that a restart changes no decision: what commands
@@ -15,6 +16,8 @@ type Refusal struct {
 	Change string `json:"change,omitempty"` // digest of the change that led to it, which has had its turn
 	Why    string `json:"why"`
 	Retry  bool   `json:"retry,omitempty"` // the cause may lie outside the files
+
+	Grounds progress.Grounds `json:"grounds,omitempty"`
 }
 
 // Refusals are the last refusals of the source's state, and of a step on top of the last good state.

@@ -2,7 +2,6 @@ package step
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -20,7 +19,7 @@ import (
 //
 // For the first two the session is pinned: its desired files are that state, and it ends when the directory has them. The next
 // session finds the rest of the source as a change like any other. If the source lacks a version of the state, the mirror writes
-// nothing, and all of the source waits for its turn.
+// nothing, and all of the source waits for its turn. It also writes nothing if a change was stopped and no host can say what it runs.
 
 // BeginFill chooses the state for a first fill, if the directory needs one.
 func (s *Stepper) BeginFill(ctx context.Context) error {
@@ -34,7 +33,9 @@ func (s *Stepper) BeginFill(ctx context.Context) error {
 		differs, known, err := s.Running(ctx)
 		resume()
 		if err != nil && now.Fill != journal.Refill {
-			return fmt.Errorf("ask what other hosts run: %w", err)
+			s.holdFill(err.Error())
+			s.Unsure = true
+			return ctx.Err()
 		}
 		if err == nil && known {
 			return s.pinOthers(ctx, differs)
@@ -138,11 +139,11 @@ func (s *Stepper) holdFill(why string) { s.fills, s.FillHeld = false, why }
 // endFill records after a pass that the directory is filled.
 func (s *Stepper) endFill() (again bool, err error) {
 	switch {
-	case s.Journal.Summary().Fill == journal.Filled, s.Dir.Outdated(), len(s.Pending.Waiting()) > 0, s.tried.stopped && s.Pinned:
+	case s.Journal.Summary().Fill == journal.Filled, s.Dir.Outdated(), len(s.Pending.Waiting()) > 0, s.tried.stopped && (s.Pinned || s.Unsure):
 		return false, nil
 	case s.tried.stopped && s.mayGoBack:
 		return true, nil
 	}
-	s.fills, s.FillHeld = false, ""
+	s.fills, s.FillHeld, s.Unsure = false, "", false
 	return s.Pinned, s.Journal.Append(journal.Record{Fill: new(journal.Filled)})
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -75,9 +76,20 @@ func (s *Stepper) refusalOf(st step) string {
 	return r.Why
 }
 
+// NoteHealth finds out, before the step under way, whether the service is down already. Then a refusal says nothing about the change,
+// and must not stop other hosts. That does not hold for a step that is tried again: its first try may have taken the service down.
+func (s *Stepper) NoteHealth(down func() bool) {
+	r, again := s.recordedRefusal(s.step)
+	judged := s.Waves && s.step.whole && !s.step.forced && !s.fills
+	s.step.wasDown = judged && (!again || r.Grounds == progress.GroundsBefore) && down()
+}
+
 // NewRefusal returns a refusal of the step that is under way. After a crash that is the state which the directory has.
-func (s *Stepper) NewRefusal(why string) journal.Refusal {
-	return journal.Refusal{State: s.digestState(s.step.items), Change: s.step.change, Why: why, Retry: true}
+func (s *Stepper) NewRefusal(why string, grounds progress.Grounds) journal.Refusal {
+	if s.step.wasDown {
+		grounds = progress.GroundsBefore
+	}
+	return journal.Refusal{State: s.digestState(s.step.items), Change: s.step.change, Why: why, Retry: true, Grounds: grounds}
 }
 
 // Refuse records that the step under way was refused, in one line with n.

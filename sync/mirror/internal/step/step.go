@@ -28,6 +28,9 @@ import (
 	"syncagent/sync/mirror/internal/plan"
 )
 
+// HeldBack is mirror.HeldBack.
+const HeldBack = "held back: "
+
 // Directory is the mirror's side: its source, and its files. Paths are relative unless a comment says otherwise.
 type Directory interface {
 	// Desired returns what the source shows at a path, and DesiredPaths all paths that it shows.
@@ -83,6 +86,7 @@ type Stepper struct {
 	NextExpiry time.Time // of a file that stays at its last good version; zero: none
 	Pinned     bool      // the desired files are not those of the source, see fill.go
 	FillHeld   string    // why the first fill waits for its turn; empty: it does not
+	Unsure     bool      // with FillHeld: the source may show a stopped change, and only a confirmation lets it through
 
 	fills     bool // the next step is the first fill, and waits for no turn
 	mayGoBack bool // the journal has a last good state, which is tried if the source's is refused
@@ -159,6 +163,8 @@ type step struct {
 	forced bool   // no command can refuse it
 	whole  bool   // it ends at the state of the source
 	change string // digest of the change in it
+
+	wasDown bool // see NoteHealth
 }
 
 // attempts is what one pass has tried so far. It tries each kind of step once.
@@ -187,6 +193,9 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	refusal := tried.refusal
 	if refusal == "" {
 		refusal = s.refusalOf(whole)
+	}
+	if s.Unsure {
+		refusal = HeldBack + s.FillHeld
 	}
 	turn := s.turn(all, whole.change, refusal != "")
 	whole.forced = turn.Confirmed || len(all.change)+len(all.exempt) == 0

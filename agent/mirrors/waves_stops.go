@@ -1,0 +1,116 @@
+package mirrors
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+	"syncagent/sync/wave"
+)
+
+// A new host cannot tell a network in which nobody has its waves from one in which all such hosts are off. In the first it must fill
+// from the store, and in the second it must not. So a host that stops a change tells all members that may read it, and they tell a new
+// host: whichever member gave it the store can also say that the store has a stopped change.
+
+const (
+	maxStops = 16 // that a host remembers
+	ofOthers = "" // their name in the memory; no mirror has that directory
+)
+
+// stop says that a host has refused a change.
+type stop struct {
+	Host   wave.ID     `json:"host"`
+	Steps  wave.Steps  `json:"steps"`
+	Tests  uint32      `json:"tests"`
+	Change savedChange `json:"change"`
+}
+
+// announce tells the members that the mirror has stopped what it tried last, or that it works after all. It says each once, and does
+// not block.
+func (g *waveGate) announce(stopped bool) {
+	var tried savedChange
+	g.memory.update(g.dir, func(m *gateMemory) bool {
+		switch {
+		case stopped && maps.Equal(m.Announced, m.Tried), !stopped && m.Announced == nil, g.cannotAsk() != "":
+			return false
+		case stopped:
+			tried = maps.Clone(m.Tried)
+			m.Announced = tried
+		default:
+			tried, m.Announced = m.Announced, nil
+		}
+		return true
+	})
+	if tried == nil {
+		return
+	}
+	g.memory.noteStop(stop{Host: g.place(g.Store.Self()), Steps: g.Steps, Tests: g.Tests, Change: tried}, stopped)
+	g.start(func(ctx context.Context) {
+		var all errgroup.Group
+		all.SetLimit(wavesAtOnce)
+		for _, p := range g.Peers() {
+			all.Go(func() error { g.tell(ctx, p, tried, stopped); return nil })
+		}
+		_ = all.Wait() // none fails
+	})
+}
+
+// tell is announce for one host, and the part of the change that it may read.
+func (g *waveGate) tell(ctx context.Context, host p2p.PeerStatus, change savedChange, stopped bool) {
+	q, rights := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Stopped: stopped, Works: !stopped}, g.Store.Policy()
+	for path, v := range change {
+		if rights.MayReadPath(host.Peer, path) {
+			q.Change = append(q.Change, &apiv1.WaitingValue{Path: path, Version: v})
+		}
+	}
+	if host.Member && len(q.GetChange()) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, wavesAsked)
+		defer cancel()
+		_, _ = g.send(ctx, host.Peer, q) // one member that knows is enough
+	}
+}
+
+// noteStop records that a host has stopped a change, or no longer does. That replaces what it said about these paths before.
+func (m *waveMemory) noteStop(s stop, stopped bool) {
+	outdated := func(old stop) bool {
+		return old.Host == s.Host && old.Tests == s.Tests && slices.ContainsFunc(slices.Collect(maps.Keys(old.Change)), func(p string) bool { return s.Change[p] != "" })
+	}
+	m.update(ofOthers, func(g *gateMemory) bool {
+		before := len(g.Stops)
+		g.Stops = slices.DeleteFunc(g.Stops, outdated)
+		if !stopped || len(s.Change) == 0 {
+			return len(g.Stops) != before
+		}
+		g.Stops = append(g.Stops[max(0, len(g.Stops)+1-maxStops):], s)
+		return true
+	})
+}
+
+// withStop adds to the answer to a fill the host that has stopped a change which the store still shows, if no mirror could answer.
+func (w *waves) withStop(answer *apiv1.WaveAnswer, q *apiv1.WaveQuestion, mayRead func(path string) bool) (*apiv1.WaveAnswer, error) {
+	if answer.GetKind() != apiv1.WaveAnswer_KIND_APART {
+		return answer, nil
+	}
+	var stops []stop
+	w.memory.update(ofOthers, func(g *gateMemory) bool { stops = slices.Clone(g.Stops); return false })
+	for _, s := range slices.Backward(stops) {
+		paths := slices.Collect(maps.Keys(s.Change))
+		alike := slices.Equal(s.Steps, q.GetWaves()) && s.Tests&q.GetTests()&(testsMirror|testsTemplate) != 0
+		if !alike || !slices.ContainsFunc(paths, func(p string) bool { return below(q.GetPrefixes(), p) && mayRead(p) }) {
+			continue
+		}
+		stored, err := w.stored(paths)
+		if err != nil {
+			return nil, err
+		}
+		if s.Change.stands(func(path string) record.Version { return stored[path].version }) {
+			return messageOf(wave.Answer{Kind: wave.Apart, Obstacle: wave.Obstacle{Host: s.Host, Refused: true}}), nil
+		}
+	}
+	return answer, nil
+}
