@@ -7,20 +7,20 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// Compile makes the policy that judges. Rules, names and kept versions come from the text in force alone; a revoke
-// line counts in every text, whichever is in force. All texts must have passed SignedBy. Without a text in force, or
+// Compile makes the policy that judges. Rules and names come from the text in force alone. A revoke line counts in every text,
+// whichever is in force, and the retirements and kept versions of a fork count until it is merged.
+// All texts must have passed SignedBy. Without a text in force, or
 // with one for another network, it returns nil, which denies everything.
 func Compile(network record.NetworkID, inForce *Signed, all []*Signed) *Policy {
 	if inForce == nil || inForce.Network != network {
 		return nil
 	}
+	all = slices.DeleteFunc(slices.Clone(all), func(s *Signed) bool { return s.Network != network })
 	files := []*File{inForce.File}
 	for _, s := range all {
-		if s.Network == network {
-			files = append(files, s.File)
-		}
+		files = append(files, s.File)
 	}
-	p := compile(network, inForce.File, files)
+	p := compile(network, inForce.withForks(Forks(inForce, all)), files)
 	p.hash = inForce.Hash
 	return p
 }
@@ -40,8 +40,9 @@ func compile(network record.NetworkID, f *File, all []*File) *Policy {
 		names:   make(map[string]*principal, len(f.Identities)),
 		known:   make(map[record.PublicKey]bool, len(f.Identities)),
 		revoked: make(map[record.PublicKey]bool),
-		keeps:   make(map[record.Version]bool, len(f.Keeps)),
+		keeps:   indexKeeps(f.Keeps),
 	}
+	p.reviewed = f.reviewed()
 	for _, text := range all {
 		for _, r := range text.Revoked {
 			p.revoked[r.Key] = true
@@ -50,13 +51,6 @@ func compile(network record.NetworkID, f *File, all []*File) *Policy {
 	}
 	for _, k := range f.Former {
 		p.known[k.Key] = true
-	}
-	for _, k := range f.Keeps {
-		v := k.Version
-		if k.Whole {
-			v.Index = wholeWrite
-		}
-		p.keeps[v] = true
 	}
 	c := compiler{Policy: p}
 	c.identities()

@@ -80,7 +80,8 @@ func subjects(policies ...*Policy) []subject {
 	seen := map[record.PublicKey]bool{}
 	for _, p := range slices.Backward(policies) { // what an identity is called after the change is its name
 		for name, w := range p.orNone().names {
-			if !w.identity || !seen[w.key] {
+			// Keys without rights are left out: after years they are most of all.
+			if !w.identity || !seen[w.key] && slices.ContainsFunc(policies, func(p *Policy) bool { return p.Live(w.key) }) {
 				names[subject{name, w.key}] = true
 			}
 			seen[w.key] = w.identity

@@ -107,8 +107,10 @@ func (d *document) last(word, second string) int {
 
 // SetHeader returns the unsigned text with this network and serial. Lines that are there get the new value and keep their
 // place and comment; missing ones, and the line of the language's version, are added at the top. The text need not be valid.
+// The result has no parent: see SetLineage.
 func SetHeader(text []byte, network record.NetworkID, serial uint64) []byte {
 	d := newDocument(text)
+	d.removeLineage()
 	at := 0 // below the last header line so far
 	for _, h := range []struct{ word, value string }{
 		{"syncagent-policy", "1"}, {"network", network.String()}, {"serial", strconv.FormatUint(serial, 10)},

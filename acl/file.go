@@ -59,6 +59,11 @@ type File struct {
 	Keeps      []Keep
 	Tests      []Test
 	Warnings   []Warning // in the order of lines
+
+	lineage *Lineage // nil: the text has no parent
+	// While a fork is open, agents judge by a file with further lines: see withForks.
+	inherited string
+	sides     []*File // the text in force and its forks
 }
 
 // Identity is the line that gives a key its alias.
@@ -115,7 +120,7 @@ type Test struct {
 	Line    int
 }
 
-// Revokes reports whether the text has a revoke line. Such texts are always kept.
+// Revokes reports whether the text has a revoke line.
 func (f *File) Revokes() bool { return len(f.Revoked) > 0 }
 
 // HasGroup reports whether a line defines the group. The name has its @.

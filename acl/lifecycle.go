@@ -237,10 +237,7 @@ func (d *document) removeTests(alias string) {
 
 // keep adds keep lines before the line number at, without those that are there.
 func (d *document) keep(f *File, at int, keeps []Keep) error {
-	have := map[Keep]bool{}
-	for _, k := range f.Keeps {
-		have[Keep{Version: k.Version, Whole: k.Whole}] = true
-	}
+	have := f.keepSet()
 	var lines []string
 	for _, k := range keeps {
 		k.Line = 0
@@ -248,11 +245,7 @@ func (d *document) keep(f *File, at int, keeps []Keep) error {
 			continue
 		}
 		have[k] = true
-		version := k.Version.String()
-		if k.Whole {
-			version = k.Version.WriteString()
-		}
-		lines = append(lines, "keep     "+version+d.end())
+		lines = append(lines, "keep     "+k.String()+d.end())
 	}
 	if n := len(f.Keeps) + len(lines); n > MaxKeeps {
 		return fmt.Errorf("%w (%d)", ErrTooManyKeeps, n)

@@ -15,8 +15,9 @@ import (
 // The error is a SyntaxErrors with up to 100 faults.
 func Parse(text []byte) (*File, error) { return ParseWithGuests(text, "") }
 
-// ParseWithGuests is Parse for a text followed by the result of Policy.GuestLines. Those lines do not count against MaxText: invited hosts
-// take no room in the text, however many there have been.
+// ParseWithGuests is Parse for a text followed by the results of Policy.GuestLines and Policy.Implied. Those lines do not count
+// against MaxText or MaxKeeps: invited hosts take no room in the text, however many there have been. They may retire a key earlier
+// than the text does.
 func ParseWithGuests(text []byte, guests string) (*File, error) {
 	body, _ := split(text)
 	p := parser{
@@ -33,10 +34,15 @@ func ParseWithGuests(text []byte, guests string) (*File, error) {
 	}
 	for rest := string(body) + guests; rest != "" && len(p.faults) < maxFaults; {
 		p.num++
+		p.added = len(rest) <= len(guests)
 		p.raw, rest = nextLine(rest)
 		p.line()
 	}
 	p.check()
+	if p.lineage.belongsTo(p.file.Serial) {
+		lineage := p.lineage
+		p.file.lineage = &lineage
+	}
 	if len(p.faults) > 0 {
 		slices.SortStableFunc(p.faults, func(a, b *SyntaxError) int { return a.Line - b.Line })
 		return nil, p.faults
@@ -53,7 +59,9 @@ type parser struct {
 	num    int
 	raw    string
 	fields []field
+	added  bool // the line follows the text
 
+	lineage Lineage
 	aliases map[string]int
 	keys    map[record.PublicKey]int // of identities
 	retired map[record.PublicKey]int
@@ -106,6 +114,7 @@ func (p *parser) line() {
 	}
 	p.fields = fieldsOf(p.raw)
 	if len(p.fields) == 0 {
+		p.lineage.read(p.raw)
 		return
 	}
 	first := p.fields[0]
@@ -251,9 +260,11 @@ func (p *parser) retiredKey() {
 		p.fail(p.fields[2].at, "like 2026-11-01T00:00:00Z", "%s is no time", quote(p.fields[2].text))
 		return
 	}
-	if line := p.retired[k]; line > 0 {
+	if line := p.retired[k]; line > 0 && !p.added {
 		p.fail(p.fields[1].at, "remove one of the lines", "this key is retired on line %d already", line)
 		return
+	} else if line > 0 {
+		p.file.Retired = slices.DeleteFunc(p.file.Retired, func(r Retired) bool { return r.Key == k })
 	}
 	p.retired[k] = p.num
 	p.file.Retired = append(p.file.Retired, Retired{k, until.UTC(), p.num})
@@ -261,7 +272,7 @@ func (p *parser) retiredKey() {
 
 func (p *parser) keep() {
 	p.keeps++
-	if p.keeps > MaxKeeps {
+	if p.keeps > MaxKeeps && !p.added {
 		if p.keeps == MaxKeeps+1 { // one fault for all of them
 			p.fail(0, "leave the index off to keep a whole write, or have a trusted identity write the values again",
 				"more than %d keep lines", MaxKeeps)

@@ -25,8 +25,10 @@ type Policy struct {
 	names   map[string]*principal // aliases, and names in certificates
 	known   map[record.PublicKey]bool
 	revoked map[record.PublicKey]bool
-	keeps   map[record.Version]bool
+	keeps   keepIndex
 	members []record.PublicKey // ascending
+
+	reviewed map[record.PublicKey][]keepIndex // in place of keeps, for keys that only some sides of a fork revoke
 }
 
 // forever is the time up to which writes of a key count that is not retired.
@@ -196,7 +198,7 @@ func (p *Policy) Allowed(author record.PublicKey, tags []record.Tag, v record.Ve
 	if w != nil && !w.revoked && v.HLC.Milli() <= w.until && p.may(w, tags, Write) {
 		return true
 	}
-	return p.kept(v)
+	return p.kept(author, v)
 }
 
 // SameReads reports whether a and b may read the same. It looks at every rule, so it is for now and then.
@@ -220,8 +222,30 @@ func (p *Policy) SameReads(a, b record.PublicKey) bool {
 	return true
 }
 
-func (p *Policy) kept(v record.Version) bool {
-	keeps, whole := p.orNone().keeps, v
+func (p *Policy) kept(author record.PublicKey, v record.Version) bool {
+	if sides, disputed := p.orNone().reviewed[author]; disputed {
+		return slices.ContainsFunc(sides, func(keeps keepIndex) bool { return keeps.has(v) })
+	}
+	return p.orNone().keeps.has(v)
+}
+
+// keepIndex is a set of kept versions.
+type keepIndex map[record.Version]bool
+
+func indexKeeps(lines []Keep) keepIndex {
+	keeps := make(keepIndex, len(lines))
+	for _, k := range lines {
+		v := k.Version
+		if k.Whole {
+			v.Index = wholeWrite
+		}
+		keeps[v] = true
+	}
+	return keeps
+}
+
+func (keeps keepIndex) has(v record.Version) bool {
+	whole := v
 	whole.Index = wholeWrite
 	return len(keeps) > 0 && (keeps[v] || keeps[whole])
 }

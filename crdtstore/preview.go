@@ -20,6 +20,11 @@ type PathChange struct {
 	// Lost is the version that wins the path now, if it would no longer be allowed and is a value as far as this agent
 	// knows. Otherwise it is nil. Without the entry, an agent cannot distinguish a value from a delete.
 	Lost *record.Version
+	// Undeleted is the delete or the expired value that wins the path now, if it would no longer be allowed and an older version
+	// would take its place. Otherwise it is nil.
+	Undeleted *record.Version
+	// Revived is set if a version that is void now would win the path.
+	Revived bool
 }
 
 // Preview calls fn for every path that would show something else here, or lose its value, if next were in force. It
@@ -54,17 +59,28 @@ func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, fn func(PathCh
 		if failed != nil {
 			return failed
 		}
-		if winner != nil && !then.Allowed(winner) {
-			if winner != before || change.Now != nil {
-				change.Lost = &winner.Version
-			}
+		heir := winnerOf(slots, then)
+		heirShows := heir != nil && n.mayBeValue(heir)
+		switch {
+		case winner == nil || then.Allowed(winner):
+		case n.mayBeValue(winner):
+			change.Lost = &winner.Version
+		case heirShows:
+			change.Undeleted = &winner.Version
 		}
-		if change.Lost == nil && (before == after || change.Now == nil && change.Then == nil) {
+		change.Revived = heir != nil && !now.Allowed(heir) && (heirShows || winner != nil && n.mayBeValue(winner))
+		unseen := change.Lost != nil || change.Undeleted != nil || change.Revived // it happens on other hosts, if not here
+		if !unseen && (before == after || change.Now == nil && change.Then == nil) {
 			return nil
 		}
 		return fn(change)
 	})
 	return live, err
+}
+
+// mayBeValue reports whether a slot is a value that has not expired, or this agent cannot tell.
+func (n *Snapshot) mayBeValue(s *view.Slot) bool {
+	return !s.Has() || s.Load(n.read) != nil || s.Visible(n.now)
 }
 
 // livePrefixes is how many prefixes countLive adds to those of rules at most: a tree may have one for each path.
@@ -76,10 +92,7 @@ func (n *Snapshot) countLive(live map[string]acl.Live, winner *view.Slot, next *
 	if seen && !winner.Visible(n.now) {
 		return
 	}
-	prefix := n.policy.ClosestRule(winner.Tags)
-	if deeper := next.ClosestRule(winner.Tags); len(deeper) > len(prefix) {
-		prefix = deeper
-	}
+	prefix := closestRule(n.policy, next, winner.Tags)
 	if prefix == "/" && seen && len(live) < livePrefixes {
 		first, _, _ := strings.Cut(winner.Path[1:], "/")
 		prefix += first
@@ -112,6 +125,29 @@ func (n *Snapshot) liveItem(path string, s *view.Slot) (*Item, error) {
 		return nil, err
 	}
 	return &item, nil
+}
+
+// KeptOfRevoked returns the keep lines of next that name a version by a key that next revokes, with that key. It reads all slots.
+func (n *Snapshot) KeptOfRevoked(ctx context.Context, next *acl.Policy) (map[acl.Keep]record.PublicKey, error) {
+	lines, kept := map[acl.Keep]bool{}, map[acl.Keep]record.PublicKey{}
+	for _, k := range next.File().Keeps {
+		lines[acl.Keep{Version: k.Version, Whole: k.Whole}] = true
+	}
+	if len(lines) == 0 {
+		return nil, nil
+	}
+	err := schema.ScanSlots(n.view, nil, nil, false, func(_ []byte, s *view.Slot) (bool, error) {
+		if !next.Revoked(s.Author) {
+			return true, ctx.Err()
+		}
+		for _, k := range []acl.Keep{{Version: s.Version}, {Version: record.Version{HLC: s.Version.HLC, Write: s.Version.Write}, Whole: true}} {
+			if lines[k] {
+				kept[k] = s.Author
+			}
+		}
+		return true, ctx.Err()
+	})
+	return kept, err
 }
 
 // Written calls fn for every slot that author wrote at or after since. All versions of a path come together, newest

@@ -105,7 +105,7 @@ var guards = []guard{
 		"TestG6_AttacksByPolicies|TestG6_G10_AttacksByBlocks", "revo"},
 	{"retired keys end", `v.HLC.Milli() <= w.until && `, ``,
 		"TestG6_G10_AttacksByBlocks", "retired_key"},
-	{"texts with revocations are kept", `if p == in || i <= policiesKept || p.File.Revokes() {`, `if p == in || i <= policiesKept {`,
+	{"texts with revocations are kept", `return !known || len(revoked) > before`, `return !known || len(revoked) > before && false`,
 		"TestG6_AttacksByPolicies", "twelve_policies"},
 
 	// What is asked for.

@@ -27,6 +27,7 @@ type service struct {
 	Options
 	*fleet.Querier
 	started time.Time
+	branch  string                // see apiv1.ShowResponse
 	busy    func() []*apiv1.Alarm // the limits of the server that are used up
 }
 

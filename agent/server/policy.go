@@ -1,10 +1,11 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"connectrpc.com/connect"
@@ -18,14 +19,49 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-func (s *service) Show(ctx context.Context, _ *connect.Request[apiv1.ShowRequest]) (*connect.Response[apiv1.ShowResponse], error) {
-	p := s.Store.Policy()
-	for _, text := range s.Store.Policies() { // texts of admins that are no longer pinned may come first
-		if signed, err := acl.ParseSigned(text); err == nil && p != nil && signed.Hash == p.Hash() {
-			return connect.NewResponse(&apiv1.ShowResponse{Signed: text, Serial: p.Serial(), Hash: hashOf(p), Guests: p.GuestLines(), Trust: s.trust()}), nil
+// Show returns the policy in force, and all else that a command needs to make the next one.
+func (s *service) Show(context.Context, *connect.Request[apiv1.ShowRequest]) (*connect.Response[apiv1.ShowResponse], error) {
+	p, in, texts := s.policyInForce()
+	if in == nil {
+		return nil, crdtstore.ErrNoPolicy
+	}
+	r := &apiv1.ShowResponse{
+		Signed: in.Encode(), Serial: p.Serial(), Hash: hashOf(p), Guests: p.GuestLines(), Implied: p.Implied(), Branch: s.branch, Trust: s.trust(),
+	}
+	forks := acl.Forks(in, texts)
+	for _, text := range texts {
+		if slices.Contains(forks, text) || len(in.File.Lacks(text.File).Revoked) > 0 {
+			r.Others = append(r.Others, text.Encode())
 		}
 	}
-	return nil, crdtstore.ErrNoPolicy
+	for _, stored := range s.Store.PolicyLog() {
+		if slices.ContainsFunc(texts, func(text *acl.Signed) bool { return bytes.HasPrefix(stored, text.Text) }) {
+			continue // not worth parsing
+		}
+		if text, err := acl.ParseSigned(stored); err == nil && !s.Store.Admins().Signed(text) && !in.Descends(text) && s.isNews(text, texts) {
+			r.Untrusted = append(r.Untrusted, stored)
+		}
+	}
+	return connect.NewResponse(r), nil
+}
+
+// isNews reports whether no admin has been told of an untrusted text yet. The first trusted text after it may be the one that
+// removed its key, and the command that signed the second one has listed it.
+func (s *service) isNews(untrusted *acl.Signed, texts []*acl.Signed) bool {
+	return len(texts) < 2 || !s.Store.PolicyTaken(texts[1].Hash).After(s.Store.PolicyTaken(untrusted.Hash))
+}
+
+// policyInForce returns the policy in force, its text, and all texts that count. The first two are nil without a policy.
+func (s *service) policyInForce() (p *acl.Policy, in *acl.Signed, texts []*acl.Signed) {
+	for {
+		p, texts = s.Store.Policy(), s.Store.PolicyTexts()
+		if i := slices.IndexFunc(texts, func(text *acl.Signed) bool { return text.Hash == p.Hash() }); i >= 0 {
+			return p, texts[i], texts[i:] // a higher text is just coming into force
+		}
+		if s.Store.Policy() == p { // else it has just been replaced
+			return nil, nil, texts
+		}
+	}
 }
 
 func (s *service) Apply(ctx context.Context, r *connect.Request[apiv1.ApplyRequest]) (*connect.Response[apiv1.ApplyResponse], error) {
@@ -33,19 +69,24 @@ func (s *service) Apply(ctx context.Context, r *connect.Request[apiv1.ApplyReque
 	if err != nil {
 		return nil, badPolicy(err)
 	}
-	if err := s.Store.SetPolicy(ctx, r.Msg.GetSigned()); err != nil {
+	const hint = "start from the text in force (syncagent acl show) and raise the serial"
+	err = s.Store.ApplyPolicy(ctx, r.Msg.GetSigned())
+	if errors.Is(err, crdtstore.ErrPrecondition) {
+		return nil, &api.Error{Code: api.CodePrecondition, Message: err.Error(), Hint: hint, Err: err}
+	}
+	if err != nil {
 		return nil, err
 	}
-	// The store keeps a valid text that another one outranks; the caller asked for it to be in force.
-	p := s.Store.Policy()
-	if p.Hash() != signed.Hash {
+	// The store keeps a valid text without a parent that another one outranks; the caller asked for it to be in force. A text with a
+	// parent was in force, even if the next one has followed by now.
+	if p := s.Store.Policy(); p.Hash() != signed.Hash && signed.File.Lineage() == nil {
 		return nil, &api.Error{
 			Code:    api.CodePrecondition,
 			Message: fmt.Sprintf("policy with serial %d is not in force: the one with serial %d outranks it", signed.Serial, p.Serial()),
-			Hint:    "start from the text in force (syncagent acl show) and raise the serial",
+			Hint:    hint,
 		}
 	}
-	return connect.NewResponse(&apiv1.ApplyResponse{Serial: p.Serial(), Hash: hashOf(p)}), nil
+	return connect.NewResponse(&apiv1.ApplyResponse{Serial: signed.Serial, Hash: hex.EncodeToString(signed.Hash[:])}), nil
 }
 
 func hashOf(p *acl.Policy) string {
@@ -60,11 +101,17 @@ func badPolicy(err error) error {
 // Log lists the policy texts that the store keeps.
 func (s *service) Log(ctx context.Context, _ *connect.Request[apiv1.LogRequest]) (*connect.Response[apiv1.LogResponse], error) {
 	r := &apiv1.LogResponse{Trust: s.trust()}
-	p := s.Store.Policy()
-	for _, signed := range s.keptPolicies() {
+	p, in, texts := s.policyInForce()
+	forks := acl.Forks(in, texts)
+	for _, stored := range s.Store.PolicyLog() {
+		signed, err := acl.ParseSigned(stored)
+		if err != nil { // the store parsed it before it kept it
+			continue
+		}
 		text := &apiv1.PolicyText{
 			Signed: signed.Encode(), Serial: signed.Serial, Hash: hex.EncodeToString(signed.Hash[:]),
-			InForce: p.Hash() == signed.Hash, Revokes: int64(len(signed.File.Revoked)),
+			InForce: p.Hash() == signed.Hash, Revokes: int64(len(signed.File.Revoked)), Untrusted: !s.Store.Admins().Signed(signed),
+			Unmerged: slices.ContainsFunc(forks, func(fork *acl.Signed) bool { return fork.Hash == signed.Hash }),
 		}
 		if t := s.Store.PolicyTaken(signed.Hash); !t.IsZero() {
 			text.Taken = timestamppb.New(t)
@@ -75,62 +122,6 @@ func (s *service) Log(ctx context.Context, _ *connect.Request[apiv1.LogRequest])
 		r.Texts = append(r.Texts, text)
 	}
 	return connect.NewResponse(r), nil
-}
-
-// keptPolicies parses what the store keeps, which it parsed before it kept it.
-func (s *service) keptPolicies() (kept []*acl.Signed) {
-	for _, b := range s.Store.Policies() {
-		if signed, err := acl.ParseSigned(b); err == nil {
-			kept = append(kept, signed)
-		}
-	}
-	return kept
-}
-
-// Preview reports what another text would change here. Revocations of all texts count with it, as they would.
-func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewRequest], stream *connect.ServerStream[apiv1.PreviewResponse]) error {
-	file, err := acl.Parse(acl.Unsigned(r.Msg.GetText()))
-	if err != nil {
-		return badPolicy(err)
-	}
-	next, err := s.Store.Judge(&acl.Signed{File: file, Network: s.Network}, s.keptPolicies())
-	if err != nil {
-		return err
-	}
-	snap, err := s.Store.Snapshot()
-	if err != nil {
-		return err
-	}
-	defer snap.Close()
-	l := kv.Labels{Policy: s.Store.Policy()}
-	out := batched[apiv1.PreviewResponse]{stream: stream, message: &apiv1.PreviewResponse{}}
-	live, err := snap.Preview(ctx, next, func(c crdtstore.PathChange) error {
-		change := &apiv1.PathChange{Path: c.Path}
-		if c.Lost != nil {
-			change.Lost = c.Lost.String()
-		}
-		if c.Now != nil {
-			change.Now = l.Entry(c.Now)
-		}
-		if c.Then != nil {
-			change.Then = l.Entry(c.Then)
-		}
-		out.message.Changes = append(out.message.Changes, change)
-		return out.added(len(c.Path))
-	})
-	if err != nil {
-		return err
-	}
-	out.message.Live = []*apiv1.LivePaths{livePaths("/", live)} // always, so that a caller sees that this was counted
-	delete(live, "/")
-	for _, prefix := range slices.Sorted(maps.Keys(live)) {
-		out.message.Live = append(out.message.Live, livePaths(prefix, live))
-	}
-	return out.flush()
-}
-
-func livePaths(prefix string, live map[string]acl.Live) *apiv1.LivePaths {
-	return &apiv1.LivePaths{Prefix: prefix, Paths: int64(live[prefix].Paths), Unseen: int64(live[prefix].Unseen)}
 }
 
 // Written lists what a key wrote.

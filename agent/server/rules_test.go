@@ -35,7 +35,7 @@ func whoCalls(t *testing.T, s *testServer) map[string]*access.Caller {
 		s.fake.Self, record.KeyOf(keyOf(1)), record.KeyOf(keyOf(2)))
 	network := record.NetworkID{1}
 	s.fake.InForce = nil
-	err := s.fake.SetPolicy(t.Context(), acl.Sign(acl.SetHeader([]byte(text), network, 1), network, keyOf(3)))
+	err := s.fake.ApplyPolicy(t.Context(), acl.Sign(acl.SetHeader([]byte(text), network, 1), network, keyOf(3)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -79,7 +80,7 @@ func New(stop context.Context, o Options) *Server {
 		log: o.Log, registry: o.Registry, metrics: newMetrics(o.Registry), timeout: requestTimeout,
 		values: valuesOf(o.Store), files: valuesOf(o.Files), stop: stop,
 	}
-	s.service = &service{Options: o, Querier: fleet.NewQuerier(o.Members, o.Name, o.Version, s.values), started: time.Now(), busy: s.busy}
+	s.service = &service{Options: o, Querier: fleet.NewQuerier(o.Members, o.Name, o.Version, s.values), started: time.Now(), branch: rand.Text(), busy: s.busy}
 	s.challenges.set(maxChallenges)
 	s.page = newStatusPage(stop, s.service, o.Page)
 	o.Registry.MustRegister(collector{s.service})

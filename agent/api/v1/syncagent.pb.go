@@ -548,7 +548,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -5155,6 +5155,16 @@ type ShowResponse struct {
 	Hash string `protobuf:"bytes,3,opt,name=hash,proto3" json:"hash,omitempty"`
 	// Lines for the hosts that came by invitations: the agent judges as if the text had them.
 	Guests string `protobuf:"bytes,4,opt,name=guests,proto3" json:"guests,omitempty"`
+	// More such lines: retirements and kept versions of forks, revocations that only other texts have, invited hosts that are gone.
+	Implied string `protobuf:"bytes,5,opt,name=implied,proto3" json:"implied,omitempty"`
+	// Names this run of the agent in the history of the next text. Empty: the agent is of a release whose Apply is no compare-and-set,
+	// and whose Preview refuses the fields of revision 1.
+	Branch string `protobuf:"bytes,6,opt,name=branch,proto3" json:"branch,omitempty"`
+	// Other signed texts that the next one must take into account: the last of each fork, and those with a revocation that the text
+	// in force lacks.
+	Others [][]byte `protobuf:"bytes,7,rep,name=others,proto3" json:"others,omitempty"`
+	// Recent signed texts of keys that are no longer trusted, unless the one in force descends from them. Nothing in them counts.
+	Untrusted [][]byte `protobuf:"bytes,8,rep,name=untrusted,proto3" json:"untrusted,omitempty"`
 	// Absent: the agent is of a release that follows no handover.
 	Trust         *Trust `protobuf:"bytes,15,opt,name=trust,proto3" json:"trust,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5217,6 +5227,34 @@ func (x *ShowResponse) GetGuests() string {
 		return x.Guests
 	}
 	return ""
+}
+
+func (x *ShowResponse) GetImplied() string {
+	if x != nil {
+		return x.Implied
+	}
+	return ""
+}
+
+func (x *ShowResponse) GetBranch() string {
+	if x != nil {
+		return x.Branch
+	}
+	return ""
+}
+
+func (x *ShowResponse) GetOthers() [][]byte {
+	if x != nil {
+		return x.Others
+	}
+	return nil
+}
+
+func (x *ShowResponse) GetUntrusted() [][]byte {
+	if x != nil {
+		return x.Untrusted
+	}
+	return nil
 }
 
 func (x *ShowResponse) GetTrust() *Trust {
@@ -5506,7 +5544,11 @@ type PolicyText struct {
 	// Number of its revoke lines.
 	Revokes int64 `protobuf:"varint,6,opt,name=revokes,proto3" json:"revokes,omitempty"`
 	// When this agent took it; absent if it does not know.
-	Taken         *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=taken,proto3" json:"taken,omitempty"`
+	Taken *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=taken,proto3" json:"taken,omitempty"`
+	// No trusted admin key has signed it: nothing in it counts.
+	Untrusted bool `protobuf:"varint,8,opt,name=untrusted,proto3" json:"untrusted,omitempty"`
+	// It is the last text of a fork that the policy in force has not merged.
+	Unmerged      bool `protobuf:"varint,9,opt,name=unmerged,proto3" json:"unmerged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5590,10 +5632,28 @@ func (x *PolicyText) GetTaken() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *PolicyText) GetUntrusted() bool {
+	if x != nil {
+		return x.Untrusted
+	}
+	return false
+}
+
+func (x *PolicyText) GetUnmerged() bool {
+	if x != nil {
+		return x.Unmerged
+	}
+	return false
+}
+
 type PreviewRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A policy text, signed or not; its network and serial do not count.
-	Text          []byte `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// A policy text, signed or not; its network does not count.
+	Text []byte `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// Revision 1: list the rights that would come and go.
+	Rights bool `protobuf:"varint,2,opt,name=rights,proto3" json:"rights,omitempty"`
+	// Revision 1: ask the remaining readers whether they have the values of hosts that would leave. That can take some seconds.
+	AskReaders    bool `protobuf:"varint,3,opt,name=ask_readers,json=askReaders,proto3" json:"ask_readers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5635,11 +5695,34 @@ func (x *PreviewRequest) GetText() []byte {
 	return nil
 }
 
+func (x *PreviewRequest) GetRights() bool {
+	if x != nil {
+		return x.Rights
+	}
+	return false
+}
+
+func (x *PreviewRequest) GetAskReaders() bool {
+	if x != nil {
+		return x.AskReaders
+	}
+	return false
+}
+
 type PreviewResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Changes []*PathChange          `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
 	// In the last message only, with "/" always among them.
-	Live          []*LivePaths `protobuf:"bytes,2,rep,name=live,proto3" json:"live,omitempty"`
+	Live []*LivePaths `protobuf:"bytes,2,rep,name=live,proto3" json:"live,omitempty"`
+	// These follow the changes, and count invited hosts.
+	Rights     []*RightChange `protobuf:"bytes,3,rep,name=rights,proto3" json:"rights,omitempty"`
+	ReadLosses []*ReadLoss    `protobuf:"bytes,4,rep,name=read_losses,json=readLosses,proto3" json:"read_losses,omitempty"`
+	Kept       []*KeptVersion `protobuf:"bytes,5,rep,name=kept,proto3" json:"kept,omitempty"`
+	// In the last message only: live values that no reader would keep, and those that no remaining reader is known to have.
+	Unread      *Stranded `protobuf:"bytes,6,opt,name=unread,proto3" json:"unread,omitempty"`
+	Undelivered *Stranded `protobuf:"bytes,7,opt,name=undelivered,proto3" json:"undelivered,omitempty"`
+	// Peer IDs of hosts whose only invitations the text revokes: at most 1,000, those heard of last.
+	Expelled      []string `protobuf:"bytes,8,rep,name=expelled,proto3" json:"expelled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5688,6 +5771,298 @@ func (x *PreviewResponse) GetLive() []*LivePaths {
 	return nil
 }
 
+func (x *PreviewResponse) GetRights() []*RightChange {
+	if x != nil {
+		return x.Rights
+	}
+	return nil
+}
+
+func (x *PreviewResponse) GetReadLosses() []*ReadLoss {
+	if x != nil {
+		return x.ReadLosses
+	}
+	return nil
+}
+
+func (x *PreviewResponse) GetKept() []*KeptVersion {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+func (x *PreviewResponse) GetUnread() *Stranded {
+	if x != nil {
+		return x.Unread
+	}
+	return nil
+}
+
+func (x *PreviewResponse) GetUndelivered() *Stranded {
+	if x != nil {
+		return x.Undelivered
+	}
+	return nil
+}
+
+func (x *PreviewResponse) GetExpelled() []string {
+	if x != nil {
+		return x.Expelled
+	}
+	return nil
+}
+
+// RightChange is what a subject would gain or lose at a prefix and below. Operations are bits: 1 read, 2 write, 4 peer.
+type RightChange struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Subject string                 `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
+	// Empty for peer.
+	Path   string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Gained uint32 `protobuf:"varint,3,opt,name=gained,proto3" json:"gained,omitempty"`
+	Lost   uint32 `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`
+	// Of what is lost at the prefix above.
+	Kept          uint32 `protobuf:"varint,5,opt,name=kept,proto3" json:"kept,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RightChange) Reset() {
+	*x = RightChange{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RightChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RightChange) ProtoMessage() {}
+
+func (x *RightChange) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
+func (*RightChange) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+}
+
+func (x *RightChange) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *RightChange) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *RightChange) GetGained() uint32 {
+	if x != nil {
+		return x.Gained
+	}
+	return 0
+}
+
+func (x *RightChange) GetLost() uint32 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
+}
+
+func (x *RightChange) GetKept() uint32 {
+	if x != nil {
+		return x.Kept
+	}
+	return 0
+}
+
+// ReadLoss names those who could no longer read live paths.
+type ReadLoss struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Subjects []string               `protobuf:"bytes,1,rep,name=subjects,proto3" json:"subjects,omitempty"`
+	// With an empty prefix: they would no longer be members.
+	Lost          *LivePaths `protobuf:"bytes,2,opt,name=lost,proto3" json:"lost,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadLoss) Reset() {
+	*x = ReadLoss{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadLoss) ProtoMessage() {}
+
+func (x *ReadLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadLoss.ProtoReflect.Descriptor instead.
+func (*ReadLoss) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+}
+
+func (x *ReadLoss) GetSubjects() []string {
+	if x != nil {
+		return x.Subjects
+	}
+	return nil
+}
+
+func (x *ReadLoss) GetLost() *LivePaths {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
+// KeptVersion is a keep line of the text for a version whose author it revokes.
+type KeptVersion struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Version string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	// Peer ID.
+	Author        string `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeptVersion) Reset() {
+	*x = KeptVersion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeptVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeptVersion) ProtoMessage() {}
+
+func (x *KeptVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeptVersion.ProtoReflect.Descriptor instead.
+func (*KeptVersion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+}
+
+func (x *KeptVersion) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *KeptVersion) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+// Stranded counts live values that may end up on no host.
+type Stranded struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Values int64                  `protobuf:"varint,1,opt,name=values,proto3" json:"values,omitempty"`
+	// A few of their paths, as far as this agent may read them.
+	Paths []string `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty"`
+	// A few of the readers that are away, or still lack values.
+	Readers       []string `protobuf:"bytes,3,rep,name=readers,proto3" json:"readers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Stranded) Reset() {
+	*x = Stranded{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Stranded) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Stranded) ProtoMessage() {}
+
+func (x *Stranded) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Stranded.ProtoReflect.Descriptor instead.
+func (*Stranded) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *Stranded) GetValues() int64 {
+	if x != nil {
+		return x.Values
+	}
+	return 0
+}
+
+func (x *Stranded) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+func (x *Stranded) GetReaders() []string {
+	if x != nil {
+		return x.Readers
+	}
+	return nil
+}
+
 // LivePaths counts live paths below a prefix, all of them with the same rules of either text. Each path counts once.
 type LivePaths struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -5701,7 +6076,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5713,7 +6088,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5726,7 +6101,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -5759,14 +6134,18 @@ type PathChange struct {
 	Then *Entry `protobuf:"bytes,3,opt,name=then,proto3" json:"then,omitempty"`
 	// Version of the value that wins the path now and would not be allowed any more; empty: none is lost. What this agent
 	// does not hold counts as a value.
-	Lost          string `protobuf:"bytes,4,opt,name=lost,proto3" json:"lost,omitempty"`
+	Lost string `protobuf:"bytes,4,opt,name=lost,proto3" json:"lost,omitempty"`
+	// Version of the delete that wins the path now and would not be allowed any more, if an older value would return.
+	Undeleted string `protobuf:"bytes,5,opt,name=undeleted,proto3" json:"undeleted,omitempty"`
+	// A version that is void now would win the path.
+	Revived       bool `protobuf:"varint,6,opt,name=revived,proto3" json:"revived,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5778,7 +6157,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5791,7 +6170,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PathChange) GetPath() string {
@@ -5822,6 +6201,20 @@ func (x *PathChange) GetLost() string {
 	return ""
 }
 
+func (x *PathChange) GetUndeleted() string {
+	if x != nil {
+		return x.Undeleted
+	}
+	return ""
+}
+
+func (x *PathChange) GetRevived() bool {
+	if x != nil {
+		return x.Revived
+	}
+	return false
+}
+
 type WrittenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Peer ID.
@@ -5834,7 +6227,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5846,7 +6239,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5859,7 +6252,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -5885,7 +6278,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5897,7 +6290,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5910,7 +6303,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -5932,7 +6325,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5944,7 +6337,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5957,7 +6350,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -5988,7 +6381,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6000,7 +6393,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6013,7 +6406,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -6048,7 +6441,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6060,7 +6453,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6073,7 +6466,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -6113,7 +6506,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6125,7 +6518,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6138,7 +6531,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -6218,7 +6611,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6230,7 +6623,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6243,7 +6636,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -6298,7 +6691,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6310,7 +6703,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6323,7 +6716,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -6371,7 +6764,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6383,7 +6776,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6396,7 +6789,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -6431,7 +6824,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6443,7 +6836,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6456,7 +6849,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -6485,7 +6878,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6497,7 +6890,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6510,7 +6903,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -6539,7 +6932,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6551,7 +6944,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6564,7 +6957,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -6590,7 +6983,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6602,7 +6995,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6615,7 +7008,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -6649,7 +7042,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6661,7 +7054,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6674,7 +7067,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Host) GetName() string {
@@ -6780,7 +7173,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6792,7 +7185,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6805,7 +7198,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -6935,7 +7328,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6947,7 +7340,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6960,7 +7353,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -7036,7 +7429,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7048,7 +7441,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7061,7 +7454,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -7157,7 +7550,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7169,7 +7562,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7182,7 +7575,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -7277,7 +7670,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7289,7 +7682,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7302,7 +7695,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -7449,7 +7842,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7461,7 +7854,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7474,7 +7867,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -7498,7 +7891,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7510,7 +7903,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7523,7 +7916,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -7560,7 +7953,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7572,7 +7965,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7585,7 +7978,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -7629,7 +8022,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7641,7 +8034,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7654,7 +8047,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -7721,7 +8114,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7733,7 +8126,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7746,7 +8139,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -7792,7 +8185,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7804,7 +8197,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7817,7 +8210,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -7873,7 +8266,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7885,7 +8278,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7898,7 +8291,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -7941,7 +8334,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7953,7 +8346,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7966,7 +8359,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -8047,7 +8440,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8059,7 +8452,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8072,7 +8465,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 type WaitingResponse struct {
@@ -8085,7 +8478,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8097,7 +8490,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8110,7 +8503,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -8135,7 +8528,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8147,7 +8540,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8160,7 +8553,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -8201,7 +8594,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8213,7 +8606,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8270,7 +8663,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8282,7 +8675,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8755,12 +9148,16 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x0fmissing_entries\x18\x05 \x01(\x03R\x0emissingEntries\x12\x1f\n" +
 	"\vview_digest\x18\x06 \x01(\tR\n" +
 	"viewDigest\"\r\n" +
-	"\vShowRequest\"\x95\x01\n" +
+	"\vShowRequest\"\xfd\x01\n" +
 	"\fShowResponse\x12\x16\n" +
 	"\x06signed\x18\x01 \x01(\fR\x06signed\x12\x16\n" +
 	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x12\n" +
 	"\x04hash\x18\x03 \x01(\tR\x04hash\x12\x16\n" +
-	"\x06guests\x18\x04 \x01(\tR\x06guests\x12)\n" +
+	"\x06guests\x18\x04 \x01(\tR\x06guests\x12\x18\n" +
+	"\aimplied\x18\x05 \x01(\tR\aimplied\x12\x16\n" +
+	"\x06branch\x18\x06 \x01(\tR\x06branch\x12\x16\n" +
+	"\x06others\x18\a \x03(\fR\x06others\x12\x1c\n" +
+	"\tuntrusted\x18\b \x03(\fR\tuntrusted\x12)\n" +
 	"\x05trust\x18\x0f \x01(\v2\x13.syncagent.v1.TrustR\x05trust\"\x87\x01\n" +
 	"\x05Trust\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x16\n" +
@@ -8777,7 +9174,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"LogRequest\"h\n" +
 	"\vLogResponse\x12.\n" +
 	"\x05texts\x18\x01 \x03(\v2\x18.syncagent.v1.PolicyTextR\x05texts\x12)\n" +
-	"\x05trust\x18\x0f \x01(\v2\x13.syncagent.v1.TrustR\x05trust\"\xd1\x01\n" +
+	"\x05trust\x18\x0f \x01(\v2\x13.syncagent.v1.TrustR\x05trust\"\x8b\x02\n" +
 	"\n" +
 	"PolicyText\x12\x16\n" +
 	"\x06signed\x18\x01 \x01(\fR\x06signed\x12\x16\n" +
@@ -8786,22 +9183,52 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\asigners\x18\x04 \x03(\tR\asigners\x12\x19\n" +
 	"\bin_force\x18\x05 \x01(\bR\ainForce\x12\x18\n" +
 	"\arevokes\x18\x06 \x01(\x03R\arevokes\x120\n" +
-	"\x05taken\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05taken\"$\n" +
+	"\x05taken\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05taken\x12\x1c\n" +
+	"\tuntrusted\x18\b \x01(\bR\tuntrusted\x12\x1a\n" +
+	"\bunmerged\x18\t \x01(\bR\bunmerged\"]\n" +
 	"\x0ePreviewRequest\x12\x12\n" +
-	"\x04text\x18\x01 \x01(\fR\x04text\"r\n" +
+	"\x04text\x18\x01 \x01(\fR\x04text\x12\x16\n" +
+	"\x06rights\x18\x02 \x01(\bR\x06rights\x12\x1f\n" +
+	"\vask_readers\x18\x03 \x01(\bR\n" +
+	"askReaders\"\x93\x03\n" +
 	"\x0fPreviewResponse\x122\n" +
 	"\achanges\x18\x01 \x03(\v2\x18.syncagent.v1.PathChangeR\achanges\x12+\n" +
-	"\x04live\x18\x02 \x03(\v2\x17.syncagent.v1.LivePathsR\x04live\"Q\n" +
+	"\x04live\x18\x02 \x03(\v2\x17.syncagent.v1.LivePathsR\x04live\x121\n" +
+	"\x06rights\x18\x03 \x03(\v2\x19.syncagent.v1.RightChangeR\x06rights\x127\n" +
+	"\vread_losses\x18\x04 \x03(\v2\x16.syncagent.v1.ReadLossR\n" +
+	"readLosses\x12-\n" +
+	"\x04kept\x18\x05 \x03(\v2\x19.syncagent.v1.KeptVersionR\x04kept\x12.\n" +
+	"\x06unread\x18\x06 \x01(\v2\x16.syncagent.v1.StrandedR\x06unread\x128\n" +
+	"\vundelivered\x18\a \x01(\v2\x16.syncagent.v1.StrandedR\vundelivered\x12\x1a\n" +
+	"\bexpelled\x18\b \x03(\tR\bexpelled\"{\n" +
+	"\vRightChange\x12\x18\n" +
+	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
+	"\x06gained\x18\x03 \x01(\rR\x06gained\x12\x12\n" +
+	"\x04lost\x18\x04 \x01(\rR\x04lost\x12\x12\n" +
+	"\x04kept\x18\x05 \x01(\rR\x04kept\"S\n" +
+	"\bReadLoss\x12\x1a\n" +
+	"\bsubjects\x18\x01 \x03(\tR\bsubjects\x12+\n" +
+	"\x04lost\x18\x02 \x01(\v2\x17.syncagent.v1.LivePathsR\x04lost\"?\n" +
+	"\vKeptVersion\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
+	"\x06author\x18\x02 \x01(\tR\x06author\"R\n" +
+	"\bStranded\x12\x16\n" +
+	"\x06values\x18\x01 \x01(\x03R\x06values\x12\x14\n" +
+	"\x05paths\x18\x02 \x03(\tR\x05paths\x12\x18\n" +
+	"\areaders\x18\x03 \x03(\tR\areaders\"Q\n" +
 	"\tLivePaths\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05paths\x18\x02 \x01(\x03R\x05paths\x12\x16\n" +
-	"\x06unseen\x18\x03 \x01(\x03R\x06unseen\"\x84\x01\n" +
+	"\x06unseen\x18\x03 \x01(\x03R\x06unseen\"\xbc\x01\n" +
 	"\n" +
 	"PathChange\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
 	"\x03now\x18\x02 \x01(\v2\x13.syncagent.v1.EntryR\x03now\x12'\n" +
 	"\x04then\x18\x03 \x01(\v2\x13.syncagent.v1.EntryR\x04then\x12\x12\n" +
-	"\x04lost\x18\x04 \x01(\tR\x04lost\"Z\n" +
+	"\x04lost\x18\x04 \x01(\tR\x04lost\x12\x1c\n" +
+	"\tundeleted\x18\x05 \x01(\tR\tundeleted\x12\x18\n" +
+	"\arevived\x18\x06 \x01(\bR\arevived\"Z\n" +
 	"\x0eWrittenRequest\x12\x16\n" +
 	"\x06author\x18\x01 \x01(\tR\x06author\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"G\n" +
@@ -9113,7 +9540,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 112)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 116)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(EventType)(0),                     // 1: syncagent.v1.EventType
@@ -9201,68 +9628,72 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*PolicyText)(nil),                 // 83: syncagent.v1.PolicyText
 	(*PreviewRequest)(nil),             // 84: syncagent.v1.PreviewRequest
 	(*PreviewResponse)(nil),            // 85: syncagent.v1.PreviewResponse
-	(*LivePaths)(nil),                  // 86: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 87: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 88: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 89: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 90: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 91: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 92: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 93: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 94: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 95: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 96: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 97: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 98: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 99: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 100: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 101: syncagent.v1.Host
-	(*HostReport)(nil),                 // 102: syncagent.v1.HostReport
-	(*WaveQuestion)(nil),               // 103: syncagent.v1.WaveQuestion
-	(*WaveAnswer)(nil),                 // 104: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 105: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 106: syncagent.v1.ReportMirrorRequest
-	(*MirrorPreparation)(nil),          // 107: syncagent.v1.MirrorPreparation
-	(*WaitingValue)(nil),               // 108: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 109: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 110: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 111: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 112: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 113: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 114: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 115: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 116: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 117: syncagent.v1.WaitingHost
-	nil,                                // 118: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 119: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 120: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 121: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 122: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 123: google.protobuf.MethodOptions
+	(*RightChange)(nil),                // 86: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 87: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 88: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 89: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 90: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 91: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 92: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 93: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 94: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 95: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 96: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 97: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 98: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 99: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 100: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 101: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 102: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 103: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 104: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 105: syncagent.v1.Host
+	(*HostReport)(nil),                 // 106: syncagent.v1.HostReport
+	(*WaveQuestion)(nil),               // 107: syncagent.v1.WaveQuestion
+	(*WaveAnswer)(nil),                 // 108: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 109: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 110: syncagent.v1.ReportMirrorRequest
+	(*MirrorPreparation)(nil),          // 111: syncagent.v1.MirrorPreparation
+	(*WaitingValue)(nil),               // 112: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 113: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 114: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 115: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 116: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 117: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 118: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 119: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 120: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 121: syncagent.v1.WaitingHost
+	nil,                                // 122: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 123: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 124: syncagent.v1.KnownResponse.Answer
+	(*timestamppb.Timestamp)(nil),      // 125: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 126: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 127: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	7,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	121, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	121, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	122, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	125, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	125, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	126, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	11,  // 4: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	12,  // 5: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	13,  // 6: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
 	14,  // 7: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
 	18,  // 8: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
 	15,  // 9: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	91,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	95,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	10,  // 11: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	118, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	119, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	120, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	122, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	122, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	123, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	124, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	126, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 16: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	25,  // 17: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 18: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	122, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	126, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	25,  // 20: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	96,  // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	100, // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	32,  // 22: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
 	10,  // 23: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
 	10,  // 24: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
@@ -9275,147 +9706,153 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	53,  // 31: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
 	49,  // 32: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	44,  // 33: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	121, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	125, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	44,  // 35: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	121, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	125, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	51,  // 37: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	122, // 38: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	121, // 39: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	126, // 38: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	125, // 39: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	78,  // 40: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	83,  // 41: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	78,  // 42: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	121, // 43: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	87,  // 44: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	86,  // 45: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	10,  // 46: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	10,  // 47: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	121, // 48: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	90,  // 49: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	10,  // 50: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	94,  // 51: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	2,   // 52: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	3,   // 53: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	11,  // 54: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	31,  // 55: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	96,  // 56: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	10,  // 57: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	122, // 58: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	101, // 59: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	5,   // 60: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	102, // 61: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	4,   // 62: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	50,  // 63: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	117, // 64: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	104, // 65: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	108, // 66: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	8,   // 67: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	105, // 68: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	108, // 69: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	52,  // 70: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	53,  // 71: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	114, // 72: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	112, // 73: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	108, // 74: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	108, // 75: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	107, // 76: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	108, // 77: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	113, // 78: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	111, // 79: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	109, // 80: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	108, // 81: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	60,  // 82: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	61,  // 83: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	91,  // 84: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	117, // 85: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	121, // 86: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	10,  // 87: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	123, // 88: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	9,   // 89: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	11,  // 90: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	33,  // 91: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	35,  // 92: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	37,  // 93: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	12,  // 94: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	14,  // 95: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	39,  // 96: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	19,  // 97: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	23,  // 98: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	28,  // 99: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	29,  // 100: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	31,  // 101: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	95,  // 102: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	97,  // 103: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	26,  // 104: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	21,  // 105: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	42,  // 106: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	54,  // 107: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	56,  // 108: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	58,  // 109: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	64,  // 110: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	68,  // 111: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	62,  // 112: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	92,  // 113: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	70,  // 114: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	72,  // 115: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	74,  // 116: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	60,  // 117: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	106, // 118: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	16,  // 119: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	45,  // 120: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	47,  // 121: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	99,  // 122: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	115, // 123: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	66,  // 124: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	76,  // 125: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	79,  // 126: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	81,  // 127: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	84,  // 128: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	88,  // 129: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	15,  // 130: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	34,  // 131: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	36,  // 132: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	38,  // 133: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	15,  // 134: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	15,  // 135: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	40,  // 136: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	20,  // 137: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	24,  // 138: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	15,  // 139: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	30,  // 140: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	15,  // 141: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	15,  // 142: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	98,  // 143: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	27,  // 144: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	22,  // 145: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	43,  // 146: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	55,  // 147: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	57,  // 148: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	59,  // 149: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	65,  // 150: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	69,  // 151: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	63,  // 152: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	93,  // 153: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	71,  // 154: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	73,  // 155: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	75,  // 156: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	61,  // 157: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	110, // 158: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	17,  // 159: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	46,  // 160: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	48,  // 161: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	100, // 162: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	116, // 163: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	67,  // 164: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	77,  // 165: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	80,  // 166: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	82,  // 167: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	85,  // 168: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	89,  // 169: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	130, // [130:170] is the sub-list for method output_type
-	90,  // [90:130] is the sub-list for method input_type
-	89,  // [89:90] is the sub-list for extension type_name
-	88,  // [88:89] is the sub-list for extension extendee
-	0,   // [0:88] is the sub-list for field type_name
+	125, // 43: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	91,  // 44: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	90,  // 45: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	86,  // 46: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	87,  // 47: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	88,  // 48: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	89,  // 49: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	89,  // 50: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	90,  // 51: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	10,  // 52: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	10,  // 53: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	125, // 54: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	94,  // 55: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	10,  // 56: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	98,  // 57: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	2,   // 58: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	3,   // 59: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	11,  // 60: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	31,  // 61: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	100, // 62: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	10,  // 63: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	126, // 64: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	105, // 65: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	5,   // 66: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	106, // 67: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	4,   // 68: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	50,  // 69: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	121, // 70: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	108, // 71: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	112, // 72: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	8,   // 73: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	109, // 74: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	112, // 75: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	52,  // 76: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	53,  // 77: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	118, // 78: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	116, // 79: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	112, // 80: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	112, // 81: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	111, // 82: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	112, // 83: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	117, // 84: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	115, // 85: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	113, // 86: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	112, // 87: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	60,  // 88: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	61,  // 89: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	95,  // 90: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	121, // 91: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	125, // 92: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	10,  // 93: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	127, // 94: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	9,   // 95: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	11,  // 96: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	33,  // 97: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	35,  // 98: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	37,  // 99: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	12,  // 100: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	14,  // 101: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	39,  // 102: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	19,  // 103: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	23,  // 104: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	28,  // 105: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	29,  // 106: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	31,  // 107: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	99,  // 108: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	101, // 109: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	26,  // 110: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	21,  // 111: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	42,  // 112: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	54,  // 113: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	56,  // 114: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	58,  // 115: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	64,  // 116: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	68,  // 117: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	62,  // 118: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	96,  // 119: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	70,  // 120: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	72,  // 121: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	74,  // 122: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	60,  // 123: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	110, // 124: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	16,  // 125: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	45,  // 126: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	47,  // 127: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	103, // 128: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	119, // 129: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	66,  // 130: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	76,  // 131: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	79,  // 132: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	81,  // 133: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	84,  // 134: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	92,  // 135: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	15,  // 136: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	34,  // 137: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	36,  // 138: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	38,  // 139: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	15,  // 140: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	15,  // 141: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	40,  // 142: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	20,  // 143: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	24,  // 144: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	15,  // 145: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	30,  // 146: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	15,  // 147: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	15,  // 148: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	102, // 149: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	27,  // 150: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	22,  // 151: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	43,  // 152: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	55,  // 153: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	57,  // 154: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	59,  // 155: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	65,  // 156: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	69,  // 157: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	63,  // 158: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	97,  // 159: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	71,  // 160: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	73,  // 161: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	75,  // 162: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	61,  // 163: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	114, // 164: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	17,  // 165: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	46,  // 166: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	48,  // 167: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	104, // 168: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	120, // 169: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	67,  // 170: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	77,  // 171: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	80,  // 172: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	82,  // 173: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	85,  // 174: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	93,  // 175: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	136, // [136:176] is the sub-list for method output_type
+	96,  // [96:136] is the sub-list for method input_type
+	95,  // [95:96] is the sub-list for extension type_name
+	94,  // [94:95] is the sub-list for extension extendee
+	0,   // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -9444,7 +9881,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   112,
+			NumMessages:   116,
 			NumExtensions: 1,
 			NumServices:   9,
 		},

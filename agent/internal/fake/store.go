@@ -322,8 +322,8 @@ func (f *Store) Watch(ctx context.Context, o crdtstore.WatchOptions, fn func(crd
 	}
 }
 
-// SetPolicy implements kv.Store.
-func (f *Store) SetPolicy(_ context.Context, signed []byte) error {
+// ApplyPolicy implements kv.Store.
+func (f *Store) ApplyPolicy(_ context.Context, signed []byte) error {
 	f.Mu.Lock()
 	defer f.Mu.Unlock()
 	p, err := acl.ParseSigned(signed)
@@ -343,8 +343,18 @@ func (f *Store) Policy() *acl.Policy {
 	return f.InForce
 }
 
-// Policies implements kv.Store.
-func (f *Store) Policies() [][]byte {
+// PolicyTexts implements kv.Store.
+func (f *Store) PolicyTexts() (texts []*acl.Signed) {
+	for _, text := range f.PolicyLog() {
+		if p, err := acl.ParseSigned(text); err == nil {
+			texts = append(texts, p)
+		}
+	}
+	return texts
+}
+
+// PolicyLog implements kv.Store.
+func (f *Store) PolicyLog() [][]byte {
 	f.Mu.Lock()
 	defer f.Mu.Unlock()
 	if f.Text == nil {
@@ -389,6 +399,14 @@ func (s *snapshot) Preview(_ context.Context, next *acl.Policy, fn func(crdtstor
 		}
 		return fn(crdtstore.PathChange{Path: i.Path, Now: &i, Lost: &i.Version})
 	})
+}
+
+func (s *snapshot) Stranded(context.Context, *acl.Policy, func(crdtstore.StrandedValue) error) error {
+	return nil
+}
+
+func (s *snapshot) KeptOfRevoked(context.Context, *acl.Policy) (map[acl.Keep]record.PublicKey, error) {
+	return nil, nil
 }
 
 func (s *snapshot) Written(_ context.Context, author record.PublicKey, since record.HLC, fn func(crdtstore.Item, bool) error) error {

@@ -30,8 +30,9 @@ type Store interface {
 	Policy() *acl.Policy
 	Admins() acl.Admins
 	Judge(in *acl.Signed, texts []*acl.Signed) (*acl.Policy, error)
-	SetPolicy(ctx context.Context, signed []byte) error
-	Policies() [][]byte
+	ApplyPolicy(ctx context.Context, signed []byte) error
+	PolicyTexts() []*acl.Signed
+	PolicyLog() [][]byte
 	PolicyTaken(hash [32]byte) time.Time
 
 	Stats() crdtstore.Stats
@@ -62,6 +63,8 @@ type Snapshot interface {
 	Holds(k record.Tag, v record.Version) (bool, error)
 	Shown(path string) (v record.Version, visible bool, err error)
 	Preview(ctx context.Context, next *acl.Policy, fn func(crdtstore.PathChange) error) (map[string]acl.Live, error)
+	Stranded(ctx context.Context, next *acl.Policy, fn func(crdtstore.StrandedValue) error) error
+	KeptOfRevoked(ctx context.Context, next *acl.Policy) (map[acl.Keep]record.PublicKey, error)
 	Written(ctx context.Context, author record.PublicKey, since record.HLC, fn func(item crdtstore.Item, shown bool) error) error
 	Recent(limit int) ([]crdtstore.Event, error)
 	Cursor() string

@@ -116,6 +116,12 @@ func (l *Loop) start() error {
 		return err
 	}
 	l.storeSleep(r)
+	if l.DB.Room() == disk.Roomy { // deletes need room, too; else a later start does it
+		for _, p := range l.surplusTexts {
+			deletePolicy(r, p)
+		}
+	}
+	l.surplusTexts = nil
 	l.counters.AddFeed(r, l.run, nil)
 	mark := fingerprint(l.texts, l.Policy())
 	r.Set(schema.PolicyMarkKey, mark[:])
@@ -176,17 +182,22 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 	})
 }
 
-// loadTexts reads the stored texts that count.
+// loadTexts reads the stored texts that count. Earlier releases kept thousands: they are sorted out one by one, so that they are never
+// in memory together.
 func (l *Loop) loadTexts(v disk.View) error {
-	l.texts = nil
-	return v.Scan([]byte{'p'}, nil, false, func(_, value []byte) (bool, error) {
+	l.texts, l.surplusTexts = nil, nil
+	trusted, others := l.newKeeper(), acl.Keeper{Network: l.Network}
+	return v.Scan([]byte{'p'}, nil, true, func(_, value []byte) (bool, error) {
 		p, err := acl.ParseSigned(append([]byte(nil), value...))
 		if err != nil {
 			return false, fmt.Errorf("%w: stored policy: %w", disk.ErrCorrupt, err)
 		}
-		// The policies of an admin that is no longer trusted do not count.
-		if l.admins.Signed(p) {
+		counts := l.admins.Signed(p) // the policies of an admin that is no longer trusted do not
+		switch {
+		case counts && trusted.Keeps(p):
 			l.texts = append(l.texts, p)
+		case counts || !others.Keeps(p):
+			l.surplusTexts = append(l.surplusTexts, &acl.Signed{Serial: p.Serial, Hash: p.Hash})
 		}
 		return true, nil
 	})
@@ -211,6 +222,7 @@ func (l *Loop) loadPolicies(v disk.View) error {
 	if p != nil {
 		l.enforce(p)
 	}
+	l.publishTexts()
 	return nil
 }
 

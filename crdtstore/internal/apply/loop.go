@@ -148,6 +148,8 @@ type memory struct {
 	// Policies and invitations.
 	admins        acl.Admins        // after the handovers in the stored policies
 	texts         []*acl.Signed     // policies that are kept
+	surplusTexts  []*acl.Signed     // serial and hash of stored policies that start deletes
+	forkAlarm     string            // as last raised
 	rowsBy        []*acl.Policy     // the policies that rows may follow while they are being judged anew; none: not known
 	foreseen      []record.Sighting // while Filling: all that will come
 	firstBlock    []byte            // by which this host shows the invitation; nil: not made yet
@@ -170,6 +172,7 @@ type memory struct {
 type published struct {
 	force         atomic.Pointer[InForce]
 	trusted       atomic.Pointer[acl.Admins]
+	sharedTexts   atomic.Pointer[[]*acl.Signed] // texts, once they are committed
 	stats         atomic.Pointer[Stats]
 	showsReplaced atomic.Bool // something may be shown that its maker no longer publishes
 	ahead         atomic.Pointer[clockAhead]

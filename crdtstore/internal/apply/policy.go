@@ -2,7 +2,6 @@ package apply
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -13,12 +12,19 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// policiesKept is how many policy texts are kept in addition to the one in force and those that revoke keys.
-const policiesKept = 10
-
 // PolicyTask takes a signed text.
 func PolicyTask(p *acl.Signed) *Task {
 	return NewTask(func(t *Turn) error { return t.takePolicy(p) })
+}
+
+// SuccessorTask takes a signed text only if that undoes no change that its admin has not seen: a compare-and-set on its parent.
+func SuccessorTask(p *acl.Signed) *Task {
+	return NewTask(func(t *Turn) error {
+		if in := t.loop.effective(t.loop.texts); !p.Follows(in) {
+			return t.Refuse(fmt.Errorf("%w: the policy was changed meanwhile: serial %d is in force now", ErrPrecondition, in.Serial))
+		}
+		return t.takePolicy(p)
+	})
 }
 
 // effective returns the text in force, or nil if there is none: the highest one that is not older than the floor. Older
@@ -60,18 +66,11 @@ func (t *Turn) takePolicy(p *acl.Signed) error {
 		t.addSignatures(i, p)
 		return nil
 	}
-	before := l.effective(l.texts)
 	texts := append(slices.Clone(l.texts), p)
 	in := l.effective(texts)
-	kept := l.pruneTexts(texts, in, t.rows)
+	kept := l.pruneTexts(texts, t.rows)
 	if !slices.Contains(kept, p) { // an old text, from a peer that does not know ours yet
 		return nil
-	}
-	if before != nil && before.Serial == p.Serial {
-		l.Alarm("policy-twins", fmt.Sprintf("two policies with serial %d exist; the one with the higher hash is in force; "+
-			"apply one with a higher serial", before.Serial))
-	} else if before != nil && in.Serial > before.Serial {
-		l.Alarm("policy-twins", "")
 	}
 	storePolicy(t.rows, p)
 	t.rows.Set(schema.TakenKey(p.Hash), schema.U64(uint64(t.now)))
@@ -101,6 +100,7 @@ func (t *Turn) putInForce(p *acl.Policy, texts []*acl.Signed, stay bool) {
 	t.feed = append(t.feed, schema.FeedItem{Kind: schema.FeedPolicy})
 	t.then = func() {
 		l.publishAdmins()
+		l.publishTexts() // first, so that a reader finds the text of the policy in force
 		l.enforce(p)
 		l.newPolicy()
 	}
@@ -110,6 +110,29 @@ func (t *Turn) putInForce(p *acl.Policy, texts []*acl.Signed, stay bool) {
 func (l *Loop) newPolicy() {
 	if l.Callbacks.OnPolicy != nil {
 		l.Callbacks.OnPolicy()
+	}
+}
+
+// Texts returns the texts that count, the highest first. They must not be changed.
+func (l *Loop) Texts() []*acl.Signed {
+	if texts := l.sharedTexts.Load(); texts != nil {
+		return *texts
+	}
+	return nil
+}
+
+// publishTexts shows the texts to other goroutines, and raises or ends the alarm for forks.
+func (l *Loop) publishTexts() {
+	texts := slices.SortedFunc(slices.Values(l.texts), acl.Descending)
+	l.sharedTexts.Store(&texts)
+	in, alarm := l.effective(texts), ""
+	if forks := acl.Forks(in, texts); len(forks) > 0 {
+		alarm = fmt.Sprintf("the policy was changed in two places: serial %d is in force, and lacks the changes of serial %d with hash %x",
+			in.Serial, forks[0].Serial, forks[0].Hash[:6])
+	}
+	if alarm != l.forkAlarm {
+		l.forkAlarm = alarm
+		l.Alarm("policy-twins", alarm)
 	}
 }
 
@@ -147,7 +170,10 @@ func (t *Turn) addSignatures(i int, p *acl.Signed) {
 	storePolicy(t.rows, &merged)
 	l.texts = slices.Clone(l.texts)
 	l.texts[i] = &merged
-	t.then = l.newPolicy
+	t.then = func() {
+		l.publishTexts()
+		l.newPolicy()
+	}
 }
 
 // storePolicy sets the rows of a policy text.
@@ -174,25 +200,26 @@ func (l *Loop) addSparePolicies(r *disk.Rows) error {
 	return nil
 }
 
-// pruneTexts keeps the text in force, the last ten, and all that revoke a key, since a revocation is permanent.
-func (l *Loop) pruneTexts(texts []*acl.Signed, in *acl.Signed, r *disk.Rows) []*acl.Signed {
-	slices.SortFunc(texts, func(a, b *acl.Signed) int {
-		return cmp.Or(cmp.Compare(b.Serial, a.Serial), bytes.Compare(b.Hash[:], a.Hash[:]))
-	})
-	var kept []*acl.Signed
-	proof := slices.IndexFunc(texts, l.admins.Proves) // without it, the next start would trust the replaced keys again
-	for i, p := range texts {
-		if i == proof {
+// pruneTexts returns the texts that are kept, and deletes the others.
+func (l *Loop) pruneTexts(texts []*acl.Signed, r *disk.Rows) (kept []*acl.Signed) {
+	slices.SortFunc(texts, acl.Descending)
+	keeper := l.newKeeper()
+	for _, p := range texts {
+		if keeper.Keeps(p) {
 			kept = append(kept, p)
-			continue
+		} else {
+			deletePolicy(r, p)
 		}
-		if p == in || i <= policiesKept || p.File.Revokes() {
-			kept = append(kept, p)
-			continue
-		}
-		r.Delete(schema.PolicyKey(p.Serial, p.Hash))
-		r.Delete(schema.SparePolicyKey(p.Hash))
-		r.Delete(schema.TakenKey(p.Hash))
 	}
 	return kept
+}
+
+func (l *Loop) newKeeper() acl.Keeper {
+	return acl.Keeper{Network: l.Network, Admins: l.admins.Keys(), Proves: l.admins.Proves}
+}
+
+func deletePolicy(r *disk.Rows, p *acl.Signed) {
+	r.Delete(schema.PolicyKey(p.Serial, p.Hash))
+	r.Delete(schema.SparePolicyKey(p.Hash))
+	r.Delete(schema.TakenKey(p.Hash))
 }

@@ -1490,9 +1490,10 @@ func (UnimplementedMembershipHandler) Leave(context.Context, *connect.Request[v1
 type PolicyClient interface {
 	// Show gives the signed text in force.
 	Show(context.Context, *connect.Request[v1.ShowRequest]) (*connect.Response[v1.ShowResponse], error)
-	// Apply hands in a signed text. It returns when the text is in force on this agent.
+	// Apply hands in a signed text. It returns when the text is in force on this agent. A text with a parent is refused with
+	// the code precondition if another policy is in force.
 	Apply(context.Context, *connect.Request[v1.ApplyRequest]) (*connect.Response[v1.ApplyResponse], error)
-	// Log gives the texts that this agent keeps, the one in force first: the last ten, and all that revoke keys.
+	// Log gives the texts that this agent keeps, the highest serial first: the latest, forks, and what revocations need.
 	Log(context.Context, *connect.Request[v1.LogRequest]) (*connect.Response[v1.LogResponse], error)
 	// Preview streams what would change here if another text were in force: paths that would show something else, and
 	// values that would be lost. At the end it counts the live paths, to work out what others could not read any more.
@@ -1583,9 +1584,10 @@ func (c *policyClient) Written(ctx context.Context, req *connect.Request[v1.Writ
 type PolicyHandler interface {
 	// Show gives the signed text in force.
 	Show(context.Context, *connect.Request[v1.ShowRequest]) (*connect.Response[v1.ShowResponse], error)
-	// Apply hands in a signed text. It returns when the text is in force on this agent.
+	// Apply hands in a signed text. It returns when the text is in force on this agent. A text with a parent is refused with
+	// the code precondition if another policy is in force.
 	Apply(context.Context, *connect.Request[v1.ApplyRequest]) (*connect.Response[v1.ApplyResponse], error)
-	// Log gives the texts that this agent keeps, the one in force first: the last ten, and all that revoke keys.
+	// Log gives the texts that this agent keeps, the highest serial first: the latest, forks, and what revocations need.
 	Log(context.Context, *connect.Request[v1.LogRequest]) (*connect.Response[v1.LogResponse], error)
 	// Preview streams what would change here if another text were in force: paths that would show something else, and
 	// values that would be lost. At the end it counts the live paths, to work out what others could not read any more.

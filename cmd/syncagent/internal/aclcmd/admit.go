@@ -90,9 +90,14 @@ func runAdmit(ctx context.Context, env *cli.Env, args []string, o admitOptions) 
 	if err != nil || len(hosts) == 0 {
 		return err
 	}
-	var check func(context.Context, *change) error
-	if o.replace { // only the old key loses read rights
-		check = guardLoss(env, lossOptions{keep: true, valuesOnly: true})
+	check := func(ctx context.Context, p *change) error {
+		returns := slices.ContainsFunc(p.now.File.Former, func(k acl.KeyLine) bool { // and with the key, what it wrote
+			return slices.ContainsFunc(hosts, func(id acl.Identity) bool { return id.Key == k.Key })
+		})
+		if !o.replace && !returns {
+			return nil
+		}
+		return guardLoss(env, lossOptions{keep: o.replace, admits: true})(ctx, p)
 	}
 	return editPolicy(ctx, env, o.adminKey, check, func(p *change) ([]byte, error) { return admitText(env, p.now, hosts, o) })
 }
@@ -363,6 +368,8 @@ func admitOne(env *cli.Env, p *cli.Policy, text []byte, id acl.Identity, group s
 	taken = taken && old != id.Key
 	hint := "`syncagent acl show` lists the identities"
 	switch guest := p.All.AliasOf(id.Key); {
+	case slices.ContainsFunc(p.All.Revoked, func(k acl.KeyLine) bool { return k.Key == id.Key }):
+		return nil, cli.Usagef("%s is permanently revoked: the host needs a new identity", id.Key).WithHint("%s", hint)
 	case guest != "" && p.File.AliasOf(id.Key) == "": // it has a name and groups by its invitation
 		id.Alias = guest
 		text, err = acl.Adopt(text, p.All, id.Key)

@@ -17,6 +17,7 @@ import (
 type applyOptions struct {
 	adminKey string
 	loss     lossOptions
+	merge    bool // only of apply
 }
 
 // Apply returns the command `syncagent acl apply`.
@@ -30,14 +31,19 @@ passes it on to the others. Network and serial are filled in.
 
 The command fails with exit code 6 if it would undo a newer change: the file is an edited copy of
 a policy that has since been replaced, or its serial is not higher than the current one. It also
-fails if live values would be lost because their authors may no longer write there: --keep keeps
-these values, --drop drops them.
+fails if live values or deletes would be lost because their authors may no longer write there:
+--keep keeps them, --drop drops them. And it fails without --drop if a value would lose its last
+reader, or may be only on a host that would leave.
+
+If the policy was changed in two places at once, a file with the changes of both ends the alarm.
+--merge ends it although the file lacks some of them.
 
 Keys that the file no longer names are added to it as former keys.`,
 		RunE: cli.RunWith(env, runApply, &o),
 	}
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
 	o.loss.add(cmd)
+	cmd.Flags().BoolVar(&o.merge, "merge", false, "end all forks of the policy, even if the file lacks some of their changes")
 	return cmd
 }
 
@@ -46,7 +52,13 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	if err != nil {
 		return err
 	}
-	return applyPolicy(ctx, env, o.adminKey, guardLoss(env, o.loss), func(p *change) ([]byte, error) { return p.prepare(args[0], text) })
+	return applyPolicy(ctx, env, o.adminKey, guardLoss(env, o.loss), func(p *change) ([]byte, error) {
+		p.merge = mergeComplete
+		if o.merge {
+			p.merge = mergeAll
+		}
+		return p.prepare(args[0], text)
+	})
 }
 
 // prepare checks a text that somebody wrote, and adds the former keys that it leaves out.
@@ -59,10 +71,11 @@ func (p *change) prepare(name string, text []byte) ([]byte, error) {
 		return nil, api.Errorf("wrong_network", "%s is for network %s, this is %s", name, file.Network, p.network).
 			WithHint("remove its network line")
 	}
-	if p.last != nil && file.Serial > 0 && file.Serial <= p.last.Serial && !madeFrom(text, p.last) {
-		return nil, api.Errorf(api.CodePrecondition, "%s has serial %d, in force is another text with serial %d", name, file.Serial, p.last.Serial).
+	if p.now != nil && file.Serial > 0 && file.Serial <= p.now.Serial && !madeFrom(text, p.now.Signed) {
+		return nil, api.Errorf(api.CodePrecondition, "%s has serial %d, in force is another text with serial %d", name, file.Serial, p.now.Serial).
 			WithHint("edit the output of `syncagent acl show` and leave its signature in, so that no other change is lost; a file without a serial line replaces any policy")
 	}
+	p.origin = file
 	return p.keepFormer(acl.Unsigned(text))
 }
 

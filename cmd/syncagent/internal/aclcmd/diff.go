@@ -42,14 +42,28 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
-	p := &change{network: now.Network, now: now, last: now.Signed}
-	if err := p.set(acl.Unsigned(text)); err != nil {
+	p := &change{network: now.Network}
+	p.startFrom(now)
+	p.origin, err = acl.Parse(acl.Unsigned(text))
+	if err != nil {
+		return err
+	}
+	text, err = p.keepFormer(text)
+	if err != nil {
+		return err
+	}
+	if err := p.set(text); err != nil {
+		return err
+	}
+	var changes []*apiv1.PathChange
+	e, err := settle(ctx, env, p, false, previewOptions{rights: true, askReaders: true, changes: &changes})
+	if err != nil {
 		return err
 	}
 	show := func(result map[string]any, words ...any) {
 		env.Show(result, func() { fmt.Fprintln(env.Stdout, words...) })
 	}
-	for _, r := range acl.Diff(p.before, p.after) {
+	for _, r := range e.rights {
 		for _, kind := range []struct {
 			sign, name string
 			op         acl.Op
@@ -59,14 +73,6 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 					kind.sign, strings.TrimSpace(r.Subject+" "+r.Path), kind.op)
 			}
 		}
-	}
-	var changes []*apiv1.PathChange
-	reads, err := preview(ctx, env, p, func(change *apiv1.PathChange) error {
-		changes = append(changes, change)
-		return nil
-	})
-	if err != nil {
-		return err
 	}
 	slices.SortFunc(changes, func(a, b *apiv1.PathChange) int { return cmp.Compare(a.GetPath(), b.GetPath()) })
 	lost := 0
@@ -80,11 +86,11 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 			"type": "path", "path": change.GetPath(), "now": change.GetNow().GetVersion(), "then": change.GetThen().GetVersion(), "lost": change.GetLost(),
 		}, sign, cmp.Or(change.GetPath(), "(a path that this agent may not read)")+" ", versionLine(change.GetNow()), "->", versionLine(change.GetThen()))
 	}
-	for _, l := range reads {
+	for _, l := range e.reads {
 		env.Show(map[string]any{"type": "readers", "subjects": l.Who, "path": l.Prefix, "paths": l.Paths, "unseen": l.Unseen}, func() {}) // people get warnings
 	}
 	env.Note("%d paths would change here, %d of them would lose their value", len(changes), lost)
-	for _, line := range lossLines(reads, 0) {
+	for _, line := range slices.Concat(p.takeWarnings(), e.undeletedLines(), e.stranded(), lossLines(e.reads, 0)) {
 		env.Warn("%s", line)
 	}
 	return nil

@@ -3,6 +3,7 @@ package aclcmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,7 +19,8 @@ func Log(env *cli.Env) *cobra.Command {
 		Use:   "log",
 		Short: "List the policy in force and earlier ones",
 		Long: `List the policies that the agent keeps, with the time at which each arrived here: the one in
-force, the last ten, and all that revoke keys, because a revocation is permanent.
+force, the last ten, forks that are not merged, and the last one of each admin key. Nothing counts
+in a policy that is marked "not trusted": its key is no admin key any more.
 ` + "`syncagent acl show SERIAL` prints one of them.",
 		RunE: cli.Run(env, runLog),
 	}
@@ -32,6 +34,7 @@ func runLog(ctx context.Context, env *cli.Env, _ []string) error {
 	cli.ShowTable(env, r.GetTexts(), func(t *apiv1.PolicyText) any {
 		line := map[string]any{
 			"serial": t.GetSerial(), "hash": t.GetHash(), "signers": t.GetSigners(), "in_force": t.GetInForce(), "revokes": t.GetRevokes(),
+			"untrusted": t.GetUntrusted(), "unmerged": t.GetUnmerged(),
 		}
 		if t.GetTaken() != nil {
 			line["taken"] = t.GetTaken().AsTime().Format(time.RFC3339)
@@ -42,8 +45,13 @@ func runLog(ctx context.Context, env *cli.Env, _ []string) error {
 		if t.GetTaken() != nil {
 			taken = t.GetTaken().AsTime().Local().Format(time.DateTime)
 		}
-		if t.GetInForce() {
+		switch {
+		case t.GetInForce():
 			state = "in force"
+		case t.GetUntrusted():
+			state = "not trusted"
+		case t.GetUnmerged():
+			state = "not merged"
 		}
 		var signers []string
 		for _, s := range t.GetSigners() {
@@ -51,5 +59,27 @@ func runLog(ctx context.Context, env *cli.Env, _ []string) error {
 		}
 		return []string{fmt.Sprint(t.GetSerial()), taken, t.GetHash()[:min(12, len(t.GetHash()))], strings.Join(signers, " "), fmt.Sprint(t.GetRevokes()), state}
 	})
+	return explainForks(env, r)
+}
+
+// explainForks lists the changes of forks that the policy in force lacks.
+func explainForks(env *cli.Env, r *apiv1.LogResponse) error {
+	if !slices.ContainsFunc(r.GetTexts(), (*apiv1.PolicyText).GetUnmerged) {
+		return nil
+	}
+	log, err := parseLog(r)
+	at := slices.IndexFunc(log, func(t loggedText) bool { return t.inForce })
+	if err != nil || at < 0 {
+		return err
+	}
+	for _, t := range log {
+		if !t.unmerged {
+			continue
+		}
+		if missing := missingChanges(log[at].File, log[at].Signed, t.Signed, log); len(missing) > 0 {
+			env.Warn("%s", listed("the policy in force lacks changes of "+nameOf(t.Signed), missing))
+		}
+	}
+	env.Hint("to merge: syncagent acl show > FILE, add the changes that you want, syncagent acl apply FILE --merge")
 	return nil
 }

@@ -17,101 +17,247 @@ import (
 	"syncagent/internal/shell"
 )
 
-// A policy can take away values, whose authors may not write there any more, and rights to read. These functions find out before it is
-// signed.
+// The policy in force judges the whole past. So a new one can take values away, bring deleted ones back, and leave values without a
+// reader. These functions name all of that before it is signed.
 
-// preview calls fn for every path whose visible version would change on the agent, and returns what readers would lose.
-func preview(ctx context.Context, env *cli.Env, p *change, fn func(*apiv1.PathChange) error) ([]acl.ReadLoss, error) {
-	ctx, cancel := env.WithShortTimeout(ctx) // a revocation must not wait for it
-	defer cancel()
-	live := map[string]acl.Live{}
-	err := cli.Receive(ctx, env, env.Agent().Policy.Preview, &apiv1.PreviewRequest{Text: p.text}, func(r *apiv1.PreviewResponse) error {
-		for _, one := range r.GetChanges() {
-			if err := fn(one); err != nil {
-				return err
-			}
-		}
-		for _, l := range r.GetLive() {
-			live[l.GetPrefix()] = acl.Live{Paths: int(l.GetPaths()), Unseen: int(l.GetUnseen())}
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	unread := func(r acl.RightChange) bool { return r.Lost&acl.Read != 0 }
-	if len(live) == 0 && slices.ContainsFunc(acl.Diff(p.before, p.after), unread) { // an agent that does not count yet
-		env.Warn("some hosts would lose read rights; this agent is too old to count the paths: `syncagent acl diff` lists the rights")
-	}
-	return acl.ReadLosses(p.before, p.after, live), nil
-}
+const codeWouldLose = "would_lose"
 
 // lossOptions choose what happens to values and read rights that a new policy would take away.
 type lossOptions struct {
 	keep, drop, yes bool
-	valuesOnly      bool   // who loses read rights needs no question
+	admits          bool   // only keys that are gone lose read rights: that needs no question, and what they alone had is gone, too
 	revokes         string // the key whose values are void; empty: none
 }
 
 func (f *lossOptions) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.keep, "keep", false, "keep the live values that would be lost")
-	cmd.Flags().BoolVar(&f.drop, "drop", false, "drop the live values that would be lost")
+	cmd.Flags().BoolVar(&f.keep, "keep", false, "keep the live values and the deletes that would be lost")
+	cmd.Flags().BoolVar(&f.drop, "drop", false, "accept that live values are lost, or deleted ones return")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation if hosts would lose read rights")
 	cmd.MarkFlagsMutuallyExclusive("keep", "drop")
 }
 
-// guardLoss refuses a text under which live values would be lost, or adds lines that keep them. If hosts would lose the
-// right to read live paths, it asks the user. A revocation only the answer of a user on a terminal can stop.
+// guardLoss refuses a text under which live values or deletes would be lost, or adds lines that keep them. It warns of all else that
+// goes or returns, and asks the user. A revocation only the answer of a user on a terminal can stop.
 func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error {
 	return func(ctx context.Context, p *change) error {
-		var lost losses
-		reads, err := preview(ctx, env, p, lost.add)
-		if o.valuesOnly {
-			reads = nil
-		}
-		warnings, hint, question := lossLines(reads, 5), fmt.Sprintf("`syncagent acl revert %d` undoes this", p.before.Serial()), "put this policy in force"
+		e, err := settle(ctx, env, p, o.keep, previewOptions{askReaders: o.revokes == ""})
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case o.revokes != "":
-			hint, question = "", "permanently revoke "+o.revokes
-			if lost.count > 0 {
-				warnings = slices.Insert(warnings, 0, lost.void(o.revokes))
-			}
-			if key, err := p.before.File().Find(o.revokes); err == nil && p.before.Live(key) {
-				hint = fmt.Sprintf("if the host was only wiped, use `syncagent acl retire %s`: it keeps what the host wrote", shell.Quote(o.revokes))
-			}
-		case o.drop:
-		case err != nil:
+			return confirmRevocation(env, p, o, e, err)
+		case err != nil && !o.drop && (o.keep || !o.admits):
 			return err
-		case lost.count > 0:
-			if err := keepValues(env, p, lost, o.keep); err != nil {
-				return err
-			}
 		}
+		if err := acceptLosses(env, o, e); err != nil {
+			return err
+		}
+		file, parseErr := acl.Parse(p.text)
+		if parseErr != nil {
+			return parseErr
+		}
+		warnings := append(p.takeWarnings(), e.revived.lines("this would bring back %s that the policy in force voids", "version")...)
 		if err != nil {
-			warnings = append(warnings, fmt.Sprintf("cannot tell what would be lost: %v", err))
+			warnings = append(warnings, fmt.Sprintf("cannot tell what would be lost or return: %v", err))
 		}
-		if len(warnings) == 0 && o.revokes == "" {
+		if o.admits {
+			return env.WarnAndAsk(true, warnings, "", "")
+		}
+		warnings = slices.Concat(warnings, returningKeys(p.file(), file), lossLines(e.reads, 5))
+		if len(warnings) == 0 {
 			return nil
 		}
-		return env.WarnAndAsk(o.yes, warnings, hint, question)
+		hint := ""
+		if lasting := p.file().Lacks(file); p.now != nil && len(lasting.Revoked)+len(lasting.Retired)+len(e.stranded()) == 0 {
+			hint = fmt.Sprintf("`syncagent acl revert %d` undoes this", p.now.Serial)
+		}
+		return env.WarnAndAsk(o.yes, warnings, hint, "put this policy in force")
 	}
 }
 
-func keepValues(env *cli.Env, p *change, lost losses, keep bool) (err error) {
-	if !keep {
-		return api.Errorf("would_lose", "%s", lost).
-			WithHint("--keep keeps these values, --drop drops them; `syncagent acl diff FILE` lists them")
+// acceptLosses returns an error unless the admin has accepted what would be lost.
+func acceptLosses(env *cli.Env, o lossOptions, e *effect) error {
+	voided := append(e.lost.lines("this would lose %s", "live value"), e.undeletedLines()...)
+	stranded := e.stranded()
+	switch {
+	case o.drop:
+	case len(voided) > 0:
+		return api.Errorf(codeWouldLose, "%s", strings.Join(append(voided, stranded...), "\n")).
+			WithHint("--keep keeps these values and deletes, --drop drops them; `syncagent acl diff FILE` lists them")
+	case len(stranded) > 0 && !o.admits:
+		return api.Errorf(codeWouldLose, "%s", strings.Join(stranded, "\n")).
+			WithHint("first let a host that stays read and fetch these values; or accept the loss with --drop, which no revert can undo")
 	}
-	p.text, err = acl.AddKeeps(p.text, lost.versions)
-	if errors.Is(err, acl.ErrTooManyKeeps) {
-		return tooManyKeeps(fmt.Errorf("%w: %d values would be lost", acl.ErrTooManyKeeps, lost.count))
+	for _, line := range append(voided, stranded...) {
+		env.Warn("%s", line)
 	}
-	if err == nil {
-		env.Note("kept %d values", lost.count)
+	return nil
+}
+
+func confirmRevocation(env *cli.Env, p *change, o lossOptions, e *effect, previewErr error) error {
+	var warnings []string
+	if e.lost.count > 0 {
+		void := fmt.Sprintf("%s by %s would be permanently lost on all hosts", api.Counted(e.lost.count, "live value"), o.revokes) + e.lost.where()
+		if e.lost.older > 0 {
+			void += fmt.Sprintf("; %d of these paths would fall back to what others wrote before", e.lost.older)
+		}
+		warnings = append(warnings, void)
 	}
-	return err
+	warnings = slices.Concat(warnings, e.undeletedLines(), e.stranded(), p.takeWarnings(), lossLines(e.reads, 5))
+	if previewErr != nil {
+		warnings = append(warnings, fmt.Sprintf("cannot tell what would be lost: %v", previewErr))
+	}
+	if n := len(p.now.File.Keeps); n > 0 && (previewErr != nil || p.now.Branch == "") {
+		warnings = append(warnings, "cannot tell whether the policy keeps versions of this key: check its "+api.Counted(n, "`keep` line"))
+	}
+	hint := ""
+	if key, err := p.now.File.Find(o.revokes); err == nil && p.now.Compiled().Live(key) {
+		hint = fmt.Sprintf("if the host was only wiped, use `syncagent acl retire %s`: it keeps what the host wrote", shell.Quote(o.revokes))
+	}
+	return env.WarnAndAsk(o.yes, warnings, hint, "permanently revoke "+o.revokes)
+}
+
+// settle completes the text by what only the agent knows, and returns the effect of the result. Each step can change that of the next:
+// the hosts of a revoked invitation may have kept versions, and without those other values are lost.
+func settle(ctx context.Context, env *cli.Env, p *change, keep bool, options previewOptions) (*effect, error) {
+	e, err := preview(ctx, env, p, options)
+	steps := []func(*cli.Env, *change, *effect) ([]byte, error){expelHosts, dropUnreviewed}
+	if keep {
+		steps = append(steps, keepLost)
+	}
+	for _, step := range steps {
+		if err != nil {
+			break
+		}
+		var text []byte
+		text, err = step(env, p, e)
+		if err == nil && text != nil {
+			p.text = text
+			e, err = preview(ctx, env, p, options)
+		}
+	}
+	return e, err
+}
+
+// expelHosts revokes the hosts of a revoked invitation by their keys, so that they cannot come back in another way.
+func expelHosts(_ *cli.Env, p *change, e *effect) ([]byte, error) {
+	if len(e.expelled) == 0 {
+		return nil, nil
+	}
+	text, _, err := acl.Inherit(p.text, &acl.File{Revoked: e.expelled})
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, host := range e.expelled {
+		names = append(names, p.now.All.AliasOf(host.Key))
+	}
+	p.warn("this also revokes the hosts that came by the invitation", names)
+	return text, nil
+}
+
+// dropUnreviewed removes the keep lines that were written before their author was revoked, as by `admit --replace`. Nobody has
+// reviewed those versions with a break-in in mind.
+func dropUnreviewed(_ *cli.Env, p *change, e *effect) ([]byte, error) {
+	if len(e.kept) == 0 {
+		return nil, nil
+	}
+	suspect, reviewed := map[acl.Keep]bool{}, map[acl.Keep]bool{}
+	for _, k := range p.reviewed {
+		reviewed[k] = true
+	}
+	sources := []*acl.File{p.origin, p.file()}
+	for _, fork := range p.forks {
+		sources = append(sources, fork.File)
+	}
+	for _, f := range slices.DeleteFunc(sources, func(f *acl.File) bool { return f == nil }) {
+		for _, k := range f.Keeps {
+			k.Line = 0
+			author, ofRevoked := e.kept[k]
+			switch {
+			case !ofRevoked:
+			case !slices.ContainsFunc(f.Revoked, func(r acl.KeyLine) bool { return r.Key == author }):
+				suspect[k] = true
+			case f != p.origin: // an admin may have typed the revoke line and overlooked the others
+				reviewed[k] = true
+			}
+		}
+	}
+	var unreviewed []acl.Keep
+	for k := range suspect {
+		if !reviewed[k] {
+			unreviewed = append(unreviewed, k)
+		}
+	}
+	if len(unreviewed) == 0 {
+		return nil, nil
+	}
+	return acl.RemoveKeeps(p.text, unreviewed)
+}
+
+// keepLost adds keep lines for the values and deletes that would be lost.
+func keepLost(env *cli.Env, p *change, e *effect) ([]byte, error) {
+	count := e.lost.count + e.undeleted.count
+	if count == 0 {
+		return nil, nil
+	}
+	text, err := acl.AddKeeps(p.text, append(e.lost.versions, e.undeleted.versions...))
+	switch {
+	case errors.Is(err, acl.ErrTooManyKeeps):
+		return nil, tooManyKeeps(fmt.Errorf("%w: %d values would be lost", acl.ErrTooManyKeeps, count))
+	case err != nil:
+		return nil, err
+	case e.undeleted.count > 0:
+		env.Note("kept %d values and %s", e.lost.count, api.Counted(e.undeleted.count, "delete"))
+	default:
+		env.Note("kept %d values", e.lost.count)
+	}
+	return text, nil
+}
+
+// returningKeys describes the keys that are out by the text in force, and not by the next one.
+func returningKeys(now, next *acl.File) (lines []string) {
+	if now == nil {
+		return nil
+	}
+	out := map[record.PublicKey]bool{}
+	for _, k := range now.Former {
+		out[k.Key] = true
+	}
+	for _, r := range next.Retired {
+		delete(out, r.Key)
+	}
+	for _, r := range next.Lacks(now).Retired {
+		out[r.Key] = true
+	}
+	for _, id := range next.Identities {
+		if out[id.Key] {
+			lines = append(lines, id.Alias)
+		}
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	return []string{listed("these keys were retired or removed, and would get rights back", lines)}
+}
+
+func (e *effect) undeletedLines() []string {
+	return e.undeleted.lines("this would bring back %s", "deleted value")
+}
+
+// stranded describes the values that may end up on no host.
+func (e *effect) stranded() (lines []string) {
+	where := func(s *apiv1.Stranded) string {
+		return pathCount{count: int(s.GetValues()), examples: s.GetPaths()}.where()
+	}
+	if n := int(e.unread.GetValues()); n > 0 {
+		lines = append(lines, fmt.Sprintf("this would lose %s that no remaining reader has%s", api.Counted(n, "live value"), where(e.unread)))
+	}
+	if n := int(e.undelivered.GetValues()); n > 0 {
+		lines = append(lines, fmt.Sprintf("%s may be only on a host that would leave, because the readers are away or behind (%s)%s",
+			api.Counted(n, "live value"), strings.Join(e.undelivered.GetReaders(), ", "), where(e.undelivered)))
+	}
+	return lines
 }
 
 // lossLines describes who would lose what, in at most limit lines; 0 means no limit.
@@ -139,18 +285,15 @@ func lossLines(reads []acl.ReadLoss, limit int) (lines []string) {
 // maxExamples bounds the paths that are named of lost values.
 const maxExamples = 5
 
-// losses are live values that a policy would take away.
-type losses struct {
+// pathCount sums up paths that a policy would change in one way.
+type pathCount struct {
 	count, hidden int // hidden: at paths that this agent may not read
 	older         int // paths that would show an older value instead
 	examples      []string
 	versions      []acl.Keep // at most one more than a policy can keep
 }
 
-func (l *losses) add(change *apiv1.PathChange) error {
-	if change.GetLost() == "" {
-		return nil
-	}
+func (l *pathCount) add(change *apiv1.PathChange) {
 	l.count++
 	if change.GetThen() != nil {
 		l.older++
@@ -160,34 +303,34 @@ func (l *losses) add(change *apiv1.PathChange) error {
 	} else if len(l.examples) < maxExamples {
 		l.examples = append(l.examples, p)
 	}
+}
+
+// addVersion is add for a path that would stay as it is if this version were kept.
+func (l *pathCount) addVersion(change *apiv1.PathChange, version string) error {
+	l.add(change)
 	if len(l.versions) > acl.MaxKeeps {
 		return nil
 	}
-	v, _, err := record.ParseVersion(change.GetLost())
+	v, _, err := record.ParseVersion(version)
 	l.versions = append(l.versions, acl.Keep{Version: v})
 	return err
 }
 
-func (l losses) String() string {
-	return "this would lose " + api.Counted(l.count, "live value") + l.where()
-}
-
-// void describes the values that are lost with the key that wrote them.
-func (l losses) void(who string) string {
-	text := fmt.Sprintf("%s by %s would be permanently lost on all hosts", api.Counted(l.count, "live value"), who) + l.where()
-	if l.older > 0 {
-		text += fmt.Sprintf("; %d of these paths would fall back to what others wrote before", l.older)
+// lines returns a line that counts the paths and names some, if there are any.
+func (l pathCount) lines(format, noun string) []string {
+	if l.count == 0 {
+		return nil
 	}
-	return text
+	return []string{fmt.Sprintf(format, api.Counted(l.count, noun)) + l.where()}
 }
 
 // where names some of the paths.
-func (l losses) where() (text string) {
+func (l pathCount) where() (text string) {
 	if len(l.examples) > 0 {
 		slices.Sort(l.examples)
 		text = ": " + strings.Join(l.examples, ", ")
 	}
-	if l.count-l.hidden > len(l.examples) {
+	if len(l.examples) > 0 && l.count-l.hidden > len(l.examples) {
 		text += ", ..."
 	}
 	if l.hidden > 0 {

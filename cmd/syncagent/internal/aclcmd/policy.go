@@ -5,8 +5,10 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"regexp"
 	"strings"
+	"time"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -16,10 +18,18 @@ import (
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 )
 
 // maxPolicyFile bounds a policy text with its signatures, in bytes.
 const maxPolicyFile = acl.MaxText + 64<<10
+
+// A command that loses the race against another change starts again after a random time. One of the racing commands wins each round.
+const (
+	maxAttempts = 1000
+	retryStep   = 20 * time.Millisecond // the longest pause doubles with each attempt
+	retryMost   = 2 * time.Second
+)
 
 // lineOfPolicy matches an identity, a group or a rule.
 var lineOfPolicy = regexp.MustCompile(`(?m)^\s*(syncagent-policy|identity|group)\s|^\s*\S+\s+(["\x60]?/|peer\b)`)
@@ -70,17 +80,6 @@ func errNoPolicy() *api.Error {
 	return api.Errorf(api.CodeNoPolicy, "no policy yet").WithHint("%s", api.CodeNoPolicy.Hint())
 }
 
-// change is a policy text on its way to replace the one in force.
-type change struct {
-	network record.NetworkID
-	admins  []record.PublicKey
-	now     *cli.Policy // nil: none is in force, which only a whole text may change
-	last    *acl.Signed // in force, or else the highest that was; nil: there was none
-
-	text          []byte // unsigned
-	before, after *acl.Policy
-}
-
 // editPolicy is applyPolicy for a change of the text in force, which there must be.
 func editPolicy(ctx context.Context, env *cli.Env, adminKey string, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
 	return applyPolicy(ctx, env, adminKey, check, func(p *change) ([]byte, error) {
@@ -92,7 +91,8 @@ func editPolicy(ctx context.Context, env *cli.Env, adminKey string, check func(c
 }
 
 // applyPolicy calls edit for a new text and check for what that text takes away, signs it, and returns when it is in force
-// on the agent. A nil text from edit means that there is nothing to do; check may be nil, and may add to the text.
+// on the agent. A nil text from edit means that there is nothing to do; check may be nil, and may add to the text. If another
+// change comes first, both are called again.
 func applyPolicy(ctx context.Context, env *cli.Env, adminKey string, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
 	cfg, err := env.LoadNetworkConfig()
 	if err != nil {
@@ -102,77 +102,63 @@ func applyPolicy(ctx context.Context, env *cli.Env, adminKey string, check func(
 	if err != nil {
 		return err
 	}
-	p, err := beginChange(ctx, env, cfg)
+	network, admins, err := cfg.Trust()
 	if err != nil {
+		return err
+	}
+	for attempt, wait := 1, retryStep; ; attempt, wait = attempt+1, min(2*wait, retryMost) {
+		p := &change{network: network, admins: admins}
+		if err := p.draft(ctx, env, record.KeyOf(key), check, edit); err != nil {
+			return err
+		}
+		if p.text == nil {
+			env.Note("nothing to change")
+			return nil
+		}
+		err := putInForce(ctx, env, cfg, key, p)
+		if api.CodeOf(err) != api.CodePrecondition || p.once || attempt == maxAttempts {
+			return err
+		}
+		if !pause.For(ctx, rand.N(wait)) {
+			return ctx.Err()
+		}
+	}
+}
+
+// draft makes the text from the policy in force, and shows the admin what it does.
+func (p *change) draft(ctx context.Context, env *cli.Env, admin record.PublicKey, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
+	if err := p.load(ctx, env); err != nil {
 		return err
 	}
 	text, err := edit(p)
-	if err != nil {
+	if err != nil || text == nil {
 		return err
-	}
-	if text == nil {
-		env.Note("nothing to change")
-		return nil
 	}
 	if err := p.set(text); err != nil {
 		return err
 	}
+	if err := p.listForeignLines(ctx, env, admin); err != nil {
+		return err
+	}
 	if check != nil {
-		if err := check(ctx, p); err != nil {
-			return err
-		}
+		err = check(ctx, p)
 	}
-	return putInForce(ctx, env, cfg, key, p)
+	for _, w := range p.takeWarnings() {
+		env.Warn("%s", w)
+	}
+	return err
 }
 
-func beginChange(ctx context.Context, env *cli.Env, cfg config.Config) (p *change, err error) {
-	p = &change{}
-	p.network, p.admins, err = cfg.Trust()
-	if err != nil {
-		return nil, err
-	}
-	p.now, err = env.Policy(ctx)
-	if err == nil {
-		p.last = p.now.Signed
-	}
-	if api.CodeOf(err) != api.CodeNoPolicy {
-		return p, err
-	}
-	r, err := cli.Ask(ctx, env, env.Agent().Policy.Log, &apiv1.LogRequest{}) // the highest is the first
-	if err == nil && len(r.GetTexts()) > 0 {
-		p.last, err = acl.ParseSigned(r.GetTexts()[0].GetSigned())
-	}
-	return p, err
-}
+// keepFormer adds the keys that the text in force names and this one does not.
+func (p *change) keepFormer(text []byte) ([]byte, error) { return acl.KeepFormer(text, p.file()) }
 
-// set takes the new text. It gets the network, and the next serial unless it has a higher one.
-func (p *change) set(text []byte) error {
-	file, err := acl.Parse(text)
+// putInForce signs the text. It fails with CodePrecondition if another text has replaced the one that the change started from.
+func putInForce(ctx context.Context, env *cli.Env, cfg config.Config, key ed25519.PrivateKey, p *change) error {
+	text, open, err := p.withParent(ctx, env)
 	if err != nil {
 		return err
 	}
-	next := uint64(1)
-	if p.last != nil {
-		next = p.last.Serial + 1
-	}
-	p.text, p.after = acl.SetHeader(text, p.network, max(file.Serial, next)), acl.CompileFile(p.network, file)
-	if p.now != nil {
-		p.before = acl.CompileFile(p.network, p.now.File)
-	}
-	return nil
-}
-
-// keepFormer adds the keys that the text before names and this one does not.
-func (p *change) keepFormer(text []byte) ([]byte, error) {
-	if p.last == nil {
-		return text, nil
-	}
-	return acl.KeepFormer(text, p.last.File)
-}
-
-// putInForce signs the text. It fails if another text replaced the one that the change started from: its changes would be undone.
-func putInForce(ctx context.Context, env *cli.Env, cfg config.Config, key ed25519.PrivateKey, p *change) error {
-	if env.Stdin.IsTerminal() { // a question may have waited for its answer
+	if p.now == nil || p.now.Branch == "" { // the agent cannot check a text without a parent, and a question may have waited long
 		now, err := env.Policy(ctx)
 		if err != nil && api.CodeOf(err) != api.CodeNoPolicy {
 			return err
@@ -182,7 +168,7 @@ func putInForce(ctx context.Context, env *cli.Env, cfg config.Config, key ed2551
 				WithHint("run this command again to start from the new policy")
 		}
 	}
-	signed := acl.Sign(p.text, p.network, key)
+	signed := acl.Sign(text, p.network, key)
 	r, err := cli.Ask(ctx, env, env.Agent().Policy.Apply, &apiv1.ApplyRequest{Signed: signed})
 	if err != nil {
 		return err
@@ -191,6 +177,9 @@ func putInForce(ctx context.Context, env *cli.Env, cfg config.Config, key ed2551
 		env.Note("the policy is in force, but the copy beside the configuration could not be written: %v", err)
 	}
 	env.Show(map[string]any{"serial": r.GetSerial(), "hash": r.GetHash()}, func() { env.Note("policy with serial %d is in force here", r.GetSerial()) })
+	for _, fork := range open {
+		env.Warn("%s was made at the same time elsewhere, and is not merged: `syncagent acl log` says what to do", nameOf(fork))
+	}
 	return nil
 }
 

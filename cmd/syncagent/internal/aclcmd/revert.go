@@ -2,7 +2,6 @@ package aclcmd
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,7 +18,8 @@ func Revert(env *cli.Env) *cobra.Command {
 		Use:   "revert SERIAL",
 		Short: "Go back to an earlier policy",
 		Long: `Go back to an earlier policy. It gets a new serial. ` + "`syncagent acl log`" + ` lists them.
-Revoked keys stay revoked. As with apply, live values are lost only with --drop.`,
+Revoked and retired keys stay out, ended invitations stay ended, and kept versions stay. As with
+apply, live values are lost only with --drop.`,
 		RunE: cli.RunWith(env, runRevert, &o),
 	}
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
@@ -36,34 +36,45 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 		env.Note("nothing to change")
 		return nil
 	}
-	var revoked []string
-	err = applyPolicy(ctx, env, o.adminKey, guardLoss(env, o.loss), func(p *change) ([]byte, error) {
-		text, err := p.keepFormer(acl.Unsigned(old.GetSigned()))
-		if err == nil {
-			revoked, err = revokedSince(old.GetSigned(), text)
+	signed, err := acl.ParseSigned(old.GetSigned())
+	if err != nil {
+		return err
+	}
+	var lasting acl.Lasting
+	err = applyPolicy(ctx, env, o.adminKey, guardLoss(env, o.loss), func(p *change) (text []byte, err error) {
+		p.origin, p.once = signed.File, true // it would also undo a change that the admin has not seen
+		if old.GetUntrusted() {
+			p.warnings = append(p.warnings, "no trusted key has signed "+nameOf(signed)+": read it first, it may be a thief's")
+			p.warn("it has these permanent lines", p.file().Lacks(signed.File).Describe())
 		}
-		return text, err
+		text = acl.SetHeader(signed.Text, p.network, p.serial)
+		if p.now != nil {
+			text, lasting, err = acl.Inherit(text, p.now.File)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return p.keepFormer(text)
 	})
-	if err == nil && len(revoked) > 0 {
+	if err != nil {
+		return err
+	}
+	var revoked, retired []string
+	for _, id := range lasting.Revoked {
+		if id.Alias != "" {
+			revoked = append(revoked, id.Alias)
+		}
+	}
+	for _, r := range lasting.Retired {
+		if alias := signed.File.AliasOf(r.Key); alias != "" {
+			retired = append(retired, alias)
+		}
+	}
+	if len(revoked) > 0 {
 		env.Note("still revoked: %s; a revocation is permanent, `syncagent acl revoke --help` says how to bring a host back", strings.Join(revoked, ", "))
 	}
-	return err
-}
-
-// revokedSince returns the names of identities in an old policy whose keys the new text revokes.
-func revokedSince(old, text []byte) (names []string, err error) {
-	before, err := acl.Parse(old)
-	if err != nil {
-		return nil, err
+	if len(retired) > 0 {
+		env.Note("still retired: %s; to undo that, remove the `retired` line and use `syncagent acl apply`", strings.Join(retired, ", "))
 	}
-	now, err := acl.Parse(text)
-	if err != nil {
-		return nil, err
-	}
-	for _, id := range before.Identities {
-		if slices.ContainsFunc(now.Revoked, func(k acl.KeyLine) bool { return k.Key == id.Key }) {
-			names = append(names, id.Alias)
-		}
-	}
-	return names, nil
+	return nil
 }

@@ -37,7 +37,8 @@ func Revoke(env *cli.Env) *cobra.Command {
 		Long: `Permanently revoke a compromised key. It loses all rights, its connections are closed, and
 everything it ever wrote becomes void on every agent: paths fall back to what others
 wrote before. For a host that was only wiped, use ` + "`syncagent acl retire`" + `, which keeps what the
-host wrote.
+host wrote. Versions that the policy kept before, as after ` + "`admit --replace`" + `, are voided too.
+Revoking an invitation also revokes its hosts.
 
 The command first lists what would be lost. On a terminal it then asks for confirmation;
 in a script it revokes at once.
@@ -85,7 +86,8 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 			return nil, cli.Usagef("%s is an admin key, which no policy can revoke", key).
 				WithHint("remove it from admins in the configuration of every host")
 		}
-		ofClient = !p.now.Compiled().Member(key)
+		p.reviewed = keeps
+		ofClient = !p.now.Compiled().Member(key) && p.now.File.AliasOf(key) == p.now.All.AliasOf(key)
 		return revokeText(env, p, text, key, keeps)
 	})
 	if err != nil {

@@ -10,7 +10,11 @@ import (
 // Policy is the policy in force on the agent.
 type Policy struct {
 	*acl.Signed
-	All *acl.File // File, and lines for the hosts that came by its invitations
+	All *acl.File // what the agent judges by: File, with its lines for invited hosts and for what counts of other texts
+
+	// See apiv1.ShowResponse.
+	Branch            string
+	Others, Untrusted []*acl.Signed
 }
 
 // Policy returns the policy in force. If there is none, the error of the agent says so.
@@ -23,9 +27,29 @@ func (env *Env) Policy(ctx context.Context) (*Policy, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := acl.ParseWithGuests(signed.Text, r.GetGuests())
-	return &Policy{Signed: signed, All: all}, err
+	p := &Policy{Signed: signed, Branch: r.GetBranch()}
+	p.All, err = acl.ParseWithGuests(signed.Text, r.GetGuests()+r.GetImplied())
+	if err != nil {
+		return nil, err
+	}
+	p.Others, err = parseAll(r.GetOthers())
+	if err != nil {
+		return nil, err
+	}
+	p.Untrusted, err = parseAll(r.GetUntrusted())
+	return p, err
 }
 
-// Compiled returns the rules of the policy, including invited hosts, ready for access decisions.
+func parseAll(texts [][]byte) (all []*acl.Signed, err error) {
+	for _, text := range texts {
+		signed, err := acl.ParseSigned(text)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, signed)
+	}
+	return all, nil
+}
+
+// Compiled returns what the agent judges by, ready for access decisions.
 func (p *Policy) Compiled() *acl.Policy { return acl.CompileFile(p.Network, p.All) }

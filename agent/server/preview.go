@@ -1,0 +1,213 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"syncagent/acl"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fleet"
+	"syncagent/agent/internal/kv"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+)
+
+const (
+	strandedExamples = 5               // paths, and readers
+	maxExpelled      = 1000            // their revoke lines stay in every later text
+	readersWait      = 2 * time.Second // for readers that are fetching values
+	readersEvery     = 200 * time.Millisecond
+)
+
+// preview compares the policy in force with another one, on one snapshot.
+type preview struct {
+	*service
+	snap      kv.Snapshot
+	now, next *acl.Policy
+	out       batched[apiv1.PreviewResponse]
+}
+
+// Preview reports what another text would change. It is judged as it would be in force: with invited hosts, and with what counts of
+// the other texts.
+func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewRequest], stream *connect.ServerStream[apiv1.PreviewResponse]) error {
+	text := acl.Unsigned(r.Msg.GetText())
+	file, err := acl.Parse(text)
+	if err != nil {
+		return badPolicy(err)
+	}
+	v := preview{service: s, now: s.Store.Policy(), out: batched[apiv1.PreviewResponse]{stream: stream, message: &apiv1.PreviewResponse{}}}
+	v.next, err = s.Store.Judge(&acl.Signed{Text: text, File: file, Serial: file.Serial, Network: s.Network}, s.Store.PolicyTexts())
+	if err != nil {
+		return err
+	}
+	v.snap, err = s.Store.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer v.snap.Close()
+	live, err := v.snap.Preview(ctx, v.next, v.sendChange)
+	if err != nil {
+		return err
+	}
+	if r.Msg.GetRights() {
+		if err := v.sendRights(); err != nil {
+			return err
+		}
+	}
+	if err := v.sendKept(ctx); err != nil {
+		return err
+	}
+	v.out.message.Expelled = v.expelled()
+	losses := acl.ReadLosses(v.now, v.next, live)
+	for _, l := range losses {
+		v.out.message.ReadLosses = append(v.out.message.ReadLosses, &apiv1.ReadLoss{Subjects: l.Who, Lost: livePaths(l.Prefix, l.Live)})
+		if err := v.out.added(len(l.Prefix) + len(l.Who)*acl.MaxAlias); err != nil {
+			return err
+		}
+	}
+	if len(losses) > 0 || slices.ContainsFunc(v.now.Members(), func(k record.PublicKey) bool { return !v.next.Member(k) }) {
+		if err := v.findStranded(ctx, r.Msg.GetAskReaders()); err != nil {
+			return err
+		}
+	}
+	v.out.message.Live = []*apiv1.LivePaths{livePaths("/", live["/"])} // always, so that a caller sees that this was counted
+	delete(live, "/")
+	for _, prefix := range slices.Sorted(maps.Keys(live)) {
+		v.out.message.Live = append(v.out.message.Live, livePaths(prefix, live[prefix]))
+	}
+	return v.out.flush()
+}
+
+func livePaths(prefix string, live acl.Live) *apiv1.LivePaths {
+	return &apiv1.LivePaths{Prefix: prefix, Paths: int64(live.Paths), Unseen: int64(live.Unseen)}
+}
+
+func (v *preview) sendChange(c crdtstore.PathChange) error {
+	l := kv.Labels{Policy: v.now}
+	change := &apiv1.PathChange{Path: c.Path, Revived: c.Revived}
+	if c.Lost != nil {
+		change.Lost = c.Lost.String()
+	}
+	if c.Undeleted != nil {
+		change.Undeleted = c.Undeleted.String()
+	}
+	if c.Now != nil {
+		change.Now = l.Entry(c.Now)
+	}
+	if c.Then != nil {
+		change.Then = l.Entry(c.Then)
+	}
+	v.out.message.Changes = append(v.out.message.Changes, change)
+	return v.out.added(len(c.Path))
+}
+
+func (v *preview) sendRights() error {
+	for _, r := range acl.Diff(v.now, v.next) {
+		change := &apiv1.RightChange{Subject: r.Subject, Path: r.Path, Gained: uint32(r.Gained), Lost: uint32(r.Lost), Kept: uint32(r.Kept)}
+		v.out.message.Rights = append(v.out.message.Rights, change)
+		if err := v.out.added(len(r.Path)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *preview) sendKept(ctx context.Context) error {
+	if !v.next.File().Revokes() {
+		return nil
+	}
+	kept, err := v.snap.KeptOfRevoked(ctx, v.next)
+	if err != nil {
+		return err
+	}
+	for line, author := range kept {
+		v.out.message.Kept = append(v.out.message.Kept, &apiv1.KeptVersion{Version: line.String(), Author: author.String()})
+		if err := v.out.added(0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// expelled returns the hosts that came only by invitations that the next policy revokes.
+func (v *preview) expelled() (hosts []string) {
+	guests := slices.DeleteFunc(slices.Clone(v.now.Guests()), func(g acl.Guest) bool {
+		return v.next.Known(g.Key) || slices.ContainsFunc(g.By, func(i acl.Invitation) bool { return !v.next.Revoked(i.Key) })
+	})
+	slices.SortStableFunc(guests, func(a, b acl.Guest) int { return b.Seen.Compare(a.Seen) })
+	for _, g := range guests[:min(len(guests), maxExpelled)] {
+		hosts = append(hosts, g.Key.String())
+	}
+	return hosts
+}
+
+// unconfirmed are values that are safe if one of some readers has them.
+type unconfirmed struct {
+	readers []record.PublicKey
+	apiv1.Stranded
+}
+
+// findStranded reports the values that may end up on no member. Without ask it leaves out those that other hosts may have.
+func (v *preview) findStranded(ctx context.Context, ask bool) error {
+	unread, open := &apiv1.Stranded{}, map[*record.PublicKey]*unconfirmed{} // values with the same rules share their list of readers
+	err := v.snap.Stranded(ctx, v.next, func(value crdtstore.StrandedValue) error {
+		count := unread
+		if len(value.Readers) > 0 {
+			list := &value.Readers[0]
+			open[list] = cmp.Or(open[list], &unconfirmed{readers: value.Readers})
+			count = &open[list].Stranded
+		}
+		count.Values++
+		if value.Path != "" {
+			count.Paths = withExamples(count.Paths, value.Path)
+		}
+		return nil
+	})
+	v.out.message.Unread = unread
+	if err != nil || !ask {
+		return err
+	}
+	undelivered := &apiv1.Stranded{}
+	for _, u := range v.askReaders(ctx, slices.Collect(maps.Values(open))) {
+		undelivered.Values += u.Values
+		undelivered.Paths = withExamples(undelivered.Paths, u.Paths...)
+		for _, k := range u.readers {
+			undelivered.Readers = withExamples(undelivered.Readers, v.now.Alias(k))
+		}
+	}
+	v.out.message.Undelivered = undelivered
+	return ctx.Err()
+}
+
+func withExamples(examples []string, more ...string) []string {
+	for _, one := range more {
+		if len(examples) < strandedExamples && !slices.Contains(examples, one) {
+			examples = append(examples, one)
+		}
+	}
+	return examples
+}
+
+// askReaders returns the values of which no reader is up to date. This agent may not know their paths, so it cannot ask for them
+// one by one: a reader counts if it has all blocks and lacks no value.
+func (v *preview) askReaders(ctx context.Context, open []*unconfirmed) []*unconfirmed {
+	for end := time.Now().Add(readersWait); len(open) > 0; {
+		upToDate := map[string]bool{}
+		for _, h := range v.AskHosts(ctx, fleet.DefaultTimeout) {
+			upToDate[h.GetPeerId()] = h.GetReport().GetReady() && h.GetBehind() == 0 && h.GetReport().GetMissingEntries() == 0
+		}
+		open = slices.DeleteFunc(open, func(u *unconfirmed) bool {
+			return slices.ContainsFunc(u.readers, func(k record.PublicKey) bool { return upToDate[k.String()] })
+		})
+		if len(open) > 0 && (time.Now().After(end) || !pause.For(ctx, readersEvery)) {
+			break
+		}
+	}
+	return open
+}

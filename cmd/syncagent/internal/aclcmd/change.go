@@ -1,0 +1,248 @@
+package aclcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+)
+
+// maxForeignSerial bounds the serial that a text takes from texts that are not in force. A thief may have signed the highest one.
+const maxForeignSerial = 1 << 32
+
+// change is a policy text on its way to replace the one in force.
+type change struct {
+	network record.NetworkID
+	admins  []record.PublicKey
+	now     *cli.Policy // nil: none is in force, which only a whole text may change
+
+	serial    uint64        // the lowest that the new text may have
+	others    []*acl.Signed // trusted texts with lines that must survive
+	forks     []*acl.Signed // those of others that are not merged
+	untrusted []*acl.Signed // they may be a thief's: their lines are listed, never taken
+
+	// An edit may set these.
+	origin   *acl.File  // what the new text is made from, if that is not the text in force
+	reviewed []acl.Keep // versions that the admin keeps, even if their author is revoked
+	merge    mergeMode
+	once     bool // the command cannot start again from a newer policy
+
+	text     []byte   // unsigned, without a parent
+	warnings []string // to show before it is signed
+}
+
+// mergeMode says which forks a change ends.
+type mergeMode int
+
+const (
+	mergeNone     mergeMode = iota
+	mergeComplete           // those whose changes it has
+	mergeAll
+)
+
+// load asks the agent for what the change starts from.
+func (p *change) load(ctx context.Context, env *cli.Env) (err error) {
+	p.now, err = env.Policy(ctx)
+	if err == nil {
+		p.startFrom(p.now)
+	}
+	if api.CodeOf(err) != api.CodeNoPolicy {
+		return err
+	}
+	log, err := askLog(ctx, env)
+	p.serial = 1
+	for _, t := range log {
+		p.untrusted = append(p.untrusted, t.Signed)
+		if t.Serial < maxForeignSerial { // other hosts may still have that text in force
+			p.serial = max(p.serial, t.Serial+1)
+		}
+	}
+	return err
+}
+
+func (p *change) startFrom(now *cli.Policy) {
+	p.now, p.serial, p.others, p.untrusted = now, now.Serial+1, now.Others, now.Untrusted
+	p.forks = acl.Forks(now.Signed, now.Others)
+}
+
+// file returns the text in force, or nil.
+func (p *change) file() *acl.File {
+	if p.now == nil {
+		return nil
+	}
+	return p.now.File
+}
+
+// set takes the new text. It gets the network, the next serial unless it has a higher one, and the lines of other texts that must
+// survive. The agent judges by those already, but only while it trusts their keys.
+func (p *change) set(text []byte) error {
+	file, err := acl.Parse(text)
+	if err != nil {
+		return err
+	}
+	p.serial = max(p.serial, file.Serial)
+	p.text = acl.SetHeader(text, p.network, p.serial)
+	for _, other := range p.others {
+		from := other.File
+		if !slices.Contains(p.forks, other) {
+			from = &acl.File{Revoked: from.Revoked}
+		}
+		with, taken, err := acl.Inherit(p.text, from)
+		if err != nil { // a revocation must not fail for that
+			p.warn(fmt.Sprintf("cannot take over the lines of %s", nameOf(other)), []string{err.Error()})
+			continue
+		}
+		p.text = with
+		p.warn("this takes over from "+nameOf(other), taken.Describe())
+	}
+	return nil
+}
+
+// maxListed bounds the lines that one warning lists.
+const maxListed = 50
+
+// warn notes a warning that lists lines, if there are any.
+func (p *change) warn(what string, lines []string) {
+	if len(lines) > 0 {
+		p.warnings = append(p.warnings, listed(what, lines))
+	}
+}
+
+func (p *change) takeWarnings() []string {
+	warnings := p.warnings
+	p.warnings = nil
+	return warnings
+}
+
+func listed(what string, lines []string) string {
+	if len(lines) > maxListed {
+		lines = append(lines[:maxListed:maxListed], fmt.Sprintf("and %d more: `syncagent acl show SERIAL` prints a policy", len(lines)-maxListed))
+	}
+	return what + ":\n  " + strings.Join(lines, "\n  ")
+}
+
+func nameOf(text *acl.Signed) string {
+	return fmt.Sprintf("policy %d (%x)", text.Serial, text.Hash[:6])
+}
+
+// listForeignLines lists the revocations, retirements and kept versions that an admin key would sign for the first time, and those
+// of untrusted keys that the text leaves out. Only the admin can tell which of them are a thief's.
+func (p *change) listForeignLines(ctx context.Context, env *cli.Env, admin record.PublicKey) error {
+	file, err := acl.Parse(p.text)
+	if err != nil {
+		return err
+	}
+	var left []string
+	for _, text := range p.untrusted {
+		left = append(left, file.Lacks(text.File).Describe()...)
+	}
+	slices.Sort(left)
+	p.warn("these lines are void, because no trusted key has signed them; repeat those that you want with `acl revoke` and `acl retire`", slices.Compact(left))
+	signedBefore := func(text *acl.Signed) bool {
+		_, ok := text.SignedBy(p.network, []record.PublicKey{admin})
+		return ok
+	}
+	if p.now == nil || signedBefore(p.now.Signed) {
+		return nil
+	}
+	log, err := askLog(ctx, env)
+	if err != nil {
+		return err
+	}
+	var own *acl.File
+	if i := slices.IndexFunc(log, func(t loggedText) bool { return signedBefore(t.Signed) }); i >= 0 {
+		own = log[i].File
+	}
+	p.warn("this key signs for the first time what another admin key has added", own.Lacks(p.now.File).Describe())
+	return nil
+}
+
+// withParent returns the text to sign, and the forks that it leaves open.
+func (p *change) withParent(ctx context.Context, env *cli.Env) (text []byte, open []*acl.Signed, err error) {
+	if p.now == nil || p.now.Branch == "" { // an earlier release could take two texts for one place in the history
+		return p.text, nil, nil
+	}
+	var merged []*acl.Signed
+	for _, fork := range p.forks {
+		ends, err := p.merges(ctx, env, fork)
+		if err != nil {
+			return nil, nil, err
+		}
+		if ends {
+			merged = append(merged, fork)
+		} else {
+			open = append(open, fork)
+		}
+	}
+	if p.now.File.Lineage() == nil { // whatever follows a text without a parent replaces its twins
+		merged, open = p.forks, nil
+	}
+	return acl.SetLineage(p.text, acl.NextLineage(p.now.Signed, p.serial, p.now.Branch, merged, open)), open, nil
+}
+
+// merges reports whether the change ends a fork, and says which changes of the fork it lacks.
+func (p *change) merges(ctx context.Context, env *cli.Env, fork *acl.Signed) (bool, error) {
+	if p.merge == mergeNone {
+		return false, nil
+	}
+	file, err := acl.Parse(p.text)
+	if err != nil {
+		return false, err
+	}
+	log, err := askLog(ctx, env)
+	if err != nil {
+		return false, err
+	}
+	missing := missingChanges(file, p.now.Signed, fork, log)
+	if len(missing) > 0 {
+		env.Warn("%s", listed("this lacks changes of "+nameOf(fork), missing))
+	}
+	return len(missing) == 0 || p.merge == mergeAll, nil
+}
+
+// missingChanges returns the changes of a fork that a text lacks. If the log no longer has a text from before the fork, these are all
+// lines in which the two differ.
+func missingChanges(text *acl.File, inForce, fork *acl.Signed, log []loggedText) []string {
+	differences := acl.Changes(text, fork.File)
+	base := slices.IndexFunc(log, func(t loggedText) bool { return !t.untrusted && inForce.Descends(t.Signed) && fork.Descends(t.Signed) })
+	if base < 0 {
+		return differences
+	}
+	changes := acl.Changes(log[base].File, fork.File)
+	return slices.DeleteFunc(differences, func(line string) bool {
+		_, changed := slices.BinarySearch(changes, line)
+		return !changed
+	})
+}
+
+// loggedText is a text that the agent keeps.
+type loggedText struct {
+	*acl.Signed
+	inForce, untrusted, unmerged bool
+}
+
+// askLog returns the texts that the agent keeps, the highest first.
+func askLog(ctx context.Context, env *cli.Env) ([]loggedText, error) {
+	r, err := cli.Ask(ctx, env, env.Agent().Policy.Log, &apiv1.LogRequest{})
+	if err != nil {
+		return nil, err
+	}
+	return parseLog(r)
+}
+
+func parseLog(r *apiv1.LogResponse) (log []loggedText, err error) {
+	for _, t := range r.GetTexts() {
+		signed, err := acl.ParseSigned(t.GetSigned())
+		if err != nil {
+			return nil, err
+		}
+		log = append(log, loggedText{signed, t.GetInForce(), t.GetUntrusted(), t.GetUnmerged()})
+	}
+	return log, nil
+}

@@ -1,0 +1,121 @@
+package aclcmd
+
+import (
+	"context"
+	"slices"
+
+	"syncagent/acl"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+)
+
+// effect is what a text would change, as the agent has worked it out.
+type effect struct {
+	lost, undeleted, revived pathCount
+	rights                   []acl.RightChange
+	reads                    []acl.ReadLoss
+	unread, undelivered      *apiv1.Stranded
+	kept                     map[acl.Keep]record.PublicKey // keep lines for versions of revoked keys, with those keys
+	expelled                 []acl.KeyLine                 // hosts of invitations that the text revokes
+}
+
+// previewOptions ask for the parts of an effect that take time.
+type previewOptions struct {
+	rights, askReaders bool
+	changes            *[]*apiv1.PathChange // set to all paths that would change; may be nil
+}
+
+// preview asks the agent what the text would change. With an error it returns what is known so far.
+func preview(ctx context.Context, env *cli.Env, p *change, o previewOptions) (*effect, error) {
+	ctx, cancel := env.WithShortTimeout(ctx) // a revocation must not wait for it
+	defer cancel()
+	request := &apiv1.PreviewRequest{Text: p.text}
+	if p.now != nil && p.now.Branch != "" {
+		request.Rights, request.AskReaders = o.rights, o.askReaders
+	}
+	if o.changes != nil {
+		*o.changes = nil
+	}
+	e, live := &effect{kept: map[acl.Keep]record.PublicKey{}}, map[string]acl.Live{}
+	err := cli.Receive(ctx, env, env.Agent().Policy.Preview, request, func(r *apiv1.PreviewResponse) error {
+		for _, one := range r.GetChanges() {
+			if err := e.addChange(one); err != nil {
+				return err
+			}
+		}
+		if o.changes != nil {
+			*o.changes = append(*o.changes, r.GetChanges()...)
+		}
+		for _, l := range r.GetLive() {
+			live[l.GetPrefix()] = liveOf(l)
+		}
+		return e.add(r)
+	})
+	if err == nil && p.now != nil && p.now.Branch == "" {
+		err = e.completeForOldAgent(env, p, live)
+	}
+	return e, err
+}
+
+func liveOf(l *apiv1.LivePaths) acl.Live {
+	return acl.Live{Paths: int(l.GetPaths()), Unseen: int(l.GetUnseen())}
+}
+
+func (e *effect) addChange(c *apiv1.PathChange) error {
+	if c.GetRevived() {
+		e.revived.add(c)
+	}
+	switch {
+	case c.GetLost() != "":
+		return e.lost.addVersion(c, c.GetLost())
+	case c.GetUndeleted() != "":
+		return e.undeleted.addVersion(c, c.GetUndeleted())
+	}
+	return nil
+}
+
+// add takes all of a message but its changes.
+func (e *effect) add(r *apiv1.PreviewResponse) error {
+	for _, c := range r.GetRights() {
+		e.rights = append(e.rights, acl.RightChange{
+			Subject: c.GetSubject(), Path: c.GetPath(), Gained: acl.Op(c.GetGained()), Lost: acl.Op(c.GetLost()), Kept: acl.Op(c.GetKept()),
+		})
+	}
+	for _, l := range r.GetReadLosses() {
+		e.reads = append(e.reads, acl.ReadLoss{Who: l.GetSubjects(), Prefix: l.GetLost().GetPrefix(), Live: liveOf(l.GetLost())})
+	}
+	for _, k := range r.GetKept() {
+		version, whole, err := record.ParseVersion(k.GetVersion())
+		if err != nil {
+			return err
+		}
+		e.kept[acl.Keep{Version: version, Whole: whole}], err = record.ParsePublicKey(k.GetAuthor())
+		if err != nil {
+			return err
+		}
+	}
+	for _, host := range r.GetExpelled() {
+		key, err := record.ParsePublicKey(host)
+		if err != nil {
+			return err
+		}
+		e.expelled = append(e.expelled, acl.KeyLine{Key: key})
+	}
+	e.unread, e.undelivered = r.GetUnread(), r.GetUndelivered() // the last message has them
+	return nil
+}
+
+// completeForOldAgent works out the rights, which agents of earlier releases do not. It cannot see invited hosts.
+func (e *effect) completeForOldAgent(env *cli.Env, p *change, live map[string]acl.Live) error {
+	file, err := acl.Parse(p.text)
+	if err != nil {
+		return err
+	}
+	before, after := acl.CompileFile(p.network, p.now.File), acl.CompileFile(p.network, file)
+	e.rights, e.reads = acl.Diff(before, after), acl.ReadLosses(before, after, live)
+	if len(live) == 0 && slices.ContainsFunc(e.rights, func(r acl.RightChange) bool { return r.Lost&acl.Read != 0 }) {
+		env.Warn("some hosts would lose read rights; this agent is too old to count the paths: `syncagent acl diff` lists the rights")
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+package crdtstore
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"syncagent/acl"
+	"syncagent/crdtstore/internal/view"
+	"syncagent/crdtstore/record"
+)
+
+// StrandedValue is a live value that may be on no member under another policy. A host drops a value as soon as it may not read it,
+// unless it wrote it, and a host that has left hands nothing over.
+type StrandedValue struct {
+	Path string // empty: this agent may not read it, or holds nothing of it
+	// Readers are the members that may read it under both policies: it is safe if one of them has it. If there are none, it is lost.
+	// Values with the same rules share this slice.
+	Readers []record.PublicKey
+}
+
+// Stranded calls fn for every live value whose last reader would go if next were in force, and for those that this agent does not keep
+// and that may be only on a host that would leave. It reads all slots. It ends with ctx, or with an error of fn.
+func (n *Snapshot) Stranded(ctx context.Context, next *acl.Policy, fn func(StrandedValue) error) error {
+	var failed error
+	rules := n.viewRules(&failed)
+	readers := readersByRule{now: n.policy, next: next, before: n.policy.Members(), after: next.Members(), known: map[record.Tag]*readerChange{}}
+	return n.eachPath(ctx, func(slots []*view.Slot) error {
+		s := winnerOf(slots, rules)
+		if s == nil || record.IsSighting(s.Tags) || !next.Allowed(s.Author, s.Tags, s.Version) {
+			return failed
+		}
+		r := readers.at(s.Tags)
+		heldHere := s.Holds() && next.Member(n.s.self) && (s.Own || next.MayRead(n.s.self, s.Tags))
+		keeperStays := heldHere || next.Member(s.Author)
+		authorLeaves := n.policy.Member(s.Author) && !next.Member(s.Author)
+		var stranded bool
+		if len(r.stay) == 0 {
+			stranded = r.had && !(r.come && keeperStays) || authorLeaves && !heldHere
+		} else {
+			stranded = !keeperStays && (authorLeaves || r.leave)
+		}
+		if !stranded || !n.mayBeValue(s) {
+			return failed
+		}
+		return fn(StrandedValue{Path: n.nameOf(slots, rules), Readers: r.stay})
+	})
+}
+
+// readerChange says how the members that may read a path differ between two policies.
+type readerChange struct {
+	stay  []record.PublicKey
+	had   bool // there are readers now
+	leave bool // one of them would be no member
+	come  bool // there would be a new one
+}
+
+// readersByRule works out the readers once for all paths that have the same rules.
+type readersByRule struct {
+	now, next     *acl.Policy
+	before, after []record.PublicKey           // members
+	known         map[record.Tag]*readerChange // by the prefix of the closest rule; zero for /
+}
+
+func (c *readersByRule) at(tags []record.Tag) *readerChange {
+	var rule record.Tag
+	if prefix := closestRule(c.now, c.next, tags); prefix != "/" {
+		rule = tags[strings.Count(prefix, "/")-1]
+	}
+	if r := c.known[rule]; r != nil {
+		return r
+	}
+	r := &readerChange{}
+	for _, k := range c.before {
+		if !c.now.MayRead(k, tags) {
+			continue
+		}
+		r.had = true
+		if !c.next.Member(k) {
+			r.leave = true
+		} else if c.next.MayRead(k, tags) {
+			r.stay = append(r.stay, k)
+		}
+	}
+	r.come = len(r.stay) == 0 && slices.ContainsFunc(c.after, func(k record.PublicKey) bool { return c.next.MayRead(k, tags) })
+	c.known[rule] = r
+	return r
+}
+
+// closestRule returns the longest prefix of a path that either policy has a rule for.
+func closestRule(a, b *acl.Policy, tags []record.Tag) string {
+	prefix := a.ClosestRule(tags)
+	if deeper := b.ClosestRule(tags); len(deeper) > len(prefix) {
+		return deeper
+	}
+	return prefix
+}
