@@ -49,9 +49,12 @@ const (
 type admission struct {
 	n       *Node
 	pending *pending.Hosts
+	resumed pause.Signal // by an operator
 }
 
-func newAdmission(n *Node) *admission { return &admission{n: n, pending: pending.New()} }
+func newAdmission(n *Node) *admission {
+	return &admission{n: n, pending: pending.New(), resumed: pause.NewSignal()}
+}
 
 // joinLoop makes handshakes with members for as long as this host is none. They learn its name, and take its invitation if it has one.
 func (ad *admission) joinLoop(ctx context.Context) {

@@ -3,45 +3,86 @@ package p2p
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"net"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	ma "github.com/multiformats/go-multiaddr"
 
+	"syncagent/internal/atomicfile"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 )
 
 // A copied host has the identity, the data and the known addresses of its original. Together with the original it would write into
 // the same network: a test in a copy of production would change production. So an agent that has moved first asks at its last
-// addresses whether an agent with its identity runs there. As long as one does, it connects to nobody.
+// addresses whether an agent with its identity runs there. Once it has found one, it connects to nobody until an operator
+// resumes it: the original may be off for only a moment, and the copy may have taken writes meanwhile.
 
-// AlarmCopied says that the host from which this one was copied still runs.
+// AlarmCopied says that the host from which this one was copied has been seen running.
 const AlarmCopied = "copied"
 
-const (
-	originalEvery = 5 * time.Second
-	originalWait  = 8 * time.Second // for its answer: something else may take connections at a former address, and never answer
-	originalTries = 3               // at an address that takes connections: a busy original may not answer on the first one
-)
+// originalTries is how often an address is asked that takes connections: a busy original may not answer the first time.
+const originalTries = 3
 
-// waitWhileCloned blocks while another agent with this identity answers at this host's previous addresses.
+// waitWhileCloned blocks if another agent with this identity answers at this host's previous addresses, or did so before. Each Resume
+// asks there again, and ends the wait if nobody answers.
 func (ad *admission) waitWhileCloned(ctx context.Context) {
-	alarm := ""
-	for ctx.Err() == nil {
-		at := ad.originalAt(ctx)
-		if at != alarm {
-			alarm = at
-			if at != "" {
-				at = "an agent with the same identity runs at " + at + ": this host is a copy, and stays disconnected"
-			}
-			ad.n.o.Alarm(AlarmCopied, at)
-		}
-		if alarm == "" || !pause.For(ctx, originalEvery) {
+	at := ad.seenOriginal()
+	if at == "" {
+		at = ad.originalAt(ctx)
+	}
+	if at == "" {
+		return
+	}
+	for at != "" {
+		ad.noteOriginal(at)
+		ad.n.o.Alarm(AlarmCopied, "an agent with the same identity was seen at "+at+": this host is a copy, and stays disconnected")
+		if !ad.resumed.Wait(ctx) {
 			return
 		}
+		at = ad.originalAt(ctx)
+	}
+	if ctx.Err() == nil { // else the question was cut short
+		ad.noteOriginal("")
+		ad.n.o.Alarm(AlarmCopied, "")
+	}
+}
+
+// copiedFile holds the key of a copy and the address of its original. A new identity makes it void.
+func (ad *admission) copiedFile() string { return ad.n.o.PeersFile + ".copied" }
+
+// seenOriginal returns the address at which an earlier run found the original, if it did.
+func (ad *admission) seenOriginal() string {
+	if ad.n.o.PeersFile == "" {
+		return ""
+	}
+	text, err := os.ReadFile(ad.copiedFile())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		ad.n.log.Warn("cannot tell whether this host was found to be a copy", "err", err)
+	}
+	if at, ours := strings.CutPrefix(string(text), ad.n.self.String()+" "); ours {
+		return strings.TrimSpace(at)
+	}
+	return ""
+}
+
+// noteOriginal records the address of the original for later runs. An empty address removes the record.
+func (ad *admission) noteOriginal(at string) {
+	var err error
+	switch {
+	case ad.n.o.PeersFile == "":
+	case at == "":
+		err = os.Remove(ad.copiedFile())
+	default:
+		err = atomicfile.Write(ad.copiedFile(), []byte(ad.n.self.String()+" "+at+"\n"), 0o600)
+	}
+	if err != nil {
+		ad.n.log.Warn("cannot record whether this host is a copy", "err", err)
 	}
 }
 

@@ -16,7 +16,8 @@ import (
 	"syncagent/p2p/internal/nethost"
 )
 
-// TestCopiedHostStaysAlone: a copy of a host that runs connects to nobody and says why, until the original is gone.
+// TestCopiedHostStaysAlone: a copy of a host that runs connects to nobody and says why, until the original is gone and an operator
+// resumes it.
 func TestCopiedHostStaysAlone(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "peers")
 	a, b := pair(t, nil)
@@ -51,6 +52,11 @@ func TestCopiedHostStaysAlone(t *testing.T) {
 		t.Error("the copy has connections, or the original has none")
 	}
 	b.stop()
+	theCopy.stop()
+	alarm.Store("")
+	theCopy = start(t, "copy", replica, o)
+	eventually(t, func() bool { return says("this host is a copy") }, "it remembers its original, which is off")
+	theCopy.node.Resume()
 	eventually(t, func() bool { return connectedPeers(theCopy) == 1 && !says("copy") }, "it takes the place of the original")
 }
 

@@ -349,9 +349,10 @@ func (n *Node) Pause() {
 	n.log.Info("peers paused")
 }
 
-// Resume ends Pause.
+// Resume ends Pause. It also lets a copied host connect, if its original no longer runs.
 func (n *Node) Resume() {
 	n.gate.paused.Store(false)
+	n.admission.resumed.Notify()
 	n.dialer.Wake()
 	n.log.Info("peers resumed")
 }

@@ -35,7 +35,7 @@ func (s *service) Show(context.Context, *connect.Request[apiv1.ShowRequest]) (*c
 		}
 	}
 	for _, stored := range s.Store.PolicyLog() {
-		if slices.ContainsFunc(texts, func(text *acl.Signed) bool { return bytes.HasPrefix(stored, text.Text) }) {
+		if slices.ContainsFunc(texts, func(text *acl.Signed) bool { return bytes.Equal(stored, text.Encode()) }) {
 			continue // not worth parsing
 		}
 		if text, err := acl.ParseSigned(stored); err == nil && !s.Store.Admins().Signed(text) && !in.Descends(text) && s.isNews(text, texts) {
