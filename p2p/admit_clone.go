@@ -26,8 +26,10 @@ import (
 // AlarmCopied says that the host from which this one was copied has been seen running.
 const AlarmCopied = "copied"
 
-// originalTries is how often an address is asked that takes connections: a busy original may not answer the first time.
-const originalTries = 3
+const (
+	originalWait  = 8 * time.Second // for its answer: something else may take connections at a former address, and never answer
+	originalTries = 3               // at an address that takes connections: a busy original may not answer on the first one
+)
 
 // waitWhileCloned blocks if another agent with this identity answers at this host's previous addresses, or did so before. Each Resume
 // asks there again, and ends the wait if nobody answers.
