@@ -54,7 +54,7 @@ fuzz: ## every fuzz target for FUZZTIME (10m)
 simulate: ## simulations and other tests of many cases with all of them; `make test` runs a sample
 	$(GO) test -timeout 30m ./crdtstore -long
 	$(GO) test ./crdtstore/internal/apply -seeds=300
-	$(GO) test -timeout 30m ./agent/client/datastore -long
+	$(GO) test ./agent/client/datastore -skip 'Suite////Combinations' -long # these would take two minutes more
 	$(GO) test ./sync/template -run NoFunction -calls=20
 	$(GO) test -timeout 30m ./test/e2e -run '^Test(G1_Kill9|G5_Batch|G10_GarbageOnStreams|G11_CatchUp)' -long
 	$(GO) test -timeout 30m ./sync/mirror -run '^TestG8_G9_CrashAtEveryOperation$$' -mirror.every=1

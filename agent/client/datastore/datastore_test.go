@@ -7,8 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,15 +22,16 @@ import (
 	"syncagent/agent/client/datastore"
 )
 
-var long = flag.Bool("long", false, "run all of go-datastore's suite, with its 1,151 combinations of queries")
+var long = flag.Bool("long", false, "run all of go-datastore's suite, not a sample")
 
 func TestMain(m *testing.M) {
 	flag.Parse()
 	dstest.ElemCount = 20 // the least that the suite allows: it syncs the disk for each
-	if !*long {
-		dstest.BasicSubtests = slices.DeleteFunc(dstest.BasicSubtests, func(f func(*testing.T, ds.Datastore)) bool {
-			return reflect.ValueOf(f).Pointer() == reflect.ValueOf(dstest.SubtestCombinations).Pointer()
-		})
+	if !*long {           // the others write 40,000 values to try filters, orders and limits, which are go-datastore's own code
+		dstest.BasicSubtests = []func(*testing.T, ds.Datastore){
+			dstest.SubtestBasicPutGet, dstest.SubtestNotFounds, dstest.SubtestPrefix, dstest.SubtestManyKeysAndQuery,
+			dstest.SubtestReturnSizes, dstest.SubtestBasicSync,
+		}
 	}
 	os.Exit(m.Run())
 }
