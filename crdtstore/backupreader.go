@@ -257,6 +257,9 @@ func (b *BackupReader) Check(ctx context.Context) (blocks, entries int64, err er
 	return blocks, entries, Incomplete(b.Omitted)
 }
 
+// Admins returns the peer IDs of the admins that the agent trusted. Backups of earlier releases do not have them.
+func (b *BackupReader) Admins() []string { return b.view.Admins }
+
 // maker returns what the head says about the agent that made the backup. A backup of an earlier release does not say which admins
 // that agent trusted: then they are taken to be these, or without any, all who signed.
 func (b *BackupReader) maker(network record.NetworkID, admins []record.PublicKey) (audit.Maker, error) {

@@ -72,21 +72,40 @@ func (b *Backup) Close() { b.zstd.Close() }
 
 // Policy returns the text in force among those of the backup that an admin of c signed; nil if there is none.
 func (b *Backup) Policy(c config.Config) (*acl.Signed, error) {
-	network, admins, err := c.Trust()
+	pins, err := c.Pins()
 	if err != nil {
 		return nil, err
 	}
+	_, texts := b.Policies(pins)
+	return acl.Effective(texts), nil
+}
+
+// Policies returns the admins to which the handovers in the backup lead from pins, and the texts that they signed.
+func (b *Backup) Policies(pins acl.Admins) (acl.Admins, []*acl.Signed) {
 	var texts []*acl.Signed
 	for _, text := range b.reader.Policies {
-		p, err := acl.ParseSigned(text)
-		if err != nil {
-			continue
-		}
-		if _, ok := p.SignedBy(network, admins); ok {
+		if p, err := acl.ParseSigned(text); err == nil {
 			texts = append(texts, p)
 		}
 	}
-	return acl.Effective(texts), nil
+	return pins.Among(texts)
+}
+
+// Admins returns the admins that the agent trusted when it made the backup. For a backup of an earlier release, which does not say so,
+// they are those of its token, if it has one.
+func (b *Backup) Admins() (acl.Admins, error) {
+	network, err := record.ParseNetworkID(b.Head.Network)
+	if err != nil {
+		return acl.Admins{}, api.Errorf(api.CodeBadBackup, "head of the backup: %w", err)
+	}
+	admins, err := acl.ParsePeerIDs(b.reader.Admins())
+	if err != nil {
+		return acl.Admins{}, api.Errorf(api.CodeBadBackup, "head of the backup: %w", err)
+	}
+	if t, err := acl.ParseToken(b.Head.Token); err == nil && len(admins) == 0 {
+		admins = t.Admins
+	}
+	return acl.Pin(network, admins).Fixed(), nil
 }
 
 // Check reads the backup to its end and verifies every signature and hash.

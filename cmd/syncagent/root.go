@@ -22,6 +22,7 @@ func addCommands(env *cli.Env, root *cobra.Command) {
 		aclcmd.Invite(env),
 		aclcmd.Retire(env),
 		aclcmd.Revoke(env),
+		aclcmd.Handover(env),
 	)
 	section(acl, "policy", "Policy:",
 		aclcmd.Show(env),

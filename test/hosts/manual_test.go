@@ -32,6 +32,7 @@ func TestManual(t *testing.T) {
 			begins: "syncagent acl revoke web2 --since", on: "web1", before: "web3: syncagent put /both/y two --wait web1",
 			with: map[string]string{"web2": "web3", "$EDITOR written": "sed -i '/shown/!d' written"}, then: "web1: syncagent get /both/y | grep two; ! syncagent get /both/x",
 		},
+		example{begins: "laptop$ syncagent id new", except: "TestHandover types it"},
 		example{
 			begins: "syncagent id new deploy", on: "web1", before: "web1: echo new >tls.key",
 			with: map[string]string{"--out deploy.key": "--out deploy.key >line", "'identity deploy 12D3KooWE...'": "@line"},

@@ -19,7 +19,7 @@ const maxForeignSerial = 1 << 32
 // change is a policy text on its way to replace the one in force.
 type change struct {
 	network record.NetworkID
-	admins  []record.PublicKey
+	admins  acl.Admins
 	now     *cli.Policy // nil: none is in force, which only a whole text may change
 
 	serial    uint64        // the lowest that the new text may have
@@ -32,6 +32,7 @@ type change struct {
 	reviewed []acl.Keep // versions that the admin keeps, even if their author is revoked
 	merge    mergeMode
 	once     bool // the command cannot start again from a newer policy
+	fresh    bool // the text has no parent, and no lines of other texts: it comes with a handover, after which they do not count
 
 	text     []byte   // unsigned, without a parent
 	warnings []string // to show before it is signed
@@ -69,6 +70,14 @@ func (p *change) load(ctx context.Context, env *cli.Env) (err error) {
 func (p *change) startFrom(now *cli.Policy) {
 	p.now, p.serial, p.others, p.untrusted = now, now.Serial+1, now.Others, now.Untrusted
 	p.forks = acl.Forks(now.Signed, now.Others)
+}
+
+// base returns the signed text in force, or nil.
+func (p *change) base() *acl.Signed {
+	if p.now == nil {
+		return nil
+	}
+	return p.now.Signed
 }
 
 // file returns the text in force, or nil.
@@ -159,13 +168,17 @@ func (p *change) listForeignLines(ctx context.Context, env *cli.Env, admin recor
 	if i := slices.IndexFunc(log, func(t loggedText) bool { return signedBefore(t.Signed) }); i >= 0 {
 		own = log[i].File
 	}
-	p.warn("this key signs for the first time what another admin key has added", own.Lacks(p.now.File).Describe())
+	from := p.now.File
+	if p.fresh {
+		from = file
+	}
+	p.warn("this key signs for the first time what another admin key has added", own.Lacks(from).Describe())
 	return nil
 }
 
 // withParent returns the text to sign, and the forks that it leaves open.
 func (p *change) withParent(ctx context.Context, env *cli.Env) (text []byte, open []*acl.Signed, err error) {
-	if p.now == nil || p.now.Branch == "" { // an earlier release could take two texts for one place in the history
+	if p.now == nil || p.fresh || p.now.Branch == "" { // an earlier release could take two texts for one place in the history
 		return p.text, nil, nil
 	}
 	var merged []*acl.Signed

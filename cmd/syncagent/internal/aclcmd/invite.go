@@ -104,12 +104,11 @@ func runInvite(ctx context.Context, env *cli.Env, args []string, o inviteOptions
 	if err != nil {
 		return err
 	}
-	cfg, err := env.LoadNetworkConfig()
+	admin, err := hostcmd.LoadAdmin(ctx, env, o.adminKey)
 	if err != nil {
 		return err
 	}
-	admin, genesis, err := hostcmd.TokenKey(cfg, o.adminKey)
-	if err != nil {
+	if _, err := admin.Genesis(); err != nil { // before the policy changes
 		return err
 	}
 	_, key, err := ed25519.GenerateKey(rand.Reader)
@@ -117,7 +116,7 @@ func runInvite(ctx context.Context, env *cli.Env, args []string, o inviteOptions
 		return err
 	}
 	i.Key, i.Group = record.KeyOf(key), group
-	err = editPolicy(ctx, env, o.adminKey, nil, func(p *change) ([]byte, error) {
+	err = applyAs(ctx, env, admin, nil, ofTextInForce(func(p *change) ([]byte, error) {
 		if !p.now.File.HasGroup(group) {
 			return nil, cli.Usagef("the policy has no group %s", group).WithHint("names of groups begin with @; `syncagent acl show` lists them, and a line `group @NAME` adds one")
 		}
@@ -126,15 +125,14 @@ func runInvite(ctx context.Context, env *cli.Env, args []string, o inviteOptions
 			i.Name = fmt.Sprintf("invite-%s-%d", group[1:], n)
 		}
 		return acl.Invite(p.now.Text, i)
-	})
+	}))
 	if err != nil {
 		return err
 	}
-	token, err := hostcmd.NewToken(ctx, env, cfg, genesis, admin, time.Until(i.Until), peers...)
+	token, err := admin.NewToken(ctx, env, time.Until(i.Until), peers...)
 	if err != nil {
 		return err
 	}
-	hostcmd.WarnUnreachable(env, cfg, token.Bootstrap)
 	text := acl.InvitationText(token.Text, key)
 	env.Show(map[string]any{"invitation": text, "name": i.Name, "group": group, "until": i.Until.Format(time.RFC3339)}, func() { fmt.Fprintln(env.Stdout, text) })
 	env.Note("anyone who has this text can add hosts to %s until %s; to end it: syncagent acl retire %s", group, i.Until.Format(time.DateOnly), shell.Quote(i.Name))

@@ -2,7 +2,6 @@ package aclcmd
 
 import (
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -13,10 +12,8 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 )
@@ -82,40 +79,42 @@ func errNoPolicy() *api.Error {
 
 // editPolicy is applyPolicy for a change of the text in force, which there must be.
 func editPolicy(ctx context.Context, env *cli.Env, adminKey string, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
-	return applyPolicy(ctx, env, adminKey, check, func(p *change) ([]byte, error) {
+	return applyPolicy(ctx, env, adminKey, check, ofTextInForce(edit))
+}
+
+// ofTextInForce returns an edit that fails if no policy is in force.
+func ofTextInForce(edit func(*change) ([]byte, error)) func(*change) ([]byte, error) {
+	return func(p *change) ([]byte, error) {
 		if p.now == nil {
 			return nil, errNoPolicy()
 		}
 		return edit(p)
-	})
+	}
 }
 
 // applyPolicy calls edit for a new text and check for what that text takes away, signs it, and returns when it is in force
 // on the agent. A nil text from edit means that there is nothing to do; check may be nil, and may add to the text. If another
 // change comes first, both are called again.
 func applyPolicy(ctx context.Context, env *cli.Env, adminKey string, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
-	cfg, err := env.LoadNetworkConfig()
+	admin, err := hostcmd.LoadAdmin(ctx, env, adminKey)
 	if err != nil {
 		return err
 	}
-	key, err := hostcmd.PolicyKey(cfg, adminKey)
-	if err != nil {
-		return err
-	}
-	network, admins, err := cfg.Trust()
-	if err != nil {
-		return err
-	}
+	return applyAs(ctx, env, admin, check, edit)
+}
+
+// applyAs is applyPolicy for an admin whose key is loaded.
+func applyAs(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
 	for attempt, wait := 1, retryStep; ; attempt, wait = attempt+1, min(2*wait, retryMost) {
-		p := &change{network: network, admins: admins}
-		if err := p.draft(ctx, env, record.KeyOf(key), check, edit); err != nil {
+		p := &change{network: admin.ID, admins: admin.Admins}
+		if err := p.draft(ctx, env, admin, check, edit); err != nil {
 			return err
 		}
 		if p.text == nil {
 			env.Note("nothing to change")
 			return nil
 		}
-		err := putInForce(ctx, env, cfg, key, p)
+		err := putInForce(ctx, env, admin, p)
 		if api.CodeOf(err) != api.CodePrecondition || p.once || attempt == maxAttempts {
 			return err
 		}
@@ -126,8 +125,11 @@ func applyPolicy(ctx context.Context, env *cli.Env, adminKey string, check func(
 }
 
 // draft makes the text from the policy in force, and shows the admin what it does.
-func (p *change) draft(ctx context.Context, env *cli.Env, admin record.PublicKey, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
+func (p *change) draft(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
 	if err := p.load(ctx, env); err != nil {
+		return err
+	}
+	if err := admin.CheckBase(p.base()); err != nil {
 		return err
 	}
 	text, err := edit(p)
@@ -137,7 +139,7 @@ func (p *change) draft(ctx context.Context, env *cli.Env, admin record.PublicKey
 	if err := p.set(text); err != nil {
 		return err
 	}
-	if err := p.listForeignLines(ctx, env, admin); err != nil {
+	if err := p.listForeignLines(ctx, env, record.KeyOf(admin.Key)); err != nil {
 		return err
 	}
 	if check != nil {
@@ -153,12 +155,12 @@ func (p *change) draft(ctx context.Context, env *cli.Env, admin record.PublicKey
 func (p *change) keepFormer(text []byte) ([]byte, error) { return acl.KeepFormer(text, p.file()) }
 
 // putInForce signs the text. It fails with CodePrecondition if another text has replaced the one that the change started from.
-func putInForce(ctx context.Context, env *cli.Env, cfg config.Config, key ed25519.PrivateKey, p *change) error {
+func putInForce(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, p *change) error {
 	text, open, err := p.withParent(ctx, env)
 	if err != nil {
 		return err
 	}
-	if p.now == nil || p.now.Branch == "" { // the agent cannot check a text without a parent, and a question may have waited long
+	if p.now == nil || p.now.Branch == "" && !p.fresh { // the agent cannot check a text without a parent, and a question may have waited long
 		now, err := env.Policy(ctx)
 		if err != nil && api.CodeOf(err) != api.CodeNoPolicy {
 			return err
@@ -168,14 +170,12 @@ func putInForce(ctx context.Context, env *cli.Env, cfg config.Config, key ed2551
 				WithHint("run this command again to start from the new policy")
 		}
 	}
-	signed := acl.Sign(text, p.network, key)
+	signed := admin.SignPolicy(text, p.base())
 	r, err := cli.Ask(ctx, env, env.Agent().Policy.Apply, &apiv1.ApplyRequest{Signed: signed})
 	if err != nil {
 		return err
 	}
-	if err := userfile.Write(cfg.PolicyFile(), signed, 0o644); err != nil {
-		env.Note("the policy is in force, but the copy beside the configuration could not be written: %v", err)
-	}
+	admin.Applied(env, signed)
 	env.Show(map[string]any{"serial": r.GetSerial(), "hash": r.GetHash()}, func() { env.Note("policy with serial %d is in force here", r.GetSerial()) })
 	for _, fork := range open {
 		env.Warn("%s was made at the same time elsewhere, and is not merged: `syncagent acl log` says what to do", nameOf(fork))

@@ -82,9 +82,9 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 		if err != nil {
 			return nil, err
 		}
-		if slices.Contains(p.admins, key) && p.now.File.AliasOf(key) == "" {
+		if p.admins.Has(key) && p.now.File.AliasOf(key) == "" {
 			return nil, cli.Usagef("%s is an admin key, which no policy can revoke", key).
-				WithHint("remove it from admins in the configuration of every host")
+				WithHint("remove it from admins: `syncagent acl handover` with the keys that stay")
 		}
 		p.reviewed = keeps
 		ofClient = !p.now.Compiled().Member(key) && p.now.File.AliasOf(key) == p.now.All.AliasOf(key)

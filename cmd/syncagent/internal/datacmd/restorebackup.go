@@ -3,7 +3,6 @@ package datacmd
 import (
 	"bufio"
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io"
@@ -14,10 +13,8 @@ import (
 	"filippo.io/age/armor"
 	"github.com/spf13/cobra"
 
-	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/backup"
-	"syncagent/agent/config"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -28,9 +25,9 @@ import (
 )
 
 type restoreBackupOptions struct {
-	adminKey        string
-	identity, group string
-	dryRun          bool
+	adminKey         string
+	identity, group  string
+	dryRun, newAdmin bool
 }
 
 // RestoreBackup returns the command `syncagent restore-backup`.
@@ -52,17 +49,24 @@ it then also gets later writes. To restore older values in a running network, se
 The host first needs an identity and a configuration for the backup's network: its old ones,
 or new ones from ` + "`syncagent join`" + ` with the token that --dry-run prints. With --admin-key,
 --dry-run prints a new token, and restore-backup admits an identity that the backup's policy
-does not have.`,
+does not have. If the backup is older than that key, add --new-admin to both.`,
 		RunE: cli.RunWith(env, runRestoreBackup, &o),
 	}
 	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt with the age identity in `FILE`")
 	cmd.Flags().StringVar(&o.adminKey, "admin-key", "", "admit this host, or sign a new token, with the key in `FILE`")
+	cmd.Flags().BoolVar(&o.newAdmin, "new-admin", false, "the backup is older than the admin key: trust that key alone, and sign the backup's policy with it")
 	cmd.Flags().StringVar(&o.group, "group", aclcmd.DefaultGroup, "`@NAME` of the group to add this host to")
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only verify the backup and print what it contains")
 	return cmd
 }
 
 func runRestoreBackup(ctx context.Context, env *cli.Env, args []string, o restoreBackupOptions) error {
+	if o.newAdmin && o.adminKey == "" {
+		return cli.Usagef("--new-admin needs --admin-key")
+	}
+	if o.adminKey == keys.Stdin && args[0] == keys.Stdin {
+		return cli.Usagef("the backup and the admin key cannot both come from standard input").WithHint("give the key as <(COMMAND)")
+	}
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
 	b, err := openBackup(env, args[0], o.identity)
@@ -83,11 +87,14 @@ func runRestoreBackup(ctx context.Context, env *cli.Env, args []string, o restor
 
 // openBackup opens the file and leaves it open until the process ends.
 func openBackup(env *cli.Env, name, identityFile string) (*backup.Backup, error) {
+	if name == keys.Stdin && identityFile == keys.Stdin {
+		return nil, cli.Usagef("the backup and its age identity cannot both come from standard input").WithHint("give the identity as <(COMMAND)")
+	}
 	file, err := env.Open("backup", name)
 	if err != nil {
 		return nil, err
 	}
-	plainText, err := decrypted(file, identityFile)
+	plainText, err := decrypted(env, file, identityFile)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +106,7 @@ func openBackup(env *cli.Env, name, identityFile string) (*backup.Backup, error)
 }
 
 // decrypted returns the plain content of a file that may be encrypted.
-func decrypted(file io.Reader, identityFile string) (io.Reader, error) {
+func decrypted(env *cli.Env, file io.Reader, identityFile string) (io.Reader, error) {
 	const binary = "age-encryption.org/"
 	r := bufio.NewReaderSize(file, 64<<10)
 	begins, _ := r.Peek(len(armor.Header)) // a shorter file is no backup in any case
@@ -110,11 +117,15 @@ func decrypted(file io.Reader, identityFile string) (io.Reader, error) {
 	if identityFile == "" {
 		return nil, cli.Usagef("the backup is encrypted").WithHint("pass the age identity that can decrypt it: --identity FILE")
 	}
-	text, err := cli.ReadFile("age identity", identityFile, 1<<20)
+	source := "@" + identityFile
+	if identityFile == keys.Stdin {
+		source = identityFile
+	}
+	text, _, err := env.TextOf("age identity", source, 1<<20)
 	if err != nil {
 		return nil, err
 	}
-	identities, err := age.ParseIdentities(strings.NewReader(string(text)))
+	identities, err := age.ParseIdentities(strings.NewReader(text))
 	if err != nil {
 		// The library's error could quote the line, which is a secret.
 		return nil, cli.Usagef("%s has no age identity", identityFile).WithHint("use a file from age-keygen, with a line that begins with AGE-SECRET-KEY-")
@@ -143,7 +154,7 @@ func checkBackup(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreB
 	incomplete := reportOmitted(env, b.Omitted())
 	h := b.Head
 	if o.adminKey != "" {
-		h.Token, err = freshToken(h.Token, o.adminKey)
+		h.Token, err = freshToken(env, b, o)
 		if err != nil {
 			return err
 		}
@@ -163,24 +174,6 @@ func checkBackup(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreB
 		})
 	})
 	return incomplete
-}
-
-// freshToken signs a token again, with a new expiry: the one in a backup may have expired.
-func freshToken(text, adminKeyFile string) (string, error) {
-	t, err := acl.ParseToken(text)
-	if err != nil {
-		return "", api.Errorf("bad_token", "token in the backup: %w", err)
-	}
-	key, err := keys.Load(adminKeyFile)
-	if err != nil {
-		return "", err
-	}
-	t.Expires = time.Now().Add(hostcmd.DefaultTokenLife)
-	fresh, err := t.Sign(key)
-	if err != nil {
-		return "", cli.Usagef("admin key %s: %v", adminKeyFile, err)
-	}
-	return fresh, nil
 }
 
 // fillFrom restores into the data directory of the configuration.
@@ -225,51 +218,4 @@ func fillFrom(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreBack
 		env.Note("%d entries restored; next: %s", got.Stats.Entries, hostcmd.StartCommand(cfg.File, " --config "+shell.Quote(cfg.File)))
 	})
 	return incomplete
-}
-
-// admittingPolicy returns a signed policy that admits this host, or nil if the backup's policy does.
-func admittingPolicy(env *cli.Env, cfg config.Config, b *backup.Backup, self record.PublicKey, o restoreBackupOptions) ([]byte, error) {
-	now, err := b.Policy(cfg)
-	if err != nil {
-		return nil, err
-	}
-	if now == nil {
-		return nil, api.Errorf(api.CodeBadPolicy, "no policy in the backup is signed by one of the admins in %s", cfg.File).
-			WithHint("set admins there to those of the network")
-	}
-	network, err := record.ParseNetworkID(cfg.Network)
-	if err != nil {
-		return nil, err
-	}
-	if acl.Compile(network, now, []*acl.Signed{now}).Member(self) {
-		return nil, nil
-	}
-	host := acl.Identity{Alias: cfg.AgentName(), Key: self}
-	admin, err := hostcmd.PolicyKey(cfg, o.adminKey)
-	if o.adminKey == "" && api.CodeOf(err) == api.CodeNoKeyFile {
-		return nil, api.Errorf(api.CodeDenied, "the backup's policy does not admit this host, %s", host).
-			WithHint("admit it with --admin-key FILE, or restore the identity.key of an admitted host")
-	}
-	if err != nil {
-		return nil, err
-	}
-	return signAdmission(env, cfg, now, network, admin, host, o.group)
-}
-
-// signAdmission adds a host to a text and signs it. The serial is also above that of the join token, because this host
-// accepts no older policy.
-func signAdmission(env *cli.Env, cfg config.Config, now *acl.Signed, network record.NetworkID, admin ed25519.PrivateKey, host acl.Identity, into string) ([]byte, error) {
-	text, err := aclcmd.AdmitText(env, now, host, into)
-	if err != nil {
-		return nil, err
-	}
-	if text == nil {
-		return nil, api.Errorf(api.CodeDenied, "the backup's policy names this host, but does not let it replicate").
-			WithHint("add it to a group with the peer operation: --group @NAME")
-	}
-	serial := now.Serial
-	if t, err := hostcmd.LoadToken(cfg); err == nil {
-		serial = max(serial, t.PolicySerial)
-	}
-	return acl.Sign(acl.SetHeader(text, network, serial+1), network, admin), nil
 }

@@ -83,7 +83,7 @@ func runInit(ctx context.Context, env *cli.Env, _ []string, o initOptions) error
 		env.Note("using the existing %s", file)
 	}
 	env.Note("next: run `%s`, and `syncagent join TOKEN` on every other host, with this token:", StartCommand(s.file, s.quotedFlag()))
-	WarnUnreachable(env, s.cfg, token.Bootstrap)
+	warnUnreachable(env, &s.cfg, token.Bootstrap)
 	showToken(env, token)
 	return nil
 }
@@ -92,11 +92,15 @@ func initialisedAlready(ctx context.Context, env *cli.Env, s setup, o setupOptio
 	cfg := s.old
 	env.Note("%s is part of network %s already: nothing changed", cfg.AgentName(), cfg.Network)
 	noteIgnored(env, o, cfg)
-	env.Ignored("the network exists; add the key to admins in the configuration of every host", "admin")
+	env.Ignored("the network exists; `syncagent acl handover` changes its admin keys", "admin")
 	if len(userfile.Existing(cfg.IdentityFile())) == 0 {
 		env.Warn("%s is missing: restore it, or create a new identity with `syncagent join \"$(cat %s)\"%s`", cfg.IdentityFile(), shell.Quote(cfg.TokenFile()), s.quotedFlag())
 	}
-	return printToken(ctx, env, cfg, "", DefaultTokenLife)
+	n, err := ownNetwork(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	return printToken(ctx, env, n, "", DefaultTokenLife)
 }
 
 // writeNetwork writes the first policy and the token of a new network beside the configuration, and returns the token.
@@ -106,11 +110,16 @@ func writeNetwork(ctx context.Context, env *cli.Env, cfg *config.Config, g recor
 	for _, k := range g.Admins {
 		cfg.Admins = append(cfg.Admins, k.String())
 	}
-	text := acl.InitialPolicy(network, cfg.Name, host)
-	if err := userfile.Write(cfg.PolicyFile(), acl.Sign(text, network, admin), 0o644); err != nil {
+	signed := acl.Sign(acl.InitialPolicy(network, cfg.Name, host), network, admin)
+	if err := userfile.Write(cfg.PolicyFile(), signed, 0o644); err != nil {
 		return SignedToken{}, err
 	}
-	token, err := NewToken(ctx, env, *cfg, g, admin, DefaultTokenLife)
+	policy, err := acl.ParseSigned(signed)
+	if err != nil {
+		return SignedToken{}, err
+	}
+	first := Admin{Network: &Network{ID: network, Admins: acl.Pin(network, g.Admins), policy: policy}, Key: admin}
+	token, err := first.signToken(g, tokenAddresses(ctx, env, cfg, nil), DefaultTokenLife)
 	if err != nil {
 		return token, err
 	}

@@ -1,0 +1,123 @@
+package aclcmd
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/internal/pause"
+)
+
+const (
+	followWait  = 20 * time.Second // for hosts that answer, but have not followed yet
+	followEvery = 200 * time.Millisecond
+)
+
+// followers sorts the names of hosts by what a handover does to them.
+type followers struct {
+	done    []string // trust the new keys
+	pending []string // will, when the policy arrives
+	silent  []string // did not answer
+	unable  []string // with the reason
+}
+
+// sortFollowers judges each host as the host itself would: by the keys that it trusts and the chain of handovers.
+func sortFollowers(hosts []*apiv1.Host, network *hostcmd.Network) (f followers) {
+	want := network.Admins.Keys()
+	for _, h := range hosts {
+		trusted, _ := acl.ParsePeerIDs(h.GetReport().GetAdmins()) // a host that says nonsense cannot follow either
+		now := acl.Pin(network.ID, trusted)
+		then, _ := now.Follow(network.Chain())
+		switch {
+		case !answers(h):
+			f.silent = append(f.silent, h.GetName())
+		case len(trusted) == 0:
+			f.unable = append(f.unable, h.GetName()+": its release is too old")
+		case slices.Equal(now.Keys(), want):
+			f.done = append(f.done, h.GetName())
+		case h.GetReport().GetAdminsFixed():
+			f.unable = append(f.unable, h.GetName()+": its configuration has admins_fixed")
+		case !slices.Equal(then.Keys(), want):
+			f.unable = append(f.unable, h.GetName()+": it trusts other keys, "+acl.JoinKeys(now.Keys(), ", "))
+		default:
+			f.pending = append(f.pending, h.GetName())
+		}
+	}
+	return f
+}
+
+// answers reports whether a host was reached. The oldest releases answer without a report.
+func answers(h *apiv1.Host) bool {
+	return h.GetState() != apiv1.HostState_HOST_STATE_AWAY && h.GetState() != apiv1.HostState_HOST_STATE_SILENT
+}
+
+func askFollowers(ctx context.Context, env *cli.Env, network *hostcmd.Network) (followers, error) {
+	r, err := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{})
+	return sortFollowers(r.GetHosts(), network), err
+}
+
+// checkFollowers refuses a handover that would cut hosts off, unless the admin accepts that.
+func checkFollowers(ctx context.Context, env *cli.Env, network *hostcmd.Network, cutOff bool) error {
+	f, err := askFollowers(ctx, env, network)
+	if err != nil || len(f.unable) == 0 || cutOff {
+		return err
+	}
+	return api.Errorf(api.CodePrecondition, "nothing changed: these hosts cannot follow, so they would get no later policy or revocation:\n  %s", strings.Join(f.unable, "\n  ")).
+		WithHint("upgrade them, or correct admins in their configurations; --cut-off goes on without them")
+}
+
+// awaitFollowers waits until the hosts that answer trust the new keys, and names all that do not.
+func awaitFollowers(ctx context.Context, env *cli.Env, network *hostcmd.Network) error {
+	began := time.Now()
+	f, err := askFollowers(ctx, env, network)
+	for err == nil && len(f.pending) > 0 && time.Since(began) < followWait && pause.For(ctx, followEvery) {
+		f, err = askFollowers(ctx, env, network)
+	}
+	if err != nil {
+		return err
+	}
+	env.Note("%d of %d hosts trust these keys", len(f.done), len(f.done)+len(f.pending)+len(f.silent)+len(f.unable))
+	if len(f.unable) > 0 {
+		env.Warn("%s", listed("these hosts are cut off from later policies", f.unable))
+	}
+	if len(f.silent) > 0 {
+		env.Warn("%s", listed("these hosts did not answer; they follow when they are back, unless their release is too old", f.silent))
+	}
+	if len(f.pending) > 0 {
+		return api.Errorf(api.CodeTimeout, "%s", listed("the handover is in force here, but these hosts have not followed yet", f.pending)).
+			WithHint("`syncagent acl handover` shows whom each host trusts")
+	}
+	return nil
+}
+
+// listAdmins prints the admin keys that each host trusts.
+func listAdmins(ctx context.Context, env *cli.Env) error {
+	r, err := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{})
+	if err != nil {
+		return err
+	}
+	cli.ShowTable(env, r.GetHosts(), func(h *apiv1.Host) any {
+		return map[string]any{
+			"name": h.GetName(), "peer_id": h.GetPeerId(), "answered": answers(h),
+			"admins": append([]string{}, h.GetReport().GetAdmins()...), "fixed": h.GetReport().GetAdminsFixed(),
+		}
+	}, []string{"HOST", "TRUSTS"}, func(h *apiv1.Host) []string {
+		trusts := strings.Join(h.GetReport().GetAdmins(), " ")
+		switch {
+		case !answers(h):
+			trusts = "(no answer)"
+		case trusts == "":
+			trusts = "(too old to say, or to follow a handover)"
+		case h.GetReport().GetAdminsFixed():
+			trusts += " (fixed)"
+		}
+		return []string{h.GetName(), trusts}
+	})
+	return nil
+}

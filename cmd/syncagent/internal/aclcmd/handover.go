@@ -1,0 +1,175 @@
+package aclcmd
+
+import (
+	"context"
+	"crypto/ed25519"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	"syncagent/agent/keys"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/crdtstore/record"
+)
+
+type handoverOptions struct {
+	adminKeys []string
+	from      string
+	cutOff    bool
+	loss      lossOptions
+}
+
+// Handover returns the command `syncagent acl handover`.
+func Handover(env *cli.Env) *cobra.Command {
+	var o handoverOptions
+	cmd := &cobra.Command{
+		Use:   "handover [KEY...]",
+		Short: "Hand the network to new admin keys",
+		Long: `Replace all admin keys by the KEYs. Hosts follow without a restart, also those that are away now
+or join by an older token or invitation. Policies of the replaced keys no longer count.
+
+A KEY is a key file from ` + "`syncagent id new`" + `, or its peer ID; name a present key again to keep it.
+More than half of the present keys must sign, and one of the new ones. Repeat --admin-key, or
+write several keys to one pipe.
+
+The new keys sign the policy in force. If a thief may have changed it, find the last good one
+with ` + "`syncagent acl log`" + `, and name it with --from.
+
+Hosts of earlier releases cannot follow. The command names them, and needs --cut-off to go on:
+they then get no later policy, and trust the old keys until they are upgraded.
+
+Without KEY, list the admin keys that each host trusts.`,
+		Example: "  syncagent acl handover new.key --admin-key admin.key\n" +
+			"  cat admin.key new.key | ssh web1 syncagent acl handover 12D3KooW... --admin-key -",
+		RunE: cli.RunWith(env, runHandover, &o),
+	}
+	cmd.Flags().StringArrayVar(&o.adminKeys, "admin-key", nil, "sign with the keys in `FILE`; - is standard input")
+	cmd.Flags().StringVar(&o.from, "from", "", "sign the policy with this `SERIAL`, and drop all later changes, also revocations")
+	cmd.Flags().BoolVar(&o.cutOff, "cut-off", false, "go on although some hosts cannot follow")
+	o.loss.add(cmd)
+	return cmd
+}
+
+func runHandover(ctx context.Context, env *cli.Env, args []string, o handoverOptions) error {
+	if len(args) == 0 {
+		env.IgnoredExcept("without KEY, the command lists the admin keys of the hosts")
+		return listAdmins(ctx, env)
+	}
+	network, err := hostcmd.FindNetwork(ctx, env)
+	if err != nil {
+		return err
+	}
+	to, signers, err := handoverKeys(network, args, o.adminKeys)
+	if err != nil {
+		return err
+	}
+	if slices.Equal(to, network.Admins.Keys()) {
+		env.Note("nothing to change")
+		return awaitFollowers(ctx, env, network)
+	}
+	admin, err := network.Successor(to, signers)
+	if err != nil {
+		return err
+	}
+	if err := checkFollowers(ctx, env, admin.Network, o.cutOff); err != nil {
+		return err
+	}
+	if err := signForSuccessor(ctx, env, admin, o); err != nil {
+		return err
+	}
+	env.Note("the admins are now %s", acl.JoinKeys(to, ", "))
+	env.Note("make a new backup: earlier ones know only the earlier keys")
+	return awaitFollowers(ctx, env, admin.Network)
+}
+
+// handoverKeys returns the new admins, ascending, and all private keys that the user gave.
+func handoverKeys(network *hostcmd.Network, args, files []string) (to []record.PublicKey, signers []ed25519.PrivateKey, err error) {
+	for _, word := range args {
+		if id, err := record.ParsePublicKey(word); err == nil {
+			to = append(to, id)
+			continue
+		}
+		key, err := keys.Load(word)
+		if api.CodeOf(err) == api.CodeNoKeyFile {
+			return nil, nil, cli.Usagef("%s is neither a key file nor a peer ID", word).WithHint("`syncagent id new --out FILE` makes a key, and prints its peer ID")
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		to, signers = append(to, record.KeyOf(key)), append(signers, key)
+	}
+	to = acl.Pin(network.ID, to).Keys()
+	if slices.Equal(to, network.Admins.Keys()) {
+		return to, nil, nil
+	}
+	if len(files) == 0 {
+		files = []string{""}
+	}
+	for _, given := range files {
+		file, err := network.KeyFile(given)
+		if err != nil {
+			return nil, nil, err
+		}
+		all, err := keys.LoadAll(file)
+		if err != nil {
+			return nil, nil, hostcmd.NoAdminKey(file, err)
+		}
+		signers = append(signers, all...)
+	}
+	return to, signers, nil
+}
+
+// signForSuccessor puts the policy in force that carries the handover.
+func signForSuccessor(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, o handoverOptions) error {
+	return applyAs(ctx, env, admin, guardLoss(env, o.loss), ofTextInForce(func(p *change) ([]byte, error) {
+		p.once = true // the admin has not seen a policy that came between, and it may be a thief's
+		if err := refuseHostKeys(p.now, admin.Admins); err != nil {
+			return nil, err
+		}
+		if o.from == "" {
+			return p.now.Text, nil
+		}
+		chosen, err := choosePolicy(ctx, env, []string{o.from})
+		if err != nil {
+			return nil, err
+		}
+		good, err := acl.ParseSigned(chosen.GetSigned())
+		if err != nil {
+			return nil, err
+		}
+		if err := admin.CheckBase(good); err != nil {
+			return nil, err
+		}
+		return p.startAfresh(good)
+	}))
+}
+
+// refuseHostKeys fails if a new admin key is the identity of a host. Whoever takes over that host would control the network.
+func refuseHostKeys(now *cli.Policy, admins acl.Admins) error {
+	followed := admins.Followed()
+	for _, key := range admins.Keys() {
+		if now.Compiled().Member(key) && !slices.Contains(followed[len(followed)-1].From, key) {
+			return cli.Usagef("%s is the key of the host %s", key, now.All.AliasOf(key)).WithHint("make a key for the admin alone: syncagent id new --out FILE")
+		}
+	}
+	return nil
+}
+
+// startAfresh goes back to an earlier text, and lists what that undoes. The new text has no parent, so a thief cannot hold it off by
+// signing policies all the time, nor by using up the serials.
+func (p *change) startAfresh(good *acl.Signed) ([]byte, error) {
+	if good.Hash != p.now.Hash && p.admins.Signed(p.now.Signed) {
+		return nil, cli.Usagef("--from cannot drop %s: a key that stays has signed it", nameOf(p.now.Signed)).
+			WithHint("leave the stolen key out of the new ones; or undo the change with `syncagent acl revert`")
+	}
+	p.fresh, p.origin, p.others = true, good.File, nil
+	if p.serial > acl.MaxSerial/2 {
+		p.serial = acl.MaxSerial / 4
+	}
+	now := p.now.File
+	p.warn("this changes the policy in force", acl.Changes(now, good.File))
+	return acl.KeepFormer(acl.SetHeader(good.Text, p.network, p.serial), &acl.File{Identities: now.Identities, Former: now.Former, Retired: now.Retired})
+}

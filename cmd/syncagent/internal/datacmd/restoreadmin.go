@@ -1,0 +1,147 @@
+package datacmd
+
+import (
+	"slices"
+	"time"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	"syncagent/agent/backup"
+	"syncagent/agent/config"
+	"syncagent/agent/keys"
+	"syncagent/cmd/syncagent/internal/aclcmd"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/crdtstore/record"
+)
+
+// This file has what restore-backup signs with the admin key.
+
+const hintNewAdmin = "if the backup is older than your admin key, give that key with --admin-key, and add --new-admin"
+
+// freshToken signs the token in a backup again: it may have expired, and name admins that have been replaced.
+func freshToken(env *cli.Env, b *backup.Backup, o restoreBackupOptions) (string, error) {
+	t, err := acl.ParseToken(b.Head.Token)
+	if err != nil {
+		return "", api.Errorf("bad_token", "token in the backup: %w", err)
+	}
+	key, err := keys.Load(o.adminKey)
+	if err != nil {
+		return "", err
+	}
+	admins, err := b.Admins()
+	if err != nil {
+		return "", err
+	}
+	me := record.KeyOf(key)
+	proven, _ := b.Policies(acl.Pin(t.Network, t.Admins))
+	t.Admins, t.Expires = admins.Keys(), time.Now().Add(hostcmd.DefaultTokenLife)
+	switch {
+	case o.newAdmin && !admins.Has(me):
+		t.Admins = []record.PublicKey{me}
+	case !admins.Has(me) && !slices.Contains(t.Genesis.Admins, me):
+		return "", cli.Usagef("admin key %s: %s is no admin in the backup; its admins are %s", o.adminKey, me, acl.JoinKeys(admins.Keys(), ", ")).
+			WithHint("%s", hintNewAdmin)
+	default:
+		hostcmd.WarnUnproven(env, t.Admins, proven, me)
+	}
+	return t.SignByAnyAdmin(key)
+}
+
+// admittingPolicy returns a policy that this host trusts and that admits it, or nil if the backup has one.
+func admittingPolicy(env *cli.Env, cfg config.Config, b *backup.Backup, self record.PublicKey, o restoreBackupOptions) ([]byte, error) {
+	pins, err := cfg.Pins()
+	if err != nil {
+		return nil, err
+	}
+	admins, texts := b.Policies(pins)
+	network, err := hostcmd.NetworkOf(cfg, admins)
+	if err != nil {
+		return nil, err
+	}
+	trusted := len(texts) > 0
+	if !trusted && o.newAdmin {
+		before, err := b.Admins()
+		if err != nil {
+			return nil, err
+		}
+		_, texts = b.Policies(before)
+	}
+	now := acl.Effective(texts)
+	if now == nil {
+		return nil, api.Errorf(api.CodeBadPolicy, "no policy in the backup is signed by one of the admins in %s", cfg.File).
+			WithHint("set admins there to those of the network; %s", hintNewAdmin)
+	}
+	host := acl.Identity{Alias: cfg.AgentName(), Key: self}
+	member := acl.Compile(network.ID, now, []*acl.Signed{now}).Member(self)
+	if member && trusted {
+		warnOfOtherAdmin(env, network, o.adminKey)
+		return nil, nil
+	}
+	admin, err := network.Admin(o.adminKey)
+	if o.adminKey == "" && api.CodeOf(err) == api.CodeNoKeyFile {
+		return nil, api.Errorf(api.CodeDenied, "the backup's policy does not admit this host, %s", host).
+			WithHint("admit it with --admin-key FILE, or restore the identity.key of an admitted host")
+	}
+	if err != nil {
+		return nil, err
+	}
+	text := now.Text
+	if !member {
+		text, err = admitted(env, now, host, o.group)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if !trusted {
+		text, err = takeOver(env, text, now, texts)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return admin.SignPolicy(acl.SetHeader(text, network.ID, nextSerial(cfg, now)), now), nil
+}
+
+// warnOfOtherAdmin warns if the restored host will not trust the key of --admin-key, although it needs no signature.
+func warnOfOtherAdmin(env *cli.Env, network *hostcmd.Network, adminKey string) {
+	if adminKey == "" {
+		return
+	}
+	if _, err := network.Admin(adminKey); err != nil {
+		env.Warn("%v", err)
+		env.Hint("this host trusts %s; if the backup is older than a handover, write the present keys into admins in %s, and restore again with --new-admin",
+			acl.JoinKeys(network.Admins.Keys(), ", "), network.Config.File)
+	}
+}
+
+func admitted(env *cli.Env, now *acl.Signed, host acl.Identity, group string) ([]byte, error) {
+	text, err := aclcmd.AdmitText(env, now, host, group)
+	if err == nil && text == nil {
+		err = api.Errorf(api.CodeDenied, "the backup's policy names this host, but does not let it replicate").
+			WithHint("add it to a group with the peer operation: --group @NAME")
+	}
+	return text, err
+}
+
+// takeOver prepares the policy of replaced admins for the signature of a new one. Their texts will not count, so it gets the
+// revocations of all of them.
+func takeOver(env *cli.Env, text []byte, now *acl.Signed, texts []*acl.Signed) (_ []byte, err error) {
+	for _, other := range texts {
+		text, err = acl.KeepFormer(text, &acl.File{Revoked: other.File.Revoked})
+		if err != nil {
+			return nil, err
+		}
+	}
+	env.Warn("the new admin key signs policy %d of the backup, which an earlier key has signed; later changes, also revocations, are not in it", now.Serial)
+	env.Hint("review it with `syncagent acl show` before you admit other hosts")
+	return text, nil
+}
+
+// nextSerial is also above the serial of the join token, because this host accepts no older policy.
+func nextSerial(cfg config.Config, now *acl.Signed) uint64 {
+	serial := now.Serial
+	if t, err := hostcmd.LoadToken(cfg); err == nil {
+		serial = max(serial, t.PolicySerial)
+	}
+	return serial + 1
+}
