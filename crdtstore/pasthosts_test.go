@@ -12,7 +12,7 @@ import (
 // wrote a value after a restart. That must neither use up the peer's limit nor compile the policy for each host.
 func TestPastHostsAreJudgedTogether(t *testing.T) {
 	t.Parallel()
-	const hosts = 200
+	const hosts = 300
 	n := newTestNet(t, 1)
 	o, disk := n.options("a"), newMemKV()
 	var policies atomic.Int32

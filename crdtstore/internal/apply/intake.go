@@ -209,13 +209,13 @@ func (l *Loop) sharing() int {
 	}
 }
 
-// fits reports whether the turn may take one more parcel. The first one always fits.
+// fits reports whether the turn may take one more parcel. The first one fits, however large it is.
 func (t *Turn) fits(p *Parcel) bool {
-	if len(t.foreign) == 0 && t.size == 0 {
-		return true
-	}
 	if p.Block != nil && t.waitsForAdmission(p.Block) {
 		return false
+	}
+	if len(t.foreign) == 0 && t.size == 0 {
+		return true
 	}
 	if len(t.foreign) >= min(4*t.loop.share, turnBlocks) || !t.hasRoom() {
 		return false

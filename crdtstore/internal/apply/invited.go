@@ -20,8 +20,11 @@ import (
 // entries need not be asked for again. A restore has nobody to ask, so it takes all sightings first (Foresee).
 
 const (
-	invitedEvery  = time.Hour     // how often is looked which hosts were away for too long; after a sleep they have as long to show up
-	firstBlockFor = 6 * time.Hour // after that a host shows another one, unless it knows that it may be away for longer
+	manyHosts     = 256                    // with fewer invited hosts, sightings are judged at once
+	quietPerHost  = 200 * time.Microsecond // with more, when none has come for so long
+	judgedWithin  = 10 * time.Second       // but after this time at the latest
+	invitedEvery  = time.Hour              // how often is looked which hosts were away for too long; after a sleep they have as long to show up
+	firstBlockFor = 6 * time.Hour          // after that a host shows another one, unless it knows that it may be away for longer
 )
 
 // Judge returns the policy of a text with the hosts that came by its invitations.
@@ -48,7 +51,7 @@ func (l *Loop) sightings(v disk.View) (seen []record.Sighting, err error) {
 // judgeInvited puts a policy with the present hosts in force, if they changed.
 func (t *Turn) judgeInvited() error {
 	l := t.loop
-	l.invitedJudged = t.now
+	l.invitedJudged, l.unjudged = t.now, unjudged{}
 	l.storeSleep(t.rows)
 	if t.policy == nil || len(t.policy.File().Invitations()) == 0 {
 		return nil
@@ -129,10 +132,45 @@ func (t *Turn) noteUnknownAuthor(author record.PublicKey, tags []record.Tag) {
 	}
 }
 
-// waitsForAdmission reports whether a block has values of a host that a sighting in this turn may admit. Further sightings do not
-// wait, so a turn judges hundreds of hosts at once.
+// unjudged is the sightings that the policy does not have yet. Judging them takes time for every host that ever came, so among many hosts
+// they are collected until no more come. A new host would otherwise need time in the square of their number.
+type unjudged struct {
+	admitted   map[record.PublicKey]bool // hosts with an admission among them
+	first, due int64                     // agent time at which the first came, and at which to judge, Unix milliseconds; 0: there are none
+}
+
+// noteSighting has a new sighting judged, at once unless there are many hosts.
+func (t *Turn) noteSighting(w *record.Write, slot record.Slot) {
+	l, u := t.loop, &t.loop.unjudged
+	if seen, ok := record.SightingOf(l.Network, w.Author, w.HLC, slot); ok && seen.By != seen.Host {
+		if u.admitted == nil {
+			u.admitted = make(map[record.PublicKey]bool)
+		}
+		u.admitted[seen.Host] = true
+	}
+	hosts := len(t.policy.Guests())
+	if hosts < manyHosts || w.Author == l.Self || l.ending == nil {
+		l.invitedJudged = 0
+		return
+	}
+	u.first = cmp.Or(u.first, t.now)
+	u.due = min(t.now+(time.Duration(hosts)*quietPerHost).Milliseconds(), u.first+judgedWithin.Milliseconds())
+}
+
+// invitedDue reports whether this turn is for judging the invited hosts. A task may rely on all sightings before it.
+func (t *Turn) invitedDue() bool {
+	l := t.loop
+	due := l.unjudged.due
+	return t.now-l.invitedJudged >= invitedEvery.Milliseconds() || due != 0 && (due <= t.now || len(l.queue.tasks) > 0)
+}
+
+// waitsForAdmission reports whether a block has values of a host that an unjudged sighting may admit. If so, the next turn judges.
 func (t *Turn) waitsForAdmission(b *record.Block) bool {
-	return t.loop.invitedJudged == 0 && b.Bundle != nil && !t.policy.Known(b.Origin) && !b.OnlySightings()
+	if b.Bundle == nil || !t.loop.unjudged.admitted[b.Origin] || t.policy.Known(b.Origin) || b.OnlySightings() {
+		return false
+	}
+	t.loop.invitedJudged = 0
+	return true
 }
 
 // FirstBlock returns a block that shows the invitation of this host and that it lives. It makes one unless the last is recent: each

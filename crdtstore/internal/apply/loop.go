@@ -154,7 +154,8 @@ type memory struct {
 	foreseen      []record.Sighting // while Filling: all that will come
 	firstBlock    []byte            // by which this host shows the invitation; nil: not made yet
 	firstBlockAt  int64             // agent time at which it was made, Unix milliseconds
-	invitedJudged int64             // agent time at which the policy got the hosts that came by invitations, Unix milliseconds; 0: there are new sightings
+	unjudged      unjudged
+	invitedJudged int64 // agent time at which the policy got the hosts that came by invitations, Unix milliseconds; 0: the next turn judges them
 
 	// How turns are shared between local writes and peers.
 	wrote      int  // local writes in the last turn

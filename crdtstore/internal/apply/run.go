@@ -78,6 +78,9 @@ func (l *Loop) idle() time.Duration {
 	if l.wake != 0 {
 		ms = min(ms, max(l.wake-l.Clock.Milli(), 0)) // 300 years do not fit into a time.Duration
 	}
+	if l.unjudged.due != 0 {
+		ms = min(ms, max(l.unjudged.due-l.Clock.Milli(), 0))
+	}
 	return time.Duration(ms) * time.Millisecond
 }
 

@@ -44,7 +44,7 @@ func (t *Turn) collect(full bool) (done ended, err error) {
 	if t.loop.clockUnjudged() { // before any write is judged
 		return done, t.judgeClock()
 	}
-	if t.now-t.loop.invitedJudged >= invitedEvery.Milliseconds() {
+	if t.invitedDue() {
 		return done, t.judgeInvited()
 	}
 	if q := &t.loop.queue; len(q.tasks) > 0 {

@@ -269,7 +269,7 @@ func (t *Turn) write(w *record.Write, own bool, entries map[record.ID]*record.Re
 	}
 	for i := range w.Slots { // a host may put sightings and values into one write
 		if record.IsSighting(w.Slots[i].Tags) {
-			t.loop.invitedJudged = 0
+			t.noteSighting(w, w.Slots[i])
 		}
 		t.noteUnknownAuthor(w.Author, w.Slots[i].Tags)
 	}

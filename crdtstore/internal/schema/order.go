@@ -14,8 +14,8 @@ import (
 // chainBatch is how many rows of a chain are read at once.
 const chainBatch = 256
 
-// Order goes through the blocks of several chains in ascending height. Among those of one height the oldest chain comes first,
-// because the oldest chain of a host that came by an invitation admits it.
+// Order goes through the blocks of several chains in ascending height. Among those of one height the oldest chains of all origins come
+// first: that of an invited host admits it, and the receiver judges admissions best all at once.
 type Order struct {
 	chains []*chainReader // that have blocks left; the one with the next block is the last
 }
@@ -23,6 +23,7 @@ type Order struct {
 // chainReader reads the rows o of one chain.
 type chainReader struct {
 	id    chain.ID
+	later int         // 0 for the oldest chain of its origin, else 1
 	until uint64      // number of its last block
 	rows  []chain.End // read and not returned
 	next  []byte      // key of the row after these; nil: there is none
@@ -31,12 +32,18 @@ type chainReader struct {
 // NewOrder returns the blocks after those that are held, up to the given ends. So an own block that is committed but not synced
 // does not leave the host.
 func NewOrder(v disk.View, ends map[chain.ID]chain.End, held map[chain.ID]uint64) (*Order, error) {
-	o := new(Order)
+	var lacked []chain.ID
 	for id, end := range ends {
-		if end.Seq <= held[id] {
-			continue
+		if end.Seq > held[id] {
+			lacked = append(lacked, id)
 		}
-		if err := o.add(v, &chainReader{id: id, until: end.Seq, next: ChainKey(id, held[id]+1, record.Digest{})}); err != nil {
+	}
+	slices.SortFunc(lacked, func(a, b chain.ID) int { return cmp.Compare(a.Incarnation, b.Incarnation) })
+	o, later := new(Order), make(map[record.PublicKey]int)
+	for _, id := range lacked {
+		c := &chainReader{id: id, later: later[id.Origin], until: ends[id].Seq, next: ChainKey(id, held[id]+1, record.Digest{})}
+		later[id.Origin] = 1
+		if err := o.add(v, c); err != nil {
 			return nil, err
 		}
 	}
@@ -71,7 +78,7 @@ func (o *Order) add(v disk.View, c *chainReader) error {
 	}
 	i, _ := slices.BinarySearchFunc(o.chains, c, func(a, b *chainReader) int {
 		x, y := &a.rows[0], &b.rows[0]
-		return cmp.Or(cmp.Compare(y.Height, x.Height), cmp.Compare(b.id.Incarnation, a.id.Incarnation), chain.Compare(y.Digest, x.Digest))
+		return cmp.Or(cmp.Compare(y.Height, x.Height), cmp.Compare(b.later, a.later), cmp.Compare(b.id.Incarnation, a.id.Incarnation), chain.Compare(y.Digest, x.Digest))
 	})
 	o.chains = slices.Insert(o.chains, i, c)
 	return nil
