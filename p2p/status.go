@@ -3,6 +3,7 @@ package p2p
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -40,7 +41,7 @@ func (n *Node) Peers() []PeerStatus {
 		sessions[s.key] = s
 	}
 	rights := n.replica.Rights()
-	digest, vector := n.replica.BlockDigest(), n.replica.Vector(n.self)
+	digest, vector := n.replica.BlockDigest(), sync.OnceValue(func() []record.Position { return n.replica.Vector(n.self) })
 	var out []PeerStatus
 	for _, k := range rights.Members() {
 		if k == n.self || sessions[k] != nil {
@@ -68,7 +69,7 @@ func (n *Node) Peers() []PeerStatus {
 		p.RTT, p.LastSync, p.Serial, p.Skew = s.rtt, s.lastSync, s.serial, n.skew(s)
 		p.Equal = s.hasDigest && s.digest == digest
 		if !p.Equal {
-			p.Lag = lag(vector, s.vector)
+			p.Lag = lag(vector(), s.vector)
 			p.Equal = p.Lag == 0 && s.hello != nil && s.hello.Format < 2 // its digest says nothing
 		}
 		if s.hello != nil {
