@@ -24,7 +24,7 @@ func read(t *testing.T, name string) string {
 
 // TestUnits holds that the units parse, and that the services stay as locked up as they are. Those of mirrors and templates run as root.
 func TestUnits(t *testing.T) {
-	for unit, threshold := range map[string]string{"syncagent.service": "20", "syncagent-mirror@.service": "41", "syncagent-render@.service": "41"} {
+	for unit, threshold := range map[string]string{"syncagent.service": "20", "syncagent-mirror@.service": "41", "syncagent-render@.service": "41", "syncagent-services.service": "41"} {
 		t.Run(unit, func(t *testing.T) { checkUnit(t, unit, threshold) })
 	}
 }
@@ -174,7 +174,7 @@ func TestUnitsAreValid(t *testing.T) {
 	if err != nil {
 		t.Skip("systemd-analyze is not installed: the units were not checked")
 	}
-	for _, unit := range []string{"syncagent.service", "syncagent-mirror@.service", "syncagent-render@.service"} {
+	for _, unit := range []string{"syncagent.service", "syncagent-mirror@.service", "syncagent-render@.service", "syncagent-services.service"} {
 		file := filepath.Join(t.TempDir(), unit)
 		if err := os.WriteFile(file, []byte(strings.ReplaceAll(read(t, unit), "/usr/bin/syncagent", "/bin/true")), 0o600); err != nil {
 			t.Fatal(err)

@@ -33,6 +33,7 @@ stage() {
 	put 644 configs/syncagent.service usr/lib/systemd/system/syncagent.service
 	put 644 configs/syncagent-mirror@.service usr/lib/systemd/system/syncagent-mirror@.service
 	put 644 configs/syncagent-render@.service usr/lib/systemd/system/syncagent-render@.service
+	put 644 configs/syncagent-services.service usr/lib/systemd/system/syncagent-services.service
 	put 644 configs/syncagent.sysusers usr/lib/sysusers.d/syncagent.conf
 	put 755 configs/acme-hook usr/share/syncagent/acme-hook
 	put 755 configs/dehydrated-hook usr/share/syncagent/dehydrated-hook
@@ -70,12 +71,13 @@ if [ -d /run/systemd/system ]; then
 		rm /etc/syncagent/enabled
 	fi
 fi'
-restart='if [ -d /run/systemd/system ]; then systemctl try-restart syncagent.service "syncagent-mirror@*.service" "syncagent-render@*.service" || true; fi'
+restart='if [ -d /run/systemd/system ]; then systemctl try-restart syncagent.service "syncagent-mirror@*.service" "syncagent-render@*.service" syncagent-services.service || true; fi'
 # The services that were enabled are written down, and enabled again when the package is installed again.
 before_remove='if [ -d /run/systemd/system ]; then
 	for link in /etc/systemd/system/*.wants/syncagent*; do
 		if [ -L "$link" ]; then echo "${link##*/}" >>/etc/syncagent/enabled; fi
 	done
+	systemctl disable --now syncagent-services.service || true
 	systemctl stop "syncagent-mirror@*.service" "syncagent-render@*.service" || true
 	systemctl disable syncagent-mirror@.service syncagent-render@.service || true
 	systemctl disable --now syncagent.service || true

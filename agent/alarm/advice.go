@@ -15,6 +15,9 @@ var advice = map[string]string{
 	cause.Unwritable: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way); the mirror tries again",
 	cause.Unrendered: "correct the template, write the value that it needs, or make its file writable: syncagent status on that host says which",
 
+	cause.Services: "publish the services again, corrected if need be: syncagent services apply FILE; if no admin made this change, " +
+		"syncagent history PATH names its author",
+
 	cause.Replaced: "restore or mount the directory; to accept it as it is: syncagent mirror reset NAME",
 	cause.Link:     "set `dir` to the directory that the message names, then run syncagent reload",
 	cause.Unbound: "restart the service (systemctl restart syncagent), and do not reset the mirror; " +

@@ -57,7 +57,8 @@ type Setup struct {
 	Log      *slog.Logger
 	Shell    bool // the settings are flags: check, on_change and probe are a line for the shell each
 	Once     bool // nothing is remembered of the values of a template
-	// Amend adds to each status what the mirror cannot know about its commands. It may be nil.
+	// Amend adds to each status what the mirror cannot know about its commands. Other hosts get the error of that status as the reason
+	// why a file is not in place. It may be nil.
 	Amend func(*mirror.Status)
 
 	poll time.Duration // see Options.poll

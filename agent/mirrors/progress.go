@@ -95,6 +95,9 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (s mirror.P
 	changed := trigger.Change{Path: path, Write: v.WriteString()}
 	if one.template == nil {
 		s, mirrored = one.Progress(path)
+		if one.amend != nil && s.Fault != "" && !strings.HasPrefix(s.Fault, mirror.HeldBack) {
+			s.Fault = cmp.Or(one.Status().LastError, s.Fault)
+		}
 	} else {
 		var used, text record.Version
 		used, text, mirrored = one.template.Uses(path)

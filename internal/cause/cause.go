@@ -26,6 +26,9 @@ const (
 	Stalled  = "stalled"  // see package stall
 )
 
+// Services is the cause if the mirror that follows the services of groups has refused a file, or holds one.
+const Services = "services"
+
 // Of the agent.
 const (
 	Revoked    = "revoked"     // the policy revokes the key of this host

@@ -24,6 +24,9 @@ func (s *Service) Remove(ctx context.Context) error {
 		return api.Errorf("file", "%s is stopped, but old copies of its files remain: %w", s.Unit(), err).
 			WithHint("fix that, and run this command again")
 	}
+	if err := s.dropJournals(); err != nil {
+		return err
+	}
 	if err := os.Remove(s.File()); err != nil {
 		return fmt.Errorf("remove the settings of %s: %w", s.Unit(), err)
 	}
@@ -66,6 +69,19 @@ func (s *Service) dropGenerations() error {
 	state := cmp.Or(variableIn(text, "SYNCAGENT_MIRROR_STATE_DIR"), JournalsBelow(filepath.Join(State, s.Name)))
 	for _, dir := range s.Reported() {
 		err = errors.Join(err, mirror.DropGenerations(state, dir))
+	}
+	return err
+}
+
+// dropJournals lets the mirror of a group start over. Its name and directory may come back with another prefix, at which the journal
+// would halt it until somebody logs in. Without a journal it compares the files that it finds.
+func (s *Service) dropJournals() (err error) {
+	if !s.OfGroup || s.Kind != Mirror {
+		return nil
+	}
+	journals, _ := filepath.Glob(JournalsBelow(filepath.Join(State, s.Name)) + "/*.journal") // the pattern is valid
+	for _, journal := range journals {
+		err = errors.Join(err, os.Remove(journal))
 	}
 	return err
 }

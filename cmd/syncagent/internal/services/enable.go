@@ -1,0 +1,110 @@
+package services
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"syncagent/agent/api"
+	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/systemd"
+	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/internal/atomicfile"
+)
+
+const followerUnit = "syncagent-services.service"
+
+// WaitUsage describes the flag --wait of the commands that call Enable.
+const WaitUsage = "return when the services have their files and their commands have run; fail after --timeout (2m)"
+
+// CheckHost returns an error unless the host with this configuration file can follow the services of its groups.
+func CheckHost(file string) error {
+	switch _, err := os.Stat(systemd.Agent.RunDir); {
+	case os.Geteuid() != 0:
+		return api.Errorf(api.CodeDenied, "only root can let this host follow the services of its groups").WithHint("run this as root")
+	case file != systemd.Agent.Config:
+		return cli.Usagef("services use the agent of the system, whose configuration is %s", systemd.Agent.Config).WithHint("leave out --dir and --config")
+	case err != nil || !systemd.Agent.Reads(file):
+		return api.Errorf("no_systemd", "services need systemd, and the units of the package")
+	}
+	return nil
+}
+
+// Enable opts in: it notes who this host is, and starts the agent and the follower. With wait it returns when the services are ready.
+func Enable(ctx context.Context, env *cli.Env, wait bool) error {
+	cfg, err := protectedConfig(env)
+	if err != nil {
+		return err
+	}
+	if err := noteIdentity(ctx, &cfg); err != nil {
+		return err
+	}
+	if _, err := systemd.Ctl(ctx, "--quiet", "enable", "--now", filepath.Base(systemd.Agent.Unit), followerUnit); err != nil {
+		return err
+	}
+	env.Note("the agent runs, and this host follows the services of its groups")
+	if !wait {
+		return nil
+	}
+	return awaitServices(ctx, env)
+}
+
+// noteIdentity keeps the public keys of the host and of its invitation where the agent cannot change them.
+func noteIdentity(ctx context.Context, cfg *config.Config) error {
+	if err := os.MkdirAll(StateDir, 0o700); err != nil {
+		return err
+	}
+	lock, err := lockState(ctx)
+	if err != nil {
+		return err
+	}
+	defer lock.Close() //nolint:errcheck // nothing is written to it
+	m, err := readState[memory](memoryFile)
+	if err != nil {
+		return err
+	}
+	self, err := publicKeyIn(cfg.IdentityFile())
+	if err != nil {
+		return err
+	}
+	if m.Network != cfg.Network {
+		m = memory{Network: cfg.Network}
+	}
+	if m.Host != self {
+		m.Host, m.Invitations = self, nil
+	}
+	invitation, err := publicKeyIn(cfg.InvitationFile())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err == nil && !slices.Contains(m.Invitations, invitation) {
+		m.Invitations = append(m.Invitations, invitation)
+	}
+	return writeState(memoryFile, m)
+}
+
+// Disable opts out. The services keep running, and count as made by hand. What this host has verified stays known.
+func Disable(ctx context.Context, env *cli.Env) error {
+	if err := unit.Disable(ctx, followerUnit); err != nil {
+		return err
+	}
+	all, err := unit.ReadAll()
+	if err != nil {
+		return err
+	}
+	for _, s := range all {
+		text, err := os.ReadFile(s.File())
+		if err == nil && s.OfGroup {
+			err = atomicfile.Write(s.File(), text[len(unit.GroupMark):], 0o600)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	env.Note("this host no longer follows the services of its groups; those that it has keep running")
+	return unit.ReportEnd(ctx, env, followerUnit, publishedDir())
+}

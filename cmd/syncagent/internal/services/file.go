@@ -1,0 +1,237 @@
+package services
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"syncagent/acl"
+	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/crdtstore/record"
+)
+
+// Limits of a file. An agent takes the reports of 200 services, and one write has all copies.
+const (
+	maxGroups   = 100
+	maxServices = 100 // of a host
+)
+
+// Definition is one service of a group.
+type Definition struct {
+	unit.Service
+	group    string
+	flags    []config.Flag
+	text     string // of the unit's file
+	commands *config.ChangeConfig
+	closed   func() string // says why it cannot run on this host
+}
+
+// String returns a name such as "mirror certs".
+func (d *Definition) String() string { return title(&d.Service) }
+
+func title(s *unit.Service) string {
+	if s.Kind == unit.Render {
+		return "template " + s.Name
+	}
+	return "mirror " + s.Name
+}
+
+// File has the definitions of all groups. The zero value has none.
+type File struct {
+	groups      []config.Group
+	definitions []Definition // in the order of the file, which is the order in which they start
+}
+
+// Parse reads the text of a file. The error lists all faults with their lines.
+func Parse(name string, text []byte) (f File, err error) {
+	groups, faults := config.ParseServices(text)
+	if len(groups) > maxGroups {
+		faults = append(faults, config.Fault{Message: fmt.Sprintf("%d groups, the limit is %d", len(groups), maxGroups)})
+	}
+	f.groups = groups
+	for i := range groups {
+		g := &groups[i]
+		add := func(key string, d Definition, files ...string) {
+			d.group, d.OfGroup = g.Name, true
+			if err := d.complete(files); err != nil {
+				faults = append(faults, g.Fault(key, err.Error()))
+			}
+			f.definitions = append(f.definitions, d)
+		}
+		for n := range g.Mirrors {
+			m := &g.Mirrors[n]
+			prefix, _ := record.CleanPrefix(m.Prefix) // faults has the error
+			s := unit.Service{Kind: unit.Mirror, Name: m.Name, From: prefix, To: filepath.Clean(m.Dir)}
+			add(fmt.Sprintf("mirrors[%d]", n), Definition{Service: s, flags: m.Flags(), commands: &m.ChangeConfig, closed: m.Closed})
+		}
+		for n := range g.Templates {
+			t := &g.Templates[n]
+			s := unit.Service{Kind: unit.Render, Name: t.Name, From: t.Source, To: filepath.Clean(t.Destination)}
+			var source []string
+			if !t.FromStore {
+				source = []string{t.Source}
+			}
+			add(fmt.Sprintf("templates[%d]", n), Definition{Service: s, flags: t.Flags(), commands: &t.ChangeConfig, closed: t.Closed}, source...)
+		}
+	}
+	return f, faults.ServicesErr(name)
+}
+
+// complete checks what only services require, and writes the text. Reads are files that the service has to see.
+func (d *Definition) complete(reads []string) (err error) {
+	if err := unit.CheckName("name", d.Name); err != nil {
+		return err
+	}
+	if err := unit.CheckVisible(append(reads, d.To)...); err != nil {
+		return err
+	}
+	if overlap(d.To, StateDir) {
+		return fmt.Errorf("%s overlaps %s, where hosts keep what they have verified", d.To, StateDir)
+	}
+	variables := make([]unit.Variable, len(d.flags))
+	for i, f := range d.flags {
+		name := strings.ReplaceAll("syncagent_"+d.Kind+"_"+f.Name, "-", "_")
+		variables[i] = unit.Variable{Name: strings.ToUpper(name), Value: f.Value}
+	}
+	d.text, err = d.Text(variables)
+	return err
+}
+
+// overlap reports whether one of two clean paths is the other, or lies below it.
+func overlap(a, b string) bool { return record.Covers(a, b) || record.Covers(b, a) }
+
+// collide reports whether two services cannot run on one host. A template may write into the directory of a mirror.
+func collide(a, b *unit.Service) bool {
+	return a.Unit() == b.Unit() || a.To == b.To || a.Kind == unit.Mirror && b.Kind == unit.Mirror && overlap(a.To, b.To)
+}
+
+// Groups returns the names of the groups.
+func (f *File) Groups() (names []string) {
+	for i := range f.groups {
+		names = append(names, f.groups[i].Name)
+	}
+	return names
+}
+
+// For returns the services of a host that is in these groups. Several of them may have the same service.
+func (f *File) For(groups []string) (all []Definition, err error) {
+	for _, d := range f.definitions {
+		if !slices.Contains(groups, d.group) {
+			continue
+		}
+		i := slices.IndexFunc(all, func(other Definition) bool { return collide(&d.Service, &other.Service) })
+		switch {
+		case i < 0:
+			all = append(all, d)
+		case all[i].Unit() != d.Unit() || all[i].text != d.text:
+			return nil, fmt.Errorf("%s of %s and %s of %s have the same name or files", &all[i], all[i].group, &d, d.group)
+		}
+	}
+	if len(all) > maxServices {
+		return nil, fmt.Errorf("%d services, the limit is %d", len(all), maxServices)
+	}
+	return all, nil
+}
+
+// CheckAgainst returns an error if the file names a group that the policy lacks, or has services that collide on one of its hosts.
+func (f *File) CheckAgainst(name string, policy *acl.File) error {
+	var faults config.Faults
+	for i := range f.groups {
+		g := &f.groups[i]
+		if !policy.HasGroup(g.Name) {
+			faults = append(faults, g.Fault("", "the policy has no such group; `syncagent acl show` lists them"))
+		} else if _, err := f.For([]string{g.Name}); err != nil {
+			faults = append(faults, g.Fault("", err.Error()))
+		}
+	}
+	for _, h := range HostsOf(policy) {
+		if _, err := f.For(h.Groups); err != nil && len(faults) == 0 {
+			faults = append(faults, config.Fault{Message: fmt.Sprintf("on %s: %v", h.Alias, err)})
+		}
+	}
+	return faults.ServicesErr(name)
+}
+
+// Host is a member of the network with its groups.
+type Host struct {
+	acl.Identity
+	Groups []string
+}
+
+// HostsOf returns the members that a policy names, in its order.
+func HostsOf(policy *acl.File) (hosts []Host) {
+	rights, groups := acl.CompileFile(policy.Network, policy), map[string][]string{}
+	for _, g := range policy.Groups {
+		for _, alias := range g.Members {
+			groups[alias] = append(groups[alias], g.Name)
+		}
+	}
+	for _, id := range policy.Identities {
+		if rights.Member(id.Key) {
+			hosts = append(hosts, Host{id, groups[id.Alias]})
+		}
+	}
+	return hosts
+}
+
+// Change is what happens to one service.
+type Change struct {
+	Verb     string   `json:"change"` // add, change or remove
+	Service  string   `json:"service"`
+	Settings []string `json:"settings,omitempty"` // that change, named as their flags
+}
+
+// Compare returns the changes that lead from one list of services to another.
+func Compare(before, after []Definition) (changes []Change) {
+	for _, d := range after {
+		switch old := find(before, d.Unit()); {
+		case old == nil:
+			changes = append(changes, Change{Verb: "add", Service: d.String()})
+		case old.text != d.text:
+			changes = append(changes, Change{Verb: "change", Service: d.String(), Settings: d.differences(old)})
+		}
+	}
+	for _, d := range before {
+		if find(after, d.Unit()) == nil {
+			changes = append(changes, Change{Verb: "remove", Service: d.String()})
+		}
+	}
+	return changes
+}
+
+// find returns the definition of a unit; nil if there is none.
+func find(all []Definition, name string) *Definition {
+	i := slices.IndexFunc(all, func(d Definition) bool { return d.Unit() == name })
+	if i < 0 {
+		return nil
+	}
+	return &all[i]
+}
+
+// differences names the settings in which two definitions of a unit differ.
+func (d *Definition) differences(old *Definition) []string {
+	mine, theirs := d.settings(), old.settings()
+	differ := map[string]bool{}
+	for name, value := range mine {
+		differ[name] = theirs[name] != value
+	}
+	for name, value := range theirs {
+		differ[name] = mine[name] != value
+	}
+	maps.DeleteFunc(differ, func(_ string, differs bool) bool { return !differs })
+	return slices.Sorted(maps.Keys(differ))
+}
+
+func (d *Definition) settings() map[string]string {
+	all := map[string]string{"prefix": d.From, "dir": d.To}
+	if d.Kind == unit.Render {
+		all = map[string]string{"source": d.From, "destination": d.To}
+	}
+	for _, f := range d.flags {
+		all[f.Name] = f.Value
+	}
+	return all
+}

@@ -1,0 +1,135 @@
+package services
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"syncagent/agent/api"
+	"syncagent/agent/config"
+	"syncagent/agent/mirrors"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/cause"
+	"syncagent/sync/mirror"
+)
+
+const (
+	// hold is short: Make has seen the services work before it begins.
+	hold = 2 * time.Second
+
+	lookInterval  = 5 * time.Second        // how soon a change of groups or of a clash is noticed
+	firstInterval = 200 * time.Millisecond // the same while a new host waits for its policy
+)
+
+// Follow keeps the services of this host equal to those of its groups, until ctx ends. The mirror brings new files. This loop follows
+// what changes beside them: the groups of the host, and the services that are made by hand.
+func Follow(ctx context.Context, env *cli.Env, log *slog.Logger) error {
+	var running *follower
+	defer func() { running.stop(context.Cause(ctx)) }()
+	started, logged := false, ""
+	for {
+		var groups []string
+		known := false
+		err := withHost(ctx, env, func(h *host) error {
+			groups, known = h.groups, true
+			return h.follow(ctx, !started)
+		})
+		started = started || err == nil
+		if err != nil && ctx.Err() == nil && err.Error() != logged {
+			log.Warn("the services of this host do not follow those of its groups", "error", err)
+			logged = err.Error()
+		}
+		// A new host waits for its groups, so that its first fill has them. With any other error the mirror runs to report it.
+		waits := errors.Is(err, errNoAgent) || errors.Is(err, errNoMember)
+		if running == nil && !waits || running != nil && known && !slices.Equal(groups, running.groups) {
+			running.stop(mirrors.ErrSuperseded)
+			running, err = startFollower(ctx, env, log, groups)
+			if err != nil {
+				return err
+			}
+		}
+		interval, ended := firstInterval, (<-chan struct{})(nil)
+		if running != nil {
+			interval, ended = lookInterval, running.ended
+		}
+		select {
+		case <-time.After(interval):
+		case <-ended:
+			return running.err
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// follower is the running mirror of the copies for some groups.
+type follower struct {
+	groups []string
+	cancel context.CancelCauseFunc
+	ended  chan struct{}
+	err    error // set before ended is closed
+}
+
+func startFollower(ctx context.Context, env *cli.Env, log *slog.Logger, groups []string) (*follower, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	client, err := env.Dial()
+	if err != nil {
+		return nil, err
+	}
+	mirrors.ForFiles(client)
+	step := []string{self, "--config", config.Find(env.ConfigFile), "--socket", env.Socket, "services", "follow"}
+	settings := config.DefaultMirror()
+	settings.Prefix, settings.Dir, settings.MaxDelete = api.ServicesPrefix, publishedDir(), 1
+	settings.Include = []string{"/@"} // no group has this name; without a pattern the mirror would take all
+	for _, group := range groups {
+		settings.Include = append(settings.Include, "/"+group)
+	}
+	settings.ChangeConfig = config.ChangeConfig{
+		Check: slices.Concat(step, []string{"--check"}), CheckInPlace: true,
+		OnChange: slices.Concat(step, []string{"--make"}), Rollback: true,
+		Timeout: config.Duration(3 * maxStart), Waves: []string{"1", "10%", "all"}, Hold: config.Duration(hold),
+	}
+	setup := mirrors.Setup{StateDir: filepath.Join(StateDir, "journal"), Service: "services", Log: log, Amend: amend}
+	m, err := mirrors.New(&settings, mirrors.Source{Client: client}, setup)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	f := &follower{groups: groups, cancel: cancel, ended: make(chan struct{})}
+	go func() {
+		defer close(f.ended)
+		defer client.Close()
+		f.err = m.Serve(ctx, client)
+	}()
+	return f, nil
+}
+
+// stop waits for the end of the mirror, if there is one.
+func (f *follower) stop(why error) {
+	if f != nil {
+		f.cancel(why)
+		<-f.ended
+	}
+}
+
+// amend adds the report to the status of the mirror, which knows only the exit codes of its commands.
+func amend(s *mirror.Status) {
+	r, err := readState[report](reportFile)
+	if err != nil {
+		r.NotRun = oneLine(err)
+	}
+	s.Unchecked = r.NotRun
+	if s.State == mirror.StateIncomplete && r.Refusal != "" {
+		s.LastError = r.Refusal
+	}
+	if s.Cause == cause.Refused || s.Cause == cause.Stopped {
+		s.Cause = cause.Services
+	}
+}

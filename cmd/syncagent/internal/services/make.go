@@ -1,0 +1,200 @@
+package services
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/systemd"
+	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/internal/atomicfile"
+)
+
+// Check is the check of the follower's mirror. It fails unless the mirrored file is verified, and this host can make its services.
+func Check(ctx context.Context, env *cli.Env) error {
+	return withHost(ctx, env, func(h *host) error {
+		s, err := h.accept(publishedDir(), h.groups, false)
+		if err == nil {
+			_, err = h.runnable(s)
+		}
+		h.Refusal = ""
+		return h.refuse(err)
+	})
+}
+
+// Make is the command of the follower's mirror. It makes the services of the mirrored file, and fails unless those work that differ from
+// the file in force.
+func Make(ctx context.Context, env *cli.Env) error {
+	return withHost(ctx, env, func(h *host) error {
+		inForce := remembered(h.InForce)
+		s, err := h.accept(publishedDir(), h.groups, true)
+		if err == nil && s != nil {
+			return h.refuse(h.try(ctx, s, inForce))
+		}
+		if inForce == nil && h.Target != nil {
+			// The first file has failed, and there is nothing to go back to. A new host may only lack a package yet. So its services
+			// stay, and this failure makes the mirror try again.
+			return cmp.Or(h.refuse(err), errors.New("no services have worked on this host yet"))
+		}
+		h.Target = h.InForce
+		return errors.Join(h.refuse(err), h.follow(ctx, true))
+	})
+}
+
+// refuse notes why a file is refused, if it is.
+func (h *host) refuse(err error) error {
+	if f, ok := errors.AsType[*failure](err); ok {
+		h.Refusal = f.brief
+	} else if err != nil {
+		h.Refusal = oneLine(err)
+	}
+	return err
+}
+
+// runnable returns the services that a file has for this host, or why one of them cannot run here.
+func (h *host) runnable(s *Signed) ([]Definition, error) {
+	all, err := s.For(h.groups)
+	for _, d := range all {
+		if why := d.closed(); why != "" {
+			err = cmp.Or(err, fmt.Errorf("%s: %s", &d, why))
+		}
+	}
+	return all, err
+}
+
+// try makes the services of a verified file. It is in force if they work.
+func (h *host) try(ctx context.Context, s, inForce *Signed) error {
+	all, err := h.runnable(s)
+	if err != nil {
+		return err
+	}
+	h.Target = s.Encode()
+	if err := h.save(); err != nil { // before any unit changes
+		return err
+	}
+	if err := h.follow(ctx, true); err != nil {
+		return err
+	}
+	all, _, err = h.withoutClashes(all)
+	if err != nil {
+		return err
+	}
+	before, _ := inForce.For(h.groups) // after an error all count as new
+	if err := prove(ctx, h.env, before, all); err != nil {
+		return err
+	}
+	h.InForce = h.Target
+	return nil
+}
+
+// follow makes the units equal to the target, and notes what keeps them from it. With startAll it also starts unchanged ones, in case a
+// crash came between their settings and their start.
+func (h *host) follow(ctx context.Context, startAll bool) error {
+	target := remembered(h.Target)
+	var clashes []string
+	all, err := target.For(h.groups)
+	if err == nil {
+		all, clashes, err = h.withoutClashes(all)
+	}
+	if err == nil && target != nil {
+		err = makeUnits(ctx, h.env, all, startAll)
+	}
+	reasons := clashes
+	for _, problem := range []error{err, h.doubt} {
+		if problem != nil {
+			reasons = append(reasons, oneLine(problem))
+		}
+	}
+	if target != nil && target.Verify(h.network, h.admins) != nil {
+		reasons = append(reasons, "the services were signed by a key that is no admin any more, so new hosts refuse them: run `syncagent services apply` again")
+	}
+	h.NotRun = strings.Join(reasons, "; ")
+	return err
+}
+
+// withoutClashes leaves out the definitions that collide with what was set up by hand, and says which.
+func (h *host) withoutClashes(all []Definition) (rest []Definition, clashes []string, err error) {
+	present, err := unit.ReadAll()
+	if err != nil {
+		return nil, nil, err
+	}
+	byHand := map[unit.Service]string{}
+	for _, s := range present {
+		if !s.OfGroup {
+			s.To = filepath.Clean(s.To)
+			byHand[s] = s.Unit() + ", which was made by hand"
+		}
+	}
+	for i := range h.cfg.Mirrors {
+		byHand[unit.Service{Kind: unit.Mirror, To: filepath.Clean(h.cfg.Mirrors[i].Dir)}] = "a mirror in " + h.cfg.File
+	}
+	for i := range h.cfg.Templates {
+		byHand[unit.Service{Kind: unit.Render, To: filepath.Clean(h.cfg.Templates[i].Destination)}] = "a template in " + h.cfg.File
+	}
+	for _, d := range all {
+		known := len(clashes)
+		for other, what := range byHand {
+			if collide(&d.Service, &other) {
+				clashes = append(clashes, fmt.Sprintf("%s does not run: it clashes with %s", &d, what))
+			}
+		}
+		if len(clashes) == known {
+			rest = append(rest, d)
+		}
+	}
+	slices.Sort(clashes)
+	return rest, clashes, nil
+}
+
+// makeUnits makes these the only services of groups on this host. One that fails does not keep the others from starting.
+func makeUnits(ctx context.Context, env *cli.Env, all []Definition, startAll bool) error {
+	present, err := unit.ReadAll()
+	if err != nil {
+		return err
+	}
+	for _, s := range present { // first: another service may take over the directory
+		if d := find(all, s.Unit()); !s.OfGroup || d != nil && d.Service == s {
+			continue
+		}
+		if err := s.Remove(ctx); err != nil {
+			return err
+		}
+		env.Note("%s is removed; %s stays as it is", s.Unit(), s.To)
+		if err := unit.ReportEnd(ctx, env, s.Unit(), s.Reported()...); err != nil {
+			return err
+		}
+	}
+	for i := range all {
+		err = errors.Join(err, makeUnit(ctx, env, &all[i], startAll))
+	}
+	return err
+}
+
+func makeUnit(ctx context.Context, env *cli.Env, d *Definition, start bool) error {
+	old, err := os.ReadFile(d.File())
+	changes := string(old) != d.text
+	if !changes && !start {
+		return nil
+	}
+	if changes && err == nil { // a unit that runs must always have the settings of its file
+		if _, err := systemd.Ctl(ctx, "stop", d.Unit()); err != nil {
+			return err
+		}
+	}
+	if changes {
+		if err := atomicfile.Write(d.File(), []byte(d.text), 0o600); err != nil { // a command may hold a secret
+			return err
+		}
+		env.Note("%s starts with new settings", d.Unit())
+	}
+	if _, err := systemd.Ctl(ctx, "--quiet", "--no-reload", "enable", "--now", d.Unit()); err != nil {
+		return &failure{fmt.Sprintf("%s does not start: `journalctl -u %s` there says why", d, d.Unit()), err.Error()}
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package services
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"syncagent/cmd/syncagent/internal/unit"
+)
+
+func TestOnlyWhatChangedIsRestarted(t *testing.T) {
+	h := newHost(t, "")
+	must(t, h.take(signed(1, "a", "b", "c")))
+	must(t, h.take(signed(2, "a", "b, file_mode: '0600'", "d")))
+	h.wantUnits("a b d")
+	if got, want := h.stopped(), "disable --now syncagent-mirror@c; stop syncagent-mirror@b"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+
+	must(t, os.WriteFile(h.dir+"/mirror-a.env", []byte(unit.GroupMark+"PREFIX=/a\nDIR=/srv/a\nSYNCAGENT_MIRROR_CHECK=x\n"), 0o600))
+	must(t, h.look())
+	wantText(t, h.stopped(), "stop syncagent-mirror@a")
+	must(t, h.look())
+	wantText(t, h.stopped(), "")
+}
+
+func TestBrokenDefinitionFailsAndGoesBack(t *testing.T) {
+	for _, tc := range []struct{ settings, state, says string }{
+		{"a, check: echo secret; exit 3", "ok", "mirror a: its check fails"},
+		{"a, on_change: [/bin/sh, -c, 'echo secret; exit 3']", "ok", "mirror a: its on-change fails"},
+		{"a, probe: echo secret; exit 3", "ok", "mirror a: its probe fails"},
+		{"a, file_mode: '0600'", "incomplete", "mirror a is incomplete"},
+		{"a, file_mode: '0600'", "gone", "mirror a does not run"},
+		{"a, owner: nobody-has-this-name", "ok", "mirror a: owner"},
+	} {
+		t.Run(tc.says, func(t *testing.T) {
+			h := newHost(t, "")
+			good := signed(1, "a")
+			must(t, h.take(good))
+			before, _ := os.ReadFile(h.dir + "/mirror-a.env")
+			h.setState(tc.state)
+			wantText(t, fmt.Sprint(h.take(signed(2, tc.settings, "b"))), tc.says)
+
+			h.place(good)
+			must(t, Make(t.Context(), h.env))
+			h.wantUnits("a")
+			if after, _ := os.ReadFile(h.dir + "/mirror-a.env"); string(after) != string(before) {
+				t.Errorf("the settings are\n%s", after)
+			}
+			if why := h.report().Refusal; !strings.Contains(why, tc.says) || strings.Contains(why, "secret") {
+				t.Errorf("other hosts are told %q", why)
+			}
+			wantText(t, fmt.Sprint(Check(t.Context(), h.env)), "older") // if a host puts it back in the store
+		})
+	}
+}
+
+func TestNewHostKeepsTrying(t *testing.T) {
+	h := newHost(t, "")
+	h.setState("incomplete")
+	wantText(t, fmt.Sprint(h.take(signed(1, "a"))), "incomplete")
+	h.place(nil)
+	if Make(t.Context(), h.env) == nil {
+		t.Error("after a rollback that succeeds, the mirror does not try again")
+	}
+	h.wantUnits("a")
+	h.setState("ok")
+	must(t, h.take(signed(1, "a")))
+}
+
+func TestServicesMadeByHandStay(t *testing.T) {
+	h := newHost(t, "")
+	byHand := map[string]string{"a": "PREFIX=/x\nDIR=/srv/x\n", "mine": "PREFIX=/y\nDIR=/srv/b/sub/\n", "other": "PREFIX=/z\nDIR=/srv/z\n"}
+	for name, text := range byHand {
+		must(t, os.WriteFile(h.dir+"/mirror-"+name+".env", []byte(text), 0o600))
+	}
+	must(t, h.take(signed(1, "a", "b", "c")))
+	h.wantUnits("a c mine other")
+	wantText(t, h.report().NotRun, "mirror a does not run: it clashes with syncagent-mirror@a")
+	wantText(t, h.report().NotRun, "mirror b does not run: it clashes with syncagent-mirror@mine")
+
+	must(t, os.Remove(h.dir+"/mirror-mine.env"))
+	delete(byHand, "mine")
+	must(t, h.look())
+	h.wantUnits("a b c other")
+
+	must(t, h.take(signed(2)))
+	h.wantUnits("a other")
+	wantText(t, h.report().NotRun, "")
+	for name, want := range byHand {
+		if text, _ := os.ReadFile(h.dir + "/mirror-" + name + ".env"); string(text) != want {
+			t.Errorf("%s is now\n%s", name, text)
+		}
+	}
+}

@@ -1,0 +1,122 @@
+package services
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"reflect"
+	"syscall"
+	"time"
+
+	"syncagent/internal/atomicfile"
+	"syncagent/internal/pause"
+	"syncagent/internal/safepath"
+)
+
+// StateDir has all that the follower keeps. Only root can enter it. Tests change it.
+var StateDir = "/var/lib/syncagent-services"
+
+// publishedDir is the directory of the mirror. It has a file for each group of this host.
+func publishedDir() string { return filepath.Join(StateDir, "published") }
+
+const (
+	memoryFile = "memory.json"
+	reportFile = "report.json"
+)
+
+// memory is what root knows without asking the agent.
+type memory struct {
+	// Who this host is, as root saw it when it opted in. The key files belong to the agent's user.
+	Network     string   `json:"network"`
+	Host        string   `json:"host"`
+	Invitations []string `json:"invitations,omitempty"`
+
+	Policy    []byte `json:"policy,omitempty"`    // the newest that was verified
+	Handovers []byte `json:"handovers,omitempty"` // that were followed
+
+	// Signed files, all of which were verified.
+	Newest  []byte `json:"newest,omitempty"`   // no older one is accepted, even if this one failed
+	Target  []byte `json:"target,omitempty"`   // the units follow it
+	InForce []byte `json:"in_force,omitempty"` // the last one whose services worked
+}
+
+// report is what the mirror tells the agent besides its own state. Other hosts may see it, so it names no path of a service's prefix,
+// and repeats no output.
+type report struct {
+	NotRun  string `json:"not_run,omitempty"` // why the units do not follow the target in full
+	Refusal string `json:"refusal,omitempty"` // why the last file was refused
+}
+
+// readState reads a file of StateDir. A missing one gives the zero value.
+func readState[T memory | report](name string) (state T, err error) {
+	text, err := readProtected(filepath.Join(StateDir, name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return state, nil
+	}
+	if err != nil {
+		return state, err
+	}
+	if err := json.Unmarshal(text, &state); err != nil {
+		return state, fmt.Errorf("%s is damaged; remove it, and run `syncagent services enable`: %w", filepath.Join(StateDir, name), err)
+	}
+	return state, nil
+}
+
+// writeState writes a file of StateDir, unless it has this content already.
+func writeState[T memory | report](name string, state T) error {
+	if old, err := readState[T](name); err == nil && reflect.DeepEqual(old, state) {
+		return nil
+	}
+	text, err := json.Marshal(state)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(StateDir, name), text, 0o600)
+}
+
+// readProtected reads a file that says whom root trusts. It refuses one that another user can change.
+func readProtected(name string) ([]byte, error) {
+	f, err := safepath.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() //nolint:errcheck // read only
+	if f.Exposed != "" {
+		return nil, fmt.Errorf("only root may be able to change %s, but %s", name, f.Exposed)
+	}
+	return io.ReadAll(f)
+}
+
+// lockState waits until no other process works on the state or the units. Closing the result releases the lock.
+func lockState(ctx context.Context) (io.Closer, error) {
+	f, err := os.OpenFile(filepath.Join(StateDir, "lock"), os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if err == nil {
+			return f, nil
+		}
+		if !errors.Is(err, syscall.EWOULDBLOCK) || !pause.For(ctx, 50*time.Millisecond) {
+			return nil, errors.Join(fmt.Errorf("lock %s: %w", StateDir, err), ctx.Err(), f.Close())
+		}
+	}
+}
+
+// InForce returns the file that this host runs; nil if it follows none, or the caller may not know.
+func InForce() *Signed {
+	m, _ := readState[memory](memoryFile) // empty after an error
+	return remembered(m.InForce)
+}
+
+// remembered returns a file of the memory; nil for none.
+func remembered(value []byte) *Signed {
+	s, _ := ParseSigned(value) // it was parsed before it was kept
+	return s
+}
