@@ -9,6 +9,7 @@ import (
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/mirrorcmd"
 	"syncagent/cmd/syncagent/internal/rolloutcmd"
+	"syncagent/cmd/syncagent/internal/servicescmd"
 	"syncagent/cmd/syncagent/internal/statuscmd"
 	"syncagent/cmd/syncagent/internal/valuecmd"
 )
@@ -71,6 +72,14 @@ func addCommands(env *cli.Env, root *cobra.Command) {
 		),
 		hostcmd.Playground(env),
 		datacmd.Backup(env),
+		nest(mirrorcmd.Services(env),
+			servicescmd.Apply(env),
+			servicescmd.Show(env),
+			servicescmd.Enable(env),
+			servicescmd.Disable(env),
+			servicescmd.Follow(env),
+			mirrorcmd.ServicesRemove(env),
+		),
 		acl,
 	)
 	section(root, "look", "Is everything in step?",
@@ -83,9 +92,6 @@ func addCommands(env *cli.Env, root *cobra.Command) {
 		valuecmd.Count(env),
 		datacmd.Compact(env),
 		datacmd.RestoreBackup(env),
-		nest(mirrorcmd.Services(env),
-			mirrorcmd.ServicesRemove(env),
-		),
 		hostcmd.Token(env),
 		hostcmd.Leave(env),
 		nest(hostcmd.ID(env),

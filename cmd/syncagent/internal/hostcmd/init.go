@@ -11,6 +11,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
@@ -44,6 +45,13 @@ and only its configuration is missing, init explains how to join that network ag
 }
 
 func runInit(ctx context.Context, env *cli.Env, _ []string, o initOptions) error {
+	if err := initNetwork(ctx, env, o); err != nil || !o.services {
+		return err
+	}
+	return services.Enable(ctx, env, false)
+}
+
+func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
 	s, err := beginSetup(env, o.setupOptions)
 	switch {
 	case err != nil:
@@ -82,7 +90,11 @@ func runInit(ctx context.Context, env *cli.Env, _ []string, o initOptions) error
 	for _, file := range kept {
 		env.Note("using the existing %s", file)
 	}
-	env.Note("next: run `%s`, and `syncagent join TOKEN` on every other host, with this token:", StartCommand(s.file, s.quotedFlag()))
+	if s.starts {
+		env.Note("next: run `syncagent join TOKEN --services` on every other host, with this token:")
+	} else {
+		env.Note("next: run `%s`, and `syncagent join TOKEN` on every other host, with this token:", StartCommand(s.file, s.quotedFlag()))
+	}
 	warnUnreachable(env, &s.cfg, token.Bootstrap)
 	showToken(env, token)
 	return nil

@@ -18,6 +18,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
@@ -26,6 +27,7 @@ import (
 type joinOptions struct {
 	setupOptions
 	peers []string
+	wait  bool
 }
 
 // Join returns the command `syncagent join`.
@@ -41,6 +43,8 @@ line: pass it to ` + "`syncagent acl admit`" + ` on the host with the admin key.
 With an invitation from ` + "`syncagent acl invite`" + `, no admin has to admit the host. An invitation is
 a secret: pass it as @FILE, or as - on standard input.
 
+With --services, join also starts the agent, and the host runs the services of its groups.
+
 Run join again to add the addresses of --peer or of a newer token, or to replace a missing
 configuration or identity. Everything else stays. It prints the identity line again; a new
 identity can have another --name.`,
@@ -48,6 +52,7 @@ identity can have another --name.`,
 		RunE: cli.RunWith(env, runJoin, &o),
 	}
 	o.add(cmd)
+	cmd.Flags().BoolVar(&o.wait, "wait", false, "with --services: "+services.WaitUsage)
 	cmd.Flags().StringSliceVar(&o.peers, "peer", nil, "`ADDR` of an agent to connect to first: host:port or a multiaddress")
 	return cmd
 }
@@ -58,7 +63,17 @@ type joinToken struct {
 	invitation ed25519.PrivateKey
 }
 
-func runJoin(_ context.Context, env *cli.Env, args []string, o joinOptions) error {
+func runJoin(ctx context.Context, env *cli.Env, args []string, o joinOptions) error {
+	if o.wait && !o.services {
+		return cli.Usagef("--wait needs --services")
+	}
+	if err := joinNetwork(env, args, o); err != nil || !o.services {
+		return err
+	}
+	return services.Enable(ctx, env, o.wait)
+}
+
+func joinNetwork(env *cli.Env, args []string, o joinOptions) error {
 	t, err := readToken(env, args)
 	if err != nil {
 		return err
@@ -152,7 +167,11 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 		admission = "the invitation admits this host"
 	}
 	env.Note("wrote %s%s", s.file, files)
-	env.Note("next: run `%s`; %s", StartCommand(s.file, s.quotedFlag()), admission)
+	if s.starts {
+		env.Note("%s", admission)
+	} else {
+		env.Note("next: run `%s`; %s", StartCommand(s.file, s.quotedFlag()), admission)
+	}
 	showIdentity(env, id)
 	return nil
 }

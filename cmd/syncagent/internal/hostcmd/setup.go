@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
@@ -28,6 +29,7 @@ import (
 type setupOptions struct {
 	dir, name string
 	listen    []string
+	services  bool
 }
 
 func (o *setupOptions) add(cmd *cobra.Command) {
@@ -35,6 +37,7 @@ func (o *setupOptions) add(cmd *cobra.Command) {
 	f.StringVar(&o.dir, "dir", "", "put all files into `DIR` and use free ports (default: the standard directories of the system or user)")
 	f.StringVar(&o.name, "name", "", "`NAME` of this host in the policy (default: the host name)")
 	f.StringSliceVar(&o.listen, "listen", nil, "`MULTIADDR` on which to listen for other agents; port 0 picks a free one")
+	f.BoolVar(&o.services, "services", false, "start the agent, and run the services of this host's groups as root (see syncagent services apply)")
 }
 
 // noteIgnored names the options that have no effect on a host that is set up already.
@@ -138,6 +141,7 @@ type setup struct {
 	old       config.Config // what is there; without a configuration, its File is empty
 	cfg       config.Config // what it becomes; unset if old has a network
 	leftovers *leftovers    // of a network whose configuration is gone; nil: none
+	starts    bool          // the command starts the agent
 }
 
 // beginSetup looks at what is there. It changes nothing.
@@ -145,6 +149,12 @@ func beginSetup(env *cli.Env, o setupOptions) (s setup, err error) {
 	s.layout, err = newLayout(env, o.dir)
 	if err != nil {
 		return s, err
+	}
+	if o.services {
+		s.starts = true
+		if err := services.CheckHost(s.file); err != nil {
+			return s, err
+		}
 	}
 	s.old, err = config.Load(s.file, nil)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) || s.old.Network != "" {

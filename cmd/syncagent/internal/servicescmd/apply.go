@@ -1,0 +1,232 @@
+package servicescmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/aclcmd"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/services"
+	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/configs/usertext"
+)
+
+// defaultWait is how long --wait waits without --timeout. Each step of the waves restarts services.
+const defaultWait = 5 * time.Minute
+
+type applyOptions struct {
+	adminKey, wait string
+	dryRun         bool
+}
+
+// Apply returns the command `syncagent services apply`.
+func Apply(env *cli.Env) *cobra.Command {
+	var o applyOptions
+	cmd := &cobra.Command{
+		Use:   "apply FILE",
+		Short: "Sign and publish the services of all groups",
+		Long: `Check FILE, sign it with an admin key, and publish it. FILE has the mirrors and templates of each
+group of the policy, with the settings of syncagent.yaml:
+
+  "@web":
+    mirrors:
+      - {name: certs, prefix: /certs/web, dir: /etc/ssl/web, on_change: systemctl reload nginx}
+
+It replaces the earlier file as a whole. Hosts that were set up with --services make, change and
+remove their services, as root. The files of a removed service stay. A change goes to one host
+first, then to a tenth, then to all; it stops at a host where a changed service does not work.
+
+If the policy does not let a group read the file, or this host publish it, the rules are added.
+
+With --wait, the command returns when these hosts run the file. The exit code is 7 if it fails on
+one of them, or after --timeout (5m).`,
+		RunE: cli.RunWith(env, runApply, &o),
+	}
+	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would change on which hosts, but change nothing")
+	cmd.Flags().StringVar(&o.wait, "wait", "", "wait until these hosts run the file: `N|all|connected|HOST,...`")
+	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
+	return cmd
+}
+
+func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) error {
+	name := args[0]
+	if name == "-" && o.adminKey == "-" {
+		return cli.Usagef("FILE and --admin-key cannot both be standard input")
+	}
+	text, err := readText(env, name)
+	if err != nil {
+		return err
+	}
+	if name == "-" {
+		name = "standard input"
+	}
+	file, err := services.Parse(name, text)
+	if err != nil {
+		return err
+	}
+	policy, err := env.Policy(ctx)
+	if err != nil {
+		return err
+	}
+	if err := file.CheckAgainst(name, policy.All); err != nil {
+		return err
+	}
+	before, err := readPublished(ctx, env, policy)
+	if err != nil {
+		return err
+	}
+	groups := slices.Concat(file.Groups(), before.groups) // a group that the file no longer names must learn that
+	slices.Sort(groups)
+	groups = slices.Compact(groups)
+	rules, err := missingRules(ctx, env, policy, file.Groups())
+	if err != nil {
+		return err
+	}
+	if o.dryRun {
+		for _, rule := range rules {
+			env.Note("would add to the policy: %s", rule)
+		}
+		showChanges(env, policy, before.newest, &file)
+		return nil
+	}
+	serial := uint64(time.Now().Unix()) // higher than that of a file which this host has not seen
+	if before.newest != nil {
+		serial = max(serial, before.newest.Serial+1)
+	}
+	return publish(ctx, env, o, release{text, serial, groups, rules})
+}
+
+func readText(env *cli.Env, name string) ([]byte, error) {
+	in, err := env.Open("file", name)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close() //nolint:errcheck // read only
+	text, err := usertext.Read(in, services.MaxText)
+	if errors.Is(err, usertext.ErrTooLong) {
+		return nil, cli.TooLarge(name, services.MaxText)
+	}
+	if err != nil {
+		return nil, cli.ReadFailure("file", name, err)
+	}
+	return text, nil
+}
+
+// hostChange is a line of --dry-run.
+type hostChange struct {
+	Host string `json:"host"`
+	services.Change
+}
+
+// showChanges prints what a file changes on each host.
+func showChanges(env *cli.Env, policy *cli.Policy, before *services.Signed, after *services.File) {
+	var changes []hostChange
+	for _, h := range services.HostsOf(policy.All) {
+		old, _ := before.For(h.Groups) // after an error the host runs none of them
+		now, _ := after.For(h.Groups)  // CheckAgainst has seen it
+		for _, c := range services.Compare(old, now) {
+			changes = append(changes, hostChange{h.Alias, c})
+		}
+	}
+	if len(changes) == 0 {
+		env.Note("no service would change on any host")
+	}
+	cli.ShowTable(env, changes, func(c hostChange) any { return c }, []string{"HOST", "CHANGE", "SERVICE", "SETTINGS"}, func(c hostChange) []string {
+		return []string{c.Host, c.Verb, c.Service, strings.Join(c.Settings, ", ")}
+	})
+}
+
+// release is a checked file on its way to the hosts.
+type release struct {
+	text   []byte
+	serial uint64
+	groups []string // that get a copy
+	rules  []string // that the policy needs first
+}
+
+func publish(ctx context.Context, env *cli.Env, o applyOptions, r release) error {
+	admin, err := hostcmd.LoadAdmin(ctx, env, o.adminKey)
+	if err != nil {
+		return err
+	}
+	options := writer.Options{Wait: o.wait}
+	if o.wait != "" {
+		options.Stage = "triggered"
+	}
+	w, err := writer.New(ctx, env, options)
+	if err != nil {
+		return err
+	}
+	if len(r.groups) == 0 {
+		env.Note("no group has services: nothing to publish")
+		return nil
+	}
+	if err := aclcmd.AddRules(ctx, env, o.adminKey, r.rules); err != nil {
+		return err
+	}
+	value := services.Sign(r.text, admin.ID, r.serial, admin.Key).Encode()
+	var ops []*apiv1.Op
+	var paths []string
+	for _, group := range r.groups {
+		paths = append(paths, services.PathOf(group))
+		ops = append(ops, writer.PutOps(&apiv1.PutRequest{Path: services.PathOf(group), Value: value})...)
+	}
+	written, err := w.Write(ctx, ops, nil)
+	if err != nil {
+		return err
+	}
+	env.Show(map[string]any{"serial": r.serial, "version": written.GetVersion(), "groups": r.groups}, func() {
+		env.Note("published the services of %s, with serial %d", strings.Join(r.groups, ", "), r.serial)
+	})
+	if o.wait == "" {
+		return nil
+	}
+	env.Timeout = cmp.Or(env.Timeout, defaultWait)
+	if err := w.Await(ctx); err != nil {
+		return err
+	}
+	return noteHosts(ctx, env, paths, written.GetVersion())
+}
+
+// noteHosts says how many hosts run the file, and names those of its groups that have not opted in: --wait does not count them.
+func noteHosts(ctx context.Context, env *cli.Env, paths []string, version string) error {
+	policy, err := env.Policy(ctx)
+	if err != nil {
+		return err
+	}
+	question := &apiv1.WaitRequest{Paths: paths, Version: version, Stage: apiv1.Stage_STAGE_TRIGGERED, Connected: true, Timeout: durationpb.New(time.Second)}
+	answer, err := cli.Ask(ctx, env, env.Agent().KV.Wait, question)
+	if err != nil {
+		return err
+	}
+	named := map[string]bool{}
+	for _, h := range services.HostsOf(policy.All) {
+		named[h.Key.String()] = slices.ContainsFunc(h.Groups, func(g string) bool { return slices.Contains(paths, services.PathOf(g)) })
+	}
+	var apart []string
+	running := 0
+	for _, h := range answer.GetHosts() {
+		switch {
+		case !named[h.GetPeerId()]:
+		case h.GetUnmirrored():
+			apart = append(apart, h.GetName())
+		case h.GetStage() == apiv1.Stage_STAGE_TRIGGERED:
+			running++
+		}
+	}
+	env.Note("hosts that run them: %d", running)
+	if len(apart) > 0 {
+		env.Warn("these hosts do not follow the services of their groups: %s", strings.Join(apart, ", "))
+		env.Hint("run `syncagent services enable` there")
+	}
+	return nil
+}

@@ -1,0 +1,53 @@
+package servicescmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/services"
+)
+
+// Enable returns the command `syncagent services enable`.
+func Enable(env *cli.Env) *cobra.Command {
+	var wait bool
+	cmd := &cobra.Command{
+		Use:   "enable",
+		Short: "Let this host follow the services of its groups",
+		Long: `Let this host run the services that "syncagent services apply" publishes for its groups, as init
+and join do with --services. From then on, anyone with an admin key can run commands as root here.
+
+This starts the agent and the unit syncagent-services. Services that were made by hand stay as
+they are.`,
+		RunE: cli.RunWith(env, runEnable, &wait),
+	}
+	cmd.Flags().BoolVar(&wait, "wait", false, services.WaitUsage)
+	return cmd
+}
+
+func runEnable(ctx context.Context, env *cli.Env, _ []string, wait bool) error {
+	if err := services.CheckHost(config.Find(env.ConfigFile)); err != nil {
+		return err
+	}
+	return services.Enable(ctx, env, wait)
+}
+
+// Disable returns the command `syncagent services disable`.
+func Disable(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "disable",
+		Short: "Stop following the services of this host's groups",
+		Long: `Stop following the services of this host's groups. Those that it has keep running, and count as
+made by hand: "syncagent services remove" ends them.`,
+		RunE: cli.Run(env, runDisable),
+	}
+}
+
+func runDisable(ctx context.Context, env *cli.Env, _ []string) error {
+	if err := services.CheckHost(config.Find(env.ConfigFile)); err != nil {
+		return err
+	}
+	return services.Disable(ctx, env)
+}

@@ -1,0 +1,43 @@
+package servicescmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/services"
+)
+
+type followOptions struct{ check, make bool }
+
+// Follow returns the command `syncagent services follow`. Only the unit syncagent-services runs it.
+func Follow(env *cli.Env) *cobra.Command {
+	var o followOptions
+	cmd := &cobra.Command{
+		Use:    "follow",
+		Short:  "Keep the services of this host equal to those of its groups",
+		Hidden: true,
+		Args:   cli.Args(0),
+		RunE:   cli.RunWith(env, runFollow, &o),
+	}
+	cmd.Flags().BoolVar(&o.check, "check", false, "verify the mirrored file, and exit")
+	cmd.Flags().BoolVar(&o.make, "make", false, "make the services of the mirrored file, and exit")
+	return cmd
+}
+
+func runFollow(ctx context.Context, env *cli.Env, _ []string, o followOptions) error {
+	switch {
+	case o.check:
+		return services.Check(ctx, env)
+	case o.make:
+		return services.Make(ctx, env)
+	}
+	env.BecomeDaemon(ctx)
+	log, _, err := agent.NewLogger(env.RawStderr, agent.LogConfig{Level: env.LogLevel(), Format: "auto"})
+	if err != nil {
+		return err
+	}
+	return services.Follow(ctx, env, log)
+}
