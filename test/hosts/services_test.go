@@ -1,0 +1,63 @@
+package hosts
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// domains publishes certificates for two domains, each with its site, as docs/certificates.md lays them out.
+const domains = `for name in www.example.com shop.example.org; do
+	mkdir "$name"
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj "/CN=$name" -addext "subjectAltName=DNS:$name" \
+		-keyout "$name/privkey.pem" -out "$name/fullchain.pem"
+	echo "server { listen 443 ssl; server_name $name; return 200 $name;
+		ssl_certificate /etc/ssl/web/$name/fullchain.pem; ssl_certificate_key /etc/ssl/web/$name/privkey.pem; }" >"$name/https.conf"
+	syncagent import "$name" "/certs/web/$name"
+done`
+
+// servesBoth succeeds on a host that serves each domain with its own certificate.
+const servesBoth = `for name in www.example.com shop.example.org; do ` +
+	`curl -sS --cacert /etc/ssl/web/$name/fullchain.pem --connect-to ::localhost https://$name | grep -x $name; done`
+
+// TestServices: hosts join with one line each and serve two domains. A changed setting reaches all of them, a broken check one. A fourth
+// host joins while the first is off.
+func TestServices(t *testing.T) {
+	const (
+		settings = "/etc/syncagent/mirror-certs.env"
+		starts   = "journalctl -o cat -u syncagent-services -u syncagent-mirror@certs | grep -c '^Started syncagent-mirror@certs'"
+	)
+	give := func(name string) string {
+		return strings.ReplaceAll("lab: install -m 600 /mnt/web1/root/root/invitation /mnt/NAME/root/root/\nNAME: mv invitation /run/\n", "NAME", name)
+	}
+	all := func(script string) string { return "web1: " + script + "\nweb2: " + script + "\nweb3: " + script }
+	r := network(t, 4, 0)
+	began := time.Now()
+	r.read("docs/services.md",
+		example{begins: "web1$ syncagent init --services"},
+		example{
+			begins: "syncagent join", on: "web2 web3", before: give("web2") + give("web3"),
+			then: "web1: syncagent hosts | grep -c ' ok ' | grep 3\nweb2: syncagent status | grep /syncagent/services\nweb3: syncagent status | grep /syncagent/services",
+		},
+		example{begins: "cat > services.yaml", on: "web1", before: "web1: " + strings.NewReplacer("do\n", "do ", "\\\n", "", ";\n", "; ", "\n", "; ").Replace(domains), then: all(servesBoth)},
+		example{begins: "web1$ sed -i", then: all("grep -q TIMEOUT " + settings)},
+		example{begins: "web1$ sed 's/nginx -t", then: all("! grep wrong "+settings) + "\nweb1: syncagent hosts | grep -c ' ok ' | grep 3"},
+		example{begins: "syncagent join", except: "it is typed below, when web1 is off"},
+	)
+	t.Log("the page took", time.Since(began).Round(time.Second))
+	counts := map[string]int{}
+	for _, name := range []string{"web1", "web2", "web3"} {
+		counts[strings.TrimSpace(r.run(name, starts))]++
+	}
+	if counts["2"] != 2 || counts["4"] != 1 { // made and changed; on one host also broken and restored
+		t.Errorf("the broken check must reach one host; hosts by starts of the service: %v", counts)
+	}
+
+	r.run("web1", "syncagent acl invite @hosts > invitation")
+	r.each(give("web4"), r.run)
+	r.host("web1").stop()
+	began = time.Now()
+	r.run("web4", "syncagent join @/run/invitation --services --wait")
+	r.host("web4").soon(servesBoth) // a reload returns before nginx listens
+	t.Log("the fourth host served both domains after", time.Since(began).Round(100*time.Millisecond))
+}
