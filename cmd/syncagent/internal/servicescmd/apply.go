@@ -98,7 +98,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 		showChanges(env, policy, before.newest, &file)
 		return nil
 	}
-	serial := uint64(time.Now().Unix()) // higher than that of a file which this host has not seen
+	serial := uint64(time.Now().UnixMilli()) // higher than that of a file which this host has not seen
 	if before.newest != nil {
 		serial = max(serial, before.newest.Serial+1)
 	}
