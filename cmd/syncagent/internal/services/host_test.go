@@ -44,13 +44,14 @@ func must(t *testing.T, err error) {
 // testHost is a host that has opted in, with a systemctl that only keeps a log. It is also its own agent, by which every unit has one file.
 type testHost struct {
 	apiv1connect.UnimplementedAgentHandler
-	t      *testing.T
-	dir    string
-	env    *cli.Env
-	cfg    config.Config
-	mu     sync.Mutex
-	policy []byte
-	state  string // of all units
+	t       *testing.T
+	dir     string
+	env     *cli.Env
+	cfg     config.Config
+	mu      sync.Mutex
+	policy  []byte
+	state   string   // of all units
+	history [][]byte // of the copy for @web, the newest first
 }
 
 // newHost returns the host web1, in the group @web, or with invited a host that has the invitation of that name.
@@ -80,6 +81,7 @@ func newHost(t *testing.T, invited string) *testHost {
 	mux.Handle(apiv1connect.NewAgentHandler(h))
 	mux.Handle(apiv1connect.PolicyShowProcedure, connect.NewUnaryHandler(apiv1connect.PolicyShowProcedure, h.show))
 	mux.Handle(apiv1connect.MirrorsReportMirrorProcedure, connect.NewUnaryHandler(apiv1connect.MirrorsReportMirrorProcedure, ended))
+	mux.Handle(apiv1connect.KVHistoryProcedure, connect.NewUnaryHandler(apiv1connect.KVHistoryProcedure, h.versions))
 	h.env = cli.NewEnv(t.Context(), nil, io.Discard, io.Discard)
 	h.env.ConfigFile, h.env.Socket = h.cfg.File, clitest.Serve(t, mux)
 	h.showPolicy(policyText(2, "group @web web1"), "admin")
@@ -107,6 +109,22 @@ func (h *testHost) show(context.Context, *connect.Request[apiv1.ShowRequest]) (*
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return connect.NewResponse(&apiv1.ShowResponse{Signed: h.policy, Guests: "group @db web1\n"}), nil // unsigned, so it counts for nothing
+}
+
+func (h *testHost) setHistory(values ...[]byte) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.history = values
+}
+
+func (h *testHost) versions(context.Context, *connect.Request[apiv1.HistoryRequest]) (*connect.Response[apiv1.HistoryResponse], error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r := &apiv1.HistoryResponse{}
+	for _, value := range h.history {
+		r.Entries = append(r.Entries, &apiv1.Entry{Value: value})
+	}
+	return connect.NewResponse(r), nil
 }
 
 func ended(context.Context, *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {

@@ -5,15 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/internal/atomicfile"
 )
 
 // Check is the check of the follower's mirror. It fails unless the mirrored file is verified, and this host can make its services.
@@ -103,9 +100,9 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 		all, clashes, err = h.withoutClashes(all)
 	}
 	if err == nil && target != nil {
-		err = makeUnits(ctx, h.env, all, startAll)
+		err = h.makeUnits(ctx, all, startAll)
 	}
-	reasons := clashes
+	reasons := slices.Concat(clashes, h.hiddenCopies(ctx))
 	for _, problem := range []error{err, h.doubt} {
 		if problem != nil {
 			reasons = append(reasons, oneLine(problem))
@@ -150,51 +147,4 @@ func (h *host) withoutClashes(all []Definition) (rest []Definition, clashes []st
 	}
 	slices.Sort(clashes)
 	return rest, clashes, nil
-}
-
-// makeUnits makes these the only services of groups on this host. One that fails does not keep the others from starting.
-func makeUnits(ctx context.Context, env *cli.Env, all []Definition, startAll bool) error {
-	present, err := unit.ReadAll()
-	if err != nil {
-		return err
-	}
-	for _, s := range present { // first: another service may take over the directory
-		if d := find(all, s.Unit()); !s.OfGroup || d != nil && d.Service == s {
-			continue
-		}
-		if err := s.Remove(ctx); err != nil {
-			return err
-		}
-		env.Note("%s is removed; %s stays as it is", s.Unit(), s.To)
-		if err := unit.ReportEnd(ctx, env, s.Unit(), s.Reported()...); err != nil {
-			return err
-		}
-	}
-	for i := range all {
-		err = errors.Join(err, makeUnit(ctx, env, &all[i], startAll))
-	}
-	return err
-}
-
-func makeUnit(ctx context.Context, env *cli.Env, d *Definition, start bool) error {
-	old, err := os.ReadFile(d.File())
-	changes := string(old) != d.text
-	if !changes && !start {
-		return nil
-	}
-	if changes && err == nil { // a unit that runs must always have the settings of its file
-		if _, err := systemd.Ctl(ctx, "stop", d.Unit()); err != nil {
-			return err
-		}
-	}
-	if changes {
-		if err := atomicfile.Write(d.File(), []byte(d.text), 0o600); err != nil { // a command may hold a secret
-			return err
-		}
-		env.Note("%s starts with new settings", d.Unit())
-	}
-	if _, err := systemd.Ctl(ctx, "--quiet", "--no-reload", "enable", "--now", d.Unit()); err != nil {
-		return &failure{fmt.Sprintf("%s does not start: `journalctl -u %s` there says why", d, d.Unit()), err.Error()}
-	}
-	return nil
 }

@@ -1,12 +1,15 @@
 package services
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/cmd/syncagent/internal/userfile"
 )
 
 func TestOnlyWhatChangedIsRestarted(t *testing.T) {
@@ -91,6 +94,23 @@ func TestServicesMadeByHandStay(t *testing.T) {
 	for name, want := range byHand {
 		if text, _ := os.ReadFile(h.dir + "/mirror-" + name + ".env"); string(text) != want {
 			t.Errorf("%s is now\n%s", name, text)
+		}
+	}
+}
+
+func TestDirectoryCanGetAnotherPrefix(t *testing.T) {
+	h := newHost(t, "")
+	dir := t.TempDir()
+	marker, journal := dir+"/.syncagent-mirror", unit.JournalsBelow(unit.State+"/a")+"/a.journal"
+	for serial, tc := range []struct {
+		prefix, flags string
+		stays         bool
+	}{{"/one", "", true}, {"/one", "check: ':'", true}, {"/two", "", false}} {
+		must(t, errors.Join(os.WriteFile(marker, nil, 0o600), os.MkdirAll(filepath.Dir(journal), 0o700), os.WriteFile(journal, nil, 0o600)))
+		text := fmt.Appendf(nil, `"@web": {mirrors: [{name: a, prefix: %s, dir: %q, %s}]}`, tc.prefix, dir, tc.flags)
+		must(t, h.take(Sign(text, network, uint64(serial), key("admin")).Encode()))
+		if left := userfile.Existing(marker, journal); tc.stays && len(left) != 2 || !tc.stays && len(left) != 0 {
+			t.Errorf("%+v: left %v", tc, left)
 		}
 	}
 }

@@ -43,6 +43,8 @@ type memory struct {
 	Newest  []byte `json:"newest,omitempty"`   // no older one is accepted, even if this one failed
 	Target  []byte `json:"target,omitempty"`   // the units follow it
 	InForce []byte `json:"in_force,omitempty"` // the last one whose services worked
+
+	Mirrored map[string]string `json:"mirrored,omitempty"` // the last prefix of each directory that a group's mirror has kept
 }
 
 // report is what the mirror tells the agent besides its own state. Other hosts may see it, so it names no path of a service's prefix,
@@ -86,8 +88,8 @@ func readProtected(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // read only
-	if f.Exposed != "" {
-		return nil, fmt.Errorf("only root may be able to change %s, but %s", name, f.Exposed)
+	if how := f.Exposed; how != "" {
+		return nil, fmt.Errorf("only root may be able to change %s, but %s", name, how)
 	}
 	return io.ReadAll(f)
 }

@@ -49,6 +49,27 @@ func TestOnlyTheNewestSignedFileCounts(t *testing.T) {
 	wantText(t, h.report().Refusal, "")
 }
 
+// A host puts the file in force back before the next one has had its turn, so the mirror sees no change.
+func TestHiddenFileIsReported(t *testing.T) {
+	h := newHost(t, "")
+	old, next := signed(5, "a"), signed(6, "b")
+	must(t, h.take(old))
+	for _, tc := range []struct {
+		history [][]byte
+		says    string
+	}{
+		{[][]byte{next, old}, ""},
+		{[][]byte{old, next, old}, "replaced or deleted"},
+		{[][]byte{nil, old}, "replaced or deleted"},
+		{[][]byte{next, old, next, Sign(mirrorsFile("c"), network, 9, key("web1")).Encode()}, ""},
+	} {
+		h.setHistory(tc.history...)
+		must(t, h.look())
+		wantText(t, h.report().NotRun, tc.says)
+	}
+	h.wantUnits("a")
+}
+
 func TestGroupsComeFromSignedPolicies(t *testing.T) {
 	h := newHost(t, "")
 	must(t, h.take(signed(5, "a")))

@@ -1,7 +1,6 @@
 package servicescmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,7 +8,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/aclcmd"
@@ -19,9 +17,6 @@ import (
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/configs/usertext"
 )
-
-// defaultWait is how long --wait waits without --timeout. Each step of the waves restarts services.
-const defaultWait = 5 * time.Minute
 
 type applyOptions struct {
 	adminKey, wait string
@@ -190,43 +185,5 @@ func publish(ctx context.Context, env *cli.Env, o applyOptions, r release) error
 	if o.wait == "" {
 		return nil
 	}
-	env.Timeout = cmp.Or(env.Timeout, defaultWait)
-	if err := w.Await(ctx); err != nil {
-		return err
-	}
-	return noteHosts(ctx, env, paths, written.GetVersion())
-}
-
-// noteHosts says how many hosts run the file, and names those of its groups that have not opted in: --wait does not count them.
-func noteHosts(ctx context.Context, env *cli.Env, paths []string, version string) error {
-	policy, err := env.Policy(ctx)
-	if err != nil {
-		return err
-	}
-	question := &apiv1.WaitRequest{Paths: paths, Version: version, Stage: apiv1.Stage_STAGE_TRIGGERED, Connected: true, Timeout: durationpb.New(time.Second)}
-	answer, err := cli.Ask(ctx, env, env.Agent().KV.Wait, question)
-	if err != nil {
-		return err
-	}
-	named := map[string]bool{}
-	for _, h := range services.HostsOf(policy.All) {
-		named[h.Key.String()] = slices.ContainsFunc(h.Groups, func(g string) bool { return slices.Contains(paths, services.PathOf(g)) })
-	}
-	var apart []string
-	running := 0
-	for _, h := range answer.GetHosts() {
-		switch {
-		case !named[h.GetPeerId()]:
-		case h.GetUnmirrored():
-			apart = append(apart, h.GetName())
-		case h.GetStage() == apiv1.Stage_STAGE_TRIGGERED:
-			running++
-		}
-	}
-	env.Note("hosts that run them: %d", running)
-	if len(apart) > 0 {
-		env.Warn("these hosts do not follow the services of their groups: %s", strings.Join(apart, ", "))
-		env.Hint("run `syncagent services enable` there")
-	}
-	return nil
+	return awaitHosts(ctx, env, w, r.serial, paths, written.GetVersion())
 }

@@ -7,14 +7,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/services"
 )
-
-// historyDepth is how many versions of each copy are searched for the newest signed one.
-const historyDepth = 20
 
 // Show returns the command `syncagent services show`.
 func Show(env *cli.Env) *cobra.Command {
@@ -52,7 +48,7 @@ func runShow(ctx context.Context, env *cli.Env, _ []string) error {
 	return nil
 }
 
-// published is what the store has below api.ServicesPrefix. Hosts may have written there, so nothing in it counts without a signature.
+// published is what the store has below api.ServicesPrefix.
 type published struct {
 	newest *services.Signed // that a present admin has signed, also if it was replaced or deleted; nil: none
 	groups []string         // of the policy that have a copy, or had one
@@ -64,38 +60,29 @@ func readPublished(ctx context.Context, env *cli.Env, policy *cli.Policy) (p pub
 	if err != nil {
 		return p, err
 	}
-	note := func(s *services.Signed) {
-		if s != nil && s.Verify(network.ID, network.Admins) == nil && (p.newest == nil || s.Serial > p.newest.Serial) {
-			p.newest = s
-		}
+	if s := services.InForce(); s != nil && s.Verify(network.ID, network.Admins) == nil {
+		p.newest = s
 	}
-	note(services.InForce())
-	shown := map[string]*services.Signed{}
+	copies := map[string]services.Copy{}
 	for _, g := range policy.File.Groups {
-		at := services.PathOf(g.Name)
-		if _, seen := shown[at]; seen {
+		if _, seen := copies[g.Name]; seen {
 			continue
 		}
-		shown[at] = nil
-		r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: at, Values: true, Limit: historyDepth})
-		if e := api.ErrorOf(err); e != nil && (e.Code == api.CodeNotFound || e.Code == api.CodeDenied) {
-			continue
-		}
+		c, err := services.ReadCopy(ctx, env, g.Name, network.ID, network.Admins)
 		if err != nil {
 			return p, err
 		}
-		p.groups = append(p.groups, g.Name)
-		for i, e := range r.GetEntries() {
-			s, _ := services.ParseSigned(e.GetValue()) // nil for anything else
-			note(s)
-			if i == 0 && s != nil && s.Verify(network.ID, network.Admins) == nil {
-				shown[at] = s
-			}
+		copies[g.Name] = c
+		if c.Exists {
+			p.groups = append(p.groups, g.Name)
+		}
+		if c.Newest != nil && (p.newest == nil || c.Newest.Serial > p.newest.Serial) {
+			p.newest = c.Newest
 		}
 	}
 	for _, group := range p.groups {
-		if at := services.PathOf(group); !shown[at].Same(p.newest) {
-			p.wrong = append(p.wrong, at)
+		if c := copies[group]; c.Hidden || !c.Newest.Same(p.newest) {
+			p.wrong = append(p.wrong, services.PathOf(group))
 		}
 	}
 	return p, nil

@@ -1,0 +1,49 @@
+package services
+
+import (
+	"context"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+)
+
+// historyDepth is how many versions of a copy are searched for the newest signed one.
+const historyDepth = 20
+
+// Copy is what the store has at the path of a group. Hosts may have written there, so nothing counts without a signature.
+type Copy struct {
+	Exists bool    // or did
+	Newest *Signed // that a present admin has signed; nil: none
+	Hidden bool    // a later write has replaced or deleted it
+}
+
+// ReadCopy reads the history of a group's path. One that the caller may not read does not exist.
+func ReadCopy(ctx context.Context, env *cli.Env, group string, network record.NetworkID, admins acl.Admins) (c Copy, err error) {
+	r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: PathOf(group), Values: true, Limit: historyDepth})
+	if e := api.ErrorOf(err); e != nil && (e.Code == api.CodeNotFound || e.Code == api.CodeDenied) {
+		return c, nil
+	}
+	for i, e := range r.GetEntries() {
+		c.Exists = true
+		s, invalid := ParseSigned(e.GetValue())
+		if invalid == nil && (c.Newest == nil || s.Serial > c.Newest.Serial) && s.Verify(network, admins) == nil {
+			c.Newest, c.Hidden = s, i > 0
+		}
+	}
+	return c, err
+}
+
+// hiddenCopies says which files of this host's groups somebody has overwritten. The mirror need not notice that: if the file in force is
+// put back before the new one has had its turn, there is no change for it.
+func (h *host) hiddenCopies(ctx context.Context) (reasons []string) {
+	for _, group := range h.groups {
+		c, _ := ReadCopy(ctx, h.env, group, h.network, h.admins) // an agent that does not answer takes no reports either
+		if c.Hidden {
+			reasons = append(reasons, "somebody has replaced or deleted the newest signed file at "+PathOf(group)+": run `syncagent services apply` again")
+		}
+	}
+	return reasons
+}

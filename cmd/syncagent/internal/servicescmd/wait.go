@@ -1,0 +1,72 @@
+package servicescmd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/services"
+	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/internal/shell"
+)
+
+// defaultWait is how long --wait waits without --timeout. Each step of the waves restarts services.
+const defaultWait = 5 * time.Minute
+
+// awaitHosts returns when the hosts of --wait run the file with a serial, which w has written to these paths.
+func awaitHosts(ctx context.Context, env *cli.Env, w *writer.Writer, serial uint64, paths []string, version string) error {
+	env.Timeout = cmp.Or(env.Timeout, defaultWait)
+	if err := w.Await(ctx); err != nil {
+		return err
+	}
+	policy, err := env.Policy(ctx)
+	if err != nil {
+		return err
+	}
+	now, err := readPublished(ctx, env, policy)
+	if err != nil {
+		return err
+	}
+	if len(now.wrong) > 0 || now.newest == nil || now.newest.Serial != serial { // Await also counts a host that has a later write
+		return api.Errorf(api.CodeReplicas, "somebody replaced the file while it went out, so hosts may not run it").
+			WithHint("`syncagent history %s` names the author", shell.Quote(cmp.Or(slices.Concat(now.wrong, paths)...)))
+	}
+	return noteHosts(ctx, env, policy, paths, version)
+}
+
+// noteHosts says how many hosts run the file, and names those of its groups that have not opted in: --wait does not count them.
+func noteHosts(ctx context.Context, env *cli.Env, policy *cli.Policy, paths []string, version string) error {
+	question := &apiv1.WaitRequest{Paths: paths, Version: version, Stage: apiv1.Stage_STAGE_TRIGGERED, Connected: true, Timeout: durationpb.New(time.Second)}
+	answer, err := cli.Ask(ctx, env, env.Agent().KV.Wait, question)
+	if err != nil {
+		return err
+	}
+	named := map[string]bool{}
+	for _, h := range services.HostsOf(policy.All) {
+		named[h.Key.String()] = slices.ContainsFunc(h.Groups, func(g string) bool { return slices.Contains(paths, services.PathOf(g)) })
+	}
+	var apart []string
+	running := 0
+	for _, h := range answer.GetHosts() {
+		switch {
+		case !named[h.GetPeerId()]:
+		case h.GetUnmirrored():
+			apart = append(apart, h.GetName())
+		case h.GetStage() == apiv1.Stage_STAGE_TRIGGERED:
+			running++
+		}
+	}
+	env.Note("hosts that run them: %d", running)
+	if len(apart) > 0 {
+		env.Warn("these hosts do not follow the services of their groups: %s", strings.Join(apart, ", "))
+		env.Hint("run `syncagent services enable` there")
+	}
+	return nil
+}
