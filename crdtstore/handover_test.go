@@ -41,7 +41,7 @@ func TestReplacedAdminStaysOut(t *testing.T) {
 		if err := a.SetPolicy(t.Context(), n.signedAs(n.admin, 50)); !errors.Is(err, acl.ErrNoAdmin) {
 			t.Errorf("a policy of the replaced key: %v", err)
 		}
-		if err := a.SetPolicy(t.Context(), n.signedAs(thief, 1, n.handOver(t, n.admin, thief))); !errors.Is(err, acl.ErrRival) {
+		if err := a.SetPolicy(t.Context(), n.signedAs(thief, 1, n.handOver(t, n.admin, thief))); !errors.Is(err, acl.ErrRival) || !a.alarmed("rival-handover") {
 			t.Errorf("a rival handover: %v", err)
 		}
 		if a.Policy().Serial() != 17 || a.get("/p") != "v" {

@@ -8,7 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/certs"
+	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/userfile"
 )
 
 // CertClient returns the command `syncagent cert client`.
@@ -42,7 +44,11 @@ func runCertClient(_ context.Context, env *cli.Env, args []string, o certOptions
 	}
 	if o.key != "" {
 		env.Ignored("an identity key signs its certificate itself", "ca", "ca-key")
-		files := certs.Files{Cert: filepath.Join(o.dir, withExtension(filepath.Base(o.key), ".crt")), Key: o.key}
+		name := filepath.Base(o.key)
+		if o.key == keys.Stdin || !userfile.IsRegular(o.key) { // a pipe has no name of use
+			name = "client"
+		}
+		files := certs.Files{Cert: filepath.Join(o.dir, withExtension(name, ".crt")), Key: o.key}
 		if err := certs.WriteIdentity(files.Cert, o.key, life); err != nil {
 			return err
 		}
