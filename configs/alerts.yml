@@ -90,10 +90,10 @@ groups:
         labels: {severity: warning}
         annotations: *mirrors
 
-      # The condition of the alarm isolated, which earlier releases do not have.
+      # Earlier releases do not have the alarm.
       - alert: SyncagentIsolated
         expr: >-
-          syncagent_peers_connected == 0 and syncagent_peers_known > 0
+          max by (job, instance) (syncagent_alarm{code="isolated"} > 0 or syncagent_peers_connected == 0 and syncagent_peers_known > 0)
           unless on (instance) syncagent_alarm{code=~"no-policy|no-member|paused|refused|invitation|copied"}
         for: 5m
         labels: {severity: warning}

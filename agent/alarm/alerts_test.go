@@ -44,7 +44,7 @@ func TestAlertsPageForWhatIsUrgent(t *testing.T) {
 		if OfMirror(&apiv1.Alarm{Code: k.Code}, nil) {
 			series("mirror_alarm", code+`,mirror="web"`, 1)
 		}
-		if k.Code == codeIsolated || k.Code == "paused" {
+		if k.Code == "paused" {
 			series("peers_connected", "", 0)
 			series("peers_known", "", 2)
 		}

@@ -22,10 +22,12 @@ const (
 	namedPeers = 3 // in a message
 )
 
-// One cause has one alarm. These already say why a host reaches nobody, and why it stores nothing.
+// One cause has one alarm. These already say why a host syncs with nobody.
 var (
-	explainIsolation = []string{CodeNoPolicy, CodeNoMember, "paused", p2p.AlarmRefused, p2p.AlarmInvitation, p2p.AlarmCopied}
-	explainStall     = append([]string{codeIsolated, "disk-full", "not-stored", codeDiskHangs}, explainIsolation...)
+	explainIsolation = []string{
+		CodeNoPolicy, CodeNoMember, "paused", p2p.AlarmRefused, p2p.AlarmInvitation, p2p.AlarmCopied, "disk-full", "not-stored", codeDiskHangs,
+	}
+	explainStall = append([]string{codeIsolated}, explainIsolation...)
 )
 
 // Replication applies the rule of package stall to what this host lacks, and notices a host that reaches no other member. Arrived is
@@ -39,7 +41,8 @@ type Replication struct {
 
 	blocks, values stall.Timer
 	looked         time.Time
-	reached        time.Time // when a member was last connected, or there was none to reach
+	reached        time.Time // when a member last had a connection that worked, or there was none to reach
+	connected      time.Time // when one last had any connection
 	crawled        bool      // part of a frame arrived before the last look
 	missing        int       // at the last look
 	from           []string  // the peers that blocks is about
@@ -52,14 +55,16 @@ func (g *Replication) Arrived() { g.arrived.Store(true) }
 func (g *Replication) Look(now time.Time) {
 	members := slices.DeleteFunc(g.Peers(), func(p p2p.PeerStatus) bool { return !p.Member })
 	connected := slices.DeleteFunc(slices.Clone(members), func(p p2p.PeerStatus) bool { return !p.Connected })
-	if len(connected) > 0 || len(members) == 0 || g.reached.IsZero() {
-		g.reached = now
-	}
 	// A handshake looks like a piece of a frame. A transfer shows in two looks in a row.
 	crawls := slices.ContainsFunc(connected, func(p p2p.PeerStatus) bool { return p.LastArriving.After(g.looked) })
-	if g.arrived.Swap(false) || crawls && g.crawled {
+	arrives := g.arrived.Swap(false) || crawls && g.crawled
+	if arrives {
 		g.blocks.Step()
 		g.values.Step()
+	}
+	works := slices.ContainsFunc(connected, func(p p2p.PeerStatus) bool { return p.Equal || !p.LastSync.IsZero() })
+	if arrives || works || len(members) == 0 || g.reached.IsZero() {
+		g.reached = now
 	}
 	g.lookAtBlocks(connected, now)
 	g.lookAtValues()
@@ -71,11 +76,12 @@ func (g *Replication) Look(now time.Time) {
 
 func (g *Replication) lookAtBlocks(connected []p2p.PeerStatus, now time.Time) {
 	if len(connected) == 0 { // where large packets vanish, connections come and go: a short break changes nothing
-		if now.Sub(g.reached) >= stall.Limit/2 {
+		if now.Sub(g.connected) >= stall.Limit/2 {
 			g.blocks.End()
 		}
 		return
 	}
+	g.connected = now
 	from := toSyncWith(connected)
 	if len(from) == 0 {
 		g.blocks.End()

@@ -21,7 +21,7 @@ func TestReplication(t *testing.T) {
 	away := p2p.PeerStatus{Member: true}
 	equal := p2p.PeerStatus{Member: true, Connected: true, Equal: true}
 	differs := p2p.PeerStatus{Member: true, Connected: true}
-	ahead := p2p.PeerStatus{Member: true, Connected: true, Lag: 7}
+	ahead := p2p.PeerStatus{Member: true, Connected: true, Lag: 7, LastSync: time.Unix(1, 0)}
 	with := func(peers ...p2p.PeerStatus) moment { return moment{peers: peers} }
 	for name, c := range map[string]struct {
 		at    func(second int) moment
@@ -40,7 +40,7 @@ func TestReplication(t *testing.T) {
 			return moment{peers: []p2p.PeerStatus{synced}, missing: 1}
 		}, codeSyncStalled, 30},
 		"large packets vanish, so connections come and go": {func(second int) moment {
-			p := differs
+			p := ahead
 			switch second % 12 {
 			case 0:
 				p.LastArriving = time.Now()
@@ -49,6 +49,12 @@ func TestReplication(t *testing.T) {
 			}
 			return with(p)
 		}, codeSyncStalled, 30},
+		"connections that end before a sync": {func(second int) moment {
+			if second%60 == 0 {
+				return with(differs)
+			}
+			return with(away)
+		}, codeIsolated, 300},
 		"a frame crawls": {at: func(int) moment {
 			p := ahead
 			p.LastArriving = time.Now()

@@ -160,6 +160,16 @@ func (g *group) run(ctx context.Context, prepare preparer) error {
 	return all.Wait()
 }
 
+// stalled returns the first mirror that makes no progress, or nil.
+func (g *group) stalled() *Mirror {
+	for _, one := range g.list {
+		if one.stalled() != "" {
+			return one
+		}
+	}
+	return nil
+}
+
 // missing returns what keeps mirrors closed or triggers from running; empty: nothing.
 func (g *group) missing() string {
 	var all strings.Builder

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"syncagent/agent/alarm"
+	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
@@ -94,6 +95,13 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 func (s *Set) Replace(c *config.Config) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
+	if stalled := s.current().stalled(); stalled != nil { // it cannot be stopped, so no other mirror would run until it continues
+		if old := s.config; reflect.DeepEqual(old.Mirrors, c.Mirrors) && reflect.DeepEqual(old.Templates, c.Templates) && reflect.DeepEqual(old.Triggers, c.Triggers) {
+			return nil
+		}
+		return &api.Error{Code: api.CodePrecondition, Message: "mirror " + stalled.title + " makes no progress, so the mirrors cannot be replaced",
+			Hint: "repair its file system and reload again, or take it out of the configuration and restart the agent"}
+	}
 	next, err := s.build(c)
 	if err != nil {
 		return err
@@ -118,7 +126,7 @@ func (s *Set) Retry() {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	before := s.current().missing()
-	if before == "" {
+	if before == "" || s.current().stalled() != nil {
 		return
 	}
 	if next, err := s.build(s.config); err == nil && next.missing() != before {

@@ -174,7 +174,7 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, what st
 	}
 	var lacking, failed, idle []string
 	stage, named := w.wait.GetStage(), w.wait.GetHosts()
-	unmirrored := stage > apiv1.Stage_STAGE_STORED
+	unstored, unmirrored := false, stage > apiv1.Stage_STAGE_STORED
 	for _, h := range r.GetHosts() {
 		switch {
 		case len(named) > 0 && !slices.Contains(named, h.GetPeerId()):
@@ -184,7 +184,7 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, what st
 		case h.GetStage() > 0 && h.GetError() != "":
 			failed = append(failed, h.GetName())
 		default:
-			lacking = append(lacking, h.GetName())
+			lacking, unstored = append(lacking, h.GetName()), unstored || h.GetStage() == 0
 		}
 		unmirrored = unmirrored && h.GetUnmirrored()
 	}
@@ -194,6 +194,9 @@ func (w *Writer) waitFailure(ctx context.Context, r *apiv1.WaitResponse, what st
 	}
 	f := api.Errorf("replicas", "%s on all requested agents", word).
 		WithHint("the others get it as soon as they are connected; `syncagent hosts --connections` shows the connections, `syncagent hosts PATH` the progress")
+	if len(lacking) > 0 && !unstored {
+		f.Hint = "they have stored it, and are still working or waiting for their turn; `syncagent hosts PATH` shows the progress, --timeout waits longer"
+	}
 	if len(failed) > 0 {
 		f.Message += ": failed on " + strings.Join(failed, ", ")
 		f.Hint = "`syncagent status` on the host shows the cause, `syncagent hosts PATH` the progress"
