@@ -2,6 +2,7 @@ package crdtstore
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"syncagent/acl"
@@ -85,5 +86,63 @@ func TestPoliciesThatAnEarlierReleasePiledUpGoAtTheStart(t *testing.T) {
 	a = n.start("a", a.disk)
 	if stored := len(a.PolicyLog()); stored != policiesKept+2 || !a.Policy().Revoked(record.KeyOf(testKey("b"))) {
 		t.Errorf("%d texts are stored, or the oldest revocation is gone", stored)
+	}
+}
+
+func TestHostOfAnInvitationThatIsGoneIsRemembered(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	a := n.start("a", nil)
+	host, _ := n.invite(1, a)
+	if hosts, err := a.Uninvited(); err != nil || len(hosts) > 0 {
+		t.Errorf("while the invitation stands: %v, %v", hosts, err)
+	}
+	a.apply(n.policy(hosts, "revoke "+record.KeyOf(testKey("invitation")).String()))
+	if hosts, err := a.Uninvited(); err != nil || len(hosts) != 1 || hosts[0] != host.self {
+		t.Errorf("afterwards: %v, %v", hosts, err)
+	}
+}
+
+func TestStrandedValues(t *testing.T) {
+	t.Parallel()
+	const before = "* peer\nb /x write\nc /x read"
+	retired := func(name string) string {
+		return "\nretired " + record.KeyOf(testKey(name)).String() + " 2100-01-01T00:00:00Z"
+	}
+	for name, c := range map[string]struct {
+		next    string
+		readers []int // for each stranded value
+	}{
+		"nothing changes":                      {before, nil},
+		"a typo":                               {"* peer\nb /x write\nc /y read", []int{0}},
+		"the last reader leaves":               {before + retired("c"), []int{0}},
+		"the author leaves":                    {before + retired("b"), []int{1}},
+		"another reader, and the author stays": {"* peer\nb /x write\na /x read", nil},
+		"another reader, and the author goes":  {"* peer\nb /x write\na /x read" + retired("b"), []int{0}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newTestNet(t, 1)
+			a, b := n.start("a", nil), n.start("b", nil)
+			b.apply(n.policy(hosts, before))
+			b.put("/x/key", "v")
+			a.pull(b)
+			next, err := acl.Parse(n.policy(hosts, c.next))
+			if err != nil {
+				t.Fatal(err)
+			}
+			snap, err := a.Snapshot()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer snap.Close()
+			var readers []int
+			err = snap.Stranded(t.Context(), acl.CompileFile(n.id, next), func(v StrandedValue) error {
+				readers = append(readers, len(v.Readers))
+				return nil
+			})
+			if err != nil || !slices.Equal(readers, c.readers) {
+				t.Errorf("readers %v, want %v; %v", readers, c.readers, err)
+			}
+		})
 	}
 }

@@ -20,7 +20,8 @@ type StrandedValue struct {
 }
 
 // Stranded calls fn for every live value whose last reader would go if next were in force, and for those that this agent does not keep
-// and that may be only on a host that would leave. It reads all slots. It ends with ctx, or with an error of fn.
+// and that may be only on hosts that would leave or lose the right to read them. It reads all slots.
+// It ends with ctx, or with an error of fn.
 func (n *Snapshot) Stranded(ctx context.Context, next *acl.Policy, fn func(StrandedValue) error) error {
 	var failed error
 	rules := n.viewRules(&failed)
@@ -36,9 +37,9 @@ func (n *Snapshot) Stranded(ctx context.Context, next *acl.Policy, fn func(Stran
 		authorLeaves := n.policy.Member(s.Author) && !next.Member(s.Author)
 		var stranded bool
 		if len(r.stay) == 0 {
-			stranded = r.had && !(r.come && keeperStays) || authorLeaves && !heldHere
+			stranded = r.lose && (!r.come || !keeperStays) || authorLeaves && !heldHere
 		} else {
-			stranded = !keeperStays && (authorLeaves || r.leave)
+			stranded = !keeperStays && (authorLeaves || r.lose)
 		}
 		if !stranded || !n.mayBeValue(s) {
 			return failed
@@ -49,10 +50,9 @@ func (n *Snapshot) Stranded(ctx context.Context, next *acl.Policy, fn func(Stran
 
 // readerChange says how the members that may read a path differ between two policies.
 type readerChange struct {
-	stay  []record.PublicKey
-	had   bool // there are readers now
-	leave bool // one of them would be no member
-	come  bool // there would be a new one
+	stay []record.PublicKey
+	lose bool // a reader would be none any more
+	come bool // there would be a new one
 }
 
 // readersByRule works out the readers once for all paths that have the same rules.
@@ -75,14 +75,14 @@ func (c *readersByRule) at(tags []record.Tag) *readerChange {
 		if !c.now.MayRead(k, tags) {
 			continue
 		}
-		r.had = true
-		if !c.next.Member(k) {
-			r.leave = true
-		} else if c.next.MayRead(k, tags) {
+		switch {
+		case !c.next.Member(k) || !c.next.MayRead(k, tags):
+			r.lose = true
+		case !c.next.Stopped(k): // most invited hosts that stop never return
 			r.stay = append(r.stay, k)
 		}
 	}
-	r.come = len(r.stay) == 0 && slices.ContainsFunc(c.after, func(k record.PublicKey) bool { return c.next.MayRead(k, tags) })
+	r.come = len(r.stay) == 0 && slices.ContainsFunc(c.after, func(k record.PublicKey) bool { return c.next.MayRead(k, tags) && !c.next.Stopped(k) })
 	c.known[rule] = r
 	return r
 }

@@ -76,6 +76,23 @@ func (s *session) peerTexts() (texts [32]byte, known bool) {
 	return s.texts, s.texts != [32]byte{}
 }
 
+// noteTaken notes a text of the peer that the replica has accepted, whether or not it keeps it. Earlier releases keep every text since
+// their first revocation, and would send them all again in each exchange.
+func (s *session) noteTaken(text []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.takenTexts) < codec.MaxHaves {
+		s.takenTexts = append(s.takenTexts, sha256.Sum256(text))
+	}
+}
+
+// haves lists the texts that the peer need not send.
+func (s *session) haves(ours [][]byte) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return codec.EncodeHaves(ours, s.takenTexts...)
+}
+
 // run applies a change of the policy, the bootstrap list or the pause to the connections.
 func (px *policyExchange) run(ctx context.Context) {
 	for px.wake.Wait(ctx) {
@@ -151,7 +168,7 @@ func (px *policyExchange) exchange(ctx context.Context, s *session) (err error) 
 }
 
 func (px *policyExchange) exchangeOn(ctx context.Context, s *session, f *codec.Conn) error {
-	if err := f.Write(codec.FrameHave, codec.EncodeHaves(px.n.replica.Policies())); err != nil {
+	if err := f.Write(codec.FrameHave, s.haves(px.n.replica.Policies())); err != nil {
 		return err
 	}
 	theirs, err := px.readPolicies(ctx, s, f)
@@ -171,15 +188,17 @@ func (px *policyExchange) serve(ctx context.Context, s *session, f *codec.Conn) 
 	if err := px.sendPolicies(f, theirs); err != nil {
 		return err
 	}
-	if err := f.Write(codec.FrameHave, codec.EncodeHaves(ours)); err != nil {
+	if err := f.Write(codec.FrameHave, s.haves(ours)); err != nil {
 		return err
 	}
 	_, err = px.readPolicies(ctx, s, f)
 	return err
 }
 
-// readPolicies offers the peer's texts to the replica, until the peer lists what it has or ends the stream.
+// readPolicies offers the peer's texts to the replica, until the peer lists what it has or ends the stream. When the peer has
+// used up its limit, the rest is left for the next exchange: the highest text came first, and ours must not wait behind the others.
 func (px *policyExchange) readPolicies(ctx context.Context, s *session, f *codec.Conn) ([][32]byte, error) {
+	var delay time.Duration
 	for range codec.MaxHaves {
 		kind, payload, err := f.Read(limits.Frame)
 		if err != nil {
@@ -189,10 +208,17 @@ func (px *policyExchange) readPolicies(ctx context.Context, s *session, f *codec
 		case codec.FrameHave:
 			return codec.ParseHaves(payload)
 		case codec.FramePolicy:
-			if delay := px.n.limits.Of(s.id).ReservePolicy(); delay > 0 {
+			if delay > 0 {
+				continue
+			}
+			delay = px.n.limits.Of(s.id).ReservePolicy()
+			if delay > 0 {
 				pause.For(ctx, delay)
 			}
-			if err := px.n.replica.OfferPolicy(ctx, s.key, payload); err != nil && ctx.Err() == nil && px.n.lines.allow(aboutPolicy, s.id) {
+			err := px.n.replica.OfferPolicy(ctx, s.key, payload)
+			if err == nil {
+				s.noteTaken(payload)
+			} else if ctx.Err() == nil && px.n.lines.allow(aboutPolicy, s.id) {
 				px.n.log.Warn("policy from a peer not taken", "peer", s.id, "err", err)
 			}
 		}

@@ -52,3 +52,18 @@ func TestOldestTextCounts(t *testing.T) {
 		t.Error("a member without the oldest text has the same digest")
 	}
 }
+
+// An earlier release may keep more texts than the limit lets through in an hour. They must not hold up ours.
+func TestPileOfOldTextsDelaysNoPolicy(t *testing.T) {
+	ka, kb := testKey(t), testKey(t)
+	keys := []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}
+	old := newFake(ka, &fakePolicy{Number: codec.MaxHaves, Keys: keys})
+	for number := range uint64(codec.MaxHaves - 2) {
+		old.texts = append(old.texts, (&fakePolicy{Number: number, Keys: keys}).text())
+	}
+	a := start(t, "a", old, Options{})
+	b := start(t, "b", newFake(kb, &fakePolicy{Number: 1, Keys: keys}), Options{Bootstrap: a.node.Addrs()[:1]})
+	eventually(t, func() bool { return b.Rights().Serial() == codec.MaxHaves }, "the highest text arrives")
+	b.setPolicy(&fakePolicy{Number: codec.MaxHaves + 1, Keys: keys})
+	eventually(t, func() bool { return a.Rights().Serial() == codec.MaxHaves+1 }, "the next one goes the other way")
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -25,8 +26,17 @@ func (s *service) Show(context.Context, *connect.Request[apiv1.ShowRequest]) (*c
 	if in == nil {
 		return nil, crdtstore.ErrNoPolicy
 	}
+	uninvited, err := s.Store.Uninvited()
+	if err != nil {
+		return nil, err
+	}
+	var former strings.Builder // so that no command takes them for new hosts
+	for _, host := range uninvited {
+		fmt.Fprintln(&former, "former", host)
+	}
 	r := &apiv1.ShowResponse{
-		Signed: in.Encode(), Serial: p.Serial(), Hash: hashOf(p), Guests: p.GuestLines(), Implied: p.Implied(), Branch: s.branch, Trust: s.trust(),
+		Signed: in.Encode(), Serial: p.Serial(), Hash: hashOf(p), Guests: p.GuestLines(), Implied: p.Implied() + former.String(),
+		Branch: s.branch, Trust: s.trust(),
 	}
 	forks := acl.Forks(in, texts)
 	for _, text := range texts {

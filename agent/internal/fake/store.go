@@ -353,6 +353,9 @@ func (f *Store) PolicyTexts() (texts []*acl.Signed) {
 	return texts
 }
 
+// Uninvited implements kv.Store.
+func (f *Store) Uninvited() ([]record.PublicKey, error) { return nil, nil }
+
 // PolicyLog implements kv.Store.
 func (f *Store) PolicyLog() [][]byte {
 	f.Mu.Lock()

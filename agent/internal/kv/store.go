@@ -33,6 +33,7 @@ type Store interface {
 	ApplyPolicy(ctx context.Context, signed []byte) error
 	PolicyTexts() []*acl.Signed
 	PolicyLog() [][]byte
+	Uninvited() ([]record.PublicKey, error)
 	PolicyTaken(hash [32]byte) time.Time
 
 	Stats() crdtstore.Stats

@@ -10,13 +10,13 @@ const (
 	MaxPolicyText = 1<<20 + 64<<10 // bytes of a text and its signature lines
 )
 
-// EncodeHaves returns the hashes of the first MaxHaves policy texts.
-func EncodeHaves(texts [][]byte) []byte {
+// EncodeHaves returns the hashes of policy texts and then further hashes, the first MaxHaves of them.
+func EncodeHaves(texts [][]byte, more ...[32]byte) []byte {
 	hashes := make([][32]byte, len(texts))
 	for i, t := range texts {
 		hashes[i] = sha256.Sum256(t)
 	}
-	return encodeList(hashes, MaxHaves)
+	return encodeList(append(hashes, more...), MaxHaves)
 }
 
 // ParseHaves parses what EncodeHaves returns.

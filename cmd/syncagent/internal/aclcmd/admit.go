@@ -91,7 +91,7 @@ func runAdmit(ctx context.Context, env *cli.Env, args []string, o admitOptions) 
 		return err
 	}
 	check := func(ctx context.Context, p *change) error {
-		returns := slices.ContainsFunc(p.now.File.Former, func(k acl.KeyLine) bool { // and with the key, what it wrote
+		returns := slices.ContainsFunc(p.now.All.Former, func(k acl.KeyLine) bool { // and with the key, what it wrote
 			return slices.ContainsFunc(hosts, func(id acl.Identity) bool { return id.Key == k.Key })
 		})
 		if !o.replace && !returns {

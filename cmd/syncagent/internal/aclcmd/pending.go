@@ -95,7 +95,7 @@ func (l waitingList) whyNotAutomatic(h *apiv1.WaitingHost) string {
 	name, f := h.GetName(), l.policy.File
 	is := func(key record.PublicKey) bool { return key.String() == h.GetPeerId() }
 	switch {
-	case slices.ContainsFunc(f.Former, func(k acl.KeyLine) bool { return is(k.Key) }):
+	case slices.ContainsFunc(l.policy.All.Former, func(k acl.KeyLine) bool { return is(k.Key) }):
 		return "it was taken out of the policy"
 	case slices.ContainsFunc(f.Retired, func(r acl.Retired) bool { return is(r.Key) }):
 		if i := slices.IndexFunc(f.Identities, func(id acl.Identity) bool { return is(id.Key) }); i >= 0 {

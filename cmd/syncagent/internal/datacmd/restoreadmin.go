@@ -93,6 +93,13 @@ func admittingPolicy(env *cli.Env, cfg config.Config, b *backup.Backup, self rec
 			return nil, err
 		}
 	}
+	for _, fork := range acl.Forks(now, texts) { // a text without a parent ends them
+		text, _, err = acl.Inherit(text, fork.File)
+		if err != nil {
+			return nil, err
+		}
+		env.Warn("policy %d of the backup was never merged: its rules are lost; its revocations, retirements and kept versions stay", fork.Serial)
+	}
 	if !trusted {
 		text, err = takeOver(env, text, now, texts)
 		if err != nil {
