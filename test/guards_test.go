@@ -183,7 +183,7 @@ var guards = []guard{
 		"TestLostDirectoryIsFilledWithTheLastGoodState", ""},
 	{"a new directory gets what others run", `if err == nil && known {`, `if err == nil && known && false {`, "TestNewHostFillsWithWhatOthersRun", ""},
 	{"a new directory waits for a stopped change", `s.Unsure = true`, `s.Unsure = false`, "TestG14_NewHostHoldsWhileNobodySaysWhatItRuns", "stopped a change"},
-	{"void files leave the last good state", `case why == TakenBack, why.void() && next.IsZero():`, `case why == TakenBack:`,
+	{"void files leave the last good state", `return c == Expired || c == Revoked`, `return false`,
 		"TestStepsApplyOnTopOfTheLastGoodState", ""},
 	{"a blind check proves nothing", `e.tests && !w.files[i].Unchecked {`, `e.tests {`, "TestG14_HostThatProvesNothingLetsNoBadFileThrough", "stopped it"},
 	{"an added file repairs nothing by itself", `o.Earlier, o.Refused = true, g.Refused.stands(`, `o.Earlier, o.Refused = true, false && g.Refused.stands(`,
