@@ -45,13 +45,15 @@ type querier struct {
 	comparing chan struct{}      // holds a token while one goroutine reads all entries for a comparison
 
 	mu       sync.Mutex
-	indirect map[record.PublicKey]*session // members that are reached through relays, each with a session for questions
-	searched time.Time                     // when the last search ended
+	indirect map[record.PublicKey]*session         // members that are reached through relays, each with a session for questions
+	failed   map[record.PublicKey]record.PublicKey // the relay through which a member could last not be reached
+	searched time.Time                             // when the last search ended
 }
 
 func newQuerier(n *Node) (*querier, error) {
 	secure, err := noise.New(protoRelay, n.key, nil)
-	return &querier{n: n, secure: secure, indirect: map[record.PublicKey]*session{}, comparing: make(chan struct{}, 1)}, err
+	return &querier{n: n, secure: secure, comparing: make(chan struct{}, 1),
+		indirect: map[record.PublicKey]*session{}, failed: map[record.PublicKey]record.PublicKey{}}, err
 }
 
 // ask sends one frame as soon as the peer may be asked another question, and returns the payload of the answer, which has the same

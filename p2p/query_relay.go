@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/sec"
-	"golang.org/x/sync/errgroup"
 
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
@@ -24,164 +21,12 @@ import (
 // Asker and member make a secure connection with the keys of their identities through a stream of the relay. So the relay learns
 // who asks whom and how much, and can neither read nor forge anything. The member lets such an asker ask questions
 // and fetch values, with the rights that it has everywhere. Blocks need no relay: every member passes them on.
-//
-// Who can be a relay is asked when somebody wants to know, and costs nothing otherwise.
-const (
-	protoRelay = "/syncagent/relay/1" // as protoSync, by agents that know relays
-
-	maxRelays   = 16              // between two members
-	searchers   = 16              // members that are asked at a time
-	searchWait  = time.Second     // for the answer of one
-	searchAgain = 3 * time.Second // so long who was not found is away
-
-	// A search for holders of values has no caller that waits, and has to pass slow lines. If it fails it is repeated without end, so
-	// it rests for each member that it has asked, and for each key that it has sent.
-	patientWait   = 2 * limits.Hello
-	restPerMember = 250 * time.Millisecond
-	restPerKey    = 2 * time.Millisecond
-)
+const protoRelay = "/syncagent/relay/1" // as protoSync, by agents that know relays
 
 // forRelayed are the frames that a member may send through a relay.
 var forRelayed = []byte{
 	codec.FramePing, codec.FrameProgress, codec.FrameReport, codec.FrameCompare, codec.FrameNear, codec.FrameRelay,
 	codec.FrameWants, codec.FrameChunkWants,
-}
-
-// reach returns the session of a member. If this agent is not connected to it, that is one for questions only.
-func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session, error) {
-	known := func() (s *session, old bool) {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		return q.indirect[member], time.Since(q.searched) > searchAgain
-	}
-	if s := q.n.memberSession(member); s != nil {
-		return s, nil
-	}
-	s, old := known()
-	if s == nil && old && q.n.isRunning() && q.n.replica.Rights().Member(member) {
-		select {
-		case <-q.searches.DoChan("", func() (any, error) { q.searchAll(); return nil, nil }):
-		case <-ctx.Done():
-			return nil, errNoAnswer
-		}
-		s, _ = known()
-	}
-	if s == nil {
-		return nil, q.n.unreachableError(member)
-	}
-	return s, nil
-}
-
-// searchAll looks for ways to all members that are not connected.
-func (q *querier) searchAll() {
-	if !q.n.enter() {
-		return
-	}
-	defer q.n.handlers.Done()
-	found, _ := q.search(context.Background(), q.n.replica.Rights().Members(), searchWait)
-	q.mu.Lock()
-	q.indirect, q.searched = found, time.Now()
-	q.mu.Unlock()
-}
-
-// searchFor looks for ways to these members, and returns how long to rest if it has to be repeated.
-func (q *querier) searchFor(ctx context.Context, goals []record.PublicKey) (rest time.Duration) {
-	found, rest := q.search(ctx, goals, patientWait)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	maps.Copy(q.indirect, found)
-	return searchAgain + rest
-}
-
-// search asks the members that can be reached, the nearest first, which of the others they are connected to. It ends when it has
-// found the goals. Each member has so long to answer.
-func (q *querier) search(ctx context.Context, goals []record.PublicKey, wait time.Duration) (found map[record.PublicKey]*session, rest time.Duration) {
-	missing := map[record.PublicKey]bool{}
-	for _, k := range q.n.replica.Rights().Members() {
-		if k != q.n.self && q.n.memberSession(k) == nil {
-			missing[k] = true
-		}
-	}
-	found = map[record.PublicKey]*session{}
-	var mu sync.Mutex
-	ctx, done := context.WithCancel(ctx)
-	defer done()
-	endIfAllFound := func() {
-		if !slices.ContainsFunc(goals, func(k record.PublicKey) bool { return missing[k] }) {
-			done()
-		}
-	}
-	endIfAllFound()
-	for relays, hops := q.n.members(), 0; hops < maxRelays && len(relays) > 0; hops++ {
-		var next []*session
-		var all errgroup.Group
-		all.SetLimit(searchers)
-		for _, relay := range relays {
-			all.Go(func() error {
-				if ctx.Err() != nil {
-					return ctx.Err()
-				}
-				mu.Lock()
-				wanted := slices.Collect(maps.Keys(missing))
-				mu.Unlock()
-				near, _ := q.askNear(ctx, relay, wanted, wait) // an older agent, or one that is going away, knows nobody
-				mu.Lock()
-				defer mu.Unlock()
-				rest += restPerMember + time.Duration(len(wanted))*restPerKey
-				for _, k := range near {
-					if missing[k] {
-						delete(missing, k)
-						found[k] = newSession(k, member)
-						found[k].over = relay
-						next = append(next, found[k])
-					}
-				}
-				endIfAllFound()
-				return nil
-			})
-		}
-		_ = all.Wait()
-		relays = next
-	}
-	return found, rest
-}
-
-// indirectSession returns the session of a member that the last search found behind a relay, or nil.
-func (q *querier) indirectSession(member record.PublicKey) *session {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.indirect[member]
-}
-
-// forgetRoute forgets how a member was reached that cannot be reached any more, so that the next question looks for another way.
-func (q *querier) forgetRoute(s *session) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if known := q.indirect[s.key]; known != nil && known.over == s.over {
-		delete(q.indirect, s.key)
-		q.searched = time.Time{}
-	}
-}
-
-// askNear returns those of the members that another one is connected to.
-func (q *querier) askNear(ctx context.Context, s *session, of []record.PublicKey, wait time.Duration) ([]record.PublicKey, error) {
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	answer, err := q.ask(ctx, s, protoRelay, codec.FrameNear, codec.EncodeKeys(of))
-	if err != nil {
-		return nil, err
-	}
-	near, err := codec.ParseKeys(answer)
-	q.n.penalize(s, err)
-	return near, err
-}
-
-func (q *querier) serveNear(f *codec.Conn, payload []byte) error {
-	of, err := codec.ParseKeys(payload)
-	if err != nil {
-		return err
-	}
-	return f.Write(codec.FrameNear, codec.EncodeKeys(slices.DeleteFunc(of, func(k record.PublicKey) bool { return q.n.memberSession(k) == nil })))
 }
 
 // serveRelay joins the rest of an asker's stream with one to the member that it names, until one of them ends or both are idle.

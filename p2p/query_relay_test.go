@@ -128,3 +128,19 @@ func TestAskerIsNotBannedForTheMemberThatItAsks(t *testing.T) {
 		t.Errorf("%d violations were counted, and the asker is banned: %v", got, banned(asker.self.PeerID()))
 	}
 }
+
+// TestSearchPrefersAnotherRelayAfterAFailure: a member that claims every way first, and carries nothing, cannot cut two others off.
+func TestSearchPrefersAnotherRelayAfterAFailure(t *testing.T) {
+	goal := []record.PublicKey{{1}}
+	liar, honest := newSession(record.PublicKey{2}, member), newSession(record.PublicKey{3}, member)
+	for _, relays := range [][]*session{{liar}, {liar, honest}} {
+		sr := &search{goals: goal, failed: map[record.PublicKey]record.PublicKey{goal[0]: liar.key},
+			missing: map[record.PublicKey]bool{goal[0]: true}, found: map[record.PublicKey]*session{}}
+		for _, relay := range relays {
+			sr.note(relay, sr.wanted(), 1)
+		}
+		if next := sr.endRound(); len(next) != 1 || next[0].over != relays[len(relays)-1] {
+			t.Errorf("of %d relays the last one is not taken", len(relays))
+		}
+	}
+}

@@ -119,7 +119,7 @@ func (d *Dialer) Run(ctx context.Context) {
 	}
 }
 
-// list tells the plan the members that have an address.
+// list tells the plan who the other members are.
 func (d *Dialer) list(p *plan) {
 	d.mu.Lock()
 	needed := maps.Clone(d.needed)
@@ -129,8 +129,11 @@ func (d *Dialer) list(p *plan) {
 		if id == d.o.Host.ID() {
 			continue
 		}
-		r, _ := d.o.Book.Get(id)
-		members = append(members, member{id: id, addrs: r.Addrs, rank: d.rank(id), met: r.Met, needed: needed[id] > 0})
+		m := member{id: id}
+		if r, known := d.o.Book.Get(id); known {
+			m.addrs, m.rank, m.met, m.needed = r.Addrs, d.rank(id), r.Met, needed[id] > 0
+		}
+		members = append(members, m)
 	}
 	p.setMembers(members)
 }

@@ -14,6 +14,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -31,14 +32,12 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	"github.com/libp2p/go-libp2p/p2p/host/peerstore/pstoremem"
 	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
-	connmgrimpl "github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
-	"github.com/libp2p/go-libp2p/x/rate"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/quic-go/quic-go"
@@ -57,12 +56,6 @@ func New(key crypto.PrivKey, gate connmgr.ConnectionGater, version string, metri
 	if err != nil {
 		return nil, fmt.Errorf("set resource limits: %w", err)
 	}
-	// Connections are trimmed only shortly before the resource limits: members are few and all needed, and a bootstrap host may
-	// have hundreds.
-	conns, err := connmgrimpl.NewConnManager(512, 768, connmgrimpl.WithGracePeriod(time.Minute))
-	if err != nil {
-		return nil, fmt.Errorf("make connection manager: %w", err)
-	}
 	var busOptions []eventbus.Option
 	if metrics != nil {
 		rcmgr.MustRegisterWith(metrics)
@@ -77,7 +70,7 @@ func New(key crypto.PrivKey, gate connmgr.ConnectionGater, version string, metri
 		return nil, fmt.Errorf("add transports: %w", err)
 	}
 	h, err := basichost.NewHost(sw, &basichost.HostOpts{
-		EventBus: bus, ConnManager: conns, UserAgent: "syncagent/" + version, EnablePing: true,
+		EventBus: bus, UserAgent: "syncagent/" + version, EnablePing: true,
 		NegotiationTimeout: limits.Lull, // the name of a protocol may be queued behind data
 		EnableMetrics:      metrics != nil, PrometheusRegisterer: metrics,
 	})
@@ -88,9 +81,20 @@ func New(key crypto.PrivKey, gate connmgr.ConnectionGater, version string, metri
 	return h, nil
 }
 
-// dialAll lets all addresses of a peer be dialled at the same time. The library dials 8: where a firewall drops TCP without a word, a host
-// with as many IP addresses would be tried by QUIC only when they have timed out.
-var dialAll = sync.OnceFunc(func() { swarm.DefaultPerPeerRateLimit = peeraddr.MaxPerPeer })
+// dialAll lets all addresses of all attempts be dialled at the same time. The library dials 8 of a peer: where a firewall drops TCP
+// without a word, a host with as many IP addresses would be tried by QUIC only when they have timed out. And it dials 160 in all,
+// which a few dead hosts would take.
+var dialAll = sync.OnceFunc(func() {
+	swarm.DefaultPerPeerRateLimit = peeraddr.MaxPerPeer
+	setDefault("LIBP2P_SWARM_FD_LIMIT", strconv.Itoa(maxDialling))
+})
+
+// setDefault sets a variable that a library reads, having no option for it. The operator's own value wins.
+func setDefault(name, value string) {
+	if os.Getenv(name) == "" {
+		_ = os.Setenv(name, value)
+	}
+}
 
 func newSwarm(key crypto.PrivKey, gate connmgr.ConnectionGater, resources network.ResourceManager, bus event.Bus, metrics prometheus.Registerer) (*swarm.Swarm, error) {
 	id, err := peer.IDFromPrivateKey(key)
@@ -179,18 +183,10 @@ func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionG
 	return errors.Join(sw.AddTransport(overTCP), sw.AddTransport(closing))
 }
 
-// quietSockets keeps quic-go from writing a line of its own to standard error, between those of the log, when the kernel gives it a
-// small buffer. The operator's own value of the variable wins.
-func quietSockets() {
-	const name = "QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING"
-	if os.Getenv(name) == "" {
-		_ = os.Setenv(name, "true")
-	}
-}
-
 // newSockets returns what opens the sockets of QUIC. Each connection counts from its first packet.
 func newSockets(key crypto.PrivKey, resources network.ResourceManager, metrics prometheus.Registerer, more []quicreuse.Option) (*quicreuse.ConnManager, error) {
-	quietSockets()
+	// When the kernel gives it a small buffer, quic-go would write a line of its own between those of the log.
+	setDefault("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true")
 	secret, err := key.Raw()
 	if err != nil {
 		return nil, err
@@ -224,41 +220,4 @@ func newSockets(key crypto.PrivKey, resources network.ResourceManager, metrics p
 		options = append(options, quicreuse.EnableMetrics(metrics))
 	}
 	return quicreuse.NewConnManager(quic.StatelessResetKey(reset), quic.TokenGeneratorKey(token), append(options, more...)...)
-}
-
-// newResources returns the resource manager. The library's own limits are for strangers on the Internet: 8 connections and 0.2
-// new ones a second per IP address, which is too few for a network behind one address.
-func newResources() (network.ResourceManager, error) {
-	resources := rcmgr.PartialLimitConfig{
-		System: rcmgr.ResourceLimits{
-			Conns: 1024, ConnsInbound: 768, ConnsOutbound: 512, FD: 1024,
-			Streams: 8192, StreamsInbound: 4096, StreamsOutbound: 4096, Memory: 256 << 20,
-		},
-		Transient: rcmgr.ResourceLimits{ // not yet authenticated
-			Conns: 256, ConnsInbound: 192, ConnsOutbound: 192, FD: 256,
-			Streams: 512, StreamsInbound: 256, StreamsOutbound: 256, Memory: 64 << 20,
-		},
-		PeerDefault: rcmgr.ResourceLimits{ // attempts of ours count, too
-			Conns: limits.Connections + peeraddr.MaxPerPeer, ConnsInbound: limits.Connections, ConnsOutbound: peeraddr.MaxPerPeer, FD: limits.Connections + peeraddr.MaxPerPeer,
-			Streams: 2 * limits.LibraryStreams, StreamsInbound: limits.LibraryStreams, StreamsOutbound: limits.LibraryStreams,
-			Memory: limits.LibraryMemory,
-		},
-		ProtocolPeerDefault: rcmgr.ResourceLimits{
-			Streams: limits.LibraryStreams, StreamsInbound: limits.LibraryStreams / 2, StreamsOutbound: limits.LibraryStreams / 2,
-			Memory: limits.LibraryMemory,
-		},
-	}
-	newConns := &rate.Limiter{SubnetRateLimiter: rate.SubnetLimiter{
-		IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, Limit: rate.Limit{RPS: 50, Burst: 200}}},
-		IPv6SubnetLimits: []rate.SubnetLimit{{PrefixLength: 64, Limit: rate.Limit{RPS: 50, Burst: 200}}},
-		GracePeriod:      time.Minute,
-	}}
-	return rcmgr.NewResourceManager(
-		rcmgr.NewFixedLimiter(resources.Build(rcmgr.DefaultLimits.AutoScale())),
-		rcmgr.WithMetricsDisabled(),
-		rcmgr.WithLimitPerSubnet(
-			[]rcmgr.ConnLimitPerSubnet{{PrefixLength: 32, ConnCount: 512}},
-			[]rcmgr.ConnLimitPerSubnet{{PrefixLength: 64, ConnCount: 512}}),
-		rcmgr.WithConnRateLimiters(newConns),
-	)
 }
