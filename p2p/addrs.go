@@ -109,7 +109,7 @@ func (ax *addrExchange) recordsFor(to peer.ID) (out [][]byte) {
 		if len(out) == codec.MaxRecords || id == to || id == ax.n.self.PeerID() {
 			return
 		}
-		if r, ok := ax.n.book.Get(id); ok {
+		if r, _ := ax.n.book.Get(id); len(r.Addrs) > 0 {
 			out = append(out, r.Signed)
 		}
 	}
@@ -178,11 +178,12 @@ func (ax *addrExchange) noteRecord(from peer.ID, signed []byte) error {
 	}
 	k, err := record.PublicKeyOf(id)
 	isMember := err == nil && ax.n.replica.Rights().Member(k)
+	last, _ := ax.n.book.Get(id)
 	switch {
 	case !isMember || !ax.n.book.Keep(id, r):
 	case k == ax.n.self:
 		ax.announce() // signs the present addresses with a still later date
-	case id == from:
+	case id == from && len(last.Addrs)+len(r.Addrs) > 0: // a host that never listened is no news to others
 		ax.forwardRecord(signed, from)
 	default:
 		ax.unsaved.Notify()

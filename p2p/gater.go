@@ -204,11 +204,9 @@ func (d dialGate) Bootstrap() []peeraddr.Target      { return d.g.bootstrap() }
 func (d dialGate) Pin(addr string, id peer.ID)       { d.g.pin(addr, id) }
 func (d dialGate) RefusingSince(p peer.ID) time.Time { return d.g.refusals(p).refusing }
 
-func (d dialGate) Members() (ids []peer.ID) {
-	for _, k := range d.g.n.replica.Rights().Members() {
-		ids = append(ids, k.PeerID())
-	}
-	return ids
+func (d dialGate) IsMember(p peer.ID) bool {
+	k, err := record.PublicKeyOf(p)
+	return err == nil && d.g.n.replica.Rights().Member(k)
 }
 
 func (g *gater) InterceptPeerDial(p peer.ID) bool { return g.role(p) != stranger }

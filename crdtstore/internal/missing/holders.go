@@ -20,15 +20,15 @@ const (
 	newestFirst   = 100 // wants that are looked at in every call, however many older ones there are
 )
 
-// EntryHolders returns the members that are not connected and may hold an entry that is overdue. others are the members except this
-// host. It looks at a bounded number of wants, and the next call continues there.
-func (l *List) EntryHolders(others []record.PublicKey, connected func(record.PublicKey) bool, p *acl.Policy, now int64) record.Holders {
-	return holders(l.overdue(&l.small, now), others, connected, p, now)
+// EntryHolders returns the members that are not connected and may hold an entry that is overdue. It looks at a bounded number
+// of wants, and the next call continues there.
+func (l *List) EntryHolders(self record.PublicKey, connected func(record.PublicKey) bool, p *acl.Policy, now int64) record.Holders {
+	return holders(l.overdue(&l.small, now), self, connected, p, now)
 }
 
 // ChunkHolders is EntryHolders for chunks.
-func (l *List) ChunkHolders(others []record.PublicKey, connected func(record.PublicKey) bool, p *acl.Policy, now int64) record.Holders {
-	return holders(l.overdue(&l.large, now), others, connected, p, now)
+func (l *List) ChunkHolders(self record.PublicKey, connected func(record.PublicKey) bool, p *acl.Policy, now int64) record.Holders {
+	return holders(l.overdue(&l.large, now), self, connected, p, now)
 }
 
 // overdue returns copies of some wants that have waited for a while. Those of one author in one folder mostly have the same holders,
@@ -64,15 +64,17 @@ func (o *want) isLike(other want) bool {
 }
 
 // holders names each member once, in the first list that any of the wants puts it into.
-func holders(overdue []want, others []record.PublicKey, connected func(record.PublicKey) bool, p *acl.Policy, now int64) (h record.Holders) {
+func holders(overdue []want, self record.PublicKey, connected func(record.PublicKey) bool, p *acl.Policy, now int64) (h record.Holders) {
 	if len(overdue) == 0 {
 		return h
 	}
 	var near, far []record.PublicKey
-	for _, k := range others {
-		if connected(k) {
+	for _, k := range p.Members() {
+		switch {
+		case k == self:
+		case connected(k):
 			near = append(near, k)
-		} else {
+		default:
 			far = append(far, k)
 		}
 	}

@@ -169,6 +169,13 @@ func (b *Book) Get(id peer.ID) (Record, bool) {
 	return r, ok
 }
 
+// All returns the newest record of each peer.
+func (b *Book) All() map[peer.ID]Record {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return maps.Clone(b.peers)
+}
+
 // SignOwn keeps a new record of this host's addresses if they changed, and reports whether they did. The record is newer than the
 // last one even if the clock was set back. If not all addresses fit, those in use come first, then those in the last record.
 func (b *Book) SignOwn(key crypto.PrivKey, self peer.ID, addrs []ma.Multiaddr, inUse func(ma.Multiaddr) bool) (changed bool, err error) {

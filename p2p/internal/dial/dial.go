@@ -26,14 +26,15 @@ import (
 )
 
 const (
-	lookEvery   = time.Second
-	maxFailures = 4096 // peers whose last error is kept
+	lookEvery   = time.Second      // at the connections
+	listEvery   = 10 * time.Second // the members, also without Wake
+	maxFailures = 4096             // peers whose last error is kept
 )
 
 // Gate says whom the host may dial.
 type Gate interface {
 	Paused() bool
-	Members() []peer.ID
+	IsMember(peer.ID) bool
 	Bootstrap() []peeraddr.Target
 	// Pin notes who answered at a bootstrap address without a peer ID.
 	Pin(addr string, id peer.ID)
@@ -87,8 +88,8 @@ func (d *Dialer) Run(ctx context.Context) {
 	results := make(chan result)
 	var running sync.WaitGroup
 	defer running.Wait()
-	look := time.NewTicker(lookEvery)
-	defer look.Stop()
+	tick := time.NewTicker(listEvery)
+	defer tick.Stop()
 	d.Wake()
 	for next := lookEvery; ; {
 		select {
@@ -98,7 +99,7 @@ func (d *Dialer) Run(ctx context.Context) {
 			d.report(r, p.end(r, time.Now()))
 		case <-d.wake:
 			d.list(p)
-		case <-look.C:
+		case <-tick.C:
 			d.list(p)
 		case <-time.After(next):
 		}
@@ -119,21 +120,16 @@ func (d *Dialer) Run(ctx context.Context) {
 	}
 }
 
-// list tells the plan who the other members are.
+// list tells the plan which other members the book has. Each that connects brings its record.
 func (d *Dialer) list(p *plan) {
 	d.mu.Lock()
 	needed := maps.Clone(d.needed)
 	d.mu.Unlock()
 	var members []member
-	for _, id := range d.o.Gate.Members() {
-		if id == d.o.Host.ID() {
-			continue
+	for id, r := range d.o.Book.All() {
+		if id != d.o.Host.ID() && d.o.Gate.IsMember(id) {
+			members = append(members, member{id: id, addrs: r.Addrs, rank: d.rank(id), met: r.Met, needed: needed[id] > 0})
 		}
-		m := member{id: id}
-		if r, known := d.o.Book.Get(id); known {
-			m.addrs, m.rank, m.met, m.needed = r.Addrs, d.rank(id), r.Met, needed[id] > 0
-		}
-		members = append(members, m)
 	}
 	p.setMembers(members)
 }
