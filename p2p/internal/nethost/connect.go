@@ -32,6 +32,14 @@ func hasName(a ma.Multiaddr) bool { return len(a) > 0 && families[a[0].Code()] !
 // Resolve returns an address with IP addresses in place of its name, if it has one. Their order is random, so that a later attempt
 // tries others. It takes up to peeraddr.LookupTimeout, so ctx should not have the deadline of a connection.
 func (lookup Lookup) Resolve(ctx context.Context, a ma.Multiaddr) ([]ma.Multiaddr, error) {
+	if ip, rest, ok := linkLocal(a); ok {
+		other, err := standIn(ip)
+		if err != nil {
+			return nil, err
+		}
+		first, err := manet.FromIP(other)
+		return []ma.Multiaddr{slices.Concat(first, rest)}, err
+	}
 	if !hasName(a) {
 		return []ma.Multiaddr{a}, nil
 	}
@@ -69,7 +77,7 @@ func Connect(ctx context.Context, h host.Host, lookup Lookup, id peer.ID, addrs 
 	}
 	var plain, names []ma.Multiaddr
 	for _, a := range addrs {
-		if hasName(a) {
+		if _, _, hasZone := linkLocal(a); hasZone || hasName(a) {
 			names = append(names, a)
 		} else {
 			plain = append(plain, a)

@@ -164,7 +164,7 @@ func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionG
 		return err
 	}
 	// If ports were reused, a second agent on the same port would get half of the connections instead of an error.
-	overTCP, err := tcp.NewTCPTransport(up, resources, nil, tcp.DisableReuseport())
+	overTCP, err := tcp.NewTCPTransport(up, resources, nil, tcp.DisableReuseport(), tcp.WithDialerForAddr(dialerFor))
 	if err != nil {
 		return err
 	}

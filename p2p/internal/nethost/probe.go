@@ -68,7 +68,7 @@ func Secured(ctx context.Context, key crypto.PrivKey, to string, proto protocol.
 	if err != nil {
 		return nil, err
 	}
-	d := net.Dialer{Timeout: connectTimeout}
+	d := tcpDialer{net.Dialer{Timeout: connectTimeout}}
 	c, err := d.DialContext(ctx, "tcp", to)
 	if err != nil {
 		return nil, err
