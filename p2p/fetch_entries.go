@@ -107,6 +107,7 @@ func (fe *fetcher) entryLoop(ctx context.Context, s *session) {
 
 // nextWants waits until no slow transfer is under way, and returns the entries to ask a peer for. A sync brings entries, too.
 func (fe *fetcher) nextWants(ctx context.Context, s *session) []record.Want {
+	fe.n.syncer.lane.WaitForYoung(ctx)
 	if !fe.n.syncer.lane.Wait(ctx, fe.n.querier.race) || !fe.entries.Wait(ctx, fe.n.querier.race) {
 		return nil
 	}

@@ -34,6 +34,32 @@ const (
 // busyWithin is the time between two own messages below which an agent counts as busy.
 const busyWithin = 20 * time.Millisecond
 
+// Large entries must reach a slow host once. Gossip would bring them from several neighbours, and during a long push the host would
+// ask for them, too. So they stay off the topic, and are pushed only over a line that has just proved fast. Other hosts fetch them.
+const (
+	bulkBytes  = 32 << 10 // of entries that are sent together
+	bulkFactor = 4        // times the bytes of their blocks, which a push carries a second time
+	fastEcho   = 100 * time.Millisecond
+	fastFor    = 30 * time.Second // until the line is measured again
+)
+
+// offTopic is a policy by which no entry may go on the topic.
+type offTopic struct{ record.Rights }
+
+func (offTopic) MembersMayRead([]record.Tag) bool { return false }
+
+// isBulk reports whether the entries of these blocks are too large for gossip.
+func isBulk(queue []record.Outgoing) bool {
+	var blocks, entries int
+	for _, o := range queue {
+		blocks += len(o.Block)
+		for _, e := range o.Entries {
+			entries += len(e.Bytes)
+		}
+	}
+	return entries > max(bulkBytes, bulkFactor*blocks)
+}
+
 // broadcaster spreads fresh blocks without being asked: by gossip with the entries that every member may read, and by pushes of the
 // other entries. It also receives both.
 //
@@ -91,6 +117,9 @@ func (br *broadcaster) run(ctx context.Context, topic *pubsub.Topic) {
 		if rights.Serial() != serial { // gossip goes to all connected peers: those that lost their membership must go first
 			serial = rights.Serial()
 			br.n.reconcile(ctx)
+		}
+		if isBulk(queue) {
+			rights = offTopic{rights}
 		}
 		br.push(queue, rights)
 		if len(br.n.members()) == 0 {
@@ -204,8 +233,20 @@ func (br *broadcaster) pushLoop(ctx context.Context, s *session) {
 	var f *codec.Conn
 	done := func(error) {}
 	defer func() { done(nil) }()
+	var fast bool
+	var measured time.Time
 	for s.pushes.ready.Wait(ctx) {
-		for _, payload := range s.pushes.take() {
+		payloads, bytes := s.pushes.take(), 0
+		for _, payload := range payloads {
+			bytes += len(payload)
+		}
+		if bytes > bulkBytes && time.Since(measured) > fastFor {
+			fast, measured = br.n.querier.echoesWithin(ctx, s, fastEcho), time.Now()
+		}
+		if bytes > bulkBytes && !fast {
+			continue // the peer will ask for them
+		}
+		for _, payload := range payloads {
 			if f != nil && f.Write(codec.FramePush, payload) == nil {
 				continue
 			}

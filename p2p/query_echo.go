@@ -33,6 +33,14 @@ func (n *Node) Echo(ctx context.Context, member record.PublicKey) error {
 	}
 }
 
+// echoesWithin reports whether several full packets get to a member and back in this time.
+func (q *querier) echoesWithin(ctx context.Context, s *session, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	_, err := q.ask(ctx, s, protoSync, codec.FrameEcho, codec.Padding())
+	return err == nil || errors.Is(err, errUnknown)
+}
+
 // race is a flow.Race with a random member.
 func (q *querier) race(ctx context.Context, busy []*flow.Line) (rate float64) {
 	others := slices.DeleteFunc(q.n.members(), func(s *session) bool { return slices.Contains(busy, &s.line) })

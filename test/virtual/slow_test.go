@@ -72,6 +72,32 @@ func TestSlowLineCatchesUp(t *testing.T) {
 	}
 }
 
+// TestSlowLineGetsALargeWriteOnce: a host on a slow line is connected while the values are written. Gossip, pushes, syncs and
+// requests must not each bring them.
+func TestSlowLineGetsALargeWriteOnce(t *testing.T) {
+	const line = 4 * slowLine
+	for name, c := range map[string]struct{ values, size int }{"one import": {100, 4000}, "few values": {4, 60_000}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFleet(t, 4, 20*time.Millisecond, 1)
+				defer f.close()
+				f.network.slow = map[int]int{3: line}
+				for _, a := range f.agents {
+					a.start()
+				}
+				f.connect()
+				time.Sleep(patience)
+				plain := time.Duration(f.agents[0].writeRandom(1, c.values, c.size)) * 8 * time.Second / line
+				took, left := within(2*plain, f.differ)
+				if left != "" {
+					t.Fatalf("after %s: %s", took, left)
+				}
+				t.Logf("%s for what the line carries in %s", took, plain)
+			})
+		})
+	}
+}
+
 // TestG11_SlowLineHoldsUpNobodyElse: a host that fetches much from a peer on a slow line gets the values of a fast peer meanwhile.
 func TestG11_SlowLineHoldsUpNobodyElse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -20,7 +20,7 @@
 //	sync     echo (padding), ping   -> echo (padding), pong                to try the line; older agents send pong only
 //	sync     compare                -> compare, or listed*, done           what differs between the two
 //	relay    near (members)         -> near                                to which of them the other is connected
-//	relay    relay (member)         -> a secure connection to that member, which carries a sync stream for questions
+//	relay    relay (member)         -> a secure connection to that member, which carries a stream for questions and wants
 //	relay    relayed                -> the same, from the member in between to the one that is asked
 //	entry    wants                  -> answers*, in order
 //	entry    chunk wants            -> chunk*, in order

@@ -2,6 +2,7 @@ package flow
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -46,6 +47,7 @@ type Transfer struct {
 	lane    *Lane
 	line    *Line
 	release func()
+	ended   chan struct{} // closed by release
 	began   time.Time
 	from    uint64 // bytes that the line had received then
 
@@ -58,7 +60,11 @@ type Transfer struct {
 // Begin puts a transfer into the lane. It calls release once, when the transfer ends or is passed. release must not block.
 func (l *Lane) Begin(line *Line, release func()) *Transfer {
 	received, _ := line.reading()
-	t := &Transfer{lane: l, line: line, release: sync.OnceFunc(release), began: time.Now(), from: received, atFrame: received}
+	t := &Transfer{lane: l, line: line, ended: make(chan struct{}), began: time.Now(), from: received, atFrame: received}
+	t.release = sync.OnceFunc(func() {
+		close(t.ended)
+		release()
+	})
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.holders == nil {
@@ -189,6 +195,21 @@ func (l *Lane) Wait(ctx context.Context, race Race) bool {
 		}
 	}
 	return true
+}
+
+// WaitForYoung returns when the transfers that are in the lane now have ended, or are old enough to be judged. That takes two seconds
+// at most.
+func (l *Lane) WaitForYoung(ctx context.Context) {
+	l.mu.Lock()
+	holders := slices.Collect(maps.Keys(l.holders))
+	l.mu.Unlock()
+	for _, t := range holders {
+		select {
+		case <-t.ended:
+		case <-time.After(slowAfter - time.Since(t.began)):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // claimRace reports whether a race is due, and sets the time of the next one by what it costs on a line of this rate.

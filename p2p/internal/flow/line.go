@@ -5,7 +5,7 @@
 // deadlines of its streams while they arrive. A Lane decides whether another peer is asked while a transfer is slow.
 //
 // Every wait still ends: see limits.LeastBytes and limits.Queued. The package starts no goroutines. The reads and writes of a stream,
-// Transfer.Next, Lane.Check and Lane.Wait block; nothing else does.
+// Transfer.Next, Lane.Check and the waits of a Lane block; nothing else does.
 package flow
 
 import (
