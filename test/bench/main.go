@@ -61,7 +61,7 @@ func run() error {
 	defer removeBuilt()
 	fmt.Printf("%s, %d CPUs, %s, median of %d\n\n", time.Now().Format("2006-01-02 15:04"), runtime.NumCPU(), runtime.Version(), *repeat)
 	fmt.Printf("| %-54s | %17s | %-22s | %s\n|---|---|---|---\n", "figure", "measured", "goal", "note")
-	for _, f := range slices.Concat(storeFigures(), historyFigures(), readFigures(), backupFigures(), networkFigures(), valueFigures(), floodFigures(), agentFigures(), etcdFigures(), growthFigures(), libraryFigures()) {
+	for _, f := range slices.Concat(storeFigures(), historyFigures(), readFigures(), backupFigures(), networkFigures(), valueFigures(), floodFigures(), agentFigures(), crowdFigures(), etcdFigures(), growthFigures(), libraryFigures()) {
 		if !wanted.MatchString(f.name) {
 			continue
 		}
