@@ -63,7 +63,12 @@ func (r *running) takeFirstPolicy(ctx context.Context) {
 		if len(r.config.Bootstrap) == 0 {
 			message += "; bootstrap names no agent to get it from (syncagent join TOKEN --peer HOST:PORT)"
 		}
-		alarms.Raise(alarm.CodeNoPolicy, "", message+"; "+r.agent.howToAdmit())
+		advice := r.agent.howToAdmit()
+		if r.invited {
+			advice = "the invitation admits this host once it reaches a member; if those under bootstrap are gone, name another: " +
+				"syncagent join @FILE --peer HOST:PORT, then syncagent reload"
+		}
+		alarms.Raise(alarm.CodeNoPolicy, "", message+"; "+advice)
 	}
 }
 
