@@ -23,7 +23,7 @@ func Retire(env *cli.Env) *cobra.Command {
 	var o retireOptions
 	cmd := &cobra.Command{
 		Use:        "retire KEY|NAME",
-		SuggestFor: []string{"remove", "delete", "del", "rm", "leave", "forget", "evict", "kick"},
+		SuggestFor: []string{"remove", "delete", "del", "rm", "forget", "evict", "kick"},
 		Short:      "Remove a host whose key is destroyed, and keep what it wrote",
 		Long: `Remove a host from the network after its key was destroyed, for example because the host
 was wiped. It loses all rights, and what it wrote until then stays. If anyone may still
