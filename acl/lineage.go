@@ -65,6 +65,11 @@ func (l *Lineage) read(line string) {
 
 // belongsTo reports whether the comments were written for a text with this serial.
 func (l *Lineage) belongsTo(serial uint64) bool {
+	for branch, last := range l.history {
+		if last >= serial && branch != l.branch { // later texts would inherit a history that covers themselves
+			return false
+		}
+	}
 	return l.ParentSerial > 0 && l.ParentSerial < serial && l.branch != anyBranch && l.history[l.branch] == serial
 }
 

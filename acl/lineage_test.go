@@ -90,6 +90,9 @@ func TestCopyByAnEarlierReleaseHasNoParent(t *testing.T) {
 	if f := mustParse(t, strings.Replace(string(s.Text), "serial   2", "serial   3", 1)); f.Lineage() != nil {
 		t.Error("the comments of another text count")
 	}
+	if f := mustParse(t, strings.Replace(string(s.Text), "*:1", "*:99", 1)); f.Lineage() != nil {
+		t.Error("a history that reaches into the future counts")
+	}
 	if text := SetHeader(s.Text, testNetwork, 3); bytes.Contains(text, []byte("history")) || !bytes.Contains(text, []byte("company")) {
 		t.Errorf("SetHeader gives\n%s", text)
 	}
