@@ -69,8 +69,12 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 		d.fail("policy", "", "%v", err)
 		return true
 	}
-	network, _ := record.ParseNetworkID(s.GetNetwork()) // the agent's own; zero would only deny all
-	d.policy(s, acl.Compile(network, signed, []*acl.Signed{signed}))
+	all, err := acl.ParseWithGuests(signed.Text, shown.Msg.GetGuests())
+	if err != nil {
+		d.fail("policy", "", "%v", err)
+		return true
+	}
+	d.policy(s, acl.CompileFile(signed.Network, all))
 	return true
 }
 
