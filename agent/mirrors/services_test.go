@@ -150,6 +150,29 @@ func TestServiceWhoseCheckSawOldFilesIsNotUpToDate(t *testing.T) {
 	}
 }
 
+func TestHostThatLacksAServiceOfItsGroupIsNotUpToDate(t *testing.T) {
+	t.Parallel()
+	s, err := newServices(nil, "", quiet())
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, at := report("/d", "pull"), progress.PathVersion{Path: api.ServicesPrefix + "/@web", Version: at(1)}
+	r.Mirror.Prefix = api.ServicesPrefix
+	r.Answers = []*apiv1.MirrorAnswer{{Path: at.Path, Version: at.Version.String(), FileVersion: at.Version.String()}}
+	for _, why := range []string{"mirror a clashes", ""} {
+		r.Mirror.Unchecked = why
+		if _, err := s.take(r, nil, nil, lastGood{}); err != nil {
+			t.Fatal(err)
+		}
+		found := alarmTexts{}
+		s.addAlarms(found, nil, time.Now())
+		p := s.progress(question{PathVersion: at, shown: at.Version, visible: true})
+		if found[alarmServices]["/d"] != why || len(found[alarmUnchecked]) > 0 || (p.Stage == progress.StageTriggered) != (why == "") || p.Fault != why {
+			t.Errorf("%q: alarms %v, progress %+v", why, found, p)
+		}
+	}
+}
+
 // Services that never came back do not keep out one that starts. Too many that run do.
 func TestGoneServicesMakeRoom(t *testing.T) {
 	t.Parallel()

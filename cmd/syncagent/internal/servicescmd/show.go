@@ -40,7 +40,8 @@ func runShow(ctx context.Context, env *cli.Env, _ []string) error {
 	case s == nil && here == nil:
 		return api.Errorf(api.CodeNotFound, "there are no services of groups that this host may read").WithHint("`syncagent services apply FILE` publishes them")
 	case s == nil:
-		s = here // its key was replaced
+		s = here
+		env.Warn("this host runs this file, but its key %s is no admin any more: read it before you sign it again", s.Admin)
 	case here != nil && !here.Same(s):
 		env.Note("this is serial %d; this host still runs serial %d", s.Serial, here.Serial)
 	}
