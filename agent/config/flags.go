@@ -12,9 +12,6 @@ import (
 	"syncagent/sync/trigger"
 )
 
-// Flag is a setting as `syncagent mirror` or `syncagent render` reads it from a variable.
-type Flag struct{ Name, Value string }
-
 // FlagName returns the flag of the setting with a key.
 func FlagName(key string) string {
 	if key == "timeout" { // all commands have a flag of this name
@@ -23,19 +20,24 @@ func FlagName(key string) string {
 	return strings.ReplaceAll(key, "_", "-")
 }
 
-// Flags returns the flags for the settings that are not empty.
-func (m *MirrorConfig) Flags() []Flag { return flagsOf(reflect.ValueOf(m).Elem(), &m.ChangeConfig) }
+// MirrorFlags returns the settings that are not empty by their flags, as `syncagent mirror` reads them from variables.
+func MirrorFlags(m *MirrorConfig) map[string]string {
+	return flagsOf(reflect.ValueOf(m).Elem(), &m.ChangeConfig)
+}
 
-// Flags returns the flags for the settings that are not empty.
-func (t *TemplateConfig) Flags() []Flag { return flagsOf(reflect.ValueOf(t).Elem(), &t.ChangeConfig) }
+// TemplateFlags is MirrorFlags for `syncagent render`.
+func TemplateFlags(t *TemplateConfig) map[string]string {
+	return flagsOf(reflect.ValueOf(t).Elem(), &t.ChangeConfig)
+}
 
-func flagsOf(of reflect.Value, c *ChangeConfig) (flags []Flag) {
+func flagsOf(of reflect.Value, c *ChangeConfig) map[string]string {
+	flags := map[string]string{}
 	for _, s := range fields(of, "") {
 		if s.tag.Get("flag") == "" {
 			continue
 		}
 		if text := c.flagText(s); text != "" {
-			flags = append(flags, Flag{FlagName(s.key), text})
+			flags[FlagName(s.key)] = text
 		}
 	}
 	return flags

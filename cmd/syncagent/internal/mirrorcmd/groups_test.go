@@ -25,8 +25,8 @@ func TestSettingsOfGroupsBecomeFlags(t *testing.T) {
 	got := config.MirrorConfig{Name: "a", Prefix: "/a", Dir: "/srv/a"}
 	cmd := &cobra.Command{Use: "mirror"}
 	new(fileFlags).add(cmd, &got)
-	for _, f := range want.Flags() {
-		t.Setenv(cli.VariableOf(cmd, cmd.Flags().Lookup(f.Name)), f.Value)
+	for name, value := range config.MirrorFlags(&want) {
+		t.Setenv(cli.VariableOf(cmd, cmd.Flags().Lookup(name)), value)
 	}
 	if err := cli.SetFromEnvironment(cmd); err != nil {
 		t.Fatal(err)

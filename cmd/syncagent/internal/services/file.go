@@ -22,11 +22,11 @@ const (
 // Definition is one service of a group.
 type Definition struct {
 	unit.Service
-	group    string
-	flags    []config.Flag
-	text     string // of the unit's file
-	commands *config.ChangeConfig
-	closed   func() string // says why it cannot run on this host
+	group   string
+	flags   map[string]string
+	text    string          // of the unit's file
+	timeout config.Duration // of its commands
+	closed  func() string   // says why it cannot run on this host
 }
 
 // String returns a name such as "mirror certs".
@@ -65,7 +65,7 @@ func Parse(name string, text []byte) (f File, err error) {
 			m := &g.Mirrors[n]
 			prefix, _ := record.CleanPrefix(m.Prefix) // faults has the error
 			s := unit.Service{Kind: unit.Mirror, Name: m.Name, From: prefix, To: filepath.Clean(m.Dir)}
-			add(fmt.Sprintf("mirrors[%d]", n), Definition{Service: s, flags: m.Flags(), commands: &m.ChangeConfig, closed: m.Closed})
+			add(fmt.Sprintf("mirrors[%d]", n), Definition{Service: s, flags: config.MirrorFlags(m), timeout: m.Timeout, closed: m.Closed})
 		}
 		for n := range g.Templates {
 			t := &g.Templates[n]
@@ -74,7 +74,7 @@ func Parse(name string, text []byte) (f File, err error) {
 			if !t.FromStore {
 				source = []string{t.Source}
 			}
-			add(fmt.Sprintf("templates[%d]", n), Definition{Service: s, flags: t.Flags(), commands: &t.ChangeConfig, closed: t.Closed}, source...)
+			add(fmt.Sprintf("templates[%d]", n), Definition{Service: s, flags: config.TemplateFlags(t), timeout: t.Timeout, closed: t.Closed}, source...)
 		}
 	}
 	return f, faults.ServicesErr(name)
@@ -91,10 +91,10 @@ func (d *Definition) complete(reads []string) (err error) {
 	if overlap(d.To, StateDir) {
 		return fmt.Errorf("%s overlaps %s, where hosts keep what they have verified", d.To, StateDir)
 	}
-	variables := make([]unit.Variable, len(d.flags))
-	for i, f := range d.flags {
-		name := strings.ReplaceAll("syncagent_"+d.Kind+"_"+f.Name, "-", "_")
-		variables[i] = unit.Variable{Name: strings.ToUpper(name), Value: f.Value}
+	var variables []unit.Variable
+	for _, flag := range slices.Sorted(maps.Keys(d.flags)) {
+		name := strings.ReplaceAll("syncagent_"+d.Kind+"_"+flag, "-", "_")
+		variables = append(variables, unit.Variable{Name: strings.ToUpper(name), Value: d.flags[flag]})
 	}
 	d.text, err = d.Text(variables)
 	return err
@@ -230,8 +230,6 @@ func (d *Definition) settings() map[string]string {
 	if d.Kind == unit.Render {
 		all = map[string]string{"source": d.From, "destination": d.To}
 	}
-	for _, f := range d.flags {
-		all[f.Name] = f.Value
-	}
+	maps.Copy(all, d.flags)
 	return all
 }

@@ -152,30 +152,30 @@ func (d *Definition) tryCommands(ctx context.Context, old *Definition, m *apiv1.
 		return nil
 	}
 	prefix, dir := d.place(m)
-	run := func(name string, args []string) error {
-		if len(args) == 0 {
+	run := func(name string) error {
+		if d.flags[name] == "" {
 			return nil
 		}
 		c := trigger.Command{
-			Args:    []string{"/bin/sh", "-c", d.settings()[name]},
+			Args:    []string{"/bin/sh", "-c", d.flags[name]},
 			Env:     []string{"SYNCAGENT_PREFIX=" + prefix, "SYNCAGENT_DIR=" + dir, "SYNCAGENT_STAGED=" + dir, "SYNCAGENT_CHANGED=0"},
-			Timeout: cmp.Or(time.Duration(d.commands.Timeout), trigger.DefaultTimeout),
+			Timeout: cmp.Or(time.Duration(d.timeout), trigger.DefaultTimeout),
 		}
 		if r := c.Run(ctx, nil); r.Err != nil {
 			return &failure{fmt.Sprintf("%s: its %s fails: %v", d, name, r.Err), string(r.Output)}
 		}
 		return nil
 	}
-	if err := run("check", d.commands.Check); err != nil {
+	if err := run("check"); err != nil {
 		return err
 	}
-	if old != nil && !slices.Equal(old.commands.OnChange, d.commands.OnChange) {
-		if err := run("on-change", d.commands.OnChange); err != nil {
+	if old != nil && old.flags["on-change"] != d.flags["on-change"] {
+		if err := run("on-change"); err != nil {
 			return err
 		}
 	}
 	for end := time.Now().Add(grace); ; { // a program that was restarted takes a moment
-		err := run("probe", d.commands.Probe)
+		err := run("probe")
 		if err == nil || time.Now().After(end) || !pause.For(ctx, time.Second) {
 			return err
 		}
