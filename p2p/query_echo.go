@@ -45,7 +45,7 @@ func (q *querier) echoesWithin(ctx context.Context, s *session, limit time.Durat
 func (q *querier) race(ctx context.Context, busy []*flow.Line) (rate float64) {
 	others := slices.DeleteFunc(q.n.members(), func(s *session) bool { return slices.Contains(busy, &s.line) })
 	if len(others) == 0 {
-		return 0
+		return flow.NoRival
 	}
 	began := time.Now()
 	answer, err := q.ask(ctx, others[0], protoSync, codec.FrameEcho, nil)

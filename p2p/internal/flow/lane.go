@@ -27,8 +27,12 @@ const (
 	raceMost   = time.Minute     // between two races
 )
 
-// Race fetches codec.EchoSize bytes from a peer on another line than these, and returns how many a second came: 0 if it failed.
+// Race fetches codec.EchoSize bytes from a peer on another line than these, and returns how many a second came: 0 if it failed,
+// and NoRival if there is no such peer.
 type Race func(ctx context.Context, busy []*Line) (rate float64)
+
+// NoRival is the result of a Race that had nobody to ask. It has cost nothing, so a peer that connects is raced at once.
+const NoRival = -1
 
 // Lane holds the transfers of one kind, such as all syncs. The zero value is ready, and safe for concurrent use.
 //
@@ -175,16 +179,18 @@ func (l *Lane) Check(ctx context.Context, race Race) (free bool) {
 	defer cancel()
 	other := race(ctx, lines)
 	_, after := linesOf(slow)
-	if other <= raceMargin*max(rate, after) {
-		return false
+	won := other > raceMargin*max(rate, after)
+	if won {
+		for _, t := range slow {
+			t.End()
+		}
 	}
-	for _, t := range slow {
-		t.End()
+	if won || other == NoRival { // the line has room for races
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.nextRace = time.Time{}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.nextRace = time.Time{} // the line has room for races
-	return true
+	return won
 }
 
 // Wait returns true when no slow transfer holds the lane, or false when ctx ends.
