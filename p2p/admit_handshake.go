@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/sec"
@@ -127,8 +128,8 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 			err = dialErr
 			continue
 		}
-		defer s.Close() //nolint:errcheck // all was said
-		defer context.AfterFunc(ctx, func() { _ = s.Close() })()
+		defer s.Close()                                                          //nolint:errcheck // all was said
+		defer context.AfterFunc(ctx, func() { _ = s.SetDeadline(time.Now()) })() // Close would race the deadline for the error
 		if p != "" && s.RemotePeer() != p || s.RemotePeer() == ad.n.self.PeerID() {
 			err = fmt.Errorf("%s answers there", s.RemotePeer())
 			continue
