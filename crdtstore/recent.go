@@ -1,9 +1,8 @@
 package crdtstore
 
 import (
+	"fmt"
 	"slices"
-
-	"syncagent/crdtstore/internal/schema"
 )
 
 // recentRows is how many rows of the feed Recent reads at most. Many may name versions that were superseded in between.
@@ -13,15 +12,11 @@ const recentRows = 1000
 func (n *Snapshot) Recent(limit int) (changes []Event, err error) {
 	w := watch{s: n.s, o: WatchOptions{Prefixes: []string{"/"}}}
 	for number := n.counters.Feed; number > 0 && n.counters.Feed-number < recentRows && len(changes) < limit; number-- {
-		raw, ok, err := n.view.Get(schema.FeedKey(number))
+		row, ok, err := n.feedRow(number)
 		if err != nil || !ok {
 			return changes, err // what comes before was dropped
 		}
-		_, items, err := schema.DecodeFeed(raw)
-		if err != nil {
-			return changes, err
-		}
-		events, err := w.events(n, items[max(0, len(items)-limit+len(changes)):])
+		events, err := w.events(n, row.Items[max(0, len(row.Items)-limit+len(changes)):])
 		if err != nil {
 			return changes, err
 		}
@@ -29,4 +24,32 @@ func (n *Snapshot) Recent(limit int) (changes []Event, err error) {
 		changes = append(changes, events...)
 	}
 	return changes, nil
+}
+
+// ChangedAfter returns the paths that may show something else in the snapshot than at an earlier cursor, in ascending order and with
+// those of rollouts. It knows only the last few thousand changes since the store was opened. It fails with ErrBadCursor if the
+// cursor is older, or if any path may have changed, as with a new policy.
+func (n *Snapshot) ChangedAfter(cursor string) (paths []string, err error) {
+	number, run, mine, err := n.s.parseCursor(cursor)
+	if err != nil {
+		return nil, err
+	}
+	unknown := fmt.Errorf("%w: the changes after it are not known one by one", ErrBadCursor)
+	if !mine || n.judge || number > n.counters.Feed || n.runOf(number) != run {
+		return nil, unknown
+	}
+	for ; number < n.counters.Feed; number++ {
+		row, ok := n.s.loop.Recent.Row(number + 1)
+		if !ok {
+			return nil, unknown
+		}
+		for _, item := range row.Items {
+			if item.Path == "" {
+				return nil, unknown
+			}
+			paths = append(paths, item.Path)
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths), nil
 }

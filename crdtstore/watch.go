@@ -6,8 +6,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
+	"syncagent/crdtstore/internal/feed"
 	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
 
@@ -19,7 +22,8 @@ type WatchOptions struct {
 	Durable  bool     // report a change only when it survives a power cut, for callers that store it elsewhere, such as in a file
 	Rollouts bool     // report changes of rollouts below the prefixes, too
 
-	// Reached, if set, is called when everything up to a Snapshot with this number was reported.
+	// Reached, if set, is called when everything up to a Snapshot with this number was reported. Such a watch is woken
+	// briefly by every write. Others cost nothing until a path below their prefixes changes.
 	Reached func(number uint64)
 }
 
@@ -54,8 +58,8 @@ func (s *Store) parseCursor(text string) (number, run uint64, mine bool, err err
 // the last one never. Changes by others are reported up to a second before they survive a power cut, unless Durable is
 // set; a cursor of a lost change leads to EventReset. One goroutine calls fn. If fn is slow, nobody else is delayed.
 func (s *Store) Watch(ctx context.Context, o WatchOptions, fn func(Event) error) error {
-	changed, cancel := s.loop.Subscribe()
-	defer cancel()
+	subscription := s.loop.Subscribers.Add(o.Prefixes, o.Reached != nil)
+	defer subscription.Cancel()
 	w := &watch{s: s, o: o, fn: fn}
 	if o.Since != "" {
 		if err := w.resume(); err != nil {
@@ -67,26 +71,16 @@ func (s *Store) Watch(ctx context.Context, o WatchOptions, fn func(Event) error)
 			return err
 		}
 	}
+	w.reach()
 	for {
-		if o.Reached != nil {
-			o.Reached(w.number)
-		}
-		more, err := w.next(ctx)
+		more, err := w.next(ctx) // before any row is skipped: it checks the cursor
 		if err != nil {
 			return err
 		}
 		if more {
-			continue
-		}
-		if o.Reached != nil {
-			o.Reached(w.number)
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-s.loop.Stopped():
-			return ErrClosed
+			w.reach()
+		} else if err := w.await(ctx, subscription); err != nil {
+			return err
 		}
 	}
 }
@@ -99,6 +93,32 @@ type watch struct {
 	number  uint64 // last row that was reported
 	run     uint64 // run that wrote it
 	resumed bool
+	tags    []record.Tag // of the prefixes; nil: not needed yet
+}
+
+func (w *watch) reach() {
+	if w.o.Reached != nil {
+		w.o.Reached(w.number)
+	}
+}
+
+// await skips the rows that do not concern the watch, and returns when there is one that may.
+func (w *watch) await(ctx context.Context, subscription *feed.Subscription) error {
+	for {
+		to, due := subscription.Skip(feed.Place{Number: w.number, Run: w.run})
+		w.number, w.run = to.Number, to.Run
+		w.reach()
+		if due {
+			return nil
+		}
+		select {
+		case <-subscription.Wakes():
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-w.s.loop.Stopped():
+			return ErrClosed
+		}
+	}
 }
 
 // resume continues after WatchOptions.Since if that is a place of this store.
@@ -128,6 +148,16 @@ func (w *watch) wanted(path string) bool {
 		}
 	}
 	return false
+}
+
+// covers reports whether a slot lies below one of the prefixes. It spares reading the entry for its path.
+func (w *watch) covers(s *view.Slot) bool {
+	if w.tags == nil {
+		for _, p := range w.o.Prefixes {
+			w.tags = append(w.tags, w.s.network.TagOf(p))
+		}
+	}
+	return slices.Contains(w.o.Prefixes, "/") || slices.ContainsFunc(s.Tags, func(t record.Tag) bool { return slices.Contains(w.tags, t) })
 }
 
 // present reports the present state, and continues from there.
@@ -199,21 +229,17 @@ func (w *watch) read(n *Snapshot) (events []Event, more, lost bool, err error) {
 		return nil, false, true, nil
 	}
 	for w.number < n.reported && len(events) == 0 {
-		raw, ok, err := n.view.Get(schema.FeedKey(w.number + 1))
+		row, ok, err := n.feedRow(w.number + 1)
 		if err != nil || !ok {
 			return nil, false, err == nil, err
 		}
-		run, items, err := schema.DecodeFeed(raw)
+		events, err = w.events(n, row.Items)
 		if err != nil {
 			return nil, false, false, err
 		}
-		events, err = w.events(n, items)
-		if err != nil {
-			return nil, false, false, err
-		}
-		w.number, w.run = w.number+1, run
+		w.number, w.run = row.Number, row.Run
 		for i := range events {
-			events[i].Cursor = w.s.cursor(w.number|midRow, run)
+			events[i].Cursor = w.s.cursor(w.number|midRow, w.run)
 			if i+1 < len(events) {
 				events[i].More = events[i].Item.Version.Write == events[i+1].Item.Version.Write &&
 					events[i].Type != EventPolicy && events[i+1].Type != EventPolicy
@@ -223,6 +249,20 @@ func (w *watch) read(n *Snapshot) (events []Event, more, lost bool, err error) {
 		}
 	}
 	return events, w.number < n.reported, false, nil
+}
+
+// feedRow returns a row of the feed that the snapshot has, or false if it was dropped.
+func (n *Snapshot) feedRow(number uint64) (row feed.Row, ok bool, err error) {
+	if row, ok := n.s.loop.Recent.Row(number); ok {
+		return row, true, nil
+	}
+	raw, ok, err := n.view.Get(schema.FeedKey(number))
+	if err != nil || !ok {
+		return row, false, err
+	}
+	row.Number = number
+	row.Run, row.Items, err = schema.DecodeFeed(raw)
+	return row, err == nil, err
 }
 
 func (w *watch) events(n *Snapshot, items []schema.FeedItem) ([]Event, error) {
@@ -251,8 +291,11 @@ func (w *watch) events(n *Snapshot, items []schema.FeedItem) ([]Event, error) {
 // shown makes the event for a slot that was shown. If the slot's entry is gone, it was superseded, and a later row says
 // what is shown now.
 func (w *watch) shown(n *Snapshot, i schema.FeedItem) (Event, bool, error) {
+	if i.Path != "" && !w.wanted(i.Path) {
+		return Event{}, false, nil
+	}
 	s, err := schema.ReadSlot(n.view, i.Key, i.Version)
-	if err != nil || s == nil || !s.Holds() || !n.may(s) {
+	if err != nil || s == nil || !s.Holds() || i.Path == "" && !w.covers(s) || !n.may(s) {
 		return Event{}, false, err
 	}
 	var item Item

@@ -274,3 +274,22 @@ type beforeSync struct {
 }
 
 func (b beforeSync) Sync() error { return errors.Join(b.do(), b.DB.Sync()) }
+
+// A watch that sleeps through the writes of others keeps its place, although the feed has dropped the row that it read last.
+func TestG12_WatchSleepsThroughOtherPaths(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	o := n.options("a")
+	o.kv, o.chunks, o.sizes.FeedBytes = newMemKV(), newMemChunks(), 1000
+	a := n.run("a", o)
+	a.apply(n.openPolicy())
+	w := a.watch(t, "", "/p")
+	w.want(EventSynced, "", "")
+	for i := range 50 {
+		a.put(fmt.Sprintf("/pp/%d", i), "v")
+	}
+	a.put("/p/x", "1")
+	cursor := w.want(EventPut, "/p/x", "1").Cursor
+	a.put("/p", "2")
+	a.watch(t, cursor, "/p").want(EventPut, "/p", "2")
+}

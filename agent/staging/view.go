@@ -121,16 +121,7 @@ func (n *View) ByRollout(path string, v record.Version) (bool, error) {
 
 // prefixesOf returns all prefixes that cover a path, the shortest first. The empty path is the root.
 func prefixesOf(path string) []string {
-	prefixes := []string{"/"}
-	for i := 1; i < len(path); i++ {
-		if path[i] == '/' {
-			prefixes = append(prefixes, path[:i])
-		}
-	}
-	if path != "/" && path != "" {
-		prefixes = append(prefixes, path)
-	}
-	return prefixes
+	return slices.Collect(record.Prefixes(path))
 }
 
 // replaced returns what a rollout puts in place of what the store shows at a path; false if nothing.

@@ -2,6 +2,7 @@ package record
 
 import (
 	"fmt"
+	"iter"
 	"strings"
 	"unicode/utf8"
 
@@ -79,6 +80,20 @@ func Covers(prefix, path string) bool {
 		return true
 	}
 	return strings.HasPrefix(path, prefix) && (len(path) == len(prefix) || path[len(prefix)] == '/')
+}
+
+// Prefixes yields all prefixes that cover a path, from "/" to the path itself.
+func Prefixes(path string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if !yield("/") || path == "/" {
+			return
+		}
+		for end := 1; end <= len(path); end++ {
+			if (end == len(path) || path[end] == '/') && !yield(path[:end]) {
+				return
+			}
+		}
+	}
 }
 
 // Relative returns the part of a path below a prefix that covers it, without a leading slash; empty for the prefix itself.

@@ -189,7 +189,15 @@ func VersionFrom(b []byte) (v Version, err error) {
 func (v Version) WriteString() string { return v.HLC.String() + "-" + v.Write.String() }
 
 // String returns the version as shown to users: HLC, write ID and index, in hexadecimal; it sorts as versions do.
-func (v Version) String() string { return fmt.Sprintf("%s-%03x", v.WriteString(), v.Index) }
+func (v Version) String() string { // without fmt: lists call it for every entry
+	b := hex.AppendEncode(make([]byte, 0, 96), be.AppendUint64(make([]byte, 0, 8), uint64(v.HLC)))
+	b = hex.AppendEncode(append(b, '-'), v.Write[:])
+	b = append(b, '-')
+	for digit := uint16(0x100); digit > max(v.Index, 1); digit >>= 4 { // three digits at least
+		b = append(b, '0')
+	}
+	return string(strconv.AppendUint(b, uint64(v.Index), 16))
+}
 
 // ParseVersion reads what String or WriteString wrote. Whole tells that the index was left out.
 func ParseVersion(s string) (v Version, whole bool, err error) {

@@ -44,7 +44,7 @@ func (t *Turn) conclude(ended ended) error {
 		fault.Point("turn.after-publish")
 	}
 	if len(t.feed) > 0 {
-		l.subscribers.notify()
+		l.Subscribers.Notify(t.feedRow())
 	}
 	if l.Wants.AnyNew() && l.Callbacks.OnWants != nil {
 		l.Callbacks.OnWants()

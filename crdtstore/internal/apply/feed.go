@@ -3,9 +3,9 @@ package apply
 import (
 	"cmp"
 	"slices"
-	"sync"
 
 	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/internal/feed"
 	"syncagent/crdtstore/internal/schema"
 )
 
@@ -27,6 +27,7 @@ func (t *Turn) writeFeed() error {
 	})
 	c := &t.loop.counters
 	c.AddFeed(t.rows, t.loop.run, t.feed)
+	t.loop.Recent.Add(t.feedRow())
 	for n := 0; n < feedPruned && c.Feed > c.FeedFirst && (c.Feed-c.FeedFirst >= feedKept || c.FeedBytes > t.loop.Sizes.FeedBytes); n++ {
 		old, _, err := t.view.Get(schema.FeedKey(c.FeedFirst))
 		if err != nil {
@@ -39,37 +40,9 @@ func (t *Turn) writeFeed() error {
 	return nil
 }
 
-// subscribers are the watches that wait for a change of the feed.
-type subscribers struct {
-	mu  sync.Mutex
-	all map[chan struct{}]struct{}
-}
-
-// add returns a channel of size one that has a token after every change of the feed.
-func (x *subscribers) add() (changed <-chan struct{}, cancel func()) {
-	c := make(chan struct{}, 1)
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.all == nil {
-		x.all = make(map[chan struct{}]struct{})
-	}
-	x.all[c] = struct{}{}
-	return c, func() {
-		x.mu.Lock()
-		defer x.mu.Unlock()
-		delete(x.all, c)
-	}
-}
-
-func (x *subscribers) notify() {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for c := range x.all {
-		select {
-		case c <- struct{}{}:
-		default:
-		}
-	}
+// feedRow returns the row that writeFeed has added.
+func (t *Turn) feedRow() feed.Row {
+	return feed.Row{Place: feed.Place{Number: t.loop.counters.Feed, Run: t.loop.run}, Items: t.feed}
 }
 
 // Durable makes a row of the change feed, and all before it, survive a power cut. Watches that ask at the same time
@@ -100,6 +73,3 @@ func (l *Loop) noteSynced(number uint64) {
 
 // Reported returns the last number of the change feed that watches may report: its turn is concluded.
 func (l *Loop) Reported() uint64 { return l.reported.Load() }
-
-// Subscribe returns a channel of size one that has a token after every change of the feed.
-func (l *Loop) Subscribe() (changed <-chan struct{}, cancel func()) { return l.subscribers.add() }

@@ -26,6 +26,7 @@ import (
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/clock"
 	"syncagent/crdtstore/internal/engine"
+	"syncagent/crdtstore/internal/feed"
 	"syncagent/crdtstore/internal/incoming"
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
@@ -105,6 +106,10 @@ type Loop struct {
 	Refusals *Refusals     // of the disk
 	Made     atomic.Int64  // bytes of own blocks; compaction resets it
 
+	// The end of the change feed, for all goroutines.
+	Recent      feed.Recent
+	Subscribers feed.Subscribers
+
 	memory
 	published
 	inbox   chan Request // bounded: that is the back-pressure
@@ -181,10 +186,9 @@ type published struct {
 	marked        chan struct{} // has a token when marks came
 
 	// The change feed.
-	reported    atomic.Uint64 // last number that watches may report: its turn is concluded
-	synced      atomic.Uint64 // last number that is synced
-	syncMu      sync.Mutex
-	subscribers subscribers
+	reported atomic.Uint64 // last number that watches may report: its turn is concluded
+	synced   atomic.Uint64 // last number that is synced
+	syncMu   sync.Mutex
 }
 
 // How much is kept of what came too early. An agent sends up to 4 MB of entries before their block.
