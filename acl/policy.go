@@ -1,6 +1,8 @@
 package acl
 
 import (
+	"iter"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -200,6 +202,10 @@ func (p *Policy) Allowed(author record.PublicKey, tags []record.Tag, v record.Ve
 	}
 	return p.kept(author, v)
 }
+
+// Prefixes yields the prefixes other than "/" that have rules, in any order. Rights differ between a path and the one above it only
+// there.
+func (p *Policy) Prefixes() iter.Seq[string] { return maps.Keys(p.orNone().byPath) }
 
 // SameReads reports whether a and b may read the same. It looks at every rule, so it is for now and then.
 func (p *Policy) SameReads(a, b record.PublicKey) bool {

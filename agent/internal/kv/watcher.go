@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
+	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
@@ -23,6 +25,10 @@ type watcher struct {
 	labels  Labels
 	message *apiv1.WatchResponse
 	size    int
+
+	prefixes []string
+	policy   *acl.Policy // the last one by which the caller's rights were judged
+	outdated bool        // what the caller has may have been chosen by other rights than that policy gives
 }
 
 func newWatcher(ctx context.Context, s Store, out func(*apiv1.WatchResponse) error) *watcher {
@@ -34,14 +40,16 @@ func newWatcher(ctx context.Context, s Store, out func(*apiv1.WatchResponse) err
 var errOtherRights = errors.New("rights changed")
 
 // run watches until the context ends or out fails. The store's events are of what this agent sees. A caller that sees less
-// gets the present state anew whenever a policy may have changed what it sees, or its cursor is from other rights.
+// gets the present state anew when a policy changes its rights below the prefixes, or its cursor may be from other rights.
 func (w *watcher) run(o crdtstore.WatchOptions) error {
 	cursor, mark, _ := strings.Cut(o.Since, ".")
 	o.Since, w.synced = cursor, cursor != ""
 	again := o.Since != "" && mark != w.caller.Mark
+	w.prefixes, w.policy = o.Prefixes, w.store.Policy()
+	w.outdated = !w.all && o.Since != "" && !w.samePolicySince(o.Since)
 	for {
 		if again {
-			o.Since = ""
+			o.Since, w.policy, w.outdated = "", w.store.Policy(), false
 			if err := w.event(crdtstore.Event{Type: crdtstore.EventReset}); err != nil {
 				return err
 			}
@@ -53,6 +61,28 @@ func (w *watcher) run(o crdtstore.WatchOptions) error {
 	}
 }
 
+// samePolicySince reports whether it is known that no policy came into force after a cursor.
+func (w *watcher) samePolicySince(cursor string) bool {
+	snap, err := w.store.Snapshot()
+	if err != nil {
+		return false
+	}
+	defer snap.Close()
+	_, err = changedAfter(snap, cursor)
+	return err == nil
+}
+
+// inForce returns the policy in force, which may be ahead of the events, and notes whether it changes what the caller sees.
+func (w *watcher) inForce() *acl.Policy {
+	p := w.store.Policy()
+	if p != w.policy {
+		differs := func(prefix string) bool { return !w.caller.ReadsAlike(w.policy, p, prefix) }
+		w.outdated = w.outdated || slices.ContainsFunc(w.prefixes, differs)
+		w.policy = p
+	}
+	return p
+}
+
 // cursorFor returns a cursor of the store with the mark of a caller.
 func cursorFor(c *access.Caller, cursor string) string {
 	if cursor == "" || c.Mark == "" {
@@ -62,12 +92,12 @@ func cursorFor(c *access.Caller, cursor string) string {
 }
 
 func (w *watcher) hidden(path string) bool {
-	return path != "" && (record.Reserved(path) || !w.all && !w.caller.MayRead(w.store.Policy(), path))
+	return path != "" && (record.Reserved(path) || !w.all && !w.caller.MayRead(w.inForce(), path))
 }
 
 func (w *watcher) event(e crdtstore.Event) error {
 	if e.Type == crdtstore.EventPolicy || w.labels.Policy == nil {
-		w.labels = Labels{Policy: w.store.Policy()}
+		w.labels = Labels{Policy: w.inForce()}
 	}
 	hidden := w.hidden(e.Item.Path)
 	if hidden && e.More {
@@ -97,7 +127,7 @@ func (w *watcher) event(e crdtstore.Event) error {
 	case w.size >= StreamBytes:
 		return w.flush(n - 1) // whether more of the write follows the last one is not known yet
 	}
-	if e.Type == crdtstore.EventPolicy && !w.all {
+	if e.Type == crdtstore.EventPolicy && w.outdated {
 		return errOtherRights
 	}
 	return nil

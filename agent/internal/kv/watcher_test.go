@@ -1,6 +1,8 @@
 package kv_test
 
 import (
+	"errors"
+	"fmt"
 	"testing"
 
 	apiv1 "syncagent/agent/api/v1"
@@ -8,6 +10,7 @@ import (
 	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
 )
 
 // Whose right ends in the middle of a write goes on after all of it, and is not told the rest again and again.
@@ -29,5 +32,34 @@ func TestCursorMovesOnThoughAWriteEndsHidden(t *testing.T) {
 	}
 	if len(got) != 2 || got[1].GetMore() || got[1].GetCursor() != "2.m" {
 		t.Errorf("told %v", got)
+	}
+}
+
+func TestPolicyThatChangesNoRightsCausesNoReset(t *testing.T) {
+	caller, err := access.ParseLocalRules([]access.LocalRule{{User: "1234", Rules: []string{"/a read"}}}).Local(0, access.Credentials{UID: 1234})
+	if err != nil {
+		t.Fatal(err)
+	}
+	service, store, _ := newService(t, record.NetworkID{})
+	done := errors.New("the put has come")
+	err = service.WatchTo(access.WithCaller(t.Context(), caller), &apiv1.WatchRequest{Prefixes: []string{"/"}}, func(m *apiv1.WatchResponse) error {
+		switch m.GetEvents()[0].GetType() {
+		case apiv1.EventType_EVENT_TYPE_SYNCED:
+			store.Mu.Lock()
+			store.InForce = fake.Policy(2, "/")
+			store.Events = append(store.Events, crdtstore.Event{Type: crdtstore.EventPolicy})
+			store.Mu.Unlock()
+			_, err := store.Write(t.Context(), []crdtstore.Op{{Path: "/a/x"}})
+			return err
+		case apiv1.EventType_EVENT_TYPE_POLICY:
+			return nil
+		case apiv1.EventType_EVENT_TYPE_PUT:
+			return done
+		default:
+			return fmt.Errorf("got %v", m)
+		}
+	})
+	if !errors.Is(err, done) {
+		t.Error(err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
 )
 
 // Caller is who made a request, and what it may do.
@@ -76,6 +77,26 @@ func CallerOf(ctx context.Context) *Caller {
 // Equal reports whether two callers have one name, and rights from the same lines.
 func (c *Caller) Equal(o *Caller) bool {
 	return c.Name == o.Name && c.Mark == o.Mark && c.Control == o.Control && c.Policy == o.Policy
+}
+
+// ReadsAlike reports whether two policies let the caller read the same paths at and below a prefix.
+func (c *Caller) ReadsAlike(a, b *acl.Policy, prefix string) bool {
+	switch c.Rights.(type) {
+	case everything, identityRights, subjectRights, localRights:
+	default:
+		return false // rights that a program has made may depend on anything in a policy
+	}
+	if before, after := c.MayRead(a, prefix), c.MayRead(b, prefix); before || after {
+		return before == after // rules only allow, so those further down change nothing
+	}
+	for _, p := range []*acl.Policy{a, b} {
+		for below := range p.Prefixes() {
+			if record.Covers(prefix, below) && c.MayRead(a, below) != c.MayRead(b, below) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // Denied returns the error for something that the caller or the agent may not do, such as "read /a".

@@ -19,7 +19,41 @@ import (
 // That certificate either holds an identity key which the policy names, signed by anyone, or bears a name and is signed by
 // an authority in clientCAs, which may be nil. The policy may be nil, too.
 func Certificate(certs []*x509.Certificate, p *acl.Policy, clientCAs *x509.CertPool, now time.Time) (*Caller, error) {
-	leaf := certs[0]
+	return (&Chain{Certs: certs}).Caller(p, clientCAs, now)
+}
+
+// Chain is the certificates of a client that is identified again and again. It remembers who has signed them, as checking the signatures
+// is most of the work. It is for one goroutine at a time.
+type Chain struct {
+	Certs []*x509.Certificate
+
+	authorities *x509.CertPool      // by which path was found
+	path        []*x509.Certificate // from the leaf to an authority
+}
+
+// verify fails unless one of the authorities vouches for the leaf at this time.
+func (ch *Chain) verify(authorities *x509.CertPool, now time.Time) error {
+	invalid := func(c *x509.Certificate) bool { return now.Before(c.NotBefore) || now.After(c.NotAfter) }
+	if ch.authorities == authorities && !slices.ContainsFunc(ch.path, invalid) {
+		return nil
+	}
+	between := x509.NewCertPool()
+	for _, c := range ch.Certs[1:] {
+		between.AddCert(c)
+	}
+	paths, err := ch.Certs[0].Verify(x509.VerifyOptions{
+		Roots: authorities, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	})
+	if err != nil {
+		return err
+	}
+	ch.authorities, ch.path = authorities, paths[0]
+	return nil
+}
+
+// Caller is Certificate for the chain. The pool must not be modified between two calls.
+func (ch *Chain) Caller(p *acl.Policy, clientCAs *x509.CertPool, now time.Time) (*Caller, error) {
+	leaf := ch.Certs[0]
 	if now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {
 		return nil, fmt.Errorf("certificate is valid from %s to %s", api.UTC(leaf.NotBefore), api.UTC(leaf.NotAfter))
 	}
@@ -29,14 +63,7 @@ func Certificate(certs []*x509.Certificate, p *acl.Policy, clientCAs *x509.CertP
 	if clientCAs == nil {
 		return nil, errors.New("the policy names no identity with this key, and api.tls.client_ca is not set")
 	}
-	between := x509.NewCertPool()
-	for _, c := range certs[1:] {
-		between.AddCert(c)
-	}
-	_, err := leaf.Verify(x509.VerifyOptions{
-		Roots: clientCAs, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	})
-	if err != nil {
+	if err := ch.verify(clientCAs, now); err != nil {
 		return nil, err
 	}
 	names, err := subjectsOf(leaf)

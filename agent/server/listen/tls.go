@@ -160,7 +160,8 @@ func (a *tlsAuth) config() *tls.Config {
 				NextProtos:             []string{"h2", "http/1.1"},
 				SessionTicketsDisabled: true, // every connection shows its certificate
 				VerifyConnection: func(s tls.ConnectionState) error {
-					err := c.setIdentity(func() (*access.Caller, error) { return a.identify(s.PeerCertificates) })
+					chain := &access.Chain{Certs: s.PeerCertificates}
+					err := c.setIdentity(func() (*access.Caller, error) { return a.identify(chain) })
 					if err != nil {
 						sometimes.Do(func() {
 							a.options.Log.Info("api client refused", "from", c.RemoteAddr().String(), "error", err.Error())
@@ -196,8 +197,8 @@ func urlOf(address string, cert *x509.Certificate) string {
 	return "https://" + net.JoinHostPort(names[0], port)
 }
 
-func (a *tlsAuth) identify(certs []*x509.Certificate) (*access.Caller, error) {
-	return access.Certificate(certs, a.options.Policy(), a.current().clientCAs, a.now())
+func (a *tlsAuth) identify(chain *access.Chain) (*access.Caller, error) {
+	return chain.Caller(a.options.Policy(), a.current().clientCAs, a.now())
 }
 
 // expirySoon is how long before the end of a certificate it is time to make the next.

@@ -71,7 +71,7 @@ func TestCertificateEndsWhileConnected(t *testing.T) {
 	auth := &tlsAuth{options: Options{Policy: func() *acl.Policy { return policy }}, now: func() time.Time { return now }, files: &tlsFiles{}}
 	ours, theirs := net.Pipe()
 	c := &conn{Conn: ours}
-	if err := c.setIdentity(func() (*access.Caller, error) { return auth.identify([]*x509.Certificate{cert}) }); err != nil {
+	if err := c.setIdentity(func() (*access.Caller, error) { return auth.identify(&access.Chain{Certs: []*x509.Certificate{cert}}) }); err != nil {
 		t.Fatal(err)
 	}
 	c.recheck()
