@@ -83,6 +83,9 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 	if !s.Once {
 		source.Memory = template.MemoryFile(s.StateDir, tc.Destination)
 	}
+	if plain, ok := store.(Source); ok {
+		store = &cachingSource{Source: plain}
+	}
 	one, o, err := build(tc.AsMirror(file), s, kind)
 	if err == nil {
 		o.File = filepath.Base(file)

@@ -1,7 +1,6 @@
 package mirrors
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -18,30 +17,63 @@ import (
 // maxReadings is how often View reads until nothing changes meanwhile.
 const maxReadings = 20
 
-// View implements template.Store. The agent reads one snapshot, however fast values change.
-//
-// Over HTTP no state outlives a call. But if two readings in a row see the same versions, each path had its version from the first
-// reading to the second: all of them are of the state in between.
+// View implements template.Store.
 func (s Source) View(ctx context.Context, fn func(template.Reader) error) (cursor string, err error) {
-	if s.direct != nil {
-		return s.direct.View(func(state *kv.Direct) error { return fn(newReader(ctx, Source{direct: state})) })
+	var cache valueCache
+	err = s.view(ctx, &cache, fn)
+	return cache.cursor, err
+}
+
+// view calls fn with one state of the store, and leaves its cursor and the values that fn has read in the cache. The agent reads one
+// snapshot, however fast values change.
+func (s Source) view(ctx context.Context, cache *valueCache, fn func(template.Reader) error) error {
+	if s.direct == nil {
+		return s.viewOverHTTP(ctx, cache, fn)
 	}
+	cursor, err := s.direct.View(func(state *kv.Direct) error {
+		cache.update(ctx, state)
+		_, _, err := cache.render(newReader(ctx, Source{direct: state}), fn)
+		return err
+	})
+	cache.cursor = cursor
+	return err
+}
+
+// viewOverHTTP is view for a transport on which no state outlives a call. A rendering is of one state in three cases:
+//   - It has read only from the cache.
+//   - An update after it changes nothing that it has read.
+//   - It has read the same versions from the agent as the rendering before it, and neither has used the cache. Then each path had its
+//     version from the first reading to the second. This is the only way with agents of earlier releases.
+func (s Source) viewOverHTTP(ctx context.Context, cache *valueCache, fn func(template.Reader) error) error {
 	var before map[string]record.Version
+	verifiable := false // the cache has all that the last rendering has read
 	for range maxReadings {
-		cursor, err := s.cursor(ctx)
-		if err != nil {
-			return "", err
+		changed := cache.update(ctx, s.agent())
+		if verifiable && !changed {
+			return nil
+		}
+		empty := cache.cursor == ""
+		if empty {
+			cursor, err := s.cursor(ctx)
+			if err != nil {
+				return err
+			}
+			cache.cursor = cursor
 		}
 		r := newReader(ctx, s)
-		if err := fn(r); err != nil {
-			return "", err
+		asked, complete, err := cache.render(r, fn)
+		if err != nil || !asked || empty && before != nil && maps.Equal(before, r.seen) {
+			return err
 		}
-		if before != nil && maps.Equal(before, r.seen) {
-			return cursor, nil
+		before, verifiable = nil, complete
+		if empty {
+			before = r.seen
 		}
-		before = r.seen
+		if !complete {
+			cache.values, cache.lists = nil, nil
+		}
 	}
-	return "", errors.New("the values change all the time")
+	return errors.New("the values change all the time")
 }
 
 // cursor returns the cursor of the present state.
@@ -66,19 +98,17 @@ func newReader(ctx context.Context, s Source) *reader {
 	return &reader{ctx: ctx, store: s, seen: map[string]record.Version{}}
 }
 
-// value reads a value whole, and notes its version.
-func (r *reader) value(f mirror.File, content io.Reader) (template.Value, error) {
-	r.seen[f.Path] = f.Version
-	text, err := io.ReadAll(io.LimitReader(content, template.MaxText+1))
-	return template.Value{Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text)}, err
+func valueOf(f mirror.File, text []byte) template.Value {
+	return template.Value{Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text)}
 }
 
 // Get implements template.Reader.
 func (r *reader) Get(path string) (v template.Value, there bool, err error) {
 	r.seen[path] = record.Version{}
-	err = r.store.Fetch(r.ctx, map[string]record.Version{path: {}}, func(f mirror.File, content io.Reader) (err error) {
-		there = true
-		v, err = r.value(f, content)
+	err = r.store.Fetch(r.ctx, map[string]record.Version{path: {}}, func(f mirror.File, content io.Reader) error {
+		r.seen[path] = f.Version
+		text, err := io.ReadAll(io.LimitReader(content, template.MaxText+1))
+		v, there = valueOf(f, text), true
 		return err
 	})
 	return v, there, err
@@ -96,8 +126,8 @@ func (r *reader) List(prefix string, texts bool, fn func(template.Value) error) 
 		if err != nil {
 			return err
 		}
-		v, _ := r.value(f, bytes.NewReader(e.GetValue())) // reading memory does not fail
-		return fn(v)
+		r.seen[f.Path] = f.Version
+		return fn(valueOf(f, e.GetValue()))
 	})
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package template
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -114,6 +115,18 @@ func TestTemplatesFollowNoLinkOfAnotherUser(t *testing.T) {
 	for use, err := range map[string]error{"source": asSource, "file": asFile, "destination": asDestination} {
 		if !strings.Contains(fmt.Sprint(err), "user 1234 could lead it anywhere") {
 			t.Errorf("as %s: %v", use, err)
+		}
+	}
+}
+
+func TestMemoryHoldsAnyPath(t *testing.T) {
+	file := t.TempDir() + "/used"
+	for _, want := range []map[string]record.Version{{`/a"b\`: {HLC: 1}, "/ü <&>": {HLC: 2, Index: 0x10}, "/c": {HLC: 3, Index: 0x100}}, {}} {
+		if err := remember(file, want); err != nil {
+			t.Fatal(err)
+		}
+		if got := remembered(file); !maps.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
 		}
 	}
 }

@@ -116,19 +116,27 @@ func (u *Used) Version(path string) (record.Version, bool) {
 	if v, known := u.versions[path]; known {
 		return v, true
 	}
-	for prefix := path; ; prefix = above(prefix) {
-		if _, listed := u.prefixes[prefix]; listed {
-			return record.Version{}, true
-		}
-		if prefix == "/" {
-			return record.Version{}, false
-		}
-	}
+	return record.Version{}, u.listed(path)
 }
 
-// paths returns all paths and prefixes, without those below another one.
+// listed reports whether the rendering has listed a prefix that covers a path.
+func (u *Used) listed(path string) bool {
+	for prefix := range record.Prefixes(path) {
+		if _, ok := u.prefixes[prefix]; ok {
+			return true
+		}
+	}
+	return false
+}
+
+// paths returns all paths and prefixes in ascending order, without those below another one.
 func (u *Used) paths() (paths []string) {
-	all := slices.AppendSeq(slices.Collect(maps.Keys(u.versions)), maps.Keys(u.prefixes))
+	all := slices.Collect(maps.Keys(u.prefixes))
+	for path := range u.versions {
+		if !u.listed(path) {
+			all = append(all, path)
+		}
+	}
 	slices.SortFunc(all, func(a, b string) int {
 		return strings.Compare(strings.ReplaceAll(a, "/", "\x00"), strings.ReplaceAll(b, "/", "\x00"))
 	})
@@ -149,16 +157,12 @@ func (u *Used) latest() time.Time {
 	return time.UnixMilli(last.Milli()).UTC()
 }
 
-// common returns the longest prefix that covers everything; empty: the rendering used nothing of the store.
-func (u *Used) common() string {
-	common := ""
-	for path := range u.versions {
-		common = shared(common, path)
+// common returns the longest prefix that covers all paths; empty if there are none.
+func common(paths []string) (prefix string) {
+	for _, path := range paths {
+		prefix = shared(prefix, path)
 	}
-	for prefix := range u.prefixes {
-		common = shared(common, prefix)
-	}
-	return common
+	return prefix
 }
 
 // shared returns the longest prefix that covers both; an empty a counts as the same as b.

@@ -12,6 +12,8 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -71,6 +73,7 @@ type Source struct {
 	last     *rendering
 	composed *rendering                // of earlier values, see Compose
 	known    map[string]record.Version // what the last text was made of; nil: not read yet
+	saved    map[string]record.Version // what Options.Memory has
 	accepted bool                      // it may go, whatever the reason
 }
 
@@ -88,6 +91,7 @@ type rendering struct {
 	Result
 	err    error // why there is no text
 	cursor string
+	paths  []string // of Used: a service reports them every second
 	file   mirror.File
 	at     time.Time // when it was finished
 	took   time.Duration
@@ -105,7 +109,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	if err != nil {
 		return nil, fmt.Errorf("render %s: %w", s.o.From, err)
 	}
-	next.cursor = cursor
+	next.cursor, next.paths = cursor, next.Used.paths()
 	if next.err == nil {
 		next.err = s.checkMissing(ctx, &next.Used)
 	}
@@ -210,7 +214,7 @@ func (s *Source) Values() (used map[string]record.Version, file record.Version) 
 }
 
 // UsedPaths returns the paths and prefixes that the last text depends on, in ascending order. Below them, all may count.
-func (s *Source) UsedPaths() []string { return s.latest().Used.paths() }
+func (s *Source) UsedPaths() []string { return slices.Clone(s.latest().paths) }
 
 // Render returns the present text, or why there is none.
 func (s *Source) Render(ctx context.Context) ([]byte, error) {
@@ -290,7 +294,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watch := make(chan error, 1)
-	if prefix := r.Used.common(); prefix != "" {
+	if prefix := common(r.paths); prefix != "" {
 		watching.Go(func() {
 			watch <- s.store.Watch(ctx, prefix, r.cursor, func(c mirror.Change) error {
 				if c.Path == "" {
@@ -341,11 +345,12 @@ func (s *Source) checkMissing(ctx context.Context, used *Used) error {
 	s.mu.Lock()
 	if s.known == nil {
 		s.known = remembered(s.o.Memory)
+		s.saved = s.known
 	}
 	if s.accepted {
 		s.known, s.accepted = map[string]record.Version{}, false
 	}
-	known := s.known
+	known, saved := s.known, s.saved
 	s.mu.Unlock()
 	ask := map[string]record.Version{}
 	for path, v := range known {
@@ -367,18 +372,18 @@ func (s *Source) checkMissing(ctx context.Context, used *Used) error {
 			}
 		}
 	}
-	now := map[string]record.Version{}
-	for path, v := range used.versions {
-		if !v.IsZero() {
-			now[path] = v
+	now := maps.Clone(used.versions)
+	maps.DeleteFunc(now, func(_ string, v record.Version) bool { return v.IsZero() })
+	if !maps.Equal(now, saved) {
+		if err := remember(s.o.Memory, now); err != nil { // the versions in the old file are nearly as good
+			s.o.Log.Warn("cannot record which values the template used", "template", s.o.From, "error", err)
+		} else {
+			saved = now
 		}
 	}
 	s.mu.Lock()
-	s.known = now
-	s.mu.Unlock()
-	if err := remember(s.o.Memory, now); err != nil { // the versions in the old file are nearly as good
-		s.o.Log.Warn("cannot record which values the template used", "template", s.o.From, "error", err)
-	}
+	defer s.mu.Unlock()
+	s.known, s.saved = now, saved
 	return nil
 }
 
@@ -411,19 +416,23 @@ func remembered(file string) map[string]record.Version {
 	return versions
 }
 
-// remember writes versions to a file, if there is one.
+// quoteInJSON escapes a path, which is valid UTF-8 without control characters.
+var quoteInJSON = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
+// remember writes versions to a file, if there is one. It does so before each change of the rendered file, so it spares itself the
+// sorting and copying of json.Marshal: for a long list they take half as long as the rendering.
 func remember(file string, versions map[string]record.Version) error {
-	texts := make(map[string]string, len(versions))
-	for path, v := range versions {
-		texts[path] = v.String()
-	}
-	b, err := json.Marshal(texts)
-	if err != nil || file == "" {
-		return err
-	}
-	if old, err := readFile(file, maxMemory); err == nil && old.text == string(b) {
+	if file == "" {
 		return nil
 	}
+	const usualLine = 128 // bytes
+	b := append(make([]byte, 0, usualLine*len(versions)), '{')
+	for path, v := range versions {
+		for _, part := range [...]string{`"`, quoteInJSON.Replace(path), `":"`, v.String(), `",`} {
+			b = append(b, part...)
+		}
+	}
+	b = append(bytes.TrimSuffix(b, []byte(",")), '}')
 	if err := safepath.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}

@@ -347,7 +347,7 @@ func TestUsed(t *testing.T) {
 			t.Errorf("%s: %v, %v", path, v, uses)
 		}
 	}
-	if common := got.Used.common(); common != "/" {
+	if common := common(got.Used.paths()); common != "/" {
 		t.Errorf("common prefix %s", common)
 	}
 	if got := shared(shared("", "/a/b/c"), "/a/b/d"); got != "/a/b" {

@@ -2457,7 +2457,11 @@ type ListRequest struct {
 	Paths []string `protobuf:"bytes,8,rep,name=paths,proto3" json:"paths,omitempty"`
 	// List deleted paths instead, each with its last value. If this agent no longer holds that value, the entry is marked as dropped.
 	// Expired values are left out. Of the other options, only values can be combined with this one.
-	BeforeDelete  bool `protobuf:"varint,9,opt,name=before_delete,json=beforeDelete,proto3" json:"before_delete,omitempty"`
+	BeforeDelete bool `protobuf:"varint,9,opt,name=before_delete,json=beforeDelete,proto3" json:"before_delete,omitempty"`
+	// Instead, only the paths that have changed after the cursor of an earlier list, as they are now: deleted if nothing is shown.
+	// With paths, only what lies at or below them. The agent knows the last few thousand changes. If it does not know all, or if a
+	// policy or a rollout has changed, the call fails with bad_cursor: list everything then. Without the others, except values.
+	ChangedAfter  string `protobuf:"bytes,10,opt,name=changed_after,json=changedAfter,proto3" json:"changed_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2553,6 +2557,13 @@ func (x *ListRequest) GetBeforeDelete() bool {
 		return x.BeforeDelete
 	}
 	return false
+}
+
+func (x *ListRequest) GetChangedAfter() string {
+	if x != nil {
+		return x.ChangedAfter
+	}
+	return ""
 }
 
 type ListResponse struct {
@@ -8946,7 +8957,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rwithout_value\x18\x02 \x01(\bR\fwithoutValue\"8\n" +
 	"\vGetResponse\x12)\n" +
-	"\x05entry\x18\x01 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\x84\x02\n" +
+	"\x05entry\x18\x01 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\xa9\x02\n" +
 	"\vListRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06values\x18\x02 \x01(\bR\x06values\x12\x14\n" +
@@ -8957,7 +8968,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\rchanged_since\x18\x06 \x01(\x03R\fchangedSince\x12\x14\n" +
 	"\x05names\x18\a \x01(\bR\x05names\x12\x14\n" +
 	"\x05paths\x18\b \x03(\tR\x05paths\x12#\n" +
-	"\rbefore_delete\x18\t \x01(\bR\fbeforeDelete\"U\n" +
+	"\rbefore_delete\x18\t \x01(\bR\fbeforeDelete\x12#\n" +
+	"\rchanged_after\x18\n" +
+	" \x01(\tR\fchangedAfter\"U\n" +
 	"\fListResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.syncagent.v1.EntryR\aentries\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"&\n" +

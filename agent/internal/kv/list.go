@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -50,6 +51,7 @@ func (s *Service) Open(ctx context.Context, prefix string) (*Reading, error) {
 	if err != nil {
 		return nil, err
 	}
+	p = s.Store.Policy() // not older than the cursor: a watch from there would not learn of the newer one
 	b := &Reading{Snapshot: snap, Prefix: clean, all: c.MayRead(p, clean), sees: func(path string) bool { return c.MayRead(p, path) }}
 	if clean == "/" || b.all && p.MayReadPath(s.Self, clean) {
 		return b, nil
@@ -144,15 +146,15 @@ func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*a
 			return err
 		}
 	}
-	since := r.GetChangedSince()
+	since, after := r.GetChangedSince(), r.GetChangedAfter()
 	kinds := 0
-	for _, kind := range []bool{indexed, r.GetDeleted(), r.GetBeforeDelete(), since != 0, r.GetNames(), len(r.GetPaths()) > 0} {
+	for _, kind := range []bool{indexed, r.GetDeleted(), r.GetBeforeDelete(), since != 0, r.GetNames(), len(r.GetPaths()) > 0 || after != ""} {
 		if kind {
 			kinds++
 		}
 	}
 	if kinds > 1 || r.GetNames() && r.GetValues() {
-		return BadRequest("deleted, before_delete, changed_since, index, names and paths exclude each other, and names has no values")
+		return BadRequest("deleted, before_delete, changed_since, index, names and paths or changed_after exclude each other, and names has no values")
 	}
 	if len(r.GetPaths()) > api.MaxListed {
 		return BadRequest("paths: want at most %d, not %d", api.MaxListed, len(r.GetPaths()))
@@ -172,6 +174,14 @@ func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*a
 		entry = func(i *crdtstore.Item) *apiv1.Entry { return &apiv1.Entry{Path: i.Path, Version: i.Version.String()} }
 		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
 			return b.Names(b.Prefix, b.seen(ctx, fn))
+		}
+	case after != "":
+		list = func(ctx context.Context, values bool, fn func(crdtstore.Item) error) error {
+			cursor, mark, _ := strings.Cut(after, ".")
+			if mark != access.CallerOf(ctx).Mark {
+				return errChangesUnknown
+			}
+			return b.changed(cursor, r.GetPaths(), values, b.seen(ctx, fn))
 		}
 	case len(r.GetPaths()) > 0:
 		list = func(ctx context.Context, values bool, fn func(crdtstore.Item) error) error {
