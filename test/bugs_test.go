@@ -113,7 +113,7 @@ var bugs = []bug{
 
 	// Watches.
 	{"feed-overflow", simulated(100), []edit{{`slices.SortFunc(t.feed,`, `if BUG { t.feed = t.feed[:min(len(t.feed), 2)] }; SAME`}}},
-	{"bell-lost", by("crdtstore", "TestWatchTellsStateThenChanges"), []edit{{`crdtstore/internal/apply/feed.go: notify() {`, `SAME if BUG { return };`}}},
+	{"bell-lost", by("crdtstore", "TestWatchTellsStateThenChanges"), []edit{{`crdtstore/internal/feed/subscribers.go: Notify(row Row) {`, `SAME if BUG { return };`}}},
 	{"trust-cursor", simulated(500), []edit{{`n.runOf(w.number) != w.run`, notBug}}},
 
 	// Rights.

@@ -75,7 +75,7 @@ var below = map[string][]string{
 	"test/member":          {"acl", "crdtstore", "crdtstore/record", "p2p"},
 	"test/interop":         {"agent", "agent/agenttest", "agent/api", "agent/client", "crdtstore", "crdtstore/record"},
 	"test/process":         {"agent/api", "agent/client"},
-	"test":                 {"test", "test/member", "test/process", "agent", "agent/api", "agent/client", "agent/keys", "agent/rollout", "crdtstore", "p2p", "acl", "crdtstore/record", "crdtstore/fault", "sync/mirror", "sync/trigger", "configs"},
+	"test":                 {"test", "test/member", "test/process", "agent", "agent/api", "agent/client", "agent/keys", "agent/mirrors", "agent/rollout", "crdtstore", "p2p", "acl", "crdtstore/record", "crdtstore/fault", "sync/mirror", "sync/trigger", "configs"},
 
 	// The parts of the mirror.
 	"sync/mirror/internal/layout":    {},

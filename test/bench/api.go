@@ -27,6 +27,8 @@ func agentFigures() []figure {
 		{name: "put -> watch on another agent, 20/s, 3 agents", goal: "etcd of 3", unit: "s", measure: apiLatency},
 		{name: "put --wait all --for triggered, 5 agents", goal: "300 ms", unit: "s", measure: waitTriggered},
 		{name: "put -> file on another host -> trigger finished", goal: "150 ms", unit: "s", measure: triggered},
+		{name: "put -> 2,000 remote readers have the value", goal: "2 s", unit: "s", measure: remoteReaders, long: true},
+		{name: "import of 1,000 values beside 2,000 watches of other paths", goal: "1.5 x", unit: "x", measure: besideWatches},
 		{name: "10k files of 1 KiB mirrored to a new host", goal: "5 s", unit: "s", measure: newMirror},
 		{name: "1 GB of 10 MiB values mirrored to a new host", goal: "3 x written, 150 MB", unit: "s", measure: mirrorLarge, long: true},
 		{name: "3 status pages while 10k changes a minute come in", goal: "10 % of a core", unit: "% of a core", measure: watchedPage},
