@@ -195,15 +195,14 @@ func TestSlowReaderCostsLittleAndDelaysNobody(t *testing.T) {
 
 	b := start(t, "b", newFake(kb, policy), Options{Bootstrap: a.node.Addrs()})
 	eventually(t, func() bool { return equal(a, b)() && b.holds("/pulled") == many }, "b has everything")
-	a.publish([]byte("small"), "/pushed/0") // large values are pushed only to a member that has proved fast
+	a.publish([]byte("small"), "/pushed/small") // large values are pushed only to a member that has proved fast
 	eventually(t, func() bool { return len(pushed) > 0 }, "x is pushed to")
 	large := make([]byte, 60<<10)
 	for i := range 200 { // three times what may wait to be pushed
 		_, _ = rand.Read(large)
 		a.publish(large, fmt.Sprint("/pushed/", i))
 	}
-	<-pushed
-	eventually(t, func() bool { return b.holds("/pushed") == 200 }, "b has what was pushed")
+	eventually(t, func() bool { return b.holds("/pushed") == 201 }, "b has what was pushed")
 
 	if n := sent(); n > window {
 		t.Errorf("%d bytes were read for x, which cannot have taken more than %d", n, window)
