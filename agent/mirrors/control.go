@@ -36,7 +36,7 @@ func (s *Set) Status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
 func (s *Set) Configured() int { return len(s.current().list) }
 
 // Ask implements fleet.Mirrors.
-func (s *Set) Ask(list []progress.PathVersion) { s.services.ask(s.targetsOf(list)) }
+func (s *Set) Ask(list []progress.PathVersion) { s.services.ask(s.targetsOf(list), false) }
 
 // Report implements fleet.Mirrors.
 func (s *Set) Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {

@@ -190,6 +190,9 @@ func endedOnPurpose(ctx context.Context) bool {
 func (one *Mirror) answer(q *apiv1.MirrorQuestion) *apiv1.MirrorAnswer {
 	a := &apiv1.MirrorAnswer{Path: q.GetPath(), Version: q.GetVersion()}
 	v, _, _ := record.ParseVersion(q.GetVersion()) // of the agent
+	if q.GetAwaited() {
+		one.hurry(q.GetPath(), v)
+	}
 	p, failed, mirrored := one.file(q.GetPath(), v, true)
 	if !mirrored {
 		a.LeftOut = true

@@ -450,13 +450,13 @@ func (s *services) witnesses(of []progress.PathVersion) (all []witness) {
 
 // ask has the mirrors say how far they are with versions of paths, and returns when they have. A mirror that is slower has
 // answered when it is asked again.
-func (s *services) ask(list []progress.PathVersion) {
+func (s *services) ask(list []progress.PathVersion, awaited bool) {
 	since, asked := time.Now(), false
 	s.mu.Lock()
 	for _, one := range s.list {
 		for _, p := range list {
 			if one.gone.IsZero() && one.mayShow(p.Path) && len(one.questions) < maxQuestions {
-				one.questions[p.Path] = &apiv1.MirrorQuestion{Path: p.Path, Version: p.Version.String()}
+				one.questions[p.Path] = &apiv1.MirrorQuestion{Path: p.Path, Version: p.Version.String(), Awaited: awaited}
 				asked = true
 				pause.Wake(one.wake)
 			}

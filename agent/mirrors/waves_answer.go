@@ -74,7 +74,7 @@ func (s *Set) witnesses(steps []string, of []progress.PathVersion) []witness {
 
 // allWitnesses returns all mirrors that have waves.
 func (s *Set) allWitnesses(of []progress.PathVersion) []witness {
-	s.services.ask(of)
+	s.services.ask(of, false)
 	all := s.services.witnesses(of)
 	for _, one := range s.current().list {
 		if one.gate == nil {

@@ -113,13 +113,18 @@ func (c Command) Run(ctx context.Context, stdin []byte, env ...string) Result {
 
 // words returns the program to start and its arguments.
 func (c Command) words() []string {
-	if len(c.Args) == 1 && strings.ContainsAny(c.Args[0], " \t\n") {
+	if c.mayBeLine() {
 		if _, err := exec.LookPath(c.Args[0]); errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
-			return []string{"/bin/sh", "-c", c.Args[0]}
+			return c.byShell()
 		}
 	}
 	return c.Args
 }
+
+// mayBeLine reports whether the command is a single word with spaces.
+func (c Command) mayBeLine() bool { return len(c.Args) == 1 && strings.ContainsAny(c.Args[0], " \t\n") }
+
+func (c Command) byShell() []string { return []string{"/bin/sh", "-c", c.Args[0]} }
 
 // interpreter matches the programs whose first argument after the options is a script.
 var interpreter = regexp.MustCompile(`^(\.|source|(a|ba|da|k|z)?sh|python[\d.]*|perl|ruby|node|php|lua|[gm]?awk|make)$`)

@@ -89,8 +89,14 @@ func (r *Runner) Ignore() {
 // run is for, t among them, and a function that ends it. It returns none after the end of ctx, and if t has had more than so many
 // runs: then one for another trigger was for t, too.
 func (r *Round) start(ctx context.Context, t *state, runs int) (all []*state, end func()) {
-	key := t.key()
-	own := []string{key}
+	// A command that asks for which mirror it runs has a run for each. Finding that out searches PATH and reads scripts, so it is
+	// only done if another mirror has the same command.
+	perMirror := sync.OnceValue(t.spec.command().readsMirrorVariables)
+	apart := func(other *state) bool { return other.runner.mirror() != t.runner.mirror() && perMirror() }
+	own := []string{t.key + t.runner.mirror()}
+	if !slices.ContainsFunc(r.sameCommand(t), apart) {
+		own = append(own, t.key)
+	}
 	if t.spec.Alone {
 		own = append(own, t.spec.Name)
 	}
@@ -137,16 +143,24 @@ func (r *Round) start(ctx context.Context, t *state, runs int) (all []*state, en
 		end()
 		return nil, nil
 	}
-	r.mu.Lock()
-	triggers := slices.Clone(r.triggers)
-	r.mu.Unlock()
-	for _, other := range triggers {
-		if other != t && other.pending() && other.key() == key {
-			all = append(all, other)
-		}
-	}
+	all = slices.DeleteFunc(r.sameCommand(t), func(other *state) bool { return !other.pending() || apart(other) })
 	return append(all, t), end
 }
+
+// sameCommand returns the other triggers that have the command of t.
+func (r *Round) sameCommand(t *state) (others []*state) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, other := range r.triggers {
+		if other != t && other.key == t.key {
+			others = append(others, other)
+		}
+	}
+	return others
+}
+
+// mirror returns the values of the variables that differ between mirrors.
+func (r *Runner) mirror() string { return "\x00" + r.o.Prefix + "\x00" + r.o.Dir }
 
 // await calls try until it returns true, and reports false if ctx ends or the time is over before. Try has mu.
 func (r *Round) await(ctx context.Context, atMost time.Duration, try func() bool) bool {

@@ -31,7 +31,7 @@ type Options struct {
 	Prefix string // of the mirror, for SYNCAGENT_PREFIX
 	Dir    string // of the mirror, for SYNCAGENT_DIR
 	// A command starts when nothing changed for DebounceMin (100 ms), but at the latest DebounceMax (2 s) after the
-	// first change that it has not seen.
+	// first change that it has not seen. If neither is set, see Runner.Hurry.
 	DebounceMin, DebounceMax time.Duration
 	// Splay delays it further by a random time up to this, so that many hosts do not run it at once. Changes that come
 	// meanwhile are seen by the same run.
@@ -57,6 +57,9 @@ type Runner struct {
 	o        Options
 	triggers []*state
 	slots    chan struct{}
+
+	// defaultDebounce reports whether Options set no debounce.
+	defaultDebounce bool
 }
 
 // Done is called after a run of the named trigger that saw all changes up to seq, if it succeeded or was the last attempt.
@@ -81,6 +84,7 @@ const DefaultDebounceMin = 100 * time.Millisecond
 
 // New returns a Runner for the given specs, whose names must be distinct.
 func New(o Options) *Runner {
+	defaultDebounce := o.DebounceMin == 0 && o.DebounceMax == 0
 	o.DebounceMin = cmp.Or(o.DebounceMin, DefaultDebounceMin)
 	o.DebounceMax = cmp.Or(o.DebounceMax, 2*time.Second)
 	o.RetryMin = cmp.Or(o.RetryMin, time.Second)
@@ -91,7 +95,7 @@ func New(o Options) *Runner {
 	if o.Round == nil {
 		o.Round = NewRound()
 	}
-	r := &Runner{o: o, slots: make(chan struct{}, maxParallel)}
+	r := &Runner{o: o, slots: make(chan struct{}, maxParallel), defaultDebounce: defaultDebounce}
 	for _, s := range o.Specs {
 		r.triggers = append(r.triggers, r.newState(s))
 	}
@@ -99,11 +103,13 @@ func New(o Options) *Runner {
 }
 
 func (r *Runner) newState(s Spec) *state {
+	hurries := r.defaultDebounce && s.DebounceMin == 0 && s.DebounceMax == 0
 	s.DebounceMin = cmp.Or(s.DebounceMin, r.o.DebounceMin)
 	s.DebounceMax = max(s.DebounceMin, cmp.Or(s.DebounceMax, r.o.DebounceMax))
 	s.Splay = cmp.Or(s.Splay, r.o.Splay)
 	return &state{
 		runner: r, spec: s, run: s.command().Run, wake: make(chan struct{}, 1), waiting: batch{paths: map[string]string{}},
+		key: s.key(), hurries: hurries,
 		status: Status{Name: s.Name, Path: s.Path, Command: s.title(), Splay: s.Splay},
 	}
 }
@@ -136,6 +142,15 @@ func (r *Runner) Notify(seq uint64, changes []Change) {
 	now := time.Now()
 	for _, t := range r.triggers {
 		t.add(now, seq, changes)
+	}
+}
+
+// Hurry reports that a write is complete: no other one belongs with it. The default debounce only exists to join such writes, so it
+// does not delay the run for this one. A debounce that somebody set, a splay and the delay after a failure still do. Hurry may come
+// before or after Notify, and does not block.
+func (r *Runner) Hurry(write string) {
+	for _, t := range r.triggers {
+		t.hurry(write)
 	}
 }
 
@@ -210,7 +225,7 @@ func (r *Runner) RunPending(ctx context.Context, done Done) error {
 	var errs []error
 	ran := map[string]bool{}
 	for _, t := range r.triggers {
-		key, runs := t.key(), t.runs()
+		key, runs := t.key, t.runs()
 		if !t.pending() || ran[key] {
 			continue
 		}
@@ -359,10 +374,13 @@ func backoff(failures int, minimum, maximum time.Duration) time.Duration {
 type state struct {
 	runner *Runner
 	spec   Spec
+	key    string // see Spec.key
 	run    func(ctx context.Context, stdin []byte, env ...string) Result
 	trial  bool          // see Runner.Try
 	wake   chan struct{} // receives when something was added
 	work   stall.Timer   // of its command
+
+	hurries bool // it has the default debounce
 
 	doneMu sync.Mutex // held while done runs
 	done   Done       // nil: nobody wants to know
@@ -370,6 +388,8 @@ type state struct {
 	mu          sync.Mutex
 	waiting     batch
 	first, last time.Time     // of the changes that wait
+	complete    []string      // the last writes that Hurry named
+	hurried     bool          // one of them is among the changes that wait
 	splay       time.Duration // of splay, for these changes
 	notBefore   time.Time     // after a failure
 	failures    int           // in a row, since the last change
@@ -380,14 +400,23 @@ type state struct {
 	result      Result // of the last run
 }
 
-// key is what triggers have in common that share a run. A command that asks for which mirror it runs has a run for each.
-func (t *state) key() string {
-	c := t.spec.command()
-	key := fmt.Sprintf("%q %q %q %t", c.words(), c.Env, c.User, t.spec.Null)
-	if c.readsMirrorVariables() {
-		key += fmt.Sprintf(" %q %q", t.runner.o.Prefix, t.runner.o.Dir)
+// maxComplete is how many complete writes a trigger remembers until their files are in place. One that it forgets is only delayed.
+const maxComplete = 16
+
+func (t *state) hurry(write string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.hurries || slices.Contains(t.complete, write) {
+		return
 	}
-	return key
+	t.complete = append(t.complete[max(0, len(t.complete)+1-maxComplete):], write)
+	for _, w := range t.waiting.paths {
+		if w == write {
+			t.hurried = true
+			pause.Wake(t.wake)
+			return
+		}
+	}
 }
 
 func (t *state) setDone(done Done) {
@@ -404,6 +433,7 @@ func (t *state) add(now time.Time, seq uint64, changes []Change) {
 	for _, c := range changes {
 		if record.Covers(t.spec.Path, c.Path) {
 			t.waiting.paths[c.Path] = c.Write
+			t.hurried = t.hurried || slices.Contains(t.complete, c.Write)
 			hit = true
 		}
 	}
@@ -434,6 +464,9 @@ func (t *state) runs() int {
 func (t *state) due(minimum, maximum time.Duration) (time.Time, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.hurried {
+		minimum = 0
+	}
 	at := runAt(t.first, t.last, minimum, maximum).Add(t.splay)
 	if at.Before(t.notBefore) {
 		at = t.notBefore
@@ -446,7 +479,7 @@ func (t *state) take() batch {
 	defer t.mu.Unlock()
 	b := t.waiting
 	t.waiting = batch{paths: map[string]string{}}
-	t.running = true
+	t.running, t.hurried = true, false
 	return b
 }
 

@@ -262,3 +262,12 @@ func checkTrusted(name string, info fs.FileInfo) error {
 	}
 	return nil
 }
+
+// key is what triggers must have in common to share a run.
+func (s *Spec) key() string {
+	c := s.command()
+	if c.mayBeLine() {
+		c.Args = c.byShell()
+	}
+	return fmt.Sprintf("%q %q %q %t", c.Args, c.Env, c.User, s.Null)
+}

@@ -8268,9 +8268,11 @@ func (x *MirrorResult) GetChanges() int64 {
 
 // MirrorQuestion asks how far a mirror is with a version of a path.
 type MirrorQuestion struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Path    string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Version string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	// Somebody waits for the commands after this version, so the default debounce does not delay them.
+	Awaited       bool `protobuf:"varint,3,opt,name=awaited,proto3" json:"awaited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8317,6 +8319,13 @@ func (x *MirrorQuestion) GetVersion() string {
 		return x.Version
 	}
 	return ""
+}
+
+func (x *MirrorQuestion) GetAwaited() bool {
+	if x != nil {
+		return x.Awaited
+	}
+	return false
 }
 
 type MirrorAnswer struct {
@@ -9420,10 +9429,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"start_anew\x18\x04 \x01(\v2!.syncagent.v1.ResetMirrorResponseR\tstartAnew\x12-\n" +
 	"\x05error\x18\x05 \x01(\v2\x17.syncagent.v1.ErrorInfoR\x05error\x12\x18\n" +
-	"\achanges\x18\x06 \x01(\x03R\achanges\">\n" +
+	"\achanges\x18\x06 \x01(\x03R\achanges\"X\n" +
 	"\x0eMirrorQuestion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\x9c\x02\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
+	"\aawaited\x18\x03 \x01(\bR\aawaited\"\x9c\x02\n" +
 	"\fMirrorAnswer\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x19\n" +

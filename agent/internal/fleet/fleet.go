@@ -64,6 +64,12 @@ type Mirrors interface {
 	Progress(placed progress.PathVersion, shown record.Version, visible bool) MirrorProgress
 }
 
+// Hurrier is implemented by Mirrors that run commands. It is apart because Mirrors is released, and cannot gain methods.
+type Hurrier interface {
+	// Hurry is Mirrors.Ask for somebody who waits for the commands: the default debounce does not delay them.
+	Hurry(list []progress.PathVersion)
+}
+
 // MirrorProgress is how far all mirrors of this host are with one path.
 type MirrorProgress struct {
 	Mirrored bool // at least one holds the path

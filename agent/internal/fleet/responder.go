@@ -38,7 +38,12 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 	if rights == nil {
 		return out
 	}
-	o.Mirrors.Ask(slices.DeleteFunc(slices.Clone(list), func(p progress.PathVersion) bool { return asker != o.Self && !rights.MayReadPath(asker, p.Path) }))
+	readable := slices.DeleteFunc(slices.Clone(list), func(p progress.PathVersion) bool { return asker != o.Self && !rights.MayReadPath(asker, p.Path) })
+	if h, ok := o.Mirrors.(Hurrier); ok && want == progress.StageTriggered {
+		h.Hurry(readable)
+	} else {
+		o.Mirrors.Ask(readable)
+	}
 	snap, err := o.Store.Snapshot()
 	if err != nil {
 		return out // the agent stops
