@@ -98,6 +98,11 @@ func (s *session) place(files []staged) error {
 		}
 		fault.Point("mirror.in-place")
 	}
+	if renames && len(o.Failed) == 0 && s.m.sink == nil && !s.m.allOrNothing() {
+		// Commands need not wait for this sync. The files and the record that names them are durable, so if a power cut takes the
+		// outcome, recovery finds them in place and records it again, with the runs that are due. Edits and trials need more.
+		return s.recordOutcomeBy(s.j.AppendUnsynced, n, o, files)
+	}
 	return s.recordOutcome(n, o, files)
 }
 
@@ -132,6 +137,10 @@ func fileRecords(files []staged) []journal.File {
 
 // recordOutcome writes an outcome to the journal, after what is in n, and collects the changes for the triggers.
 func (s *session) recordOutcome(n journal.Record, o journal.Outcome, files []staged) error {
+	return s.recordOutcomeBy(s.j.Append, n, o, files)
+}
+
+func (s *session) recordOutcomeBy(write func(journal.Record) error, n journal.Record, o journal.Outcome, files []staged) error {
 	var changes []trigger.Change
 	for _, f := range files {
 		if !f.seen && !slices.Contains(o.Failed, f.item.Path) {
@@ -154,7 +163,7 @@ func (s *session) recordOutcome(n journal.Record, o journal.Outcome, files []sta
 		}
 	}
 	n.Done = &o
-	if err := s.j.Append(n); err != nil {
+	if err := write(n); err != nil {
 		return err
 	}
 	fault.Point("mirror.settled")
@@ -301,7 +310,7 @@ func (s *session) fetch(ctx context.Context, items []plan.Item, fn func(i plan.I
 // left out, together with all others of the same write. After an error nothing is left beside the targets.
 func (s *session) stageFiles(ctx context.Context, items []plan.Item) ([]staged, error) {
 	var files []staged
-	pool := fsys.NewSyncPool()
+	pool := fsys.NewSyncPool(len(items))
 	gone, err := s.fetch(ctx, items, func(i plan.Item, f File, r io.Reader) error {
 		got, err := s.stageFile(i, r, pool)
 		if err != nil {
@@ -311,8 +320,7 @@ func (s *session) stageFiles(ctx context.Context, items []plan.Item) ([]staged, 
 		files = append(files, got)
 		return nil
 	})
-	_ = pool.Wait() // the errors are those of files
-	files, syncErr := s.dropUnsynced(files, pool.Failed)
+	files, syncErr := s.dropUnsynced(files, pool.Wait())
 	err = errors.Join(err, syncErr)
 	if err != nil {
 		return nil, errors.Join(err, s.discard(files))

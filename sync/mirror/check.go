@@ -154,23 +154,7 @@ func (s *session) completeNext(p plan.Plan, files []staged) error {
 			delete(stay, f.item.Path)
 		}
 	}
-	return s.linkNext(from, slices.Sorted(maps.Keys(stay)))
-}
-
-// linkNext links files into the staging directory. They are below from in the root. It leaves out those that are gone.
-func (s *session) linkNext(from string, paths []string) error {
-	if err := s.top.MakeDirs(layout.NextDir); err != nil {
-		return err
-	}
-	for _, path := range paths {
-		if err := s.top.MakeStagingDirs(layout.Parent(path), s.tree, s.m.swaps()); err != nil {
-			return err
-		}
-		if err := s.top.Link(from+path, layout.NextDir+"/"+path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
+	return s.top.LinkStaged(from, slices.Sorted(maps.Keys(stay)), s.tree, s.m.swaps())
 }
 
 func runCommand(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {

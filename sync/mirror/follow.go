@@ -45,6 +45,9 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 		if err := s.pass(ctx); err != nil {
 			return err
 		}
+		if err := s.tidy(); err != nil {
+			return err
+		}
 		if s.outdated == 0 && !s.publisher.unsettled() || s.outdated > 0 && passes > maxPasses {
 			break
 		}
@@ -115,6 +118,9 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 		synced = true
 		if s.outdated == 0 {
 			s.inbox.Placed()
+		}
+		if err := s.tidy(); err != nil {
+			return synced, err
 		}
 		switch {
 		case s.publisher.unsettled():
@@ -206,6 +212,9 @@ func (s *session) receive(c Change) error {
 	case c.Path == "":
 		s.inbox.Reach(c.Reached)
 	default:
+		if c.Complete {
+			s.m.o.Triggers.Hurry(c.Version.WriteString())
+		}
 		s.inbox.Put(c.Path, c, c.More)
 	}
 	return nil

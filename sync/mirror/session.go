@@ -38,6 +38,7 @@ type session struct {
 
 	dirty     map[string]record.Version // paths to look at, with the version that made them so, if known
 	full      bool                      // everything is dirty
+	retired   bool                      // there may be old generations to remove
 	before    int                       // see plan.Rules.OwnedBefore
 	outdated  int                       // writes of which the source does not have all any more
 	changes   []trigger.Change          // in place, triggers not notified yet
@@ -263,9 +264,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 		return err
 	}
 	s.endConfirmations(confirmed)
-	if s.m.swaps() || s.full { // a mirror that has stopped swapping has old generations for a while
-		s.m.dropRetired(s.j, s.root.Dir, s.m.grace)
-	}
+	s.retired = s.m.swaps() || s.full // a mirror that has stopped swapping has old generations for a while
 	s.full = false
 	if s.stepper.Pinned { // LastGood must not take these files for those of the source
 		s.m.setStatus(func(st *Status) { st.State = StateStarting })
@@ -275,6 +274,15 @@ func (s *session) pass(ctx context.Context) (err error) {
 		return errStartAgain
 	}
 	s.report()
+	return err
+}
+
+// tidy does the work of a pass that no command has to wait for.
+func (s *session) tidy() error {
+	err := s.j.Flush()
+	if s.retired {
+		s.m.dropRetired(s.j, s.root.Dir, s.m.grace)
+	}
 	return err
 }
 

@@ -383,7 +383,7 @@ func (g *generations) swapIn() error {
 				paths = append(paths, path)
 			}
 		})
-		if err := s.linkNext("", paths); err != nil {
+		if err := s.top.LinkStaged("", paths, s.tree, true); err != nil {
 			return fmt.Errorf("make a first generation: %w", err)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"syncagent/sync/mirror/internal/fsys"
@@ -33,7 +32,7 @@ func (g *generations) retire(dir string) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.m.o.Log.Warn("the time of a replaced generation cannot be set", "dir", s.m.o.Dir, "generation", dir, "error", err)
 	}
-	if err := g.unshare(dir); err != nil {
+	if err := s.top.Unshare(dir, s.rollback.possible()); err != nil { // after a rollback it is live again
 		s.m.o.Log.Warn("files of a replaced generation are still shared with the live one", "dir", s.m.o.Dir, "generation", dir, "error", err)
 	}
 	moved := s.m.state().TakeGeneration(s.root.Dir, s.m.o.Dir, dir)
@@ -42,32 +41,6 @@ func (g *generations) retire(dir string) {
 			s.m.o.Log.Warn("an old generation cannot be removed", "dir", s.m.o.Dir, "generation", dir, "error", err)
 		}
 	}
-}
-
-// unshare ends the hard links between small files of an old generation and those that are live: cron runs no job of a file that
-// has two names.
-func (g *generations) unshare(dir string) (err error) {
-	s := g.s
-	const small = 64 << 10
-	durable := s.rollback.possible() // it may go live again
-	defer s.top.CloseDirs()
-	walked := s.top.Walk(dir, func(path string) error {
-		info, failed := s.top.Lstat(path)
-		if failed != nil || !info.Mode().IsRegular() || info.Size() > small || info.Sys().(*syscall.Stat_t).Nlink < 2 {
-			return nil //nolint:nilerr // it is gone, or stays as it is
-		}
-		temp := layout.TempName() // in the root: somebody may be listing the generation
-		failed = s.top.CopyTo(path, s.root.Dir, temp, durable)
-		if failed == nil {
-			failed = s.top.Move(temp, path)
-		}
-		err = errors.Join(err, failed)
-		return nil
-	})
-	if errors.Is(walked, fs.ErrNotExist) {
-		walked = nil
-	}
-	return errors.Join(err, walked)
 }
 
 // restoreGeneration moves a generation to its place again, unless it is there.

@@ -342,6 +342,28 @@ func TestCommandsFindNoOldFile(t *testing.T) {
 	}
 }
 
+// The work for one change must not include a copy of every file.
+func TestSwapOfManyFilesCopiesNone(t *testing.T) {
+	t.Parallel()
+	b := swapBench(t)
+	b.src.write(manyOps(150)...)
+	b.mustOnce()
+	b.src.write(put("/p/new", "1"))
+	m := b.mirror()
+	m.grace = time.Hour
+	must(t, m.Once(t.Context()))
+	old, err := filepath.Glob(filepath.Join(b.state, "*"+layout.GenerationPrefix+"*", "m0/f0"))
+	if err != nil || len(old) != 1 {
+		t.Fatal(old, err)
+	}
+	before, err := os.Stat(old[0])
+	must(t, err)
+	now, err := os.Stat(filepath.Join(b.dir, "m0/f0"))
+	if err != nil || !os.SameFile(before, now) {
+		t.Errorf("an unchanged file was copied: %v", err)
+	}
+}
+
 // A large change goes live although one of its paths changes all the time, and the source forgets what that had.
 func TestSwapOfManyFilesWhileOneChanges(t *testing.T) {
 	t.Parallel()

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -114,12 +115,33 @@ func (d OS) folder(r *os.Root, err error) (Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	return osDir{r, d}, nil
+	return osDir{r, d, new(descriptor)}, nil
 }
 
 type osDir struct {
 	root *os.Root
 	disk OS
+	fd   *descriptor
+}
+
+// descriptor is a directory as an open file, for the calls that os.Root does not have. It is opened for the first of them.
+type descriptor struct {
+	mu   sync.Mutex
+	file *os.File
+}
+
+func (d osDir) descriptor() (int, error) {
+	root := d.at()
+	d.fd.mu.Lock()
+	defer d.fd.mu.Unlock()
+	if d.fd.file == nil {
+		f, err := root.Open(".")
+		if err != nil {
+			return -1, err
+		}
+		d.fd.file = f
+	}
+	return int(d.fd.file.Fd()), nil
 }
 
 // WorkOf returns the OS.Work of a directory, for long reads of its files. It may be nil.
@@ -152,7 +174,15 @@ func (d osDir) OpenDir(name string) (Dir, error) {
 	return d.disk.folder(d.at().OpenRoot(d.disk.NameOnDisk(name)))
 }
 
-func (d osDir) Close() error { return d.root.Close() }
+func (d osDir) Close() error {
+	d.fd.mu.Lock()
+	defer d.fd.mu.Unlock()
+	if d.fd.file != nil {
+		_ = d.fd.file.Close() // opened for reading
+		d.fd.file = nil
+	}
+	return d.root.Close()
+}
 
 func (d osDir) Mkdir(name string, mode fs.FileMode) error {
 	return d.at().Mkdir(d.disk.NameOnDisk(name), mode)
@@ -271,9 +301,15 @@ func (d osDir) Link(name string, to Dir, as string) error {
 
 // with calls fn with the descriptors of two directories.
 func (d osDir) with(to Dir, fn func(a, b int) error) error {
-	return d.self(func(a *os.File) error {
-		return to.(osDir).self(func(b *os.File) error { return fn(int(a.Fd()), int(b.Fd())) })
-	})
+	a, err := d.descriptor()
+	if err != nil {
+		return err
+	}
+	b, err := to.(osDir).descriptor()
+	if err != nil {
+		return err
+	}
+	return fn(a, b)
 }
 
 // Locked reports whether a process has an entry open with OpenLocked. If that cannot be found out, it assumes so.

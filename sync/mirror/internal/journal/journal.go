@@ -1,9 +1,9 @@
 // Package journal records what a mirror has done: the files that it wrote, the directories that it made, changes that are under
 // way, trigger runs that are due, what commands refused, and the last good state.
 //
-// The journal is an append-only file of lines "CRC32C JSON". Append blocks until its line is synced, so a crash can tear only the
-// last line, which Open cuts off. A file that is damaged elsewhere is set aside: the mirror then knows no file as its own, and
-// removes none. A lock keeps other processes out.
+// The journal is an append-only file of lines "CRC32C JSON". No line is written before the one before it is synced, so a crash can tear
+// only the last line, which Open cuts off. A file that is damaged elsewhere is set aside: the mirror then knows no file as its own,
+// and removes none. A lock keeps other processes out.
 package journal
 
 import (
@@ -50,6 +50,7 @@ type Journal struct {
 	size    int64 // bytes of the valid lines
 	compact int64 // size after the last rewriting
 	broken  bool  // the end of the file is not what size says: rewrite before the next line
+	pending bool  // the last line may not be synced
 	state   *state
 }
 
@@ -79,7 +80,7 @@ func (j *Journal) Close() error {
 	defer j.mu.Unlock()
 	var err error
 	if j.file != nil {
-		err = j.file.Close()
+		err = errors.Join(j.flush(), j.file.Close())
 	}
 	return errors.Join(err, j.lock.Close(), j.dir.Close())
 }
@@ -117,6 +118,10 @@ func (j *Journal) load(d fsys.FS) error {
 		}
 	}
 	j.size, j.compact = good, good
+	j.pending = good > 0 // the process that wrote it may have been killed
+	if err := j.flush(); err != nil {
+		return err
+	}
 	if good > 0 {
 		return j.dir.Sync()
 	}
@@ -185,16 +190,43 @@ func parseLine(text []byte) (n Record, err error) {
 }
 
 // Append writes a record, syncs it, and applies it. After an error the state is as before.
-func (j *Journal) Append(n Record) error {
+func (j *Journal) Append(n Record) error { return j.append(n, true) }
+
+// AppendUnsynced is Append for a record that recovery would write again. Flush, Close or the next record syncs it.
+func (j *Journal) AppendUnsynced(n Record) error { return j.append(n, false) }
+
+// Flush syncs the last record. After an error the next one rewrites the file.
+func (j *Journal) Flush() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if err := j.appendLocked(n); err != nil {
+	return j.flush()
+}
+
+func (j *Journal) flush() error {
+	if !j.pending {
+		return nil
+	}
+	j.pending = false
+	if err := j.file.Sync(); err != nil {
+		j.broken = true
+		return fmt.Errorf("sync journal %s: %w", j.path, err)
+	}
+	return nil
+}
+
+func (j *Journal) append(n Record, durable bool) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if err := j.flush(); err != nil {
+		return err
+	}
+	if err := j.appendLocked(n, durable); err != nil {
 		return fmt.Errorf("write journal %s: %w", j.path, err)
 	}
 	return nil
 }
 
-func (j *Journal) appendLocked(n Record) error {
+func (j *Journal) appendLocked(n Record, durable bool) error {
 	if j.file == nil {
 		return j.state.apply(n)
 	}
@@ -211,7 +243,7 @@ func (j *Journal) appendLocked(n Record) error {
 		return err
 	}
 	_, err = j.file.WriteAt(b, j.size)
-	if err == nil {
+	if err == nil && durable {
 		err = j.file.Sync()
 	}
 	if err != nil {
@@ -220,7 +252,7 @@ func (j *Journal) appendLocked(n Record) error {
 		return err
 	}
 	fault.Point("journal.appended")
-	j.size += int64(len(b))
+	j.size, j.pending = j.size+int64(len(b)), !durable
 	return j.state.apply(n)
 }
 

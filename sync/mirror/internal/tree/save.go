@@ -3,6 +3,7 @@ package tree
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"syscall"
 
@@ -72,4 +73,42 @@ func (t *Tree) CopyTo(path string, to fsys.Dir, as string, durable bool) error {
 		return errors.Join(err, to.Remove(as))
 	}
 	return nil
+}
+
+// Limits of Unshare. They cover a directory of cron jobs, and bound the work before a command starts.
+const (
+	maxUnshared     = 128      // files
+	maxUnsharedSize = 64 << 10 // bytes of each
+)
+
+// Unshare replaces the small files below dir that have other names by copies: cron runs no job of a file that has two names. If
+// there are too many, it leaves all as they are. Durable syncs the copies.
+func (t *Tree) Unshare(dir string, durable bool) error {
+	defer t.CloseDirs()
+	var shared []string
+	err := t.Walk(dir, func(path string) error {
+		info, gone := t.Lstat(path)
+		if gone == nil && info.Mode().IsRegular() && info.Size() <= maxUnsharedSize && info.Sys().(*syscall.Stat_t).Nlink > 1 {
+			shared = append(shared, path)
+		}
+		if len(shared) > maxUnshared {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	if errors.Is(err, fs.SkipAll) {
+		return nil
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	for _, path := range shared {
+		temp := layout.TempName() // in the root: somebody may be listing dir
+		failed := t.CopyTo(path, t.Root, temp, durable)
+		if failed == nil {
+			failed = t.Move(temp, path)
+		}
+		err = errors.Join(err, failed)
+	}
+	return err
 }

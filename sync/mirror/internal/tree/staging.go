@@ -3,6 +3,7 @@ package tree
 import (
 	"errors"
 	"io/fs"
+	"maps"
 
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
@@ -47,6 +48,28 @@ func (t *Tree) MakeStagingDirs(dir string, files *Tree, replaces bool) error {
 		return err
 	}
 	return fsys.CopyDirAttrs(model, made, t.owner, t.group)
+}
+
+// LinkStaged links files into the staging directory, and leaves out those that are gone. They are below from in the root. Files and
+// replaces are those of MakeStagingDirs.
+func (t *Tree) LinkStaged(from string, paths []string, files *Tree, replaces bool) error {
+	if err := t.MakeDirs(layout.NextDir); err != nil {
+		return err
+	}
+	if !replaces {
+		// These names need no sync. Only the check reads them, the journal does not name them, and the next start removes them.
+		needed := maps.Clone(t.unsynced)
+		defer func() { t.unsynced = needed }()
+	}
+	for _, path := range paths {
+		if err := t.MakeStagingDirs(layout.Parent(path), files, replaces); err != nil {
+			return err
+		}
+		if err := t.Link(from+path, layout.NextDir+"/"+path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
 }
 
 // inheritFrom replaces an empty directory by one that was made in model, if model passes on something else. Setting the attributes
