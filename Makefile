@@ -22,7 +22,7 @@ gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(race) -exec 'env 
 gobuild = CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -buildid= -X main.version=$(version)'
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test system hosts lint fuzz simulate chaos faults bench build install deb rpm tar packages proto clean
+.PHONY: help demo test system hosts lint fuzz simulate chaos faults bench bench-all build install deb rpm tar packages proto clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z ]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -79,11 +79,14 @@ faults: ## tests of the tests: planted faults must be found, dying at any named 
 	$(GO) test -count=1 -timeout 30m -tags faults -run 'Failpoints' -v ./test/e2e
 
 # The figures are those of the program for hosts.
-bench: export CGO_ENABLED = 0
-bench: export GOFLAGS += -trimpath
-bench: ## one table of figures beside their goals; BENCH=. runs the packages' own benchmarks that match, too
-	$(GO) run ./test/bench -repeat 5
+bench bench-all: export CGO_ENABLED = 0
+bench bench-all: export GOFLAGS += -trimpath
+bench: ## from a change to a finished command, beside etcd and Consul; BENCH=. runs the packages' own benchmarks that match, too
+	$(GO) run ./test/bench -reload
 	$(if $(BENCH),$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...)
+
+bench-all: bench ## that, and all other figures beside their goals; over an hour
+	$(GO) run ./test/bench -repeat 5
 
 build: ## bin/syncagent, static
 	@[ -e bin/syncagent ] || echo 'building bin/syncagent; with a cold cache this takes a minute or two' >&2

@@ -28,7 +28,7 @@ func TestCheckReadsNoUnchangedFile(t *testing.T) {
 	if n := read(); n != 0 {
 		t.Errorf("the check of %d unchanged files reads %d", len(c.src), n)
 	}
-	if n := d.ops.Load() - ops; n > 1 {
+	if n := d.ops.Load() - ops; n > 2 { // opening the journal syncs it and its directory
 		t.Errorf("the check of unchanged files does %d operations that change something", n)
 	}
 	if err := d.put("/m/out", map[string]string{"a": "edit"}); err != nil {

@@ -263,7 +263,8 @@ func (s *Source) Watch(ctx context.Context, _, _ string, fn func(mirror.Change) 
 	defer s.work.End()
 	now := s.latest()
 	for {
-		if err := s.changed(ctx, now, fn); err != nil {
+		complete, err := s.changed(ctx, now, fn)
+		if err != nil {
 			return err
 		}
 		s.work.Allow(now.took)
@@ -273,7 +274,7 @@ func (s *Source) Watch(ctx context.Context, _, _ string, fn func(mirror.Change) 
 			return err
 		}
 		if next.file != now.file {
-			if err := fn(mirror.Change{File: next.file}); err != nil {
+			if err := fn(mirror.Change{File: next.file, Complete: complete}); err != nil {
 				return err
 			}
 		}
@@ -287,27 +288,32 @@ func (s *Source) Stalled() bool { return s.work.Stalled() }
 var errChanged = errors.New("a used value has changed")
 
 // changed returns nil when something is not as it was for a rendering, or when it is time to try again what failed. It hands on
-// up to which state of the store nothing was.
-func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.Change) error) error {
+// up to which state of the store nothing was. Complete is that of the write that changed a value, see mirror.Change.
+func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.Change) error) (complete bool, err error) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watch := make(chan error, 1)
+	var last mirror.Change // of that write; set before errChanged
 	if prefix := common(r.paths); prefix != "" {
 		watching.Go(func() {
+			concerned := false
 			watch <- s.store.Watch(ctx, prefix, r.cursor, func(c mirror.Change) error {
 				if c.Path == "" {
 					return reached(c)
 				}
-				if _, uses := r.Used.Version(c.Path); uses {
+				_, uses := r.Used.Version(c.Path)
+				concerned = concerned || uses
+				if concerned && !c.More {
+					last = c
 					return errChanged
 				}
 				return nil
 			})
 		})
 	} else if err := reached(mirror.Change{}); err != nil {
-		return err
+		return false, err
 	}
 	every := max(pollEvery, 20*r.took) // what cannot be rendered may take long to say so
 	ticker := time.NewTicker(every)
@@ -316,18 +322,18 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 		s.work.Allow(every)
 		select {
 		case <-ctx.Done():
-			return ctx.Err()
+			return false, ctx.Err()
 		case err := <-watch:
 			if errors.Is(err, errChanged) {
-				return nil
+				return last.Complete, nil
 			}
 			if err == nil {
 				err = errors.New("the watch ended")
 			}
-			return err
+			return false, err
 		case <-ticker.C:
 			if r.err != nil || r.Used.filesChanged() {
-				return nil
+				return false, nil
 			}
 		}
 	}

@@ -99,7 +99,7 @@ func processes(n int) []*process.Host {
 	process.Patience = patience
 	names := make([]string, n)
 	for i := range names {
-		names[i] = string(rune('a' + i))
+		names[i] = fmt.Sprint("host", i)
 	}
 	f := process.StartFleet(&measured, []string{process.Everything}, names...)
 	f.Converge()

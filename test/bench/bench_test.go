@@ -2,22 +2,17 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 )
 
-// TestMain lets the test's program be the hostile member, too, when it starts itself once more.
+// TestMain lets the test's program play the other parts, too, when it starts itself once more.
 func TestMain(m *testing.M) {
-	if attack := os.Getenv(attackVariable); attack != "" {
-		if err := hostile(attack); err != nil {
-			fmt.Fprintln(os.Stderr, "hostile member:", err)
-			os.Exit(1)
-		}
-		return
-	}
+	playPart()
 	os.Exit(m.Run())
 }
 
@@ -40,6 +35,33 @@ func TestFiguresRun(t *testing.T) {
 	}
 	if run < 15 {
 		t.Errorf("only %d figures were run", run)
+	}
+}
+
+// The jobs of the reload table that need no servers, with next to no work.
+func TestReloadTableRuns(t *testing.T) {
+	t.Cleanup(removeBuilt)
+	some := regexp.MustCompile(`^many files|no network`)
+	jobs := slices.DeleteFunc(reloadJobs(), func(j job) bool { return !some.MatchString(j.name) })
+	n := sizes{few: 1, many: 2, files: 10, changes: 1, rest: time.Millisecond}
+	r, err := measureReload(jobs, n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, cell := range []string{"fill", "local fill", "plain", "check", "swap", "links", noStore + " many"} {
+		if r[cell] <= 0 || !strings.Contains(r.table(n), r.show("", cell)) {
+			t.Errorf("%s is %g in\n%s", cell, r[cell], r.table(n))
+		}
+	}
+}
+
+func TestGoalIsMetOnlyIfMeasured(t *testing.T) {
+	r := results{"peer": 10, "quick": 20, "slow": 21}
+	if got := r.goal(2, "peer", "it", "quick", "slow", "absent"); got != "2 times it: met / missed / -" {
+		t.Error(got)
+	}
+	if got := r.goal(2, "absent", "it", "quick"); got != "2 times it" {
+		t.Error(got)
 	}
 }
 

@@ -35,6 +35,7 @@ func etcdFigures() []figure {
 // etcd is some nodes of one cluster, each a process.
 type etcd struct {
 	processes []*exec.Cmd
+	urls      []string
 	clients   []*etcdClient
 }
 
@@ -70,7 +71,7 @@ func startEtcd(dir string, nodes int) (*etcd, error) {
 			return nil, errors.Join(err, e.stop())
 		}
 		e.processes = append(e.processes, cmd)
-		e.clients = append(e.clients, newEtcdClient(client))
+		e.urls, e.clients = append(e.urls, client), append(e.clients, newEtcdClient(client))
 	}
 	for _, c := range e.clients {
 		if err := wait(func() error { return c.put("/ready", nil) }); err != nil {
@@ -155,22 +156,11 @@ func (c *etcdClient) watch(ctx context.Context, created, event func()) error {
 		if err != nil {
 			return err
 		}
-		for b := m.bytes; len(b) > 0; {
-			number, kind, n := protowire.ConsumeTag(b)
-			if n < 0 {
-				return protowire.ParseError(n)
-			}
-			size := protowire.ConsumeFieldValue(number, kind, b[n:])
-			if size < 0 {
-				return protowire.ParseError(size)
-			}
-			b = b[n+size:]
-			switch number {
-			case 3:
-				created()
-			case 11:
-				event()
-			}
+		for range fields(m.bytes, 3) {
+			created()
+		}
+		for range fields(m.bytes, 11) {
+			event()
 		}
 	}
 }

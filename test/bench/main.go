@@ -3,6 +3,7 @@
 // same work in the same run comes with them. Figures are medians of several runs. docs/performance.md says how to read
 // them.
 //
+//	go run ./test/bench -reload
 //	go run ./test/bench -only 'catch-up|heal' -repeat 3
 package main
 
@@ -21,6 +22,7 @@ import (
 )
 
 var (
+	reload  = flag.Bool("reload", false, "print the table of the time from a change to a finished command, beside the peers that are installed")
 	only    = flag.String("only", "", "measure the figures that match this expression")
 	repeat  = flag.Int("repeat", 5, "measure each figure so often and print the median; the long ones once")
 	scale   = flag.Float64("scale", 1, "so much of the work of each figure: 0.01 tells whether all of them run")
@@ -39,18 +41,30 @@ type figure struct {
 var errAbsent = errors.New("not measured")
 
 func main() {
-	if attack := os.Getenv(attackVariable); attack != "" {
-		if err := hostile(attack); err != nil {
-			fmt.Fprintln(os.Stderr, "hostile member:", err)
-			os.Exit(1)
-		}
-		return
-	}
+	playPart()
 	flag.Parse()
 	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
+}
+
+// playPart does not return if the program has started itself once more, as a hostile member or as the watcher of a peer.
+func playPart() {
+	var err error
+	switch attack, peer := os.Getenv(attackVariable), os.Getenv(watcherVariable); {
+	case attack != "":
+		err = hostile(attack)
+	case peer != "":
+		err = watcher(peer, os.Args[1], os.Args[2], os.Args[3], os.Args[4] == "true")
+	default:
+		return
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "bench, a second process:", err)
+		os.Exit(1)
+	}
+	os.Exit(0)
 }
 
 func run() error {
@@ -59,6 +73,12 @@ func run() error {
 		return err
 	}
 	defer removeBuilt()
+	if *reload {
+		jobs := slices.DeleteFunc(reloadJobs(), func(j job) bool { return !wanted.MatchString(j.name) })
+		r, err := measureReload(jobs, fullSizes())
+		fmt.Printf("%s, %d CPUs, %s\n\n%s", time.Now().Format("2006-01-02 15:04"), runtime.NumCPU(), runtime.Version(), r.table(fullSizes()))
+		return err
+	}
 	fmt.Printf("%s, %d CPUs, %s, median of %d\n\n", time.Now().Format("2006-01-02 15:04"), runtime.NumCPU(), runtime.Version(), *repeat)
 	fmt.Printf("| %-54s | %17s | %-22s | %s\n|---|---|---|---\n", "figure", "measured", "goal", "note")
 	for _, f := range slices.Concat(storeFigures(), historyFigures(), readFigures(), backupFigures(), networkFigures(), valueFigures(), floodFigures(), agentFigures(), crowdFigures(), etcdFigures(), growthFigures(), libraryFigures()) {

@@ -43,7 +43,7 @@ func waitTriggered(dir string) (float64, string, error) {
 		took = append(took, time.Since(began))
 	}
 	slices.Sort(took)
-	return took[count/2].Seconds(), fmt.Sprintf("slowest %s; 100 ms of it is the debounce", took[count-1].Round(time.Millisecond)), nil
+	return took[count/2].Seconds(), fmt.Sprintf("slowest %s", took[count-1].Round(time.Millisecond)), nil
 }
 
 // mirror gives a running agent a mirror with these settings.

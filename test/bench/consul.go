@@ -1,0 +1,102 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"syncagent/test/process"
+)
+
+// consulServers runs three servers on loopback. The hosts have no Consul client, and ask the servers directly.
+func consulServers(dir string) (*servers, error) {
+	path, err := exec.LookPath("consul")
+	if err != nil {
+		return nil, fmt.Errorf("%w: consul is not installed (conda-forge has it)", errAbsent)
+	}
+	const nodes = 3
+	ports, err := freePorts(3 * nodes)
+	if err != nil {
+		return nil, err
+	}
+	s := &servers{}
+	for i := range nodes {
+		home, own := filepath.Join(dir, fmt.Sprint("consul", i)), ports[3*i:]
+		address := fmt.Sprint("127.0.0.", i+1) // newer versions open ports that older ones cannot be told to leave closed
+		config := fmt.Sprintf(`{"server": true, "bootstrap_expect": %d, "node_name": "s%d", "data_dir": %q,
+			"bind_addr": %q, "client_addr": %q, "retry_join": ["127.0.0.1:%d"], "retry_interval": "200ms",
+			"ports": {"serf_lan": %d, "server": %d, "http": %d, "serf_wan": -1, "dns": -1, "grpc": -1},
+			"disable_update_check": true, "disable_anonymous_signature": true, "performance": {"raft_multiplier": 1}}`,
+			nodes, i, home, address, address, ports[0], own[0], own[1], own[2])
+		if err := os.WriteFile(home+".json", []byte(config), 0o600); err != nil {
+			return nil, err
+		}
+		cmd := exec.Command(path, "agent", "-config-file", home+".json")
+		cmd.Stderr = os.Stderr // its log goes to the standard output
+		startProcess(cmd)
+		s.urls, s.pids = append(s.urls, "http://"+net.JoinHostPort(address, fmt.Sprint(own[2]))), append(s.pids, cmd.Process.Pid)
+	}
+	s.put = func(name, value string) error { return consulPut(s.urls[0], "m/"+name, value) }
+	for _, url := range s.urls {
+		if err := process.Await(time.Minute, 100*time.Millisecond, func() error { return consulPut(url, "ready", "") }); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+var consulClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}}
+
+func consulPut(url, key, value string) error {
+	r, err := http.NewRequest(http.MethodPut, url+"/v1/kv/"+key, strings.NewReader(value))
+	if err != nil {
+		return err
+	}
+	answer, err := consulClient.Do(r)
+	if err != nil {
+		return err
+	}
+	text, err := io.ReadAll(answer.Body)
+	if answer.StatusCode != http.StatusOK {
+		err = fmt.Errorf("consul: %s: %s", answer.Status, text)
+	}
+	return errors.Join(err, answer.Body.Close())
+}
+
+// followConsul calls fn with all values below /m, at first and after each change. A blocking query has no smaller answer.
+func followConsul(url string, fn func(values map[string]string) error) error {
+	for index := "0"; ; {
+		answer, err := consulClient.Get(url + "/v1/kv/m/?recurse&index=" + index)
+		if err != nil {
+			return err
+		}
+		var entries []struct {
+			Key   string
+			Value []byte
+		}
+		if answer.StatusCode != http.StatusNotFound { // else there are none yet
+			err = json.NewDecoder(answer.Body).Decode(&entries)
+		}
+		_, _ = io.Copy(io.Discard, answer.Body) // so that the connection stays
+		if err := errors.Join(err, answer.Body.Close()); err != nil {
+			return fmt.Errorf("consul: %s: %w", answer.Status, err)
+		}
+		index = cmp.Or(answer.Header.Get("X-Consul-Index"), index)
+		values := make(map[string]string, len(entries))
+		for _, e := range entries {
+			values[strings.TrimPrefix(e.Key, "m/")] = string(e.Value)
+		}
+		if err := fn(values); err != nil {
+			return err
+		}
+	}
+}

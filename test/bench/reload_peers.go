@@ -1,0 +1,126 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// peerSystem is another way to get a value to many hosts: three servers, and the watcher of watcher.go on each host. None of them encrypts
+// or authenticates here.
+type peerSystem struct {
+	name  string
+	start func(dir string) (*servers, error)
+}
+
+const noStore = "no network"
+
+var peers = []peerSystem{{"etcd", etcdServers}, {"Consul", consulServers}, {noStore, noServers}}
+
+// servers are those of a peer that runs.
+type servers struct {
+	urls   []string // for watchers
+	pids   []int
+	put    func(name, value string) error // below /m
+	inputs []io.Writer                    // of the watchers
+}
+
+func etcdServers(dir string) (*servers, error) {
+	e, err := startEtcd(dir, 3)
+	if err != nil {
+		return nil, err
+	}
+	measured.Cleanup(func() { _ = e.stop() })
+	s := &servers{urls: e.urls, put: func(name, value string) error { return e.clients[0].put("/m/"+name, []byte(value)) }}
+	for _, p := range e.processes {
+		s.pids = append(s.pids, p.Process.Pid)
+	}
+	return s, nil
+}
+
+// noServers hands each value to the watchers through pipes. It shows what the files and commands alone cost.
+func noServers(string) (*servers, error) {
+	s := &servers{urls: []string{""}}
+	s.put = func(name, value string) error {
+		for _, input := range s.inputs {
+			if _, err := fmt.Fprintf(input, "%q %q\n", name, value); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return s, nil
+}
+
+// startProcess runs a program until the measurement ends.
+func startProcess(cmd *exec.Cmd) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	check(cmd.Start())
+	measured.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
+}
+
+// addHost starts a watcher, and returns the directory of its files.
+func (p peerSystem) addHost(s *servers, dir string, c *changer, list bool) string {
+	number := len(s.inputs)
+	dir = filepath.Join(dir, fmt.Sprint("host", number))
+	self, err := os.Executable()
+	check(err)
+	cmd := exec.Command(self, s.urls[number%len(s.urls)], dir, c.command(dir), fmt.Sprint(list))
+	cmd.Env, cmd.Stderr = []string{watcherVariable + "=" + p.name, "PATH=" + os.Getenv("PATH")}, os.Stderr
+	input, err := cmd.StdinPipe()
+	check(err)
+	s.inputs = append(s.inputs, input)
+	startProcess(cmd)
+	return dir
+}
+
+func (p peerSystem) oneValue(dir string, n sizes, r results) error {
+	s, err := p.start(dir)
+	if err != nil {
+		return err
+	}
+	c := newChanger(dir, func(word string) error { return s.put(hot, certificate(word)) })
+	for range n.few {
+		p.addHost(s, dir, c, false)
+	}
+	r[p.name+" few"] = c.median(n.few, n.changes)
+	if len(s.pids) > 0 {
+		r[p.name+" rest"], r[p.name+" wakes"] = atRest(s.pids, n.rest)
+	}
+	for range n.many - n.few {
+		p.addHost(s, dir, c, false)
+	}
+	r[p.name+" many"] = c.median(n.many, n.changes)
+	return nil
+}
+
+func (p peerSystem) template(dir string, n sizes, r results) error {
+	s, err := p.start(dir)
+	if err != nil {
+		return err
+	}
+	values := addresses(n.values)
+	var puts errgroup.Group
+	puts.SetLimit(32)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		puts.Go(func() error { return s.put(name, values[name]) })
+	}
+	if err := puts.Wait(); err != nil {
+		return err
+	}
+	c := newChanger(dir, func(word string) error { return s.put(hot, word) })
+	files := p.addHost(s, dir, c, true)
+	r[p.name+" template"] = c.median(1, n.changes/2)
+	checkList(files, n.values)
+	return nil
+}
