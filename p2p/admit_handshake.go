@@ -123,7 +123,7 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 	defer cancel()
 	err = fmt.Errorf("%s has no address", a)
 	for _, place := range places {
-		s, dialErr := nethost.Secured(ctx, ad.n.key, place, nethost.ProtoStranger)
+		s, dialErr := ad.n.o.tcp().Secured(ctx, ad.n.key, place, nethost.ProtoStranger)
 		if dialErr != nil {
 			err = dialErr
 			continue

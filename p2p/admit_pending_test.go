@@ -55,7 +55,7 @@ func TestG10_NamesOfStrangers(t *testing.T) {
 	eventually(t, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), nethost.StrangerTimeout)
 		defer cancel()
-		s, err := nethost.Secured(ctx, libraryKey(testKey(t)), place, nethost.ProtoStranger)
+		s, err := nethost.TCP{}.Secured(ctx, libraryKey(testKey(t)), place, nethost.ProtoStranger)
 		if err == nil {
 			_ = s.Close()
 		}
@@ -190,7 +190,7 @@ func secureConn(t *testing.T, key ed25519.PrivateKey, to ma.Multiaddr) net.Conn 
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := nethost.Secured(ctx, libraryKey(key), place, nethost.ProtoStranger)
+	s, err := nethost.TCP{}.Secured(ctx, libraryKey(key), place, nethost.ProtoStranger)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -217,7 +217,7 @@ func (l *lines) logger() *slog.Logger {
 // rawPeer returns a libp2p host that is no agent and keeps none of our rules.
 func rawPeer(t *testing.T, key ed25519.PrivateKey) host.Host {
 	t.Helper()
-	h, err := nethost.New(libraryKey(key), nil, "raw", nil, nil, func(context.Context, sec.SecureConn) error { return nil })
+	h, err := nethost.New(libraryKey(key), nil, "raw", nil, nethost.TCP{}, nil, func(context.Context, sec.SecureConn) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

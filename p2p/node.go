@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -77,7 +78,12 @@ type Options struct {
 	Answer func(asker record.PublicKey, question []byte) []byte
 	// QUIC are more options for its sockets, for tests that put a network in memory below the host.
 	QUIC []quicreuse.Option
+	// DialTCP and ListenTCP do the same for TCP, which also carries probes and the handshake of strangers. Set both or none.
+	DialTCP   func(ctx context.Context, hostPort string) (net.Conn, error)
+	ListenTCP func(hostPort string) (net.Listener, error)
 }
+
+func (o *Options) tcp() nethost.TCP { return nethost.TCP{Dial: o.DialTCP, Listen: o.ListenTCP} }
 
 // The codes that go to Options.Alarm.
 const (
@@ -194,11 +200,11 @@ func New(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.host, err = nethost.New(key, n.gate, o.Version, libp2pMetrics, o.QUIC, n.admission.handshakeAsMember)
+	n.host, err = nethost.New(key, n.gate, o.Version, libp2pMetrics, o.tcp(), o.QUIC, n.admission.handshakeAsMember)
 	if err != nil {
 		return nil, err
 	}
-	n.dialer, err = dial.New(dial.Options{Host: n.host, Key: key, Gate: dialGate{n.gate}, Book: n.book, Connections: o.Connections, Log: n.log})
+	n.dialer, err = dial.New(dial.Options{Host: n.host, Key: key, TCP: o.tcp(), Gate: dialGate{n.gate}, Book: n.book, Connections: o.Connections, Log: n.log})
 	if err == nil {
 		err = n.SetBootstrap(o.Bootstrap)
 	}

@@ -23,7 +23,7 @@ func Answering(ctx context.Context, key ed25519.PrivateKey, network, to string) 
 	if network == "udp" {
 		id, err = nethost.ProbeQUIC(ctx, priv, to)
 	} else {
-		id, _, err = nethost.Probe(ctx, priv, to)
+		id, _, err = nethost.TCP{}.Probe(ctx, priv, to)
 	}
 	if err != nil {
 		return record.PublicKey{}, err

@@ -70,7 +70,7 @@ func (d *Dialer) isConnected(id peer.ID) bool {
 // QUIC may win again, or TCP may carry a handshake and no more.
 func (d *Dialer) preferTCP(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) {
 	for _, c := range d.o.Host.Network().ConnsToPeer(id) {
-		if !nethost.BetterByTCP(ctx, d.o.Key, c, addrs) {
+		if !d.o.TCP.BetterByTCP(ctx, d.o.Key, c, addrs) {
 			continue
 		}
 		d.mu.Lock()
@@ -97,7 +97,7 @@ func (d *Dialer) FindPeer(ctx context.Context, a ma.Multiaddr) (id peer.ID, at m
 	var self peer.ID
 	var errs []error
 	for _, place := range places {
-		id, at, err := nethost.Probe(ctx, d.o.Key, place)
+		id, at, err := d.o.TCP.Probe(ctx, d.o.Key, place)
 		switch {
 		case err != nil:
 			errs = append(errs, err)

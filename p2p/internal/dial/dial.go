@@ -46,6 +46,7 @@ type Gate interface {
 type Options struct {
 	Host        host.Host
 	Key         crypto.PrivKey
+	TCP         nethost.TCP
 	Gate        Gate
 	Book        *addrbook.Book
 	Connections int // members to stay connected to

@@ -111,12 +111,12 @@ const longTrip = 100 * time.Millisecond
 
 // BetterByTCP reports whether c is a connection by QUIC over a long line on which the peer also answers by TCP, at the port of one of
 // addrs. QUIC wins despite the head start of TCP if the peer or the line comes back in the middle of an attempt.
-func BetterByTCP(ctx context.Context, key crypto.PrivKey, c network.Conn, addrs []ma.Multiaddr) bool {
+func (t TCP) BetterByTCP(ctx context.Context, key crypto.PrivKey, c network.Conn, addrs []ma.Multiaddr) bool {
 	var overQUIC *quic.Conn
 	byTCP, _ := peeraddr.ByTransport(addrs)
 	if len(byTCP) == 0 || !c.As(&overQUIC) || overQUIC.ConnectionStats().MinRTT < longTrip {
 		return false
 	}
-	id, _, err := Probe(ctx, key, net.JoinHostPort(c.RemoteMultiaddr()[0].Value(), byTCP[0][1].Value()))
+	id, _, err := t.Probe(ctx, key, net.JoinHostPort(c.RemoteMultiaddr()[0].Value(), byTCP[0][1].Value()))
 	return err == nil && id == c.RemotePeer()
 }

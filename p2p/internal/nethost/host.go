@@ -37,7 +37,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
-	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/quic-go/quic-go"
@@ -51,7 +50,7 @@ import (
 //
 // The parts are put together here, not by the root package of libp2p. That would link all its transports and their tables, which
 // would slow down every start of the command line.
-func New(key crypto.PrivKey, gate connmgr.ConnectionGater, version string, metrics prometheus.Registerer, quicOptions []quicreuse.Option, meet MeetStranger) (host.Host, error) {
+func New(key crypto.PrivKey, gate connmgr.ConnectionGater, version string, metrics prometheus.Registerer, tcp TCP, quicOptions []quicreuse.Option, meet MeetStranger) (host.Host, error) {
 	resources, err := newResources()
 	if err != nil {
 		return nil, fmt.Errorf("set resource limits: %w", err)
@@ -66,7 +65,7 @@ func New(key crypto.PrivKey, gate connmgr.ConnectionGater, version string, metri
 	if err != nil {
 		return nil, fmt.Errorf("make libp2p swarm: %w", err)
 	}
-	if err := addTransports(sw, key, gate, resources, metrics, quicOptions, meet); err != nil {
+	if err := addTransports(sw, key, gate, resources, metrics, tcp, quicOptions, meet); err != nil {
 		return nil, fmt.Errorf("add transports: %w", err)
 	}
 	h, err := basichost.NewHost(sw, &basichost.HostOpts{
@@ -150,7 +149,7 @@ var padded = append(slices.Clip(muxers), upgrader.StreamMuxer{ID: protocol.ID("/
 
 // addTransports adds TCP, with Noise and yamux, and QUIC. TCP has no TLS, whose certificates depend on the clocks of both sides.
 // Earlier releases ask for TLS first, and then take Noise.
-func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionGater, resources network.ResourceManager, metrics prometheus.Registerer, more []quicreuse.Option, meet MeetStranger) error {
+func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionGater, resources network.ResourceManager, metrics prometheus.Registerer, tcp TCP, more []quicreuse.Option, meet MeetStranger) error {
 	overNoise, err := noise.New(noise.ID, key, padded)
 	if err != nil {
 		return err
@@ -163,8 +162,7 @@ func addTransports(sw *swarm.Swarm, key crypto.PrivKey, gate connmgr.ConnectionG
 	if err != nil {
 		return err
 	}
-	// If ports were reused, a second agent on the same port would get half of the connections instead of an error.
-	overTCP, err := tcp.NewTCPTransport(up, resources, nil, tcp.DisableReuseport(), tcp.WithDialerForAddr(dialerFor))
+	overTCP, err := tcp.transport(up, resources)
 	if err != nil {
 		return err
 	}

@@ -1,14 +1,12 @@
 package nethost
 
 import (
-	"context"
 	"encoding/binary"
 	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
 
-	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
 )
 
@@ -56,12 +54,3 @@ func behindStandIn(hostPort string) string {
 	copy(b[:8], []byte{0xfe, 0x80, 0, 0, 0, 0, 0, 0})
 	return netip.AddrPortFrom(netip.AddrFrom16(b).WithZone(zone), to.Port()).String()
 }
-
-// tcpDialer dials TCP, also at stand-ins.
-type tcpDialer struct{ net.Dialer }
-
-func (d *tcpDialer) DialContext(ctx context.Context, network, hostPort string) (net.Conn, error) {
-	return d.Dialer.DialContext(ctx, network, behindStandIn(hostPort))
-}
-
-func dialerFor(ma.Multiaddr) (tcp.ContextDialer, error) { return new(tcpDialer), nil }

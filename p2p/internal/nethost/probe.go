@@ -28,10 +28,10 @@ const (
 // Probe returns the ID of the peer that answers at host:port by TCP, by a handshake that accepts any identity. It proves only
 // that the peer holds the key; trust comes from the policy. The handshake shows our own key, so that a peer that refuses us
 // logs the right one. A host that takes the connection is there, and may be busy.
-func Probe(ctx context.Context, key crypto.PrivKey, to string) (id peer.ID, at ma.Multiaddr, err error) {
+func (t TCP) Probe(ctx context.Context, key crypto.PrivKey, to string) (id peer.ID, at ma.Multiaddr, err error) {
 	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
 	defer cancel()
-	s, err := Secured(ctx, key, to, noise.ID)
+	s, err := t.Secured(ctx, key, to, noise.ID)
 	if err != nil {
 		return "", nil, err
 	}
@@ -59,7 +59,7 @@ func ProbeQUIC(ctx context.Context, key crypto.PrivKey, to string) (peer.ID, err
 
 // Secured connects to host:port by TCP, secures the connection by Noise under the protocol name proto, and accepts any peer. ctx
 // must have a deadline; the connection ends with it.
-func Secured(ctx context.Context, key crypto.PrivKey, to string, proto protocol.ID) (_ sec.SecureConn, err error) {
+func (t TCP) Secured(ctx context.Context, key crypto.PrivKey, to string, proto protocol.ID) (_ sec.SecureConn, err error) {
 	secure, err := noise.New(proto, key, muxers)
 	if err != nil {
 		return nil, err
@@ -68,8 +68,9 @@ func Secured(ctx context.Context, key crypto.PrivKey, to string, proto protocol.
 	if err != nil {
 		return nil, err
 	}
-	d := tcpDialer{net.Dialer{Timeout: connectTimeout}}
-	c, err := d.DialContext(ctx, "tcp", to)
+	connecting, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	c, err := t.DialContext(connecting, "tcp", to)
 	if err != nil {
 		return nil, err
 	}
