@@ -96,6 +96,14 @@ func NewQuerier(own Responder, name, version string, values *kv.Service) *Querie
 	return &Querier{own: own, name: name, version: version, values: values}
 }
 
+// ownName returns the name under which other hosts list this one. An invited host has another name in the policy than in its configuration.
+func (q *Querier) ownName() string {
+	if q.own.Alias == nil {
+		return q.name
+	}
+	return cmp.Or(q.own.Alias(), q.name)
+}
+
 // PeerName returns the name under which a peer is shown: its alias, its own name, or its ID.
 func PeerName(p *apiv1.Peer) string { return cmp.Or(p.GetAlias(), p.GetName(), p.GetPeerId()) }
 

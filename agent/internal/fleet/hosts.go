@@ -91,7 +91,7 @@ func (q *Querier) Waiting(ctx context.Context, _ *connect.Request[apiv1.WaitingR
 func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.Host {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	own := &apiv1.Host{Name: q.name, PeerId: q.own.Self.String(), Version: q.version, Report: q.own.report()}
+	own := &apiv1.Host{Name: q.ownName(), PeerId: q.own.Self.String(), Version: q.version, Report: q.own.report()}
 	own.State = stateOfHost(own)
 	hosts := []*apiv1.Host{own}
 	p := q.own.Store.Policy()

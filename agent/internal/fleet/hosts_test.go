@@ -13,6 +13,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fake"
+	"syncagent/agent/internal/fleet"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore/record"
 	"syncagent/p2p"
@@ -104,5 +105,18 @@ func TestHostsEcho(t *testing.T) {
 		if fmt.Sprint(got) != tc.want {
 			t.Errorf("got %v, want %s", got, tc.want)
 		}
+	}
+}
+
+func TestInvitedHostListsItselfAsOthersDo(t *testing.T) {
+	s := newHost(t, &reportingNetwork{})
+	own := s.own
+	own.Alias = func() string { return "test-gvXiVwwK1yK2" }
+	r, err := fleet.NewQuerier(own, "renamed", "test", nil).Hosts(asAgent(t), connect.NewRequest(&apiv1.HostsRequest{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if name := r.Msg.GetHosts()[0].GetName(); name != own.Alias() {
+		t.Errorf("it lists itself as %s", name)
 	}
 }

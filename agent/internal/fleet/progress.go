@@ -39,7 +39,7 @@ type hostProgress struct {
 
 // readersOf returns all members that may read one of the paths, this agent first, the others by name.
 func (q *Querier) readersOf(placed []progress.PathVersion) []*hostProgress {
-	hosts := []*hostProgress{{key: q.own.Self, name: q.name, placed: placed}}
+	hosts := []*hostProgress{{key: q.own.Self, name: q.ownName(), placed: placed}}
 	rights := q.values.Store.Policy()
 	for _, peer := range q.own.Peers.Peers() {
 		key, err := record.ParsePublicKey(peer.GetPeerId())
