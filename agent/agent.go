@@ -55,6 +55,10 @@ type Options struct {
 	Load func() (Config, error)
 	// Supervised says that a service manager starts the process again when Run fails. Run then fails if only that can repair a mirror.
 	Supervised bool
+
+	// These two are for tests in virtual time, which stands still while anything waits for a real socket.
+	Network func(*p2p.Options) // changes the options of the node; may be nil
+	API     net.Listener       // is served in place of api.socket, to callers with the agent's rights; may be nil
 }
 
 // Agent is one agent. Make it with New; its methods are safe for concurrent use.
@@ -238,8 +242,7 @@ func (r *running) openStore() error {
 func (r *running) openNode() error {
 	a, c := r.agent, &r.config
 	p2p.SetLibraryLog(host.LibraryLog(a.log.With("part", "libp2p").Handler()))
-	var err error
-	r.node, err = p2p.New(p2p.Options{
+	o := p2p.Options{
 		Key: a.key, Network: a.network, Name: c.AgentName(), Version: a.options.Version,
 		Listen: c.Listen, Announce: c.Announce, Bootstrap: c.Bootstrap, PeersFile: c.PeersFile(),
 		PeerBytes: int64(c.Limits.PeerBytes),
@@ -253,7 +256,12 @@ func (r *running) openNode() error {
 		Listing: func(reader record.PublicKey, fn func(progress.PathVersion) error) (int64, error) {
 			return r.responder().Listing(reader, fn)
 		},
-	})
+	}
+	if a.options.Network != nil {
+		a.options.Network(&o)
+	}
+	var err error
+	r.node, err = p2p.New(o)
 	if err != nil {
 		return openError(err, c)
 	}
@@ -324,7 +332,12 @@ func (r *running) serveFront(ctx context.Context) error {
 	s := r.newServer(ctx)
 	a.ready.Store(true) // before the first request is answered
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return s.Serve(ctx, r.api.Socket()) })
+	group.Go(func() error {
+		if a.options.API != nil {
+			return s.ServeOwn(ctx, a.options.API)
+		}
+		return s.Serve(ctx, r.api.Socket())
+	})
 	tlsAddr := ""
 	if l := r.api.TLS(); l != nil {
 		tlsAddr = l.Addr().String()

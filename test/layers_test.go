@@ -26,6 +26,9 @@ const (
 	cmdWriter = "cmd/syncagent/internal/writer"
 )
 
+// cmdLives has only tests. They join commands and agents.
+const cmdLives = "cmd/syncagent/internal/lives"
+
 // below lists, for every folder that holds packages, what of ours they may import. A folder stands for itself and all
 // below it; the longest match counts. This is the table of ARCHITECTURE.md. All but the pure
 // packages may import the leaves in internal.
@@ -33,6 +36,7 @@ var below = map[string][]string{
 	"cmd/syncagent":        {"agent", "agent/alarm", "agent/api", "agent/backup", "agent/certs", "agent/config", "agent/doctor", "agent/keys", "agent/client", "agent/rollout", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "configs", "configs/usertext", "cmd/syncagent", cmdCLI, cmdWriter, "test/process", "agent/mirrors"},
 	cmdCLI:                 {"cmd/syncagent", "agent/api", "agent/client", "agent/config", "agent/keys", "acl", "crdtstore/record", "sync/mirror", "configs/usertext"},
 	cmdWriter:              {"cmd/syncagent", cmdCLI, "agent/api", "agent/client", "agent/keys", "agent/rollout", "crdtstore/record", "sync/mirror", "configs/usertext"},
+	cmdLives:               {"cmd/syncagent", cmdCLI, "agent", "agent/api", "p2p", "test/member", "test/wire"},
 	"agent":                {"agent", "agent/agenttest", "agent/alarm", "agent/backup", "agent/config", "agent/doctor", "agent/internal/host", "agent/internal/fleet", "agent/internal/kv", "agent/api", "agent/certs", "agent/client", "agent/keys", "agent/index", "agent/rollout", "agent/server", "agent/server/access", "agent/server/listen", "crdtstore", "p2p", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave", "configs", "configs/usertext", "agent/mirrors", "agent/staging"},
 	"agent/agenttest":      {"agent", "acl", "crdtstore/record"},
 	"agent/api":            {"agent/api", "configs/usertext"},
@@ -74,8 +78,9 @@ var below = map[string][]string{
 	"configs/usertext":     {},
 	"test/member":          {"acl", "crdtstore", "crdtstore/record", "p2p"},
 	"test/interop":         {"agent", "agent/agenttest", "agent/api", "agent/client", "crdtstore", "crdtstore/record"},
+	"test/wire":            {},
 	"test/process":         {"agent/api", "agent/client"},
-	"test":                 {"test", "test/member", "test/process", "agent", "agent/api", "agent/client", "agent/keys", "agent/mirrors", "agent/rollout", "crdtstore", "p2p", "acl", "crdtstore/record", "crdtstore/fault", "sync/mirror", "sync/trigger", "configs"},
+	"test":                 {"test", "test/member", "test/wire", "test/process", "agent", "agent/api", "agent/client", "agent/keys", "agent/mirrors", "agent/rollout", "crdtstore", "p2p", "acl", "crdtstore/record", "crdtstore/fault", "sync/mirror", "sync/trigger", "configs"},
 
 	// The parts of the mirror.
 	"sync/mirror/internal/layout":    {},
@@ -119,7 +124,7 @@ var owners = []struct {
 	{"github.com/ipfs/go-datastore", "crdtstore/internal", nil, []string{"agent/client/datastore", "test/interop"}},
 	{"github.com/ipfs/boxo", "crdtstore/internal", nil, []string{"test/interop"}},
 	{"github.com/dgraph-io/badger", "crdtstore/disk", nil, nil},
-	{"github.com/libp2p", "p2p", []string{"github.com/libp2p/go-libp2p/core/peer", "github.com/libp2p/go-libp2p/core/crypto"}, []string{"test/bench", "test/e2e", "test/virtual"}},
+	{"github.com/libp2p", "p2p", []string{"github.com/libp2p/go-libp2p/core/peer", "github.com/libp2p/go-libp2p/core/crypto"}, []string{"test/bench", "test/e2e", "test/virtual", "test/wire"}},
 }
 
 // pure lists the packages that only compute, and system the libraries that they may not import.

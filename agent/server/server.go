@@ -20,6 +20,7 @@ import (
 	"syncagent/agent/index"
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/kv"
+	"syncagent/agent/server/access"
 	"syncagent/agent/server/listen"
 )
 
@@ -99,6 +100,14 @@ func (s *Server) Use(c Settings) {
 // Serve answers the callers on a listener of the API until ctx ends.
 func (s *Server) Serve(ctx context.Context, l *listen.Listener) error {
 	return serve(ctx, l, s.asCaller(s.fullHandler()), s.log)
+}
+
+// ServeOwn is Serve for a listener that only this process can reach. Its callers have the rights of the agent.
+func (s *Server) ServeOwn(ctx context.Context, l net.Listener) error {
+	next, caller := s.fullHandler(), access.AsAgent("agent")
+	return serve(ctx, l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(w, r.WithContext(access.WithCaller(r.Context(), caller)))
+	}), s.log)
 }
 
 // ServePlain answers on a listener whose callers nobody knows until ctx ends: health, metrics and the status page, and

@@ -1,3 +1,10 @@
+// Package virtual tests whole agents, stores on disk and real libp2p hosts, on a network in memory and in virtual time:
+// an hour of partitions costs seconds. Decisions of one agent are tested in its packages, processes in test/e2e.
+//
+// A schedule of faults follows from its seed. What the agents draw themselves (back-off, salts, jitter) does not, so a
+// seed that failed once may have to be run some times to fail again:
+//
+//	go test ./test/virtual -run TestG11_PartitionsHeal -seed=N -largest=M -schedules=1
 package virtual
 
 import (
@@ -10,6 +17,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/p2p"
 	"syncagent/test/member"
+	"syncagent/test/wire"
 )
 
 // patience is how long a heal may take, in virtual time: guarantee G11.
@@ -30,7 +38,7 @@ type agent struct {
 type fleet struct {
 	*member.Network
 	t       testing.TB
-	network *network
+	network *wire.Network
 	agents  []*agent
 
 	connections int // see p2p.Options
@@ -53,7 +61,7 @@ func TestMain(m *testing.M) {
 // runs yet.
 func newFleet(t testing.TB, n int, latency time.Duration, seed uint64) *fleet {
 	common, members := member.New(t.TempDir(), t.Name(), n)
-	f := &fleet{Network: common, t: t, network: newNetwork(n, latency, seed)}
+	f := &fleet{Network: common, t: t, network: wire.New(n, latency, seed)}
 	f.bootstrap = func(int) []*agent { return f.agents[:min(3, n)] }
 	for i, m := range members {
 		f.agents = append(f.agents, &agent{Member: m, t: t, place: i, fleet: f, alarm: func(code, message string) {
@@ -70,7 +78,7 @@ func (f *fleet) close() {
 	for _, a := range f.agents {
 		a.stop()
 	}
-	f.network.sim.Close()
+	f.network.Close()
 }
 
 type shiftedClock struct {
@@ -91,7 +99,7 @@ func (a *agent) start() {
 	}
 	var bootstrap []string
 	for _, other := range a.fleet.bootstrap(a.place) {
-		bootstrap = append(bootstrap, fmt.Sprintf("%s/p2p/%s", listen(other.place), record.KeyOf(other.Key)))
+		bootstrap = append(bootstrap, fmt.Sprintf("%s/p2p/%s", wire.Address(other.place), record.KeyOf(other.Key)))
 	}
 	var store p2p.Replica = a.Store
 	if a.damage != nil {
@@ -99,8 +107,9 @@ func (a *agent) start() {
 		store = a.damage
 	}
 	err := a.Connect(p2p.Options{
-		Listen: []string{listen(a.place)}, Bootstrap: bootstrap, PeersFile: filepath.Join(a.Dir, "peers"),
-		QUIC: a.fleet.network.options(a.place), Alarm: a.alarm, Connections: a.fleet.connections,
+		Listen: []string{wire.Address(a.place)}, Bootstrap: bootstrap, PeersFile: filepath.Join(a.Dir, "peers"),
+		QUIC: a.fleet.network.Options(a.place), Alarm: a.alarm, Connections: a.fleet.connections,
+		DialTCP: a.fleet.network.DialTCP(a.place), ListenTCP: a.fleet.network.ListenTCP,
 	}, store)
 	if err != nil {
 		a.t.Fatal(err)

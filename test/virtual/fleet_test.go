@@ -171,8 +171,8 @@ func (f *fleet) changePolicy() {
 // bytesDuring returns the mean of what each agent sent meanwhile.
 func (f *fleet) bytesDuring(do func()) int64 {
 	total := func() (sum int64) {
-		for i := range f.network.sent {
-			sum += f.network.sent[i].Load()
+		for i := range f.network.Sent {
+			sum += f.network.Sent[i].Load()
 		}
 		return sum
 	}

@@ -15,6 +15,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/testseed"
+	"syncagent/test/wire"
 )
 
 var (
@@ -90,7 +91,7 @@ func runSchedule(t *testing.T, seed uint64) (heals []time.Duration, writes int) 
 	for round := range 1 + r.IntN(3) {
 		shape, cut := drawCut(r, n)
 		loss := []float64{0, 0, 0.05, 0.2}[r.IntN(4)]
-		f.network.set(cut, loss)
+		f.network.Set(cut, loss)
 		lasts := time.Duration(1+r.IntN(40)) * time.Second
 		restarts := disturb(f, r, h, lasts)
 		for _, a := range f.agents {
@@ -98,7 +99,7 @@ func runSchedule(t *testing.T, seed uint64) (heals []time.Duration, writes int) 
 				a.start()
 			}
 		}
-		f.network.set(nil, 0)
+		f.network.Set(nil, 0)
 		took, left := within(patience, f.differ)
 		t.Logf("round %d: %d agents, %s, loss %.2f, %s, %d restarts: equal after %s", round, n, shape, loss, lasts, restarts, took)
 		if left != "" {
@@ -175,13 +176,13 @@ func (a *agent) write(r *rand.Rand, h *history) {
 }
 
 // drawCut draws which links are cut.
-func drawCut(r *rand.Rand, n int) (shape string, cut map[link]bool) {
-	cut = map[link]bool{}
+func drawCut(r *rand.Rand, n int) (shape string, cut map[wire.Link]bool) {
+	cut = map[wire.Link]bool{}
 	apart := func(side func(i int) int) {
 		for i := range n {
 			for j := range n {
 				if side(i) != side(j) {
-					cut[link{i, j}] = true
+					cut[wire.Link{From: i, To: j}] = true
 				}
 			}
 		}
@@ -202,21 +203,21 @@ func drawCut(r *rand.Rand, n int) (shape string, cut map[link]bool) {
 		shape = "no bootstrap peers"
 		for i := range min(3, n) {
 			for j := range n {
-				cut[link{i, j}], cut[link{j, i}] = true, true
+				cut[wire.Link{From: i, To: j}], cut[wire.Link{From: j, To: i}] = true, true
 			}
 		}
 	case 4:
 		shape = "one way"
 		receiver := r.IntN(n)
 		for i := range n {
-			cut[link{i, receiver}] = true
+			cut[wire.Link{From: i, To: receiver}] = true
 		}
 	case 5:
 		shape = "a chain"
 		for i := range n {
 			for j := range n {
 				if i-j > 1 || j-i > 1 {
-					cut[link{i, j}] = true
+					cut[wire.Link{From: i, To: j}] = true
 				}
 			}
 		}
@@ -225,7 +226,7 @@ func drawCut(r *rand.Rand, n int) (shape string, cut map[link]bool) {
 		for i := range n {
 			for j := range n {
 				if r.IntN(2) == 0 {
-					cut[link{i, j}] = true
+					cut[wire.Link{From: i, To: j}] = true
 				}
 			}
 		}

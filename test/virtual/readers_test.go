@@ -14,6 +14,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/p2p"
 	"syncagent/test/member"
+	"syncagent/test/wire"
 )
 
 // setRights replaces the rule by which all may do everything. Nothing runs yet.
@@ -25,13 +26,13 @@ func (f *fleet) setRights(lines string) {
 // startInARow starts the agents so that each reaches only the one before and the one after it.
 func (f *fleet) startInARow() {
 	f.t.Helper()
-	cut := map[link]bool{}
+	cut := map[wire.Link]bool{}
 	for from := range f.agents {
 		for to := range f.agents {
-			cut[link{from, to}] = from-to > 1 || to-from > 1
+			cut[wire.Link{From: from, To: to}] = from-to > 1 || to-from > 1
 		}
 	}
-	f.network.set(cut, 0)
+	f.network.Set(cut, 0)
 	f.bootstrap = func(place int) []*agent { return f.agents[max(0, place-1):place] }
 	for _, a := range f.agents {
 		a.start()
@@ -118,7 +119,7 @@ func TestSlowLineBehindARelay(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(t, 3, 300*time.Millisecond, 1)
 			defer f.close()
-			f.network.slow = map[int]int{slow: slowLine}
+			f.network.Slow = map[int]int{slow: slowLine}
 			f.setRights("a0 / rw\na2 / read\n")
 			f.startInARow()
 			size := f.agents[0].writeRandom(1, 1, 600_000)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore"
+	"syncagent/test/wire"
 )
 
 const slowLine = 32_000 // bits a second
@@ -58,8 +59,8 @@ func TestSlowLineCatchesUp(t *testing.T) {
 				far.stop()
 				size := f.agents[0].writeRandom(c.writes, c.values, c.size)
 				time.Sleep(time.Minute)
-				f.network.slow = map[int]int{far.place: slowLine}
-				f.network.set(nil, 0.02)
+				f.network.Slow = map[int]int{far.place: slowLine}
+				f.network.Set(nil, 0.02)
 				far.start()
 				plain := time.Duration(size) * 8 * time.Second / slowLine
 				took, left := within(2*plain, f.differ)
@@ -81,7 +82,7 @@ func TestSlowLineGetsALargeWriteOnce(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t, 4, 20*time.Millisecond, 1)
 				defer f.close()
-				f.network.slow = map[int]int{3: line}
+				f.network.Slow = map[int]int{3: line}
 				for _, a := range f.agents {
 					a.start()
 				}
@@ -104,20 +105,20 @@ func TestG11_SlowLineHoldsUpNobodyElse(t *testing.T) {
 		f := newFleet(t, 3, 10*time.Millisecond, 1)
 		defer f.close()
 		far, asker, near := f.agents[0], f.agents[1], f.agents[2]
-		f.network.slow = map[int]int{far.place: slowLine}
+		f.network.Slow = map[int]int{far.place: slowLine}
 		for _, a := range f.agents {
 			a.start()
 		}
 		f.connect()
-		apart := map[link]bool{{0, 2}: true, {2, 0}: true}
-		f.network.set(map[link]bool{{0, 2}: true, {2, 0}: true, {1, 2}: true, {2, 1}: true}, 0)
+		apart := map[wire.Link]bool{{0, 2}: true, {2, 0}: true}
+		f.network.Set(map[wire.Link]bool{{0, 2}: true, {2, 0}: true, {1, 2}: true, {2, 1}: true}, 0)
 		asker.stop()
 		far.writeRandom(1, 100, 4000)
 		near.writeRandom(1, 1, 10)
 		time.Sleep(time.Minute)
 		asker.start()
 		time.Sleep(20 * time.Second)
-		f.network.set(apart, 0)
+		f.network.Set(apart, 0)
 		if took, left := within(10*time.Second, func() string {
 			if got := len(asker.tree()); got != 1 {
 				return fmt.Sprintf("it has %d values, want only that of the fast peer", got)

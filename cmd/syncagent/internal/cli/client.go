@@ -43,6 +43,9 @@ func (u failingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func (env *Env) Dial() (*client.Client, error) {
 	env.dialed = true
 	client, err := env.dialAgent()
+	if err == nil && env.Program.Transport != nil {
+		client.HTTP().Transport = env.Program.Transport
+	}
 	if err == nil && env.Timeout > 0 {
 		h := client.HTTP()
 		h.Transport = idleTimeout{h.Transport, env.Timeout}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/signal"
 	"strings"
@@ -21,6 +22,7 @@ import (
 type Program struct {
 	Version     string // set by the linker; empty: take it from the build information
 	AddCommands func(env *Env, root *cobra.Command)
+	Transport   http.RoundTripper // for tests: it carries all calls in place of the connection to the agent; may be nil
 }
 
 // Root returns a new tree of all commands, for listing them and their flags. It cannot be executed.

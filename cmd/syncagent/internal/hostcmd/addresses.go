@@ -167,7 +167,7 @@ func tokenAddresses(ctx context.Context, env *cli.Env, cfg *config.Config, given
 	for _, a := range cfg.Addresses() {
 		own = append(own, withPeer(a, self))
 	}
-	local := &cli.Env{Socket: cfg.API.Socket} // whatever agent the flags name
+	local := &cli.Env{Program: env.Program, Socket: cfg.API.Socket} // whatever agent the flags name
 	if id, err := cli.Ask(ctx, local, local.Agent().Agent.ID, &apiv1.IDRequest{}); err == nil && id.GetPeerId() == self {
 		members = id.GetMembers()
 	}

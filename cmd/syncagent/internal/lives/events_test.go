@@ -1,0 +1,419 @@
+package lives
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/test/wire"
+)
+
+// mostLive is the number of running members from which no more join.
+const mostLive = 5
+
+// shared are the paths that several hosts write. They are few, so that writes replace each other.
+var shared = []string{"/app/a", "/app/b", "/web/a", "/web/b"}
+
+// event is something that happens to a network. It reports false, and changes nothing, if it cannot happen now.
+type event struct {
+	name   string
+	happen func(*life) bool
+}
+
+var events = []event{
+	{"join", (*life).join},
+	{"join", (*life).join},
+	{"invite", (*life).invite},
+	{"invite", (*life).invite},
+	{"die", (*life).die},
+	{"leave", (*life).leave},
+	{"away", (*life).away},
+	{"return", (*life).comeBack},
+	{"reinstall", (*life).reinstall},
+	{"new disk", (*life).newDisk},
+	{"rename", (*life).rename},
+	{"retire", (*life).retire},
+	{"revoke", (*life).revoke},
+	{"end an invitation", (*life).endInvitation},
+	{"typo", (*life).typo},
+	{"revert", (*life).revert},
+	{"handover", (*life).handover},
+	{"stolen admin key", (*life).theft},
+	{"two admins", (*life).twoAdmins},
+	{"cut", (*life).split},
+	{"power cut", (*life).powerCut},
+}
+
+// write puts or deletes a value on a host.
+func (l *life) write(h *host) {
+	l.t.Helper()
+	paths := slices.DeleteFunc(slices.Clone(shared), func(path string) bool { return !meantFor(h, path) })
+	path := pick(l, append(paths, "/hosts/"+h.name+"/state"))
+	time.Sleep(10 * time.Millisecond) // the operator types one command after the other
+	w := write{h, fmt.Sprint("write ", l.writes)}
+	if l.dice.IntN(3) == 0 && h.tree()[path] != "" {
+		w.value = ""
+		l.t.Log(h.run("rm", path).line)
+	} else {
+		l.t.Log(h.run("put", path, w.value).line)
+	}
+	l.wrote(path, w)
+}
+
+// setUp installs a host, which reaches only one member.
+func (l *life) setUp(h *host, token string, door *host) {
+	l.cut([]*host{h}, door)
+	l.t.Log(h.name, "comes by way of", door.name)
+	h.run("join", "@"+token, "--name", h.name, "--listen", wire.TCPAddress(h.place), "--peer", door.address())
+	h.start()
+	h.identify()
+}
+
+func (l *life) token(at *host) string { return l.newFile(l.sign(at, "token").stdout) }
+
+// admit installs a host, admits it, and waits until it is filled.
+func (l *life) admit(h *host, flags ...string) {
+	at := l.anyLive()
+	l.setUp(h, l.token(at), l.anyLive())
+	l.sign(at, append([]string{"acl", "admit", "identity " + h.name + " " + h.key}, flags...)...)
+	l.quiet()
+	l.heal()
+}
+
+func (l *life) join() bool {
+	if len(l.live()) >= mostLive {
+		return false
+	}
+	group := pick(l, []string{core, core, web})
+	l.admit(l.newHost(group), "--group", group)
+	return true
+}
+
+// invite adds a host by an invitation, which may be older than the admin keys and than all running hosts.
+func (l *life) invite() bool {
+	if len(l.live()) >= mostLive {
+		return false
+	}
+	group := pick(l, []string{core, web, web})
+	i := slices.IndexFunc(l.invitations, func(i *invitation) bool { return i.group == group && !i.ended })
+	if i < 0 {
+		r := l.sign(l.anyLive(), "acl", "invite", group, "--until", "3650d", "--away", "3650d", "-o", "json")
+		made := decode[struct{ Name, Invitation string }](l.t, r)[1] // after the policy
+		i, l.invitations = len(l.invitations), append(l.invitations, &invitation{name: made.Name, file: l.newFile(made.Invitation), group: group})
+	}
+	door, h := l.anyLive(), l.newHost(group)
+	h.invitation = l.invitations[i]
+	l.setUp(h, h.invitation.file, door)
+	l.quiet()
+	l.heal()
+	return true
+}
+
+// anySpare returns a running member that the network can do without, or nil.
+func (l *life) anySpare() *host {
+	return pick(l, l.where(func(h *host) bool { return h.live() && l.spare(h) }))
+}
+
+// kill destroys a host that gets no last word.
+func (l *life) kill(h *host) {
+	l.t.Log(h.name, "dies")
+	l.cut([]*host{h}, nil)
+	h.destroy()
+	l.heal()
+}
+
+func (l *life) die() bool {
+	h := l.anySpare()
+	if h != nil {
+		l.kill(h)
+	}
+	return h != nil
+}
+
+// leave destroys a host right after its last write.
+func (l *life) leave() bool {
+	h := l.anySpare()
+	if h != nil {
+		l.write(h)
+		l.t.Log(h.run("leave"))
+		l.kill(h)
+	}
+	return h != nil
+}
+
+func (l *life) away() bool {
+	h := l.anySpare()
+	if h != nil {
+		l.t.Log(h.name, "stops")
+		h.stop()
+	}
+	return h != nil
+}
+
+// comeBack starts a host that was away. It may be out by now.
+func (l *life) comeBack() bool {
+	h := pick(l, l.where(func(h *host) bool { return !h.gone && !h.running() }))
+	if h != nil {
+		l.restart(h)
+	}
+	return h != nil
+}
+
+// restart starts a host with the address of a running member: all that it knew may be gone.
+func (l *life) restart(h *host) {
+	l.t.Log(h.name, "starts")
+	h.run("join", "@"+filepath.Join(h.dir, "network.token"), "--peer", l.anyLive().address())
+	h.start()
+}
+
+// reinstall gives a named host a new key, at the same address.
+func (l *life) reinstall() bool {
+	old := pick(l, l.where(func(h *host) bool { return h.member() && h.invitation == nil && l.spare(h) }))
+	if old == nil || !old.running() && len(l.live()) >= mostLive {
+		return false
+	}
+	l.kill(old)
+	l.putOut(old)
+	h := l.newHost(old.group)
+	h.name, h.place = old.name, old.place
+	l.admit(h, "--replace")
+	return true
+}
+
+func (l *life) newDisk() bool {
+	h := l.anySpare()
+	if h == nil {
+		return false
+	}
+	h.stop()
+	must(l.t, os.RemoveAll(filepath.Join(h.dir, "data")))
+	l.restart(h)
+	return true
+}
+
+// rename changes the name in the configuration, and in the policy if that has it. An invited host keeps its first name.
+func (l *life) rename() bool {
+	h, at := l.anyLive(), l.anyLive()
+	name := fmt.Sprint("renamed", l.writes)
+	if h.invitation == nil {
+		text := regexp.MustCompile(`\b`+h.name+`\b`).ReplaceAllString(at.run("acl", "show").stdout, name)
+		l.insist(at, "acl", "apply", l.newFile(text+"\n"))
+		h.name = name
+		l.quiet()
+	}
+	l.t.Log(h.name, "restarts as", name)
+	h.stop()
+	h.setName = name
+	h.start()
+	return true
+}
+
+// putOut notes that a host is no member any more. It runs on, to try to get back in, until the next one is out.
+func (l *life) putOut(h *host) {
+	for _, other := range l.where(func(o *host) bool { return o.out && o != h && !o.gone }) {
+		other.destroy()
+	}
+	if !h.out {
+		h.out, h.outAt = true, l.writes
+	}
+}
+
+func (l *life) retire() bool {
+	h := pick(l, l.where(func(h *host) bool { return h.member() && l.spare(h) }))
+	if h != nil {
+		l.retireAt(l.anyLive(h), h)
+	}
+	return h != nil
+}
+
+func (l *life) retireAt(at, h *host) {
+	l.insist(at, "acl", "retire", h.name)
+	l.putOut(h)
+	time.Sleep(2 * time.Second) // what it writes within a second still counts
+}
+
+// revoke may hit a key that was retired or replaced long ago.
+func (l *life) revoke() bool {
+	h := pick(l, l.where(func(h *host) bool { return !h.revoked && l.spare(h) }))
+	if h != nil {
+		l.revokeAt(l.anyLive(h), h)
+	}
+	return h != nil
+}
+
+func (l *life) revokeAt(at, h *host) {
+	l.t.Log("revoke", h.name)
+	l.sign(at, "acl", "revoke", h.key)
+	l.putOut(h)
+	h.revoked = true
+}
+
+// endInvitation retires an invitation, or revokes it with its hosts.
+func (l *life) endInvitation() bool {
+	i := pick(l, l.invitations)
+	if i == nil || i.revoked {
+		return false
+	}
+	guests := l.where(func(h *host) bool { return h.invitation == i })
+	switch {
+	case !i.ended && l.dice.IntN(2) == 0:
+		l.insist(l.anyLive(), "acl", "retire", i.name)
+	case l.spare(guests...):
+		printed := l.sign(l.anyLive(guests...), "acl", "revoke", i.name).stderr
+		for _, h := range guests {
+			if h.member() || strings.Contains(printed, h.name) {
+				l.putOut(h)
+				h.revoked = true
+			}
+		}
+		i.revoked = true
+	default:
+		return false
+	}
+	i.ended = true
+	return true
+}
+
+// typo misspells the path of a rule, and reverts that once all hosts have it.
+func (l *life) typo() bool {
+	at := l.anyLive()
+	serial := at.status().Serial
+	rule := strings.Fields(pick(l, strings.Split(strings.TrimSpace(rules), "\n")[2:]))
+	file := l.edited(at, strings.Join(rule, " "), rule[0]+" /typo"+rule[1]+" "+rule[2])
+	l.t.Log("typo in", rule)
+	flag := pick(l, []string{"--yes", "--keep", "--drop"})
+	if r := l.trySign(at, "acl", "apply", file, flag); r.code != cli.ExitOK {
+		return true
+	}
+	l.await(func() string {
+		if slices.ContainsFunc(l.live(), func(h *host) bool { return h.status().Serial == serial }) {
+			return "a host lacks the policy with the typo"
+		}
+		return ""
+	})
+	l.insist(l.anyLive(), "acl", "revert", fmt.Sprint(serial))
+	return true
+}
+
+// revert changes a rule, removes a host, and takes the rule back. The host stays out.
+func (l *life) revert() bool {
+	at := l.anyLive()
+	serial := at.status().Serial
+	l.sign(at, "acl", "apply", l.edited(at, "@web peer\n", "@web peer\n@web /unused read\n"))
+	l.quiet()
+	pick(l, []func() bool{l.retire, l.revoke, l.endInvitation})()
+	l.quiet()
+	l.insist(l.anyLive(), "acl", "revert", fmt.Sprint(serial))
+	return true
+}
+
+func (l *life) handover() bool {
+	l.handOver(l.anyLive())
+	return true
+}
+
+// handOver replaces both admin keys, and requires that the old ones can do nothing.
+func (l *life) handOver(at *host, flags ...string) {
+	old := l.admins
+	first, _ := l.newKey(at)
+	second, secondID := l.newKey(at)
+	r := at.run(append([]string{"acl", "handover", first, secondID, "--admin-key", old[0], "--admin-key", old[1]}, flags...)...)
+	l.t.Log(r)
+	l.heard(r.stderr)
+	l.admins = []string{first, second}
+	l.quiet()
+	if r := l.anyLive().try("acl", "retire", at.key, "--drop", "--admin-key", pick(l, old)); r.code == cli.ExitOK {
+		l.t.Fatalf("a replaced admin key still works: %v", r)
+	}
+}
+
+// theft has a thief admit a key with the key of an admin. The admins hand the network over, from the last good policy.
+func (l *life) theft() bool {
+	at := l.anyLive()
+	good := at.status().Policy
+	_, thief := l.newKey(at)
+	l.sign(at, "acl", "admit", "identity thief "+thief)
+	l.quiet()
+	l.handOver(l.anyLive(), "--from", good)
+	return true
+}
+
+// twoSides cuts the running members into two parts. It returns nothing if there is only one member.
+func (l *life) twoSides() [][]*host {
+	all := l.live()
+	if len(all) < 2 {
+		return nil
+	}
+	l.dice.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	at := 1 + l.dice.IntN(len(all)-1)
+	l.cut(all[:at], nil)
+	l.t.Log("cut")
+	return [][]*host{all[:at], all[at:]}
+}
+
+// split has both sides of a cut write.
+func (l *life) split() bool {
+	sides := l.twoSides()
+	if sides == nil {
+		return false
+	}
+	time.Sleep(pick(l, []time.Duration{0, 45 * time.Second}))
+	for range 4 {
+		l.write(pick(l, pick(l, sides)))
+	}
+	l.heal()
+	return true
+}
+
+// twoAdmins changes the policy on both sides of a cut. Hosts stay out whichever text wins; a rule stays, or the merge names it.
+func (l *life) twoAdmins() bool {
+	sides := l.twoSides()
+	if sides == nil {
+		return false
+	}
+	desks := []*host{sides[0][0], sides[1][0]}
+	var added []string
+	for _, at := range desks {
+		h := pick(l, l.where(func(h *host) bool { return h.member() && !slices.Contains(desks, h) && l.spare(h) }))
+		if h != nil {
+			pick(l, []func(at, h *host){l.retireAt, l.revokeAt})(at, h)
+		}
+		if h == nil || l.dice.IntN(2) == 0 {
+			path := fmt.Sprint("/unused/", l.files, "/x")
+			l.sign(at, "acl", "apply", l.edited(at, "@web peer\n", "@web peer\n@web "+path+" read\n"))
+			added = append(added, path)
+		}
+	}
+	l.heal()
+	l.forked = true
+	l.quiet()
+	l.checkMembers()
+	at := l.anyLive()
+	text := at.run("acl", "show").stdout + "\n"
+	printed := l.sign(at, "acl", "apply", l.newFile(text), "--merge").stderr
+	for _, path := range added {
+		if !strings.Contains(text+printed, path) {
+			l.t.Fatalf("the rule for %s is lost, and the merge did not name it", path)
+		}
+	}
+	l.forked = false
+	return true
+}
+
+// powerCut switches all hosts off for longer than they keep what is void or replaced.
+func (l *life) powerCut() bool {
+	running := l.where((*host).running)
+	for _, h := range running {
+		h.stop()
+	}
+	time.Sleep(10 * 24 * time.Hour)
+	for _, h := range running {
+		h.start()
+	}
+	return true
+}

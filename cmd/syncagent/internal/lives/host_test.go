@@ -1,0 +1,153 @@
+package lives
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent"
+	"syncagent/cmd/syncagent/internal/aclcmd"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/statuscmd"
+	"syncagent/cmd/syncagent/internal/valuecmd"
+	"syncagent/p2p"
+	"syncagent/test/wire"
+)
+
+// connections is the scaled-down number of members that an agent dials.
+const connections = 3
+
+// machine is a folder with a configuration, an address, and the agent that may run there.
+type machine struct {
+	t       *testing.T
+	network *wire.Network
+	place   int
+	dir     string
+	setName string // in place of the name in the configuration
+
+	api *http.Transport // nil: the agent does not run
+	end func()
+}
+
+func (m *machine) config() string { return filepath.Join(m.dir, "syncagent.yaml") }
+func (m *machine) running() bool  { return m.api != nil }
+
+func (m *machine) start() {
+	overrides := map[string]string{}
+	if m.setName != "" {
+		overrides["name"] = m.setName
+	}
+	c, err := agent.LoadConfig(m.config(), overrides)
+	must(m.t, err)
+	c.API.HTTP, c.Store.MinFree = "", 16<<20
+	socket, ready := wire.NewListener(&net.UnixAddr{}), make(chan struct{})
+	o := agent.Options{Version: "test", API: socket, OnReady: func() { close(ready) }, Network: func(o *p2p.Options) {
+		o.DialTCP, o.ListenTCP, o.Connections = m.network.DialTCP(m.place), m.network.ListenTCP, connections
+	}}
+	if *logs {
+		o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("host", c.Name)
+	}
+	a, err := agent.New(c, o)
+	must(m.t, err)
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- a.Run(ctx) }()
+	m.end = func() {
+		cancel()
+		if err := <-done; err != nil {
+			m.t.Errorf("the agent of %s: %v", c.Name, err)
+		}
+	}
+	select {
+	case <-ready:
+		m.api = &http.Transport{DialContext: socket.DialContext, DisableCompression: true}
+	case err := <-done:
+		m.t.Fatalf("the agent of %s does not start: %v", c.Name, err)
+	}
+}
+
+// stop is what SIGTERM does. It may be called twice.
+func (m *machine) stop() {
+	if m.running() {
+		m.api.CloseIdleConnections()
+		m.api = nil
+		m.end()
+	}
+}
+
+// RoundTrip takes the calls of commands to the agent.
+func (m *machine) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !m.running() {
+		return nil, net.ErrClosed
+	}
+	return m.api.RoundTrip(r)
+}
+
+// result is all that the operator learns from a command.
+type result struct {
+	line, stdout, stderr string
+	code                 int
+}
+
+func (r result) String() string {
+	return fmt.Sprintf("%.150s: exit code %d\n%s", r.line, r.code, r.stderr)
+}
+
+// try runs a command on the machine.
+func (m *machine) try(args ...string) result {
+	var stdout, stderr bytes.Buffer
+	program := cli.Program{AddCommands: addCommands, Transport: m}
+	code := program.Run(context.Background(), append([]string{"--config", m.config()}, args...), strings.NewReader(""), &stdout, &stderr)
+	line := filepath.Base(m.dir) + "$ syncagent " + strings.ReplaceAll(strings.Join(args, " "), filepath.Dir(m.dir)+"/", "")
+	return result{line, strings.TrimSpace(stdout.String()), stderr.String(), code}
+}
+
+// run is try for a command that must succeed.
+func (m *machine) run(args ...string) result {
+	m.t.Helper()
+	r := m.try(args...)
+	if r.code != cli.ExitOK {
+		m.t.Fatal(r)
+	}
+	return r
+}
+
+func addCommands(env *cli.Env, root *cobra.Command) {
+	acl, id := aclcmd.ACL(), hostcmd.ID(env)
+	acl.AddCommand(aclcmd.Admit(env), aclcmd.Invite(env), aclcmd.Retire(env), aclcmd.Revoke(env), aclcmd.Handover(env),
+		aclcmd.Show(env), aclcmd.Can(env), aclcmd.Apply(env), aclcmd.Log(env), aclcmd.Revert(env))
+	id.AddCommand(hostcmd.IDNew(env))
+	root.AddCommand(acl, id, hostcmd.Init(env), hostcmd.Join(env), hostcmd.Token(env), hostcmd.Leave(env),
+		valuecmd.Put(env), valuecmd.Rm(env), valuecmd.Ls(env), statuscmd.Status(env), statuscmd.Hosts(env))
+}
+
+// decode returns the objects that a command printed with -o json.
+func decode[T any](t *testing.T, r result) (all []T) {
+	t.Helper()
+	for d := json.NewDecoder(strings.NewReader(r.stdout)); d.More(); {
+		var one T
+		if err := d.Decode(&one); err != nil {
+			t.Fatalf("%v\n%v in\n%s", r, err, r.stdout)
+		}
+		all = append(all, one)
+	}
+	return all
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
