@@ -68,6 +68,9 @@ func newLife(t *testing.T, seed uint64) *life {
 	first.start()
 	first.identify()
 	l.sign(first, "acl", "apply", l.edited(first, "@hosts   /  rw\n", rules))
+	for range 20 { // so that the cost of a young network does not depend on a few dice
+		l.write(first)
+	}
 	return l
 }
 
