@@ -34,7 +34,9 @@ type groupSettings struct {
 // build makes the mirrors of a configuration, and touches nothing. If this host lacks something that one of them needs, only that one
 // stays closed. An invalid trigger file holds up neither the other triggers nor the files.
 func (s *Set) build(c *config.Config) (*group, error) {
-	files := c.TriggerFiles()
+	files, hung := c.TriggerFiles(), s.disk.hanging(c)
+	answering := *c
+	answering.Templates = slices.DeleteFunc(slices.Clone(c.Templates), func(t config.TemplateConfig) bool { return hung[t.Destination] })
 	g := &group{settings: groupSettings{c.Mirrors, c.Templates, c.Triggers, map[string][]trigger.Spec{}}}
 	roots, taken := []string{}, c.OwnFiles()
 	for dir, read := range files {
@@ -50,10 +52,11 @@ func (s *Set) build(c *config.Config) (*group, error) {
 		configured = append(configured, spec)
 	}
 	round := trigger.NewRound()
+	var ofRoots []*Mirror
 	for i := range c.Mirrors {
 		mc := &c.Mirrors[i]
 		setup := s.setup(c, round, "mirror", mc.Title())
-		setup.Exclude = c.RenderedBelow(mc.Dir)
+		setup.Exclude = answering.RenderedBelow(mc.Dir)
 		setup.Triggers = slices.Concat(overlapping(mc.Prefix, configured), files[mc.TriggersDir].Specs)
 		if err := files[mc.TriggersDir].Err; err != nil {
 			setup.Unread = err.Error()
@@ -62,18 +65,21 @@ func (s *Set) build(c *config.Config) (*group, error) {
 		if err != nil {
 			return nil, badConfig("mirrors", i, err)
 		}
-		roots = append(roots, mc.Dir)
+		one.hung = hangsBelow(mc.Dir, hung) // it would not know which files a template there renders
+		if !one.hung {
+			roots, ofRoots = append(roots, mc.Dir), append(ofRoots, one)
+		}
 		g.list = append(g.list, one)
 	}
 	// The configuration refuses paths that overlap, so a symbolic link must lead there.
 	for i, err := range mirror.CheckEachDir(roots, taken) {
 		if err != nil {
-			g.list[i].closed = err.Error()
+			ofRoots[i].closed = err.Error()
 		}
 	}
 	for i := range c.Templates {
 		tc := &c.Templates[i]
-		one, err := s.newTemplate(tc, c, s.setup(c, round, "template", tc.Title()))
+		one, err := s.newTemplate(tc, c, s.setup(c, round, "template", tc.Title()), hung[tc.Destination])
 		if err != nil {
 			return nil, badConfig("templates", i, err)
 		}
@@ -110,9 +116,12 @@ func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
 	return one, nil
 }
 
-func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Setup) (*Mirror, error) {
-	closed := ""
-	file, err := tc.File()
+func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Setup, hung bool) (*Mirror, error) {
+	var err error
+	closed, file := "", filepath.Clean(tc.Destination)
+	if !hung {
+		file, err = tc.File()
+	}
 	if why := c.Taken(file); why != "" && err == nil {
 		err = fmt.Errorf("%s %s", file, why)
 	}
@@ -128,7 +137,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 	if err != nil {
 		return nil, err
 	}
-	one.closed, one.gate = closed, s.waves.newGate(tc.Destination, one.waveSettings())
+	one.closed, one.hung, one.gate = closed, hung, s.waves.newGate(tc.Destination, one.waveSettings())
 	return one, nil
 }
 
@@ -144,15 +153,15 @@ func overlapping(prefix string, specs []trigger.Spec) (some []trigger.Spec) {
 }
 
 // run keeps all files until ctx ends.
-func (g *group) run(ctx context.Context, prepare preparer) error {
+func (g *group) run(ctx context.Context, prepare preparer, disk *paths) error {
 	all, ctx := errgroup.WithContext(ctx)
 	for _, one := range g.list {
-		if one.paused || one.closed != "" {
+		if !one.runs() {
 			continue
 		}
 		one.triggers.Changing(ctx) // no command of another one starts before its files are in place
 		one.prepare = prepare
-		all.Go(func() error { return one.Run(ctx) })
+		all.Go(func() error { return one.runUnlessHung(ctx, disk) })
 		if one.gate != nil {
 			all.Go(func() error { one.gate.run(ctx, one); return nil })
 		}
@@ -160,21 +169,14 @@ func (g *group) run(ctx context.Context, prepare preparer) error {
 	return all.Wait()
 }
 
-// stalled returns the first mirror that makes no progress, or nil.
-func (g *group) stalled() *Mirror {
-	for _, one := range g.list {
-		if one.stalled() != "" {
-			return one
-		}
-	}
-	return nil
-}
-
 // missing returns what keeps mirrors closed or triggers from running; empty: nothing.
 func (g *group) missing() string {
 	var all strings.Builder
 	for _, one := range g.list {
 		all.WriteString(one.closed + one.triggerErr)
+		if one.hung {
+			all.WriteString(one.title + " hangs")
+		}
 	}
 	return all.String()
 }

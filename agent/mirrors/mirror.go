@@ -30,6 +30,7 @@ type Mirror struct {
 	triggerErr  string                 // why files in triggers_dir cannot be used; empty: all can
 	paused      bool                   // it does not run
 	closed      string                 // why it cannot run on this host at present; empty: it can
+	hung        bool                   // it does not run, because its path did not answer when it was made
 	rollouts    func() []string        // returns the prefixes whose rollout its files show; nil: not known
 	amend       func(*mirror.Status)   // see Setup
 	log         *slog.Logger
@@ -169,10 +170,15 @@ func (one *Mirror) Status() mirror.Status {
 	return s
 }
 
+// runs reports whether a mirror of the configuration is started.
+func (one *Mirror) runs() bool { return !one.paused && !one.hung && one.closed == "" }
+
 // stalled says which part of the mirror makes no progress; empty: none.
 func (one *Mirror) stalled() string {
 	var what string
 	switch {
+	case one.hung:
+		return "it cannot start: its file system does not answer"
 	case one.Stalled():
 		what = "its directory, its journal or its check does not answer"
 	case one.template != nil && one.template.Stalled():

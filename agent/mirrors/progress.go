@@ -72,14 +72,14 @@ func withDetail(p fleet.MirrorProgress, scope string) fleet.MirrorProgress {
 
 func (one *Mirror) progress(q question) (none fleet.MirrorProgress) {
 	s, failed, mirrored := one.file(q.Path, q.Version, q.visible)
-	runs := !one.paused && one.closed == ""
+	runs := one.runs()
 	switch {
 	case !mirrored, one.template != nil && !runs: // a template has an alarm then; what it uses is not known
 		return none
 	case one.paused:
 		return fleet.MirrorProgress{Mirrored: true, Fault: "mirror " + one.title + ": it is paused"}
 	case !runs:
-		return fleet.MirrorProgress{Mirrored: true, Fault: "mirror " + one.title + notRunning + one.closed}
+		return fleet.MirrorProgress{Mirrored: true, Fault: "mirror " + one.title + notRunning + cmp.Or(one.closed, one.stalled())}
 	}
 	return withDetail(stageOf(one.title, s, failed, q), scopeOf(one.mode, one.Mirror.Status().Prefix))
 }

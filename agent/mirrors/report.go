@@ -40,7 +40,7 @@ func ReportTemplate(ctx context.Context, c *client.Client, m *mirror.Mirror, sou
 func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 	if c == nil {
 		one.withoutWaves("they need the agent of this host, and --server names another")
-		return one.Run(ctx)
+		return one.runUnlessHung(ctx, &paths{})
 	}
 	one.prepare = prepareBy(c)
 	reports, stop := context.WithCancelCause(context.WithoutCancel(ctx))
@@ -57,7 +57,7 @@ func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 			one.log.Info("the agent takes no reports of this mirror: its status and rollouts do not show it", "error", err)
 		}
 	})
-	return one.Run(ctx)
+	return one.runUnlessHung(ctx, &paths{})
 }
 
 // AwaitValue says, before Serve, that the prefix may turn out to be a single value, for which another mirror will take over. Until it

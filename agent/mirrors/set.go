@@ -21,7 +21,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"syncagent/agent/alarm"
-	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
@@ -62,6 +61,7 @@ type Set struct {
 	waves    *waves
 	services *services
 	stateDir string
+	disk     paths
 	raised   alarmTexts // at the last look
 
 	changing sync.Mutex     // held while next is made
@@ -95,13 +95,6 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 func (s *Set) Replace(c *config.Config) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
-	if stalled := s.current().stalled(); stalled != nil { // it cannot be stopped, so no other mirror would run until it continues
-		if old := s.config; reflect.DeepEqual(old.Mirrors, c.Mirrors) && reflect.DeepEqual(old.Templates, c.Templates) && reflect.DeepEqual(old.Triggers, c.Triggers) {
-			return nil
-		}
-		return &api.Error{Code: api.CodePrecondition, Message: "mirror " + stalled.title + " makes no progress, so the mirrors cannot be replaced",
-			Hint: "repair its file system and reload again, or take it out of the configuration and restart the agent"}
-	}
 	next, err := s.build(c)
 	if err != nil {
 		return err
@@ -126,7 +119,7 @@ func (s *Set) Retry() {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	before := s.current().missing()
-	if before == "" || s.current().stalled() != nil {
+	if before == "" {
 		return
 	}
 	if next, err := s.build(s.config); err == nil && next.missing() != before {
@@ -192,7 +185,7 @@ func (s *Set) runGroups(ctx context.Context) error {
 		s.now, s.next, s.stop = cmp.Or(s.next, s.now), nil, stop
 		now := s.now
 		s.mu.Unlock()
-		err := now.run(own, s.prepare)
+		err := now.run(own, s.prepare, &s.disk)
 		if err == nil {
 			<-own.Done() // none are configured
 		}

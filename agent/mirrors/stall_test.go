@@ -61,10 +61,6 @@ func TestOnlyAMirrorWithoutProgressIsStalled(t *testing.T) {
 					continue
 				}
 				stalled = true
-				set := &Set{now: &group{list: []*Mirror{m}}, config: &config.Config{}}
-				if set.Replace(&config.Config{}) != nil || set.Replace(&config.Config{Mirrors: []config.MirrorConfig{{}}}) == nil || set.next != nil {
-					t.Fatal("a reload would stop the other mirrors, and wait for this one")
-				}
 				if p, _ := m.Progress("/p/a"); !strings.Contains(p.Fault, "no progress") || len(found) > 1 {
 					t.Fatalf("--wait gets %q, and the alarms are %v", p.Fault, found)
 				}

@@ -1,0 +1,122 @@
+package mirrors
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"syncagent/agent/config"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/stall"
+)
+
+// A call to a mount that hangs cannot be cancelled, so only the goroutine of a mirror may make one. A mirror whose path hangs is left out
+// when a group is made, until Set.Retry finds that it answers. One that hangs at the end of its group is left behind. It keeps the lock of
+// its journal, so its successor begins only after it has ended.
+
+const (
+	hangCheck    = time.Second // how often the end of a group looks whether it waits for a mirror that hangs
+	probesAtOnce = 32          // each may take a thread
+)
+
+// paths finds out whether paths can be looked up. The zero value is ready, and safe for concurrent use.
+type paths struct {
+	lookUp func(path string) // for tests; nil: on the disk
+
+	mu     sync.Mutex
+	probes map[string]*stall.Probe[struct{}]
+}
+
+// hangs takes two seconds to report that a path hangs, and no time to report that it still does.
+func (p *paths) hangs(path string) bool {
+	p.mu.Lock()
+	if p.probes == nil {
+		p.probes = map[string]*stall.Probe[struct{}]{}
+	}
+	probe := p.probes[path]
+	if probe == nil {
+		probe = &stall.Probe[struct{}]{}
+		p.probes[path] = probe
+	}
+	p.mu.Unlock()
+	_, answered := probe.Call(func() (none struct{}) {
+		if p.lookUp != nil {
+			p.lookUp(path)
+		} else {
+			_, _ = filepath.EvalSymlinks(path) // an error is an answer, too
+		}
+		return none
+	})
+	return !answered
+}
+
+// hanging returns those of the directories and destinations of a configuration that hang.
+func (p *paths) hanging(c *config.Config) map[string]bool {
+	var rest []string
+	for i := range c.Mirrors {
+		rest = append(rest, c.Mirrors[i].Dir)
+	}
+	for i := range c.Templates {
+		rest = append(rest, c.Templates[i].Destination)
+	}
+	hung := map[string]bool{}
+	// An answer may have come from a cache that has expired while another path took its time. So the last round has to be a quick one.
+	for before := -1; len(hung) > before; {
+		before = len(hung)
+		var probing errgroup.Group
+		probing.SetLimit(probesAtOnce)
+		hangs := make([]bool, len(rest))
+		for i, path := range rest {
+			probing.Go(func() error {
+				hangs[i] = p.hangs(path)
+				return nil
+			})
+		}
+		_ = probing.Wait() // none fails
+		for i, path := range rest {
+			if hangs[i] {
+				hung[path] = true
+			}
+		}
+		rest = slices.DeleteFunc(rest, func(path string) bool { return hung[path] })
+	}
+	return hung
+}
+
+// hangsBelow reports whether a directory, or a path in it, is among those that hang.
+func hangsBelow(dir string, hung map[string]bool) bool {
+	for path := range hung {
+		if record.Covers(filepath.Clean(dir), filepath.Clean(path)) {
+			return true
+		}
+	}
+	return false
+}
+
+// runUnlessHung is Run, but does not wait for a mirror that hangs after the end of ctx.
+func (one *Mirror) runUnlessHung(ctx context.Context, disk *paths) error {
+	ended := make(chan error, 1)
+	go func() { ended <- one.Run(ctx) }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+	}
+	for {
+		select {
+		case err := <-ended:
+			return err
+		case <-time.After(hangCheck):
+		}
+		if one.stalled() != "" || disk.hangs(one.Status().Dir) {
+			cmp.Or(one.log, slog.Default()).Warn("the mirror hangs, and is left behind: it ends when its file system answers")
+			return nil
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package mirrors
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"syncagent/agent/alarm"
+	"syncagent/agent/config"
+	"syncagent/internal/stall"
+)
+
+func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		top, c, answers := t.TempDir(), config.Default(), make(chan struct{})
+		c.DataDir = filepath.Join(top, "data")
+		for _, dir := range []string{"nfs/a", "local", "above"} {
+			m := config.DefaultMirror()
+			m.Name, m.Prefix, m.Dir = dir, "/p", filepath.Join(top, dir)
+			c.Mirrors = append(c.Mirrors, m)
+		}
+		c.Templates = []config.TemplateConfig{{Name: "template", Source: "/t", FromStore: true, Destination: filepath.Join(top, "above/nfs/t")}}
+		set, err := NewSet(&config.Config{DataDir: c.DataDir}, Options{Alarms: alarm.New(quiet()), Log: quiet()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		set.disk.lookUp = func(path string) {
+			if strings.Contains(path, "/nfs/") {
+				<-answers
+			}
+		}
+		if err := set.Replace(&c); err != nil {
+			t.Fatal(err)
+		}
+		for _, one := range set.last().list {
+			found := alarmTexts{}
+			one.addAlarms(found, nil)
+			if healthy := one.title == "local"; one.runs() != healthy || (found[alarmStalled][one.title] == "") != healthy {
+				t.Errorf("%s runs: %t, with the alarms %v", one.title, one.runs(), found)
+			}
+		}
+		set.now, set.next = set.next, nil
+		close(answers)
+		synctest.Wait()
+		set.Retry()
+		for _, one := range set.last().list {
+			if !one.runs() {
+				t.Errorf("the mount answers, but %s is %+v", one.title, one.Status())
+			}
+		}
+	})
+}
+
+func TestAStopLeavesAHungMirrorBehind(t *testing.T) {
+	t.Parallel()
+	const hang = 3 * stall.Limit
+	for dirHangs, within := range map[bool]time.Duration{true: 5 * time.Second, false: stall.Limit + 5*time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			m, err := New(&config.MirrorConfig{Prefix: "/p", Dir: filepath.Join(t.TempDir(), "d")}, slowSource{hang},
+				Setup{StateDir: t.TempDir(), Log: quiet(), poll: time.Hour})
+			if err != nil {
+				t.Fatal(err)
+			}
+			disk := paths{lookUp: func(string) {
+				if dirHangs {
+					time.Sleep(hang)
+				}
+			}}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			start := time.Now()
+			if err := (&group{list: []*Mirror{m}}).run(ctx, nil, &disk); err != nil || time.Since(start) > within {
+				t.Errorf("the directory hangs: %t; the stop took %s: %v", dirHangs, time.Since(start), err)
+			}
+			time.Sleep(20 * hang) // until the mirror has ended
+		})
+	}
+}
