@@ -81,6 +81,8 @@ func peerOf(target string) string {
 	return id
 }
 
+var errNoHandshake = errors.New("the port is open, but no agent completes a handshake there")
+
 // greet makes a handshake at an address that answers, because any program can take a connection. id may be empty.
 func (d *diagnosis) greet(ctx context.Context, network, at, id string) reached {
 	r := reached{network: network}
@@ -90,7 +92,7 @@ func (d *diagnosis) greet(ctx context.Context, network, at, id string) reached {
 	k, err := d.identify(ctx, network, at)
 	switch {
 	case err != nil:
-		r.err = fmt.Errorf("the port is open, but no agent completes a handshake there: %w", err)
+		r.err = fmt.Errorf("%w: %w", errNoHandshake, err)
 	case id != "" && k.String() != id:
 		r.other = k.String()
 	}
@@ -123,6 +125,9 @@ func (d *diagnosis) reached(target string, results []reached) {
 	case len(answers) > 0:
 		unreachable("bootstrap", "let TCP to that port through firewalls: an address without a peer ID is asked by TCP who it is", "%s answers by %s only (%s)",
 			target, strings.Join(answers, " and "), strings.Join(faults, "; "))
+	case errors.Is(results[0].err, errNoHandshake):
+		unreachable("bootstrap", "if an agent is running there, the network drops large packets: lower the MTU of the interface",
+			"%s does not answer (%s)", target, strings.Join(faults, "; "))
 	default:
 		unreachable("bootstrap", "is an agent running there, is the name right, does a firewall let TCP and UDP through?", "%s does not answer (%s)",
 			target, strings.Join(faults, "; "))

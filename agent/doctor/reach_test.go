@@ -99,3 +99,14 @@ func TestDoctorExchange(t *testing.T) {
 		}
 	}
 }
+
+// Where large packets vanish the port answers, but no handshake ends. A firewall is then the wrong thing to look at.
+func TestAnOpenPortWithoutAHandshakeLeadsToTheMTU(t *testing.T) {
+	d := diagnosis{identify: func(context.Context, string, string) (record.PublicKey, error) {
+		return record.PublicKey{}, context.DeadlineExceeded
+	}}
+	d.reached("web1:7424", []reached{d.greet(t.Context(), "tcp", "web1:7424", "")})
+	if f := d.findings[0]; f.Severity != SeverityFail || !strings.Contains(f.Hint, "MTU") {
+		t.Errorf("%+v", f)
+	}
+}
