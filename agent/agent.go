@@ -212,11 +212,12 @@ func (r *running) openStore() error {
 		return err
 	}
 	r.invited = invitation != nil
+	alarms := &alarm.Store{Alarms: a.alarms}
 	r.store, err = crdtstore.Open(crdtstore.Options{
 		Name: c.AgentName(), Invitation: invitation,
 		Dir: c.DataDir, Network: a.network, Key: a.key, Admins: a.admins, AdminsFixed: c.AdminsFixed, MinSerial: minSerial, MinHash: minHash,
 		History: time.Duration(c.Store.History), Deletes: time.Duration(c.Store.Deletes), MinFree: uint64(c.Store.MinFree), PeerOrigins: c.Limits.PeerOrigins,
-		Log: a.log.With("part", "store"), Alarm: a.alarms.Set,
+		Log: a.log.With("part", "store"), Alarm: alarms.Set, OnDamage: alarms.RowsDamaged,
 		// The store calls these while Run serves, when node is set.
 		OnCommit: func(blocks []record.Outgoing) {
 			for _, b := range blocks {

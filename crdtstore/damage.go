@@ -63,6 +63,9 @@ func (n *Snapshot) corrupt(path string, err error) error {
 func (s *Store) rowsDamaged(err error) {
 	if errors.Is(err, ErrCorrupt) {
 		s.markDamaged(err)
+		if s.options.OnDamage != nil {
+			s.options.OnDamage()
+		}
 		s.alarm("corrupt", err.Error()+"; restart the agent: it rebuilds its store from all that is intact")
 	}
 }

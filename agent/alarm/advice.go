@@ -24,6 +24,9 @@ var advice = map[string]string{
 		"if deployments replace the directory, name its parent in ReadWritePaths=",
 	cause.Closed: "correct the setting that the message names, or add what this host lacks; syncagent config check lists all errors",
 
+	cause.DamagedValue: "check the disk; the repair is automatic. Restart the agent later to clear the alarm",
+	cause.DamagedRows:  "check the disk, and restart the agent now: it rebuilds its store",
+
 	cause.Revoked:    "a revoked key never counts again: join with a new identity, in another directory (syncagent join TOKEN --dir DIR)",
 	cause.Unlisted:   "if that is a mistake: syncagent acl admit NAME on the host with the admin key",
 	cause.WrongClock: "compare the clocks of the hosts (date -u), and fix the time service where it is wrong",

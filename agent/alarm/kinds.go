@@ -72,7 +72,7 @@ var Kinds = []Kind{
 		"check the disk and the kernel's log (dmesg); writes continue when the disk answers", false},
 	{codeClock, "this host's clock, or agent time, differs from that of other hosts by more than five minutes: writes are refused, unless the message says that they continue",
 		"fix the time service of this host; if agent time is still ahead when the clock is right, run syncagent doctor --reset-clock", false},
-	{"corrupt", "stored data no longer matches its hash",
+	{codeCorrupt, "stored data no longer matches its hash",
 		"check the disk. If the message says \"fetched again\", the repair is automatic; restart the agent later to clear the alarm. " +
 			"Otherwise restart it now: it rebuilds its store", true},
 	{"value-lost", "a value, or a part of it, is damaged or missing here, and no other agent has sent it: the value cannot be read",

@@ -29,6 +29,12 @@ const (
 // Services is the cause if the mirror that follows the services of groups has refused a file, or holds one.
 const Services = "services"
 
+// Of stored data that is corrupt.
+const (
+	DamagedValue = "damaged-value" // it is fetched again
+	DamagedRows  = "damaged-rows"  // the next start rebuilds the store
+)
+
 // Of the agent.
 const (
 	Revoked    = "revoked"     // the policy revokes the key of this host

@@ -1,0 +1,31 @@
+package alarm
+
+import (
+	"sync/atomic"
+
+	"syncagent/internal/cause"
+)
+
+const codeCorrupt = "corrupt"
+
+// Store passes the alarms of the store on, and gives damage the advice for its cause. It is safe for concurrent use.
+type Store struct {
+	Alarms *Alarms
+
+	rebuild atomic.Bool
+}
+
+// RowsDamaged notes that only a restart repairs the store. That advice stays, whatever damage is found later.
+func (s *Store) RowsDamaged() { s.rebuild.Store(true) }
+
+// Set is Alarms.Set.
+func (s *Store) Set(code, message string) {
+	switch {
+	case code != codeCorrupt || message == "":
+		s.Alarms.Set(code, message)
+	case s.rebuild.Load():
+		s.Alarms.RaiseFor(cause.DamagedRows, code, "", message)
+	default:
+		s.Alarms.RaiseFor(cause.DamagedValue, code, "", message)
+	}
+}
