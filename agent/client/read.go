@@ -132,7 +132,8 @@ func (c *Client) Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*api
 	}
 	switch e := api.ErrorOf(stream.Err()); {
 	case e == nil || e.Message != api.UnknownField:
-	case r.GetNames(): // an older agent, here and below
+	case r.GetChangedAfter() != "": // an older agent, here and below. No other call can tell what has changed
+	case r.GetNames():
 		r.Names = false
 		return c.Entries(ctx, r, fn)
 	case len(r.GetPaths()) > 0:
