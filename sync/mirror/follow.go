@@ -109,8 +109,6 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 	defer s.local.Close()
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
-	guard := time.NewTicker(rootCheckEvery)
-	defer guard.Stop()
 	for waits, failures := 0, 0; ; {
 		if err := s.pass(ctx); err != nil {
 			return synced, err
@@ -142,10 +140,10 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 			expired = time.After(time.Until(s.stepper.NextExpiry))
 		}
 	wait:
-		s.m.work.Allow(rootCheckEvery) // the guard ends the wait by then
+		s.m.work.Allow(rootCheckEvery) // the check of the root ends the wait by then
 		select {
 		case <-expired:
-		case <-guard.C:
+		case <-pause.Beat(rootCheckEvery):
 			if s.root.Check() == nil { // else the next pass meets the error
 				goto wait
 			}

@@ -316,8 +316,6 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 		return false, err
 	}
 	every := max(pollEvery, 20*r.took) // what cannot be rendered may take long to say so
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
 	for {
 		s.work.Allow(every)
 		select {
@@ -331,7 +329,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 				err = errors.New("the watch ended")
 			}
 			return false, err
-		case <-ticker.C:
+		case <-pause.Beat(every):
 			if r.err != nil || r.Used.filesChanged() {
 				return false, nil
 			}
