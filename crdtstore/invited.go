@@ -22,6 +22,8 @@ const (
 	heartbeatEarly = time.Minute     // so much before the gap between two is used up
 	admissionAhead = time.Minute     // how far the clock of a new host may be ahead
 	maxFirstBlock  = 2 << 10         // bytes of the block that a new host shows
+
+	stoppedPerPlace = 100 // hosts that have stopped and are still members, for each host that an invitation allows at a time
 )
 
 // ErrInvitation wraps the reason why an invitation does not admit a host.
@@ -47,7 +49,7 @@ func (s *Store) FirstBlock(ctx context.Context) ([]byte, error) {
 	return block, nil
 }
 
-// keepAlive publishes the heartbeats of this host until ctx ends.
+// keepAlive publishes the heartbeats of this host and notes its first sync, until ctx ends.
 func (s *Store) keepAlive(ctx context.Context) {
 	for {
 		next := heartbeatLook
@@ -55,10 +57,23 @@ func (s *Store) keepAlive(ctx context.Context) {
 			s.log.Warn("no heartbeat published", "error", err)
 			next = historyEvery
 		}
+		if err := s.noteSync(ctx); err != nil && ctx.Err() == nil {
+			s.log.Warn("first sync not noted", "error", err)
+			next = historyEvery
+		}
 		if !pause.For(ctx, next) {
 			return
 		}
 	}
+}
+
+// noteSync ends, also for later runs, the time in which this store believes the date of an admission.
+func (s *Store) noteSync(ctx context.Context) error {
+	p := s.Policy()
+	if p == nil || !s.compactor.Synced() || !s.loop.Unsynced() || len(p.File().Invitations()) == 0 {
+		return nil
+	}
+	return s.loop.RunTask(ctx, (*apply.Turn).NoteSync)
 }
 
 // publishHeartbeat publishes a heartbeat if this host came by an invitation, and the last one is old or says that it has stopped.
@@ -82,8 +97,8 @@ func (s *Store) publishHeartbeat(ctx context.Context) error {
 // Leave publishes that this agent stops, if the host came by an invitation. That frees its place until the store is opened again.
 func (s *Store) Leave(ctx context.Context) error {
 	s.leaving.Store(true)
-	if !s.Policy().Invited(s.self) {
-		return nil
+	if err := s.noteSync(ctx); err != nil || !s.Policy().Invited(s.self) { // keepAlive may not get another turn
+		return err
 	}
 	return s.loop.RunTask(ctx, func(t *apply.Turn) error { return t.PublishHeartbeat(record.Stops) })
 }
@@ -145,7 +160,7 @@ func (s *Store) checkFirst(host record.PublicKey, raw []byte) error {
 	}
 	// A store that is new or was off takes members of long standing for strangers. It has to believe the date of their admission, or
 	// it could never catch up. Anybody with the invitation can forge that date, so all other stores go by their own clock.
-	if admitted <= by[0].Until.UnixMilli() && !s.compactor.Synced() && s.loop.Missed(admitted) {
+	if !s.compactor.Synced() && s.loop.Missed(admitted, by[0].Until.UnixMilli()) {
 		return nil
 	}
 	return checkRoom(p, by[0], host, now)
@@ -169,7 +184,7 @@ func checkRoom(p *acl.Policy, i acl.Invitation, host record.PublicKey, now time.
 	if live >= i.Hosts {
 		return fmt.Errorf("%w: all %d hosts of it are there; stop or retire some, or make another with `syncagent acl invite %s`", ErrInvitation, live, shell.Quote(i.Group))
 	}
-	if stopped >= acl.MaxInvited { // or one stolen invitation could add members without end
+	if stopped >= min(stoppedPerPlace*i.Hosts, acl.MaxInvited) { // nobody can check that a host has stopped
 		return fmt.Errorf("%w: %d of its hosts have stopped and are not retired yet; make another, with a shorter --away: `syncagent acl invite %s`", ErrInvitation, stopped, shell.Quote(i.Group))
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/acl"
 	"syncagent/crdtstore/record"
 )
 
@@ -96,6 +97,22 @@ func TestAdmissionAfterTheEnd(t *testing.T) {
 			a.caughtUpNow()
 			return a
 		}, false},
+		"new disk, synced and restarted": {func(n *testNet) *node {
+			n.clock.advance(month)
+			return syncAndRestart(n.start("a", nil), n)
+		}, false},
+		"was off, synced and restarted": {func(n *testNet) *node {
+			a := n.start("a", nil)
+			a.stop()
+			n.clock.advance(month)
+			return syncAndRestart(n.start("a", a.disk), n)
+		}, false},
+		"only host, made after the date": {func(n *testNet) *node {
+			n.clock.advance(time.Hour)
+			a := n.start("a", nil)
+			n.clock.advance(month)
+			return a
+		}, false},
 		"new disk with later blocks": {func(n *testNet) *node {
 			n.clock.advance(month)
 			a, b := n.start("a", nil), n.start("b", nil)
@@ -117,6 +134,35 @@ func TestAdmissionAfterTheEnd(t *testing.T) {
 				t.Errorf("%v, want it taken: %v", err, c.taken)
 			}
 		})
+	}
+}
+
+func syncAndRestart(a *node, n *testNet) *node {
+	a.apply(n.inviting(1))
+	a.caughtUpNow()
+	if err := a.Leave(n.t.Context()); err != nil {
+		n.t.Fatal(err)
+	}
+	a.stop()
+	return n.start(a.name, a.disk)
+}
+
+// TestStoppedHostsAreBounded: a thief who says that each host has stopped must not turn an invitation for one host into one for thousands.
+func TestStoppedHostsAreBounded(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	a := n.start("a", nil)
+	a.apply(n.inviting(1))
+	invitation, now := a.Policy().File().Invitations()[0], a.AgentTime()
+	var seen []record.Sighting
+	for stopped := 1; stopped <= stoppedPerPlace; stopped++ {
+		host := record.PublicKey{byte(stopped)}
+		seen = append(seen, record.Sighting{By: invitation.Key, Host: host, At: record.HLCFromMilli(now.UnixMilli())},
+			record.Heartbeat(host, "host", now.UnixMilli()+1, record.Stops))
+		p := a.Policy().WithHosts(a.network, seen, acl.Observer{Self: a.self, Now: now})
+		if err := checkRoom(p, invitation, record.PublicKey{}, now); (err == nil) != (stopped < stoppedPerPlace) {
+			t.Fatalf("with %d stopped hosts: %v", stopped, err)
+		}
 	}
 }
 

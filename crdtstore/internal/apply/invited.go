@@ -88,12 +88,32 @@ func (l *Loop) loadSleep(v disk.View) error {
 	return err
 }
 
-// Missed reports whether this store cannot know of a host that was admitted at a time, Unix milliseconds: it did not exist yet or its
-// agent was off, and it has nothing that another host began later.
-func (l *Loop) Missed(at int64) bool {
+// loadSynced reads what NoteSync stored.
+func (l *Loop) loadSynced(v disk.View) error {
+	row, _, err := v.Get(schema.SyncedKey)
+	if len(row) == 8 {
+		l.firstSync.Store(int64(binary.BigEndian.Uint64(row)))
+	}
+	return err
+}
+
+// Unsynced reports whether no complete sync was noted since the store was made, or since the sleep that still counts.
+func (l *Loop) Unsynced() bool { return l.firstSync.Load() < max(l.born, l.Clock.Sleep().Woke) }
+
+// NoteSync stores that there was a complete sync, so that a restart does not make the store Unsynced again.
+func (t *Turn) NoteSync() error {
+	t.loop.firstSync.Store(t.now)
+	t.rows.Set(schema.SyncedKey, schema.U64(uint64(t.now)))
+	return nil
+}
+
+// Missed reports whether this store cannot know of a host that was admitted at a time, by an invitation that ends at another, both in
+// Unix milliseconds. The store was made after the end, or its agent was off at the admission. It has not synced since, and has nothing
+// that another host began later.
+func (l *Loop) Missed(at, end int64) bool {
 	now, slept := l.Clock.Milli(), l.Clock.Sleep().For
 	wasOff := slept > 0 && at >= now-(slept+clock.SleepFrom).Milliseconds()
-	if at >= l.born && !wasOff {
+	if at > end || end >= l.born && !wasOff || !l.Unsynced() {
 		return false
 	}
 	for id := range l.Chains.Load().Ends {

@@ -155,6 +155,9 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 	if err := l.loadSleep(v); err != nil {
 		return err
 	}
+	if err := l.loadSynced(v); err != nil {
+		return err
+	}
 	l.Clock.Set(l.counters.AgentTime)
 	if err := l.loadPolicies(v); err != nil {
 		return err

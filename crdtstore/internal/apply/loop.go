@@ -129,6 +129,7 @@ type memory struct {
 	// Identity and chains.
 	incarnation uint64       // random number of the store; one that another identity takes over gets another
 	born        int64        // agent time at which the store got its incarnation, Unix milliseconds
+	firstSync   atomic.Int64 // agent time of the first complete sync after that, or after a sleep; see NoteSync
 	replaced    bool         // the store belonged to another identity
 	last        *chain.State // after the last turn, published or not
 	chain       chain.ID     // the own chain; none before the first own block of this run

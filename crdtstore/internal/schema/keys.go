@@ -34,6 +34,7 @@ var (
 	OldPeerKey    = []byte("mo") // when a member of format 1 was met last
 	PolicyMarkKey = []byte("mp") // a hash of the policies by which the rows are judged, or being judged
 	SleepKey      = []byte("mw") // for how long the agent was off last, and when it woke
+	SyncedKey     = []byte("my") // when the store had its first complete sync after it was made, or after the agent was off
 	ScrubKey      = []byte("mx") // nothing: rewrite the store at the next start
 )
 
