@@ -140,7 +140,7 @@ func (ax *addrExchange) forwardRecord(signed []byte, from peer.ID) {
 	ax.n.dialer.Wake()
 	for _, s := range ax.n.members() {
 		if s.id != from {
-			s.records.put(signed, len(signed))
+			s.records.Put(signed, len(signed))
 		}
 	}
 }
@@ -166,7 +166,7 @@ func (ax *addrExchange) noteOwnRecord(s *session, signed []byte) {
 		return // without a valid one, it is reached as it was
 	}
 	if held, ok := ax.n.book.Get(s.id); ok && !bytes.Equal(held.Signed, signed) {
-		s.records.put(held.Signed, len(held.Signed))
+		s.records.Put(held.Signed, len(held.Signed))
 	}
 }
 

@@ -128,7 +128,7 @@ func (br *broadcaster) validate(_ context.Context, from peer.ID, m *pubsub.Messa
 		br.n.limits.Of(from).CountDuplicate() // no violation, as it may have forwarded what its origin sent
 		return pubsub.ValidationReject
 	}
-	if s != nil && s.inbox.put(g, len(m.Data)) {
+	if s != nil && s.inbox.Put(g, len(m.Data)) {
 		for _, b := range g.Blocks {
 			br.seen.Add(b.Digest, from)
 		}
@@ -167,11 +167,11 @@ func (br *broadcaster) byMembers(g *codec.Gossip) bool {
 
 // gossipLoop hands one peer's gossiped blocks to the replica. All that came during a commit are handed over together.
 func (br *broadcaster) gossipLoop(ctx context.Context, s *session) {
-	for s.inbox.ready.Wait(ctx) {
+	for s.inbox.Ready.Wait(ctx) {
 		ask := s
 		var parcels []record.Parcel
 		forwarded := false
-		for _, g := range s.inbox.take() {
+		for _, g := range s.inbox.Take() {
 			ask = br.origin(s, g)
 			forwarded = forwarded || g.ForwardedBy(s.id)
 			parcels = append(parcels, g.Parcels...)

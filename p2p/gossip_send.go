@@ -13,6 +13,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/dedup"
+	"syncagent/p2p/internal/mailbox"
 )
 
 const (
@@ -67,12 +68,12 @@ func isBulk(queue []record.Outgoing) bool {
 // lock of their own, under which no other is taken.
 type broadcaster struct {
 	n      *Node
-	outbox *mailbox[record.Outgoing] // own blocks that wait to be sent
+	outbox *mailbox.Box[record.Outgoing] // own blocks that wait to be sent
 	seen   *dedup.Blocks
 }
 
 func newBroadcaster(n *Node) *broadcaster {
-	return &broadcaster{n: n, outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes), seen: dedup.New()}
+	return &broadcaster{n: n, outbox: mailbox.New[record.Outgoing](maxOutbox, maxOutboxBytes), seen: dedup.New()}
 }
 
 // needsForwarding reports whether members should forward an own message that follows the last one after so long. A busy agent that
@@ -100,7 +101,7 @@ func (n *Node) Publish(o record.Outgoing) {
 		size += len(e.Bytes)
 	}
 	n.broadcaster.seen.Add(record.DigestOf(o.Block), "")
-	if !n.broadcaster.outbox.put(o, size) {
+	if !n.broadcaster.outbox.Put(o, size) {
 		n.stats.dropped.Inc()
 	}
 }
@@ -110,9 +111,9 @@ func (br *broadcaster) run(ctx context.Context, topic *pubsub.Topic) {
 	sent := rate.NewLimiter(paceMost, paceBurst)
 	var serial uint64
 	var last time.Time // of the message before
-	for br.outbox.ready.Wait(ctx) {
+	for br.outbox.Ready.Wait(ctx) {
 		br.n.syncer.noteBlocks()
-		queue := br.outbox.take()
+		queue := br.outbox.Take()
 		rights := br.n.replica.Rights()
 		if rights.Serial() != serial { // gossip goes to all connected peers: those that lost their membership must go first
 			serial = rights.Serial()
@@ -210,7 +211,7 @@ func (br *broadcaster) push(queue []record.Outgoing, rights record.Rights) {
 				frames[string(key)] = pushFrames(p, early)
 			}
 			for _, payload := range frames[string(key)] {
-				if !s.pushes.put(payload, len(payload)) {
+				if !s.pushes.Put(payload, len(payload)) {
 					br.n.stats.dropped.Inc() // the peer will ask for them
 				}
 			}
@@ -235,8 +236,8 @@ func (br *broadcaster) pushLoop(ctx context.Context, s *session) {
 	defer func() { done(nil) }()
 	var fast bool
 	var measured time.Time
-	for s.pushes.ready.Wait(ctx) {
-		payloads, bytes := s.pushes.take(), 0
+	for s.pushes.Ready.Wait(ctx) {
+		payloads, bytes := s.pushes.Take(), 0
 		for _, payload := range payloads {
 			bytes += len(payload)
 		}

@@ -21,7 +21,7 @@ func TestPublishNeverBlocks(t *testing.T) {
 	for range 2 * maxOutbox { // nobody takes them: Run is not called
 		n.Publish(o)
 	}
-	if queue := n.broadcaster.outbox.take(); len(queue) == 0 || len(queue)*len(o.Entries[0].Bytes) > maxOutboxBytes || len(queue) > maxOutbox {
+	if queue := n.broadcaster.outbox.Take(); len(queue) == 0 || len(queue)*len(o.Entries[0].Bytes) > maxOutboxBytes || len(queue) > maxOutbox {
 		t.Errorf("%d blocks wait", len(queue))
 	}
 }
@@ -109,11 +109,7 @@ func TestNothingIsPublishedToNobody(t *testing.T) {
 	go n.broadcaster.run(t.Context(), topic)
 	for range 2 { // when the second was taken the first is done with
 		n.Publish(r.put([]byte("v"), "/alone"))
-		eventually(t, func() bool {
-			n.broadcaster.outbox.mu.Lock()
-			defer n.broadcaster.outbox.mu.Unlock()
-			return len(n.broadcaster.outbox.items) == 0
-		}, "the publisher takes it")
+		eventually(t, func() bool { return n.broadcaster.outbox.Len() == 0 }, "the publisher takes it")
 	}
 	if err := topic.Publish(t.Context(), []byte("by the test itself")); err != nil {
 		t.Fatal(err)
