@@ -118,21 +118,12 @@ func (sy *syncer) askMissing(ctx context.Context, s *session, f *codec.Conn, r *
 // differ, one of the two stores is damaged.
 func (sy *syncer) compareHeads(ctx context.Context, s *session, f *codec.Conn, r *synced) error {
 	ours := sy.n.replica.Heads()
-	if err := f.Write(codec.FrameHeads, codec.EncodeHeads(ours)); err != nil {
-		return err
+	for from := 0; from < max(len(ours), 1) && r.blocks == 0 && r.unknown == 0; from += codec.HeadsPerQuestion { // until a difference is explained
+		if err := sy.askHeads(ctx, s, f, r, ours[from:min(from+codec.HeadsPerQuestion, len(ours))]); err != nil {
+			return err
+		}
 	}
-	err := sy.receive(ctx, s, f, r)
-	if err != nil {
-		return err
-	}
-	r.missing, err = sy.n.replica.Unknown(r.heads)
-	if err != nil {
-		return err
-	}
-	if err := sy.askMissing(ctx, s, f, r, askRounds); err != nil {
-		return err
-	}
-	same := len(ours) <= codec.MaxDigests && r.blocks == 0 && r.unknown == 0 && r.note.Digest != sy.n.replica.BlockDigest() && slices.Equal(ours, sy.n.replica.Heads())
+	same := r.blocks == 0 && r.unknown == 0 && r.note.Digest != sy.n.replica.BlockDigest() && slices.Equal(ours, sy.n.replica.Heads())
 	s.mu.Lock()
 	if same {
 		s.sameRounds++
@@ -141,6 +132,23 @@ func (sy *syncer) compareHeads(ctx context.Context, s *session, f *codec.Conn, r
 	}
 	s.mu.Unlock()
 	return nil
+}
+
+// askHeads sends some of our heads, and fetches the blocks that we lack among those that the peer answers with.
+func (sy *syncer) askHeads(ctx context.Context, s *session, f *codec.Conn, r *synced, ours []record.Digest) error {
+	if err := f.Write(codec.FrameHeads, codec.EncodeDigests(ours)); err != nil {
+		return err
+	}
+	r.heads = nil
+	err := sy.receive(ctx, s, f, r)
+	if err != nil {
+		return err
+	}
+	r.missing, err = sy.n.replica.Unknown(r.heads)
+	if err != nil {
+		return err
+	}
+	return sy.askMissing(ctx, s, f, r, askRounds)
 }
 
 // delivery returns when the replica has stored what one frame brought.

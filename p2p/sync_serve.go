@@ -59,7 +59,7 @@ func (sy *syncer) serveHeads(s *session, f *codec.Conn, payload []byte) error {
 	if before != after || s.knowsFormat1Only() {
 		count = ^uint32(0) // blocks came meanwhile, or the peer has other heads of the same blocks: the answer proves nothing
 	}
-	if err := f.Write(codec.FrameHeads, codec.EncodeHeads(heads)); err != nil {
+	if err := f.Write(codec.FrameHeads, codec.EncodeHeads(heads, theirs)); err != nil {
 		return err
 	}
 	return f.Write(codec.FrameDone, codec.Done{Note: after, Counted: true, Unknown: count}.Encode())

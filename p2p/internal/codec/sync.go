@@ -1,7 +1,7 @@
 package codec
 
 import (
-	"math/rand/v2"
+	"bytes"
 	"slices"
 
 	"syncagent/crdtstore/record"
@@ -74,11 +74,15 @@ func ParseDone(b []byte) (d Done, err error) {
 	return d, err
 }
 
-// EncodeHeads is EncodeDigests for heads. Of more than fit, it takes a random part, so that repeated syncs compare all of them.
-func EncodeHeads(heads []record.Digest) []byte {
-	if len(heads) <= MaxDigests {
+// HeadsPerQuestion is how many heads an asker sends at a time. The answer has room for twice as many, so it reaches beyond the last.
+const HeadsPerQuestion = MaxDigests / 2
+
+// EncodeHeads encodes the answer to some heads of a peer. Both lists ascend. If not all heads fit, it begins where the question does,
+// and continues with the lowest after the highest. So the answers to all parts of the peer's heads cover all of ours.
+func EncodeHeads(heads, asked []record.Digest) []byte {
+	if len(heads) <= MaxDigests || len(asked) == 0 {
 		return EncodeDigests(heads)
 	}
-	from := rand.IntN(len(heads))
+	from, _ := slices.BinarySearchFunc(heads, asked[0], func(a, b record.Digest) int { return bytes.Compare(a[:], b[:]) })
 	return EncodeDigests(slices.Concat(heads[from:], heads[:from]))
 }
