@@ -27,7 +27,7 @@ import (
 const AlarmCopied = "copied"
 
 const (
-	originalWait  = 8 * time.Second // for its answer: something else may take connections at a former address, and never answer
+	silenceAlarm  = 8 * time.Second // at a former address that takes connections; after that, an alarm says why this host still waits
 	originalTries = 3               // at an address that takes connections: a busy original may not answer on the first one
 )
 
@@ -36,7 +36,7 @@ const (
 func (ad *admission) waitWhileCloned(ctx context.Context) {
 	at := ad.seenOriginal()
 	if at == "" {
-		at = ad.originalAt(ctx)
+		at = ad.lookForOriginal(ctx, silenceAlarm)
 	}
 	if at == "" {
 		return
@@ -53,6 +53,21 @@ func (ad *admission) waitWhileCloned(ctx context.Context) {
 		ad.noteOriginal("")
 		ad.n.o.Alarm(AlarmCopied, "")
 	}
+}
+
+// lookForOriginal is originalAt, with an alarm while that takes longer than expected. It does not give up early: an original that is
+// overloaded or suspended takes connections and says nothing, just as some other program at its former address.
+func (ad *admission) lookForOriginal(ctx context.Context, expected time.Duration) string {
+	found := make(chan string, 1)
+	go func() { found <- ad.originalAt(ctx) }()
+	select {
+	case at := <-found:
+		return at
+	case <-time.After(expected):
+	}
+	ad.n.o.Alarm(AlarmCopied, "something at a former address of this host does not answer, and may be its original: this host waits for up to a minute")
+	defer ad.n.o.Alarm(AlarmCopied, "")
+	return <-found
 }
 
 // copiedFile holds the key of a copy and the address of its original. A new identity makes it void.
@@ -109,8 +124,6 @@ func (ad *admission) originalAt(ctx context.Context) string {
 
 // runsAt reports whether an agent with this identity answers at an address.
 func (ad *admission) runsAt(ctx context.Context, a ma.Multiaddr) bool {
-	ctx, cancel := context.WithTimeout(ctx, originalWait)
-	defer cancel()
 	for range originalTries {
 		id, _, err := ad.n.dialer.FindPeer(ctx, a)
 		dial, ok := errors.AsType[*net.OpError](err)

@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/p2p/internal/addrbook"
-	"syncagent/p2p/internal/nethost"
 )
 
 // TestCopiedHostStaysAlone: a copy of a host that runs connects to nobody and says why, until the original is gone and an operator
@@ -96,16 +96,22 @@ func TestBusyOriginalIsAskedAgain(t *testing.T) {
 	}
 }
 
-// TestSilenceAtAFormerAddressEnds: a host that has moved does not wait long for something that takes connections and says nothing.
-func TestSilenceAtAFormerAddressEnds(t *testing.T) {
+// TestSilenceAtAFormerAddressIsReported: a host that has moved says why it still connects to nobody, and stops saying so.
+func TestSilenceAtAFormerAddressIsReported(t *testing.T) {
 	t.Parallel()
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
-	n := must(New(Options{Key: testKey(t)}))
-	defer n.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*nethost.DialTimeout)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	if n.admission.runsAt(ctx, must(manet.FromNetAddr(l.Addr()))) || ctx.Err() != nil {
-		t.Error("the host takes it for its original, or still waits")
+	var alarms []string
+	n := must(New(Options{Key: testKey(t), Alarm: func(_, message string) {
+		alarms = append(alarms, message)
+		cancel()
+		_ = l.Close()
+	}}))
+	defer n.Close()
+	must(n.book.SignOwn(n.key, n.self.PeerID(), []ma.Multiaddr{must(manet.FromNetAddr(l.Addr()))}, func(ma.Multiaddr) bool { return true }))
+	if at := n.admission.lookForOriginal(ctx, 0); at != "" || len(alarms) != 2 || alarms[0] == "" || alarms[1] != "" {
+		t.Errorf("original at %q, alarms %q", at, alarms)
 	}
 }
