@@ -94,6 +94,28 @@ func TestInvitedHostIsMemberWithinSeconds(t *testing.T) {
 	}
 }
 
+// TestHostSaysWhyItsOnlyPeerIsUnknown: it is connected and gets no values, because it does not accept the invitation of that peer.
+func TestHostSaysWhyItsOnlyPeerIsUnknown(t *testing.T) {
+	t.Parallel()
+	ka, kb := testKey(t), testKey(t)
+	a, b := record.KeyOf(ka), record.KeyOf(kb)
+	ra := newFake(ka, &fakePolicy{Number: 1, Keys: []record.PublicKey{a, b}})
+	ra.first = []byte("ended")
+	peer := start(t, "peer", ra, Options{})
+	var alarm atomic.Value
+	host := start(t, "host", newFake(kb, &fakePolicy{Number: 1, Keys: []record.PublicKey{b}}), Options{Bootstrap: peer.node.Addrs(), Alarm: func(code, message string) {
+		if code == AlarmUnproven {
+			alarm.Store(message)
+		}
+	}})
+	eventually(t, func() bool {
+		message, _ := alarm.Load().(string)
+		return strings.HasPrefix(message, a.String()+" came by an invitation")
+	}, "the alarm names the peer")
+	host.setPolicy(&fakePolicy{Number: 2, Keys: []record.PublicKey{a, b}})
+	eventually(t, func() bool { return alarm.Load() == "" }, "the alarm ends when the peer is a member")
+}
+
 // TestHostsThatTakeEachOtherForGoneMeet: after a long cut neither is a member for the other one.
 func TestHostsThatTakeEachOtherForGoneMeet(t *testing.T) {
 	t.Parallel()
