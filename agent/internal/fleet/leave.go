@@ -32,6 +32,8 @@ const (
 	leavePoll    = 20 * time.Millisecond
 )
 
+var errOlderMembers = errors.New("other hosts have all writes of this one, but those that it reaches run an earlier release, which frees no place")
+
 // Leaver is the part of a crdtstore.Store that a host needs to leave.
 type Leaver interface {
 	OwnWrites(ctx context.Context, fn func(values []crdtstore.Item) (more bool)) error
@@ -60,6 +62,10 @@ func (q *Querier) Leave(ctx context.Context, r *connect.Request[apiv1.LeaveReque
 	if err == nil {
 		out.Invited = o.Store.Policy().Invited(o.Self)
 		err = o.freePlace(ctx)
+	}
+	if errors.Is(err, errOlderMembers) {
+		return nil, &api.Error{Code: api.CodeReplicas, Message: err.Error(), Err: err,
+			Hint: "this host can go; upgrade the others, or free its place with `syncagent acl retire`"}
 	}
 	if err != nil {
 		return nil, &api.Error{Code: api.CodeReplicas, Message: err.Error(), Err: err,
@@ -94,7 +100,11 @@ func (o Responder) BeforeStop(ctx context.Context) error {
 	if unsaid != nil {
 		return errors.Join(err, unsaid)
 	}
-	return errors.Join(err, o.awaitFree(ctx))
+	unconfirmed := o.awaitFree(ctx)
+	if errors.Is(unconfirmed, errOlderMembers) { // nothing is lost, and a later start would not help
+		return err
+	}
+	return errors.Join(err, unconfirmed)
 }
 
 // connectedMembers returns the other members that this host has a connection to.
@@ -119,9 +129,19 @@ func (o Responder) freePlace(ctx context.Context) error {
 
 // awaitFree waits until another member knows that this host has stopped, if it came by an invitation.
 func (o Responder) awaitFree(ctx context.Context) error {
+	older := map[record.PublicKey]bool{}
 	for o.Store.Policy().Invited(o.Self) {
-		if members := o.connectedMembers(); len(members) > 0 && o.knowsOfStop(ctx, members[0]) {
-			break
+		members := o.connectedMembers()
+		i := slices.IndexFunc(members, func(k record.PublicKey) bool { return !older[k] })
+		if i < 0 && len(members) > 0 {
+			return errOlderMembers
+		}
+		if i >= 0 {
+			report := o.reportOf(ctx, members[i])
+			if report.GetAskerStopped() {
+				break
+			}
+			older[members[i]] = report != nil && len(report.GetAdmins()) == 0 // both fields came with the same release
 		}
 		if !pause.For(ctx, leavePoll) {
 			return errors.New("no member has confirmed that the place of this host is free")
@@ -130,12 +150,16 @@ func (o Responder) awaitFree(ctx context.Context) error {
 	return nil
 }
 
-func (o Responder) knowsOfStop(ctx context.Context, member record.PublicKey) bool {
+// reportOf returns nil if the member does not answer.
+func (o Responder) reportOf(ctx context.Context, member record.PublicKey) *apiv1.HostReport {
 	ctx, cancel := context.WithTimeout(ctx, lastAnswer)
 	defer cancel()
 	answer, err := o.Peers.Report(ctx, member)
 	report := &apiv1.HostReport{}
-	return err == nil && proto.Unmarshal(answer, report) == nil && report.GetAskerStopped()
+	if err != nil || proto.Unmarshal(answer, report) != nil {
+		return nil
+	}
+	return report
 }
 
 // handOver waits until others hold so many of the last writes of this host; 0: all.

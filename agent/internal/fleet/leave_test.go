@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"syncagent/acl"
 	"syncagent/agent/internal/fake"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
@@ -63,4 +64,29 @@ func TestG1_StopWaitsUntilAReaderHasTheWrites(t *testing.T) {
 			}
 		})
 	}
+}
+
+// olderMembers is a network whose reports have no field of this release.
+type olderMembers struct{ fake.SampleNetwork }
+
+func (*olderMembers) Report(context.Context, record.PublicKey) ([]byte, error) { return nil, nil }
+
+// TestStopDoesNotWaitForWhatEarlierReleasesNeverSay: they do not confirm that the place of an invited host is free.
+func TestStopDoesNotWaitForWhatEarlierReleasesNeverSay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, began, invitation := newHost(t, &olderMembers{}), time.Now(), record.PublicKey{7}
+		file, err := acl.Parse(fmt.Appendf(nil, "syncagent-policy 1\nidentity db1 %s\nidentity invite %s\nretired %[2]s 2100-01-01T00:00:00Z\n"+
+			"group @all db1\n@all peer\ninvite /.sys/invite/@all/20d/1 write\n", fake.SamplePeers["db1"], invitation))
+		if err != nil {
+			t.Fatal(err)
+		}
+		seen := []record.Sighting{{By: invitation, Host: h.own.Self, At: record.HLCFromMilli(began.UnixMilli())}}
+		h.store.InForce = acl.CompileFile(record.NetworkID{}, file).WithHosts(record.NetworkID{}, seen, acl.Observer{Self: h.own.Self, Now: began})
+		h.own.Leaver = someWrites(0)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		if err := h.own.BeforeStop(ctx); err != nil || time.Since(began) > time.Second || !h.store.InForce.Member(h.own.Self) {
+			t.Errorf("the stop took %s, with the error %v", time.Since(began), err)
+		}
+	})
 }
