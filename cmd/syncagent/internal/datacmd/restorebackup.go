@@ -69,6 +69,9 @@ func runRestoreBackup(ctx context.Context, env *cli.Env, args []string, o restor
 	}
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
+	if o.identity == keys.Stdin && o.adminKey == keys.Stdin {
+		return cli.Usagef("the admin key and the age identity cannot both come from standard input").WithHint("give the identity as <(COMMAND)")
+	}
 	b, err := openBackup(env, args[0], o.identity)
 	if err != nil {
 		return err
