@@ -28,11 +28,12 @@ type change struct {
 	untrusted []*acl.Signed // they may be a thief's: their lines are listed, never taken
 
 	// An edit may set these.
-	origin   *acl.File  // what the new text is made from, if that is not the text in force
-	reviewed []acl.Keep // versions that the admin keeps, even if their author is revoked
-	merge    mergeMode
-	once     bool // the command cannot start again from a newer policy
-	fresh    bool // the text has no parent, and no lines of other texts: it comes with a handover, after which they do not count
+	origin    *acl.File  // what the new text is made from, if that is not the text in force
+	reviewed  []acl.Keep // versions that the admin keeps, even if their author is revoked
+	merge     mergeMode
+	once      bool // the command cannot start again from a newer policy
+	handsOver bool // the text replaces the admin keys, which no revert undoes
+	fresh     bool // the text has no parent, and no lines of other texts: it comes with a handover, after which they do not count
 
 	text     []byte   // unsigned, without a parent
 	warnings []string // to show before it is signed

@@ -125,6 +125,7 @@ func handoverKeys(network *hostcmd.Network, args, files []string) (to []record.P
 // signForSuccessor puts the policy in force that carries the handover.
 func signForSuccessor(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, o handoverOptions) error {
 	return applyAs(ctx, env, admin, guardLoss(env, o.loss), ofTextInForce(func(p *change) ([]byte, error) {
+		p.handsOver = true
 		p.once = true // the admin has not seen a policy that came between, and it may be a thief's
 		if err := refuseHostKeys(p.now, admin.Admins); err != nil {
 			return nil, err

@@ -68,7 +68,7 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 			return nil
 		}
 		hint := ""
-		if lasting := p.file().Lacks(file); p.now != nil && !p.fresh && len(lasting.Revoked)+len(lasting.Retired)+len(e.stranded()) == 0 {
+		if lasting := p.file().Lacks(file); p.now != nil && !p.handsOver && len(lasting.Revoked)+len(lasting.Retired)+len(e.stranded()) == 0 {
 			hint = fmt.Sprintf("`syncagent acl revert %d` undoes this", p.now.Serial)
 		}
 		return env.WarnAndAsk(o.yes, warnings, hint, "put this policy in force")
