@@ -67,6 +67,24 @@ func (f *File) Lacks(from *File) (l Lasting) {
 	return l
 }
 
+// Readmits returns the keys that another text has revoked or retired by now, and this one has not.
+func (f *File) Readmits(from *File, now time.Time) (keys []record.PublicKey) {
+	lacked := f.Lacks(from)
+	for _, id := range lacked.Revoked {
+		keys = append(keys, id.Key)
+	}
+	ended := map[record.PublicKey]bool{}
+	for _, r := range f.Retired {
+		ended[r.Key] = !r.Until.After(now)
+	}
+	for _, r := range lacked.Retired {
+		if !r.Until.After(now) && !ended[r.Key] {
+			keys = append(keys, r.Key)
+		}
+	}
+	return keys
+}
+
 // adoption returns the lines that give a key of another text its name and its groups in this one.
 func (f *File) adoption(id Identity, from *File) []string {
 	if id.Alias == "" {

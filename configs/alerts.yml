@@ -28,7 +28,7 @@ groups:
         expr: >-
           syncagent_alarm{
             code!~"disk-full|disk-hangs|clock-off|identity-reused|mirror-(failing|gone|halted|incomplete|stalled)|trigger-failed|not-stored",
-            code!~"certificate-.*|fork|invalid-data|entry-lost|sync-stalled|isolated|diverged"} > 0
+            code!~"certificate-.*|fork|invalid-data|revocation-lost|entry-lost|sync-stalled|isolated|diverged"} > 0
           unless on (instance, code) syncagent_mirror_alarm
         for: 2m
         labels: {severity: warning}
@@ -36,7 +36,7 @@ groups:
 
       # Alarms that many hosts raise for one cause.
       - alert: SyncagentAlarm
-        expr: count by (job, code) (syncagent_alarm{code=~"certificate-.*|fork|invalid-data", code!="certificate-ends"} > 0)
+        expr: count by (job, code) (syncagent_alarm{code=~"certificate-.*|fork|invalid-data|revocation-lost", code!="certificate-ends"} > 0)
         for: 2m
         labels: {severity: page}
         annotations: &shared

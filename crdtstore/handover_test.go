@@ -53,6 +53,33 @@ func TestReplacedAdminStaysOut(t *testing.T) {
 	}
 }
 
+func TestHandoverReportsTheRevocationsThatItVoids(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	next, host := testKey("next"), record.KeyOf(testKey("host"))
+	signed := func(key ed25519.PrivateKey, serial uint64, line string, chain ...acl.Handover) []byte {
+		text := fmt.Appendf(nil, "identity a %s\nidentity host %s\n* peer\n%s\n", record.KeyOf(testKey("a")), host, line)
+		return acl.Sign(acl.WithHandovers(acl.SetHeader(text, n.id, serial), chain), n.id, key)
+	}
+	handover := n.handOver(t, n.admin, next)
+	for name, lines := range map[string][2]string{
+		"a": {"revoke " + host.String(), "revoke " + host.String()},
+		"b": {"retired " + host.String() + " 2020-01-01T00:00:00Z", "retired " + host.String() + " 2021-01-01T00:00:00Z"},
+	} {
+		nd := n.start(name, nil)
+		nd.apply(signed(n.admin, 2, lines[0]))
+		nd.apply(signed(next, 2, "", handover))
+		nd.apply(signed(next, 3, "", handover))
+		if !nd.alarmed("revocation-lost") {
+			t.Errorf("no alarm for %q", lines[0])
+		}
+		nd.apply(signed(next, 4, lines[1], handover))
+		if nd.alarmed("revocation-lost") {
+			t.Errorf("the alarm stays after %q", lines[1])
+		}
+	}
+}
+
 func TestFixedAdminsFollowNoHandover(t *testing.T) {
 	t.Parallel()
 	n := newTestNet(t, 1)

@@ -36,6 +36,8 @@ var Kinds = []Kind{
 		"syncagent acl log lists the missing changes; add those that you want to the output of syncagent acl show, then syncagent acl apply FILE --merge", false},
 	{"rival-handover", "the same admin keys have handed the network over twice, to different keys; one of the two may be a thief's",
 		"on every host: write the right keys into `admins`, and restart the agent; syncagent acl handover, without arguments, shows whom each host trusts", true},
+	{"revocation-lost", "a handover has voided a policy that was made elsewhere at the same time, so hosts that it revoked or retired are members again",
+		"syncagent acl show HASH prints that policy; repeat its lines with syncagent acl revoke or acl retire, or restart the agent if they are a thief's", false},
 	{codePolicyDiffers, "a connected peer has had another policy for more than 30 seconds",
 		"one of the two hosts rejects the other's policy: compare `admins` in their configurations, and look for \"policy from a peer not taken\" in their logs", false},
 	{p2p.AlarmRefused, "other hosts refuse this one, although it showed them its policy: they run an older version, or do not know the admin who signed it",

@@ -11,6 +11,8 @@ import (
 // The handovers that an agent has followed have no rows of their own: they are in the stored policies. A policy with a rival handover is
 // never stored, so the next start arrives at the same keys.
 
+const maxNamedKeys = 10 // in an alarm
+
 // Admins returns the keys whose policies count.
 func (l *Loop) Admins() acl.Admins { return *l.trusted.Load() }
 
@@ -53,8 +55,33 @@ func (t *Turn) followAdmins(p *acl.Signed) (counts bool, err error) {
 	}
 	if len(next.Followed()) > len(l.admins.Followed()) {
 		l.admins = next
+		for _, fork := range acl.Forks(p, l.texts) {
+			if !next.Signed(fork) {
+				l.voidForks = append(l.voidForks, fork)
+			}
+		}
 		l.Log.Info("the network was handed over", "admins", acl.JoinKeys(next.Keys(), ","))
 		err = l.loadTexts(t.view) // a key may return, and its texts with it, as they would at the next start
 	}
 	return err == nil, err
+}
+
+// reportLostRevocations raises an alarm while the text in force lets keys in that a text of a replaced admin key had put out. That
+// text was made elsewhere, so no command has listed its lines, and only an admin can tell whether they are a thief's.
+func (l *Loop) reportLostRevocations(in *acl.Signed) {
+	if in == nil {
+		return
+	}
+	alarm := ""
+	for _, fork := range l.voidForks {
+		if keys := in.File.Readmits(fork.File, l.Clock.Time()); len(keys) > 0 {
+			alarm = fmt.Sprintf("serial %d with hash %x, which the handover did not know of, had revoked or retired %s",
+				fork.Serial, fork.Hash[:6], acl.JoinKeys(keys[:min(len(keys), maxNamedKeys)], ", "))
+			break
+		}
+	}
+	if alarm != l.voidAlarm {
+		l.voidAlarm = alarm
+		l.Alarm("revocation-lost", alarm)
+	}
 }

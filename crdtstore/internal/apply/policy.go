@@ -121,7 +121,7 @@ func (l *Loop) Texts() []*acl.Signed {
 	return nil
 }
 
-// publishTexts shows the texts to other goroutines, and raises or ends the alarm for forks.
+// publishTexts shows the texts to other goroutines, and raises or ends the alarms for forks.
 func (l *Loop) publishTexts() {
 	texts := slices.SortedFunc(slices.Values(l.texts), acl.Descending)
 	l.sharedTexts.Store(&texts)
@@ -134,6 +134,7 @@ func (l *Loop) publishTexts() {
 		l.forkAlarm = alarm
 		l.Alarm("policy-twins", alarm)
 	}
+	l.reportLostRevocations(in)
 }
 
 // enforce puts a policy in force for readers and writers. If it asks for a newer format than this program knows, the
