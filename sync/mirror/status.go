@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -41,12 +42,19 @@ func (s *session) result() error {
 
 // reasons returns why paths are not as wanted, by path.
 func (s *session) reasons() map[string]string {
-	reasons := make(map[string]string, len(s.failing)+len(s.desired.Refused)+len(s.desired.Shadowed))
+	reasons := s.fileReasons()
 	if s.rollback.failure != "" {
 		for _, p := range s.rollback.owed() {
-			reasons[p] = owedFails(s.rollback.failure)
+			reasons[p] = cmp.Or(reasons[p], owedFails(s.rollback.failure))
 		}
 	}
+	return reasons
+}
+
+// fileReasons returns why paths do not have the wanted file. A run that is owed is not among them: it fails with the files that are
+// there, and says nothing about a later version, which may be the repair.
+func (s *session) fileReasons() map[string]string {
+	reasons := make(map[string]string, len(s.failing)+len(s.desired.Refused)+len(s.desired.Shadowed))
 	maps.Copy(reasons, s.failing)
 	maps.Copy(reasons, s.desired.Refused)
 	maps.Copy(reasons, s.taken)
@@ -82,7 +90,8 @@ const HeldBack = step.HeldBack
 const WaitsForTurn = "a change waits for its turn: "
 
 // pathFaults returns the reasons for Progress. It leaves out files that somebody changed after they had been put in place.
-func (s *session) pathFaults(reasons map[string]string) map[string]pathFault {
+func (s *session) pathFaults() map[string]pathFault {
+	reasons := s.fileReasons()
 	faults := make(map[string]pathFault, len(reasons)+len(s.held))
 	for p, why := range reasons {
 		if _, drifted := s.drifted[p]; !drifted {
@@ -127,7 +136,7 @@ func (s *session) report() {
 		state = StateStarting
 	}
 	reasons := s.reasons()
-	problems, faults := s.problems(reasons, maxProblems), s.pathFaults(reasons)
+	problems, faults := s.problems(reasons, maxProblems), s.pathFaults()
 	changed, mainCause := len(s.changes) > 0, s.mainCause(waiting > 0 && turn.Held || s.stepper.Unsure, len(reasons))
 	files, notes := s.j.FileCount(), s.notes()
 	if s.stepper.FillHeld == "" {

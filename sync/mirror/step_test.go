@@ -255,6 +255,24 @@ func TestG9_RunAfterARollbackIsOwed(t *testing.T) {
 	})
 }
 
+// A command that fails with the present files says nothing about a version that has not had its turn.
+func TestRepairIsNotBlamedForAnOwedRun(t *testing.T) {
+	t.Parallel()
+	g := newGuardedBench(t, "waves", "rollback")
+	g.stopBadSite()
+	g.setDown(true)
+	eventually(t, "the command fails with the old files too", func() bool {
+		g.m.Decide(g.m.Waiting(), Turn{Take: true})
+		p, _ := g.m.Progress("/p/site")
+		return p.Failed != ""
+	})
+	g.src.write(put("/p/site", "repaired"))
+	g.restart()
+	if p, _ := g.m.Progress("/p/site"); p.Fault != "" || p.Failed == "" || len(g.m.Waiting()) != 1 {
+		t.Errorf("progress %+v, waiting %v", p, g.m.Waiting())
+	}
+}
+
 func TestConfirmationTakesAStoppedChange(t *testing.T) {
 	eachGuard(t, func(t *testing.T, g *guardedBench) {
 		g.stopBadSite()
