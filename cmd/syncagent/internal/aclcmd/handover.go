@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/services"
 	"syncagent/crdtstore/record"
 )
 
@@ -82,6 +83,9 @@ func runHandover(ctx context.Context, env *cli.Env, args []string, o handoverOpt
 	}
 	env.Note("the admins are now %s", acl.JoinKeys(to, ", "))
 	env.Note("make a new backup: earlier ones know only the earlier keys")
+	if len(services.InUse(ctx, env)) > 0 {
+		env.Note("new hosts refuse services that a replaced key has signed: run `syncagent services apply FILE` with a new key")
+	}
 	return awaitFollowers(ctx, env, admin.Network)
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/services"
 )
 
 type hostsOptions struct {
@@ -37,6 +39,7 @@ reason. The agent asks all hosts, if necessary through others.
   silent   it is connected, but did not answer within --timeout (3s)
   away     it cannot be reached, not even through other hosts
 
+The last column also says if a host does not run the services of its groups.
 Reasons can contain path names. You see only those that you and this host may read.
 
 With a PATH or PREFIX, show which hosts have its current values, and why others do not:
@@ -82,27 +85,67 @@ func runHosts(ctx context.Context, env *cli.Env, args []string, o hostsOptions) 
 		env.Ignored("the table of a path has no more columns", "long")
 		return ShowHostsWith(ctx, env, args[0])
 	}
-	answer, err := cli.AskWithin(ctx, answerTimeout(env), env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: hostsTimeout(env)})
+	hosts, err := askHosts(ctx, env)
 	if err != nil {
 		return err
 	}
-	hosts := answer.GetHosts()
 	cli.ShowEach(env, hosts, hostJSON, func() { printHosts(env, hosts, o) })
 	return nil
 }
 
+// host is the answer of a host, and what only the policy and the store can add to it.
+type host struct {
+	*apiv1.Host
+	services string // why it does not run those of its groups; empty: it does, or there are none
+}
+
+// askHosts asks both questions at once, because each waits for the hosts that are off.
+func askHosts(ctx context.Context, env *cli.Env) (hosts []host, err error) {
+	agent := env.Agent() // it is dialled once, before the goroutine
+	var notRunning map[string]string
+	var unknown error
+	var beside sync.WaitGroup
+	beside.Go(func() { notRunning, unknown = services.NotRunning(ctx, env, env.Timeout) })
+	answer, err := cli.AskWithin(ctx, answerTimeout(env), agent.Fleet.Hosts, &apiv1.HostsRequest{Timeout: hostsTimeout(env)})
+	beside.Wait()
+	if err != nil {
+		return nil, err
+	}
+	if unknown != nil {
+		env.Warn("it is not known which hosts run the services of their groups: %s", api.ErrorOf(unknown).Message)
+	}
+	for _, h := range answer.GetHosts() {
+		hosts = append(hosts, host{h, notRunning[h.GetPeerId()]})
+	}
+	return hosts, nil
+}
+
+// problems returns the lines of the last column. An alarm of the follower, or the lack of an answer, explains the services already.
+func (h host) problems(advice bool) []string {
+	lines := api.HostProblems(h.Host, advice)
+	ofFollower := func(a *apiv1.Alarm) bool { return a.GetSubject() == services.FollowerName }
+	if h.services != "" && h.GetError() == "" && h.GetReport() != nil && !slices.ContainsFunc(h.GetReport().GetAlarms(), ofFollower) {
+		lines = append(lines, h.services)
+	}
+	return lines
+}
+
 // hostJSON is one host as hosts prints it for programs. What its report would say is only known if reports is true.
-func hostJSON(h *apiv1.Host) any {
+func hostJSON(h host) any {
 	r := h.GetReport()
-	return map[string]any{
+	fields := map[string]any{
 		"name": h.GetName(), "peer_id": h.GetPeerId(), "version": h.GetVersion(), "state": api.HostStateName(h.GetState()), "error": h.GetError(),
 		"behind": h.GetBehind(), "reports": r != nil, "missing_entries": r.GetMissingEntries(), "entries": r.GetEntries(),
 		"mirrors": r.GetMirrors(), "policy_serial": r.GetPolicySerial(), "alarms": cli.MessagesJSON(r.GetAlarms()), "more_alarms": r.GetMoreAlarms(),
 		"invitations": append([]string{}, h.GetInvitations()...),
 	}
+	if h.services != "" {
+		fields["services"] = h.services
+	}
+	return fields
 }
 
-func printHosts(env *cli.Env, hosts []*apiv1.Host, o hostsOptions) {
+func printHosts(env *cli.Env, hosts []host, o hostsOptions) {
 	head := []string{"HOST", "STATE", "BEHIND", "VERSION", "PROBLEM"}
 	if o.long {
 		head = slices.Insert(head, 3, "VALUES", "MIRRORS", "POLICY", "INVITATION")
@@ -126,7 +169,7 @@ func printHosts(env *cli.Env, hosts []*apiv1.Host, o hostsOptions) {
 	env.Note("%d hosts: %s", len(hosts), strings.Join(parts, ", "))
 }
 
-func hostRow(env *cli.Env, h *apiv1.Host, o hostsOptions) []string {
+func hostRow(env *cli.Env, h host, o hostsOptions) []string {
 	shade := cli.Yellow
 	switch h.GetState() {
 	case apiv1.HostState_HOST_STATE_OK:
@@ -134,8 +177,8 @@ func hostRow(env *cli.Env, h *apiv1.Host, o hostsOptions) []string {
 	case apiv1.HostState_HOST_STATE_ALARM:
 		shade = cli.Red
 	}
-	row := []string{h.GetName(), env.Stdout.Paint(shade, api.HostStateName(h.GetState())), cli.OrDash(api.HostBehind(h)), cli.OrDash(h.GetVersion()),
-		strings.Join(api.HostProblems(h, o.long), "\n")}
+	row := []string{h.GetName(), env.Stdout.Paint(shade, api.HostStateName(h.GetState())), cli.OrDash(api.HostBehind(h.Host)), cli.OrDash(h.GetVersion()),
+		strings.Join(h.problems(o.long), "\n")}
 	if !o.long {
 		return row
 	}

@@ -1,0 +1,73 @@
+package services
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/client"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// InUse returns the groups for which the store shows services that the caller may read. It verifies nothing, so it is only for notes.
+func InUse(ctx context.Context, env *cli.Env) (groups []string) {
+	ctx, cancel := env.WithShortTimeout(ctx)
+	defer cancel()
+	for e, err := range env.Agent().List(ctx, api.ServicesPrefix, client.Values()) {
+		if err != nil {
+			break
+		}
+		group := path.Base(e.Path)
+		s, _ := ParseSigned(e.Value) // hosts have an alarm for a value that is not one
+		if f, _ := s.file(); slices.ContainsFunc(f.definitions, func(d Definition) bool { return d.group == group }) {
+			groups = append(groups, group)
+		}
+	}
+	return groups
+}
+
+// NotRunning says, by peer ID, why hosts do not run the published services of their groups. Other hosts have timeout to answer; with
+// zero, the agent chooses.
+func NotRunning(ctx context.Context, env *cli.Env, timeout time.Duration) (map[string]string, error) {
+	why, groups := map[string]string{}, InUse(ctx, env)
+	if len(groups) == 0 {
+		return why, nil
+	}
+	policy, err := env.Policy(ctx)
+	if err != nil {
+		return nil, err
+	}
+	question := &apiv1.RolloutRequest{Path: api.ServicesPrefix}
+	if timeout != 0 {
+		question.Timeout = durationpb.New(timeout)
+	}
+	answer, err := cli.AskWithin(ctx, timeout+cli.ShortTimeout, env.Agent().KV.Rollout, question)
+	if err != nil {
+		return nil, err
+	}
+	progress := map[string]*apiv1.HostProgress{}
+	for _, p := range answer.GetHosts() {
+		progress[p.GetPeerId()] = p
+	}
+	rights := policy.Compiled()
+	for _, h := range HostsOf(policy.All) {
+		id := h.Key.String()
+		i := slices.IndexFunc(h.Groups, func(g string) bool { return slices.Contains(groups, g) })
+		switch p := progress[id]; {
+		case i < 0:
+		case !rights.MayReadPath(h.Key, PathOf(h.Groups[i])):
+			why[id] = "it may not read the services of " + h.Groups[i] + ": `syncagent services apply` adds the rule"
+		case p.GetUnmirrored():
+			why[id] = "it does not follow the services of " + h.Groups[i] + ": run `syncagent services enable` there"
+		case p.GetStage() != apiv1.Stage_STAGE_TRIGGERED:
+			why[id] = "it does not run the newest services: " + cmp.Or(p.GetError(), p.GetWaiting(), "they are on their way")
+		}
+	}
+	return why, nil
+}
