@@ -163,8 +163,10 @@ func signed(serial uint64, settings ...string) []byte {
 }
 
 // place puts a value into the mirror's directory as the copy of @web; nil removes it.
-func (h *testHost) place(value []byte) {
-	file := filepath.Join(publishedDir(), "@web")
+func (h *testHost) place(value []byte) { h.placeFor("@web", value) }
+
+func (h *testHost) placeFor(group string, value []byte) {
+	file := filepath.Join(publishedDir(), group)
 	if value == nil {
 		must(h.t, os.Remove(file))
 		return

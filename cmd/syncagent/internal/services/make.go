@@ -11,6 +11,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/cmd/syncagent/internal/userfile"
 )
 
 // Check is the check of the follower's mirror. It fails unless the mirrored file is verified, and this host can make its services.
@@ -18,7 +19,7 @@ func Check(ctx context.Context, env *cli.Env) error {
 	return withHost(ctx, env, func(h *host) error {
 		s, err := h.accept(publishedDir(), h.groups, false)
 		if err == nil {
-			_, err = h.runnable(s)
+			_, err = runnable(s, h.groups)
 		}
 		h.Refusal = ""
 		return h.refuse(err)
@@ -39,7 +40,7 @@ func Make(ctx context.Context, env *cli.Env) error {
 			// stay, and this failure makes the mirror try again.
 			return cmp.Or(h.refuse(err), errors.New("no services have worked on this host yet"))
 		}
-		h.Target = h.InForce
+		h.Target, h.TargetFor = h.InForce, h.InForceFor
 		return errors.Join(h.refuse(err), h.follow(ctx, true))
 	})
 }
@@ -54,9 +55,9 @@ func (h *host) refuse(err error) error {
 	return err
 }
 
-// runnable returns the services that a file has for this host, or why one of them cannot run here.
-func (h *host) runnable(s *Signed) ([]Definition, error) {
-	all, err := s.For(h.groups)
+// runnable returns the services that a file has for these groups, or why one of them cannot run here.
+func runnable(s *Signed, groups []string) ([]Definition, error) {
+	all, err := s.For(groups)
 	for _, d := range all {
 		if why := d.closed(); why != "" {
 			err = cmp.Or(err, fmt.Errorf("%s: %s", &d, why))
@@ -67,11 +68,15 @@ func (h *host) runnable(s *Signed) ([]Definition, error) {
 
 // try makes the services of a verified file. It is in force if they work.
 func (h *host) try(ctx context.Context, s, inForce *Signed) error {
-	all, err := h.runnable(s)
+	groups := slices.DeleteFunc(slices.Clone(h.groups), func(g string) bool { return len(userfile.Existing(filepath.Join(publishedDir(), g))) == 0 })
+	all, err := runnable(s, groups)
 	if err != nil {
 		return err
 	}
-	h.Target = s.Encode()
+	if s.Same(inForce) { // the copy of a group that the host has left stays, so its return is no change for the mirror
+		groups = slices.Compact(slices.Sorted(slices.Values(append(groups, h.InForceFor...))))
+	}
+	h.Target, h.TargetFor = s.Encode(), groups
 	if err := h.save(); err != nil { // before any unit changes
 		return err
 	}
@@ -82,12 +87,17 @@ func (h *host) try(ctx context.Context, s, inForce *Signed) error {
 	if err != nil {
 		return err
 	}
-	before, _ := inForce.For(h.groups) // after an error all count as new
+	before, _ := inForce.For(h.groupsAmong(h.InForceFor)) // after an error all count as new
 	if err := prove(ctx, h.env, before, all); err != nil {
 		return err
 	}
-	h.InForce = h.Target
+	h.InForce, h.InForceFor = h.Target, h.TargetFor
 	return nil
+}
+
+// groupsAmong returns those of the groups that this host is in.
+func (h *host) groupsAmong(groups []string) []string {
+	return slices.DeleteFunc(slices.Clone(groups), func(g string) bool { return !slices.Contains(h.groups, g) })
 }
 
 // follow makes the units equal to the target, and notes what keeps them from it. With startAll it also starts unchanged ones, in case a
@@ -95,7 +105,7 @@ func (h *host) try(ctx context.Context, s, inForce *Signed) error {
 func (h *host) follow(ctx context.Context, startAll bool) error {
 	target := remembered(h.Target)
 	var clashes []string
-	all, err := target.For(h.groups)
+	all, err := target.For(h.groupsAmong(h.TargetFor))
 	if err == nil {
 		all, clashes, err = h.withoutClashes(all)
 	}

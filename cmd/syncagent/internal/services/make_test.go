@@ -59,6 +59,36 @@ func TestBrokenDefinitionFailsAndGoesBack(t *testing.T) {
 	}
 }
 
+// The file works for @web, but may be stopped for @db.
+func TestEnteredGroupWaitsForItsCopy(t *testing.T) {
+	h := newHost(t, "")
+	file := signed(1, "a")
+	must(t, h.take(file))
+	h.showPolicy(policyText(3, "group @web web1", "group @db web1"), "admin")
+	must(t, h.look())
+	h.wantUnits("a")
+
+	h.placeFor("@db", file)
+	h.setState("incomplete")
+	wantText(t, fmt.Sprint(Make(t.Context(), h.env)), "mirror db is incomplete")
+	h.placeFor("@db", nil)
+	must(t, Make(t.Context(), h.env))
+	h.wantUnits("a")
+
+	h.placeFor("@db", file)
+	h.setState("ok")
+	must(t, Make(t.Context(), h.env))
+	h.wantUnits("a db")
+
+	// The copy stays when the host leaves, so the mirror has no change when it returns.
+	h.showPolicy(policyText(4, "group @web web1"), "admin")
+	must(t, Make(t.Context(), h.env))
+	h.wantUnits("a")
+	h.showPolicy(policyText(5, "group @web web1", "group @db web1"), "admin")
+	must(t, h.look())
+	h.wantUnits("a db")
+}
+
 func TestNewHostKeepsTrying(t *testing.T) {
 	h := newHost(t, "")
 	h.setState("incomplete")

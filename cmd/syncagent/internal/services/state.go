@@ -44,6 +44,11 @@ type memory struct {
 	Target  []byte `json:"target,omitempty"`   // the units follow it
 	InForce []byte `json:"in_force,omitempty"` // the last one whose services worked
 
+	// The groups whose copies of these files the mirror has let through. A file that works for one group may be stopped for another, so a
+	// host that enters a group waits for that group's copy.
+	TargetFor  []string `json:"target_for,omitempty"`
+	InForceFor []string `json:"in_force_for,omitempty"`
+
 	Mirrored map[string]string `json:"mirrored,omitempty"` // the last prefix of each directory that a group's mirror has kept
 }
 

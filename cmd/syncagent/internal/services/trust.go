@@ -118,7 +118,8 @@ func (t *trust) accept(dir string, groups []string, restored bool) (*Signed, err
 			return nil, err
 		}
 		for _, group := range missing {
-			if slices.Contains(f.Groups(), group) {
+			entering := restored && s.Same(inForce) && !slices.Contains(t.InForceFor, group) // its copy has failed, and was taken back
+			if slices.Contains(f.Groups(), group) && !entering {
 				return nil, fmt.Errorf("%s is missing: somebody deleted it", PathOf(group))
 			}
 		}
