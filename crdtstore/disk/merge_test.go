@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestCloseWaitsForAMerge: whoever wanted the space back has given up, and the store is closed while badger still merges
-// tables. Closing it then used to end the process with a segmentation fault.
+// TestCloseWaitsForAMerge: the store is closed while badger still merges tables for a caller that has given up.
+// Close has to wait, or the merge reads unmapped memory and the process dies.
 func TestCloseWaitsForAMerge(t *testing.T) {
 	slow(t)
 	t.Parallel()

@@ -22,6 +22,12 @@ func TestInstall(t *testing.T) {
 				"web1: syncagent acl admit 'identity web2 12D3KooW...'; syncagent put /ready yes --wait all",
 		},
 		example{begins: "syncagent join \"$(cat", on: "web1", before: "web1: rm /etc/syncagent/syncagent.yaml"},
+		example{
+			begins: "syncagent join TOKEN --name app1", on: "web2", before: "web2: " + lost + "; useradd -m ann",
+			with: map[string]string{"syncagent join": "cd /home/ann; runuser -u ann -- syncagent join", "syncagent agent": "runuser -u ann -- syncagent agent"},
+			then: "web1: syncagent acl admit app1\n" +
+				"web2: cd /home/ann; runuser -u ann -- syncagent get /certs/web/a | grep kept; ls .config/syncagent/identity.key .local/state/syncagent",
+		},
 		example{begins: "make build && docker", except: "test/image runs the image"},
 		example{begins: "kubectl", except: "test/image runs the pods"},
 	)

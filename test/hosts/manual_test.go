@@ -41,7 +41,10 @@ func TestManual(t *testing.T) {
 		example{begins: "cn:grafana", except: "the policy above has such a line"},
 	)
 	r.read("docs/api.md",
-		example{begins: "package main", except: "TestDocumentPrograms compiles it"},
+		example{
+			begins: "syncagent put /credentials/db-password", on: "web1", then: "web1: grep secret /run/shop; syncagent rm /credentials/db-password; ! systemctl restart shop",
+			before: `web1: echo secret >password; printf '[Service]\nType=oneshot\nExecStart=cp ${CREDENTIALS_DIRECTORY}/db-password /run/shop' >/etc/systemd/system/shop.service`,
+		},
 		example{begins: "local_rules:", on: "web1", before: "web1: useradd deploy; useradd grafana; groupadd ops; chmod 711 /root", then: "web1: setpriv --reuid=deploy --regid=syncagent --clear-groups syncagent get /certs/web/tls.key"},
 		example{begins: "S=", on: "web1", then: "web1: syncagent ls -l /certs/web/tls.key | grep 0600"},
 		example{begins: "grpcurl", on: "web1", with: map[string]string{"grpcurl": ": grpcurl", "$S": socket}},
@@ -52,6 +55,7 @@ func TestManual(t *testing.T) {
 			before: `web1: cp /etc/syncagent/ca.* .; cd /etc/syncagent; sed -i 's|^    listen: ""|    listen: 0.0.0.0:7426|; s|^    cert: ""|    cert: /etc/syncagent/server.crt|; s|^    key: ""|    key: /etc/syncagent/server.key|; s|client_ca: ""|client_ca: /etc/syncagent/ca.crt|' syncagent.yaml; systemctl restart syncagent`,
 		},
 		example{begins: "export SYNCAGENT_SERVER", on: "web1"},
+		example{begins: "package main", except: "TestDocumentPrograms compiles it"},
 		example{begins: "require syncagent", except: "TestDocumentModule uses it"},
 		example{begins: "c, err :=", except: "agent/client has examples that run"},
 		example{begins: "store, err :=", except: "agent/client/datastore has an example that runs"},

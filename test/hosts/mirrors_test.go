@@ -13,6 +13,9 @@ printf '#!/bin/sh\ncat "$SYNCAGENT_DIR/.syncagent-data/a" >/srv/app/rendered\n' 
 chmod 755 /usr/local/bin/*-app
 systemctl daemon-reload; systemctl restart syncagent
 syncagent put /config/app/app.ini one; syncagent put /app/a one`)
+	r.read("docs/publish.md",
+		example{begins: "mirrors:\n  - {prefix: /site", on: "web1", before: "web1: mkdir /srv/site/web; for i in $(seq 50); do echo $i >/srv/site/web/$i; done", then: "web2: syncagent get /site/web/50"},
+	)
 	r.read("docs/mirrors.md",
 		example{begins: "syncagent mirror /certs/web", on: "web1 web2", before: "web1: " + site + "\nweb2: " + site},
 		example{begins: "syncagent import new-certificate", on: "web1", before: certificate("first"), then: serves("web1", "first") + serves("web2", "first")},
@@ -21,10 +24,6 @@ syncagent put /config/app/app.ini one; syncagent put /app/a one`)
 		example{
 			begins: "mkdir -p /etc/systemd/system/syncagent-mirror@web", on: "web1",
 			then: "web1: systemctl show -p ProtectHome syncagent-mirror@web | grep =no; systemctl is-active syncagent-mirror@web",
-		},
-		example{
-			begins: "syncagent put /credentials/db-password", on: "web1", then: "web1: grep secret /run/shop; syncagent rm /credentials/db-password; ! systemctl restart shop",
-			before: `web1: echo secret >password; printf '[Service]\nType=oneshot\nExecStart=cp ${CREDENTIALS_DIRECTORY}/db-password /run/shop' >/etc/systemd/system/shop.service`,
 		},
 		example{
 			begins: "syncagent mirror /config/nginx", on: "web2", then: "web1: curl -sS web2:81 | grep good",
@@ -45,7 +44,6 @@ syncagent put /config/app/app.ini one; syncagent put /app/a one`)
 		},
 		example{begins: "mirrors:\n  - {name: app, prefix: /config/app, dir: /srv/app, on_change", on: "web1"},
 		example{begins: "mirrors:\n  - {prefix: /app", on: "web1", then: "web1: grep one /srv/app/rendered"},
-		example{begins: "mirrors:\n  - {prefix: /site", on: "web1", before: "web1: mkdir /srv/site/web; for i in $(seq 50); do echo $i >/srv/site/web/$i; done", then: "web2: syncagent get /site/web/50"},
 		example{begins: "mirrors:\n  - name: site", on: "web1", before: "web1: mv /srv/site/web /srv/gone", then: "web1: test -e /srv/site/web/50"},
 		example{begins: "syncagent mirror confirm site", on: "web1", before: "web2: syncagent rm -r /site -y --wait all\nweb1: until syncagent status | grep held; do sleep 0.2; done", then: "web1: ! test -e /srv/site/web/50"},
 	)

@@ -28,9 +28,11 @@ const fetched = "dpkg --purge syncagent; mv syncagent.deb syncagent_1_amd64.deb"
 
 func TestReadme(t *testing.T) {
 	network(t, 2, 0).read("README.md",
-		example{begins: "go build", except: "test/e2e starts the playground"},
-		example{begins: "apt install", on: "web1 web2", before: "web1: " + fetched + "\nweb2: " + fetched},
-		example{begins: "web1$ syncagent init"},
+		example{begins: "make build", except: "test/e2e starts the playground"},
+		example{
+			begins: "web1$ apt install", before: "web1: " + fetched + "\nweb2: " + fetched + "; systemctl stop nginx",
+			then: "web2: systemctl is-active nginx",
+		},
 	)
 }
 
