@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// TestSecurityNamesTests holds SECURITY.md to the tests: every test that it names exists.
+// TestSecurityNamesTests holds that every test exists that README.md names, above all those for the claims of SECURITY.md.
 func TestSecurityNamesTests(t *testing.T) {
-	text, err := os.ReadFile("../SECURITY.md")
+	text, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,11 +20,11 @@ func TestSecurityNamesTests(t *testing.T) {
 	}
 	named := regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(string(text), -1)
 	if len(named) < 20 {
-		t.Errorf("SECURITY.md names %d tests", len(named))
+		t.Errorf("test/README.md names %d tests", len(named))
 	}
 	for _, name := range named {
 		if exist[name] == nil {
-			t.Errorf("SECURITY.md names %s, which does not exist", name)
+			t.Errorf("test/README.md names %s, which does not exist", name)
 		}
 	}
 }
