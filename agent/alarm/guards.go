@@ -43,7 +43,7 @@ func clockOff(was bool, skews []time.Duration) bool {
 // clockMessage says how far off the clock is, by the middle one of the others.
 func clockMessage(skews []time.Duration) string {
 	if len(skews) == 0 {
-		return "agent time was far from that of most peers, and no connected peer can confirm that it is right again"
+		return "the agent's clock was far from that of most peers, and no connected peer can confirm that it is right again"
 	}
 	sorted := slices.Sorted(slices.Values(skews))
 	middle := sorted[len(sorted)/2]
@@ -55,7 +55,7 @@ func clockMessage(skews []time.Duration) string {
 	if len(skews) > 1 {
 		whose = fmt.Sprintf("the middle one of %d connected peers", len(skews))
 	}
-	return fmt.Sprintf("agent time is %s %s %s", middle.Abs().Round(time.Second), way, whose)
+	return fmt.Sprintf("the agent's clock is %s %s %s", middle.Abs().Round(time.Second), way, whose)
 }
 
 // skewsOf lists the skews that are known.
@@ -101,7 +101,7 @@ func (g *Clock) Doubt() string {
 	defer g.mu.Unlock()
 	g.look()
 	if g.alarm == "" && g.apart {
-		return "agent time was far from that of all peers, and no connected peer can confirm that it is right"
+		return "the agent's clock was far from that of all peers, and no connected peer can confirm that it is right"
 	}
 	return g.alarm
 }
@@ -116,7 +116,7 @@ func (g *Clock) look() {
 	reason := ""
 	switch {
 	case agreesWithClock(ahead, skews):
-		reason = fmt.Sprintf("agent time is %s ahead of this host's clock, which others agree with", ahead.Round(time.Second))
+		reason = fmt.Sprintf("the agent's clock is %s ahead of this host's clock, which others agree with", ahead.Round(time.Second))
 	case g.off:
 		reason = clockMessage(skews)
 	}
@@ -128,7 +128,7 @@ func (g *Clock) look() {
 		g.alarm = clockMessage(skews) + "; with so few hosts it is unclear whose clock is wrong, so writes continue: " +
 			"other hosts show a write from the future when its time comes"
 	case ahead > 2*ClockLimit:
-		g.alarm = fmt.Sprintf("this host's clock is %s behind the writes of other hosts; agent time follows them, and writes continue",
+		g.alarm = fmt.Sprintf("this host's clock is %s behind the writes of other hosts; the agent's clock follows them, and writes continue",
 			ahead.Round(time.Second))
 	default:
 		g.alarm = ""

@@ -213,7 +213,7 @@ func (d *diagnosis) clocks(peers []*apiv1.Peer) {
 		}
 	}
 	text := fmt.Sprintf("largest difference %s (%s)", worst.Round(time.Millisecond), name)
-	switch hint := "check the time services of both hosts; if their clocks are right, run syncagent doctor --reset-clock where agent time is ahead"; {
+	switch hint := "check the time services of both hosts; if their clocks are right, run syncagent doctor --reset-clock where the agent's clock is ahead"; {
 	case worst < 0:
 	case worst > alarm.ClockLimit:
 		d.fail("clock", hint, "%s", text)

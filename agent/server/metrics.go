@@ -66,7 +66,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	metric("keys", "Visible values.", float64(s.GetEntries()))
 	metric("state_digest", "First 48 bits of the view digest: equal on agents with the same rights and content.", float64(digest))
 	metric("blocks", "Blocks in the store.", float64(s.GetBlocks()))
-	metric("heads", "Chains of blocks: some for each host.", float64(s.GetHeads()))
+	metric("heads", "Heads: one for each run of an agent, until it is compacted.", float64(s.GetHeads()))
 	metric("blocks_pending", "Blocks that wait for an earlier block.", float64(s.GetPending()))
 	metric("entries_missing", "Entries that this agent may read and lacks.", float64(s.GetMissingEntries()))
 	metric("entries_withheld", "Entries that this agent may not read.", float64(s.GetWithheldEntries()))

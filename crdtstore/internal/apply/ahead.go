@@ -76,7 +76,7 @@ func (t *Turn) judgeClock() error {
 	_, mono := l.Clock.Now()
 	verdict := &clockAhead{judged: max(mono, 1)}
 	if !others {
-		verdict.refusal = fmt.Sprintf("agent time is %s ahead of this host's clock, and something was written with it: "+
+		verdict.refusal = fmt.Sprintf("the agent's clock is %s ahead of this host's clock, and something was written with it: "+
 			"other hosts would show a new write only after that time", skew.Round(time.Second))
 	}
 	l.ahead.Store(verdict)

@@ -52,7 +52,7 @@ goroutines. It contains no values, keys, policies or commands, but names of host
 	}
 	cmd.Flags().StringVar(&o.bundle, "bundle", "", "write diagnostic data for support to `FILE`")
 	cmd.Flags().BoolVar(&o.rewrite, "scrub", false, "remove all traces of deleted values from the disk at the next start")
-	cmd.Flags().BoolVar(&o.backwards, "reset-clock", false, "set agent time back to this host's clock")
+	cmd.Flags().BoolVar(&o.backwards, "reset-clock", false, "set the agent's clock back to that of this host")
 	cmd.MarkFlagsMutuallyExclusive("scrub", "reset-clock", "bundle")
 	return cmd
 }
@@ -106,10 +106,10 @@ func resetClock(ctx context.Context, env *cli.Env) error {
 	env.Show(result, func() {
 		back := time.Duration(r.GetBackS() * float64(time.Second))
 		if back == 0 {
-			fmt.Fprintln(env.Stdout, "agent time is not ahead of this host's clock; nothing is changed")
+			fmt.Fprintln(env.Stdout, "the agent's clock is not ahead of this host's; nothing is changed")
 			return
 		}
-		fmt.Fprintf(env.Stdout, "set agent time back by %s; values written ahead of time are hidden until their time has come\n", back.Round(time.Second))
+		fmt.Fprintf(env.Stdout, "set the agent's clock back by %s; values written ahead of time are hidden until their time has come\n", back.Round(time.Second))
 		if len(r.GetHidden()) > 0 {
 			fmt.Fprintf(env.Stdout, "they then replace newer writes: if you write one of these paths before %s, write it again after that time:\n  %s\n",
 				until, strings.Join(r.GetHidden(), "\n  "))
