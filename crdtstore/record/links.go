@@ -2,9 +2,9 @@ package record
 
 import "slices"
 
-// CheckLinks is the second half of the block rule as agents of commit fac63d2 apply it: they also want to know all links, and
-// the priority to follow from them. This program applies Follows and Begins; the function stays for programs that were written
-// for that release. Known gives the header of a block that is held.
+// CheckLinks is the second half of the block rule in its strict form: all links must be known, and the priority must follow
+// from them. This program applies Follows and Begins; the function stays for programs that import it. Known gives the header of
+// a block that is held.
 // It returns a *MissingError if only blocks are missing, and an error that wraps ErrFormat if the block can never become
 // valid.
 func (b *Block) CheckLinks(known func(Digest) (Header, bool)) error {

@@ -62,8 +62,8 @@ func visiblePaths(p plan.Plan, files []staged) (paths []string) {
 	return paths
 }
 
-// openBackup opens the directory with the previous files, which are restored if the trial fails. Releases up to a336e89 had it in
-// the root.
+// openBackup opens the directory with the previous files, which are restored if the trial fails. A trial that an earlier release
+// left behind has it in the root.
 func (rb *rollback) openBackup() error {
 	s := rb.s
 	dir, err := tree.OpenDir(s.root.Dir, layout.PrevDir)
