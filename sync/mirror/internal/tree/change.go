@@ -24,7 +24,7 @@ func (t *Tree) Stage(temp string, w plan.Desired, r io.Reader) (f fsys.File, b p
 	if err != nil {
 		return nil, b, err
 	}
-	f, err = d.Open(layout.Name(temp), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err = d.Open(layout.Name(temp), os.O_WRONLY|os.O_CREATE|os.O_EXCL|syscall.O_NONBLOCK, 0o600) // Go would set and clear the last flag: four calls
 	if err != nil {
 		return nil, b, err
 	}
