@@ -25,7 +25,7 @@ func TestServicesHaveDistinctNames(t *testing.T) {
 			r := report(one[0], one[1])
 			r.Mirror.Name = one[2]
 			if runs {
-				s.take(r, nil, nil, lastGood{})
+				_, _ = s.take(r, nil, nil, lastGood{})
 			}
 		}
 		var names []string

@@ -51,7 +51,7 @@ func TestOnlyAMirrorWithoutProgressIsStalled(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			go m.Run(t.Context())
+			go func() { _ = m.Run(t.Context()) }()
 			stalled := false
 			for range 400 {
 				time.Sleep(time.Second)

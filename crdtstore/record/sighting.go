@@ -73,8 +73,8 @@ func IsSighting(tags []Tag) bool {
 }
 
 // OnlySightings reports whether a block says nothing about paths.
-func (b *Bundle) OnlySightings() bool {
-	for _, w := range b.Writes {
+func (u *Bundle) OnlySightings() bool {
+	for _, w := range u.Writes {
 		if len(w.Slots) != 1 || !IsSighting(w.Slots[0].Tags) {
 			return false
 		}

@@ -19,7 +19,7 @@ func TestTimer(t *testing.T) {
 		"no progress":          {func(*Timer) { time.Sleep(Limit) }, true},
 		"due again":            {func(w *Timer) { time.Sleep(almost); w.Begin(); time.Sleep(almost) }, true},
 		"slow":                 {func(w *Timer) { time.Sleep(almost); w.Step(); time.Sleep(almost) }, false},
-		"bytes":                {func(w *Timer) { time.Sleep(Limit); io.ReadAll(w.Reader(strings.NewReader("x"))) }, false},
+		"bytes":                {func(w *Timer) { time.Sleep(Limit); _, _ = io.ReadAll(w.Reader(strings.NewReader("x"))) }, false},
 		"within its timeout":   {func(w *Timer) { w.Allow(time.Hour); time.Sleep(time.Hour + almost) }, false},
 		"beyond its timeout":   {func(w *Timer) { w.Allow(time.Hour); time.Sleep(time.Hour + Limit) }, true},
 		"after a fast command": {func(w *Timer) { w.Allow(time.Hour); w.Step(); time.Sleep(Limit) }, true},

@@ -12,9 +12,9 @@ const (
 
 // EncodeHaves returns the hashes of policy texts and then further hashes, the first MaxHaves of them.
 func EncodeHaves(texts [][]byte, more ...[32]byte) []byte {
-	hashes := make([][32]byte, len(texts))
-	for i, t := range texts {
-		hashes[i] = sha256.Sum256(t)
+	hashes := make([][32]byte, 0, len(texts)+len(more))
+	for _, t := range texts {
+		hashes = append(hashes, sha256.Sum256(t))
 	}
 	return encodeList(append(hashes, more...), MaxHaves)
 }

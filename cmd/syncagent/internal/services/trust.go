@@ -136,10 +136,8 @@ func (t *trust) verify(s *Signed) error {
 		return err
 	}
 	newest := remembered(t.Newest)
-	if newest == nil || newest.Verify(t.network, t.admins) != nil { // as for policies
-		return nil
-	}
-	if s.Serial <= newest.Serial && !s.Same(newest) {
+	counts := newest != nil && newest.Verify(t.network, t.admins) == nil // as for policies, a replaced key's serial binds nobody
+	if counts && s.Serial <= newest.Serial && !s.Same(newest) {
 		return fmt.Errorf("it is older: its serial is %d, and this host has seen %d", s.Serial, newest.Serial)
 	}
 	return nil
