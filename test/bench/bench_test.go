@@ -13,13 +13,13 @@ import (
 // TestMain lets the test's program play the other parts, too, when it starts itself once more.
 func TestMain(m *testing.M) {
 	playPart()
-	os.Exit(m.Run())
+	defer removeBuilt() // the tests share the program
+	m.Run()
 }
 
 // Some figures of each kind, with next to no work: they still run, and give something. Times are nobody's business here.
 func TestFiguresRun(t *testing.T) {
 	*scale, *repeat = 0.001, 1
-	t.Cleanup(removeBuilt)
 	some := regexp.MustCompile(`^(raw|durable put in process, 64|restore|catch-up, (1k single puts|200 MB in values of 4)|heal after a cut, 1k|100 writers|bytes on the wire per put, 2 agents, 5000|propagation p50 / p99, 2 agents, 5000|puts beside|growth: a put|etcd of 1: durable put, 64|bare gossipsub: message to the last, 2 hosts, 500|go-ds-crdt, bitswap, badger: (durable|catch-up))`)
 	run := 0
 	for _, f := range slices.Concat(storeFigures(), backupFigures(), networkFigures(), valueFigures(), floodFigures(), growthFigures(), etcdFigures(), libraryFigures()) {
@@ -40,7 +40,6 @@ func TestFiguresRun(t *testing.T) {
 
 // The jobs of the reload table that need no servers, with next to no work.
 func TestReloadTableRuns(t *testing.T) {
-	t.Cleanup(removeBuilt)
 	some := regexp.MustCompile(`^many files|no network`)
 	jobs := slices.DeleteFunc(reloadJobs(), func(j job) bool { return !some.MatchString(j.name) })
 	n := sizes{few: 1, many: 2, files: 10, changes: 1, rest: time.Millisecond}
