@@ -92,10 +92,12 @@ func (l *life) unrest() string {
 		}
 		warned := false
 		for _, a := range s.Alarms {
-			if !l.forked || a.Code != "policy-twins" {
+			switch {
+			case a.Code == "policy-twins" && l.forked:
+				warned = true
+			case a.Code != "entry-lost" || !l.lossAccepted:
 				return fmt.Sprintf("%s has the alarm %s: %s", h.name, a.Code, a.Message)
 			}
-			warned = true
 		}
 		if l.forked && !warned {
 			return h.name + " has no alarm about the two policies"

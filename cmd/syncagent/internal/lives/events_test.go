@@ -177,11 +177,18 @@ func (l *life) reinstall() bool {
 	if old == nil || !old.running() && len(l.live()) >= mostLive {
 		return false
 	}
+	if old.running() {
+		l.write(old)
+		l.quiet()
+	}
 	l.kill(old)
 	l.putOut(old)
 	h := l.newHost(old.group)
 	h.name, h.place = old.name, old.place
 	l.admit(h, "--replace")
+	if l.dice.IntN(2) == 0 { // the old machine turns out to have been broken into
+		l.revokeAt(l.anyLive(), old)
+	}
 	return true
 }
 
@@ -296,17 +303,23 @@ func (l *life) typo() bool {
 		}
 		return ""
 	})
+	if l.dice.IntN(3) == 0 { // nobody notices it for long
+		l.powerCut()
+		time.Sleep(10 * time.Second)
+	}
 	l.insist(l.anyLive(), "acl", "revert", fmt.Sprint(serial))
 	return true
 }
 
-// revert changes a rule, removes a host, and takes the rule back. The host stays out.
+// revert changes a rule, removes hosts, and takes the rule back. The hosts stay out.
 func (l *life) revert() bool {
 	at := l.anyLive()
 	serial := at.status().Serial
 	l.sign(at, "acl", "apply", l.edited(at, "@web peer\n", "@web peer\n@web /unused read\n"))
 	l.quiet()
-	pick(l, []func() bool{l.retire, l.revoke, l.endInvitation})()
+	l.retire()
+	l.quiet()
+	pick(l, []func() bool{l.revoke, l.endInvitation})()
 	l.quiet()
 	l.insist(l.anyLive(), "acl", "revert", fmt.Sprint(serial))
 	return true
@@ -407,6 +420,7 @@ func (l *life) twoAdmins() bool {
 
 // powerCut switches all hosts off for longer than they keep what is void or replaced.
 func (l *life) powerCut() bool {
+	l.t.Log("ten days pass")
 	running := l.where((*host).running)
 	for _, h := range running {
 		h.stop()

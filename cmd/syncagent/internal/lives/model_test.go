@@ -48,13 +48,17 @@ type model struct {
 	written map[string][]write // by path, the oldest first
 	writes  int
 
+	// An admin may accept that a value is on no host. Readers then have an alarm, and a host that was away may still bring it.
+	lossAccepted bool
+	lost         map[string]string // by path
+
 	// What commands have announced since the last quiet phase.
 	named   map[string]bool // paths that may lose their value or get an earlier one
 	counted int             // further paths, of which they gave only the number
 }
 
 func newModel() *model {
-	return &model{values: map[string]string{}, written: map[string][]write{}, named: map[string]bool{}}
+	return &model{values: map[string]string{}, written: map[string][]write{}, lost: map[string]string{}, named: map[string]bool{}}
 }
 
 func (m *model) wrote(path string, w write) {
@@ -62,6 +66,7 @@ func (m *model) wrote(path string, w write) {
 	m.values[path] = w.value
 	m.writes++
 	delete(m.named, path)
+	delete(m.lost, path)
 }
 
 // announcement matches a warning about values: their number, and the rest of the line, with some of their paths.
@@ -79,6 +84,7 @@ func (m *model) heard(printed string) {
 			m.named[path] = true
 		}
 		m.counted += count - len(paths)
+		m.lossAccepted = m.lossAccepted || strings.Contains(match[2], "no remaining reader") || strings.Contains(match[2], "may be only on")
 	}
 }
 
@@ -94,7 +100,7 @@ func (m *model) judge(shown map[string]string) string {
 			return fmt.Sprintf("%s is %q, which no member wrote there", path, value)
 		case value != "" && m.written[path][i].by.revoked:
 			return fmt.Sprintf("%s is %q, although its author is revoked", path, value)
-		case value == m.values[path] || m.named[path]:
+		case value == m.values[path] || m.named[path] || value != "" && value == m.lost[path]:
 		case spare > 0:
 			spare--
 		default:
@@ -106,7 +112,12 @@ func (m *model) judge(shown map[string]string) string {
 
 // accept ends a quiet phase: the announced changes have happened, or never will.
 func (m *model) accept(shown map[string]string) {
-	maps.Copy(m.values, shown)
+	for path, value := range shown {
+		if m.lossAccepted && value == "" && m.values[path] != "" {
+			m.lost[path] = m.values[path]
+		}
+		m.values[path] = value
+	}
 	maps.DeleteFunc(m.named, func(path string, _ bool) bool {
 		_, seen := shown[path]
 		return seen
