@@ -87,7 +87,7 @@ func (l *life) unrest() string {
 		if i == 0 {
 			first = s
 		}
-		if s.Policy != first.Policy || s.Digest != first.Digest || s.Missing > 0 {
+		if s.Policy != first.Policy || s.Digest != first.Digest || s.Missing > 0 && !l.lossAccepted {
 			return h.name + " has not caught up"
 		}
 		warned := false
@@ -95,7 +95,8 @@ func (l *life) unrest() string {
 			switch {
 			case a.Code == "policy-twins" && l.forked:
 				warned = true
-			case a.Code != "entry-lost" || !l.lossAccepted:
+			case l.lossAccepted && (a.Code == "entry-lost" || a.Code == "sync-stalled"): // it waits for members that are away
+			default:
 				return fmt.Sprintf("%s has the alarm %s: %s", h.name, a.Code, a.Message)
 			}
 		}

@@ -53,7 +53,14 @@ var events = []event{
 func (l *life) write(h *host) {
 	l.t.Helper()
 	paths := slices.DeleteFunc(slices.Clone(shared), func(path string) bool { return !meantFor(h, path) })
-	path := pick(l, append(paths, "/hosts/"+h.name+"/state"))
+	l.writeTo(h, pick(l, append(paths, h.ownPath())))
+}
+
+// ownPath is what only the holder of the host's name may write.
+func (h *host) ownPath() string { return "/hosts/" + h.name + "/state" }
+
+func (l *life) writeTo(h *host, path string) {
+	l.t.Helper()
 	time.Sleep(10 * time.Millisecond) // the operator types one command after the other
 	w := write{h, fmt.Sprint("write ", l.writes)}
 	if l.dice.IntN(3) == 0 && h.tree()[path] != "" {
@@ -178,7 +185,7 @@ func (l *life) reinstall() bool {
 		return false
 	}
 	if old.running() {
-		l.write(old)
+		l.writeTo(old, old.ownPath())
 		l.quiet()
 	}
 	l.kill(old)

@@ -48,7 +48,7 @@ type model struct {
 	written map[string][]write // by path, the oldest first
 	writes  int
 
-	// An admin may accept that a value is on no host. Readers then have an alarm, and a host that was away may still bring it.
+	// An admin may accept that a value is on no host. Readers then wait for it, with an alarm, and a host that was away may still bring it.
 	lossAccepted bool
 	lost         map[string]string // by path
 
