@@ -31,6 +31,9 @@ const (
 	maxBranches = 16 // in a new history; older ones become part of *
 )
 
+// MaxLead bounds how far a serial is raised to pass a text that is not trusted. A thief may have signed the highest one.
+const MaxLead uint64 = 1 << 32
+
 var (
 	parentLine  = regexp.MustCompile(`^# parent +(\d{1,16}) ([0-9a-f]{64})\s*$`)
 	historyLine = regexp.MustCompile(`^# history((?: (?:[0-9a-f]{8}|\*):\d{1,16})+)\s*$`)
@@ -111,6 +114,13 @@ func Forks(inForce *Signed, texts []*Signed) (forks []*Signed) {
 		}
 	}
 	return forks
+}
+
+// VoidForks returns the forks among the texts of keys that are no longer trusted, if they have lasting lines that the text in force
+// lacks. An admin may have signed them during a partition, or a thief, so they do not count until an admin repeats them.
+func VoidForks(inForce *Signed, untrusted []*Signed) []*Signed {
+	mergeable := slices.DeleteFunc(slices.Clone(untrusted), func(s *Signed) bool { return inForce == nil || s.Serial > inForce.Serial+MaxLead })
+	return slices.DeleteFunc(Forks(inForce, mergeable), func(s *Signed) bool { return len(inForce.File.Lacks(s.File).Describe()) == 0 })
 }
 
 // isFork reports whether a text is the last of a fork. Higher holds those of the forks above it.

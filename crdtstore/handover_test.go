@@ -69,11 +69,13 @@ func TestHandoverReportsTheRevocationsThatItVoids(t *testing.T) {
 		nd := n.start(name, nil)
 		nd.apply(signed(n.admin, 2, lines[0]))
 		nd.apply(signed(next, 2, "", handover))
-		nd.apply(signed(next, 3, "", handover))
+		disk := nd.disk
+		nd.stop()
+		nd = n.start(name, disk)
 		if !nd.alarmed("revocation-lost") {
 			t.Errorf("no alarm for %q", lines[0])
 		}
-		nd.apply(signed(next, 4, lines[1], handover))
+		nd.apply(signed(next, 3, lines[1], handover))
 		if nd.alarmed("revocation-lost") {
 			t.Errorf("the alarm stays after %q", lines[1])
 		}

@@ -44,21 +44,24 @@ func (s *service) Show(context.Context, *connect.Request[apiv1.ShowRequest]) (*c
 			r.Others = append(r.Others, text.Encode())
 		}
 	}
-	for _, stored := range s.Store.PolicyLog() {
-		if slices.ContainsFunc(texts, func(text *acl.Signed) bool { return bytes.Equal(stored, text.Encode()) }) {
-			continue // not worth parsing
-		}
-		if text, err := acl.ParseSigned(stored); err == nil && !s.Store.Admins().Signed(text) && !in.Descends(text) && s.isNews(text, texts) {
-			r.Untrusted = append(r.Untrusted, stored)
-		}
+	for _, text := range s.voidForks(in, texts) {
+		r.Untrusted = append(r.Untrusted, text.Encode())
 	}
 	return connect.NewResponse(r), nil
 }
 
-// isNews reports whether no admin has been told of an untrusted text yet. The first trusted text after it may be the one that
-// removed its key, and the command that signed the second one has listed it.
-func (s *service) isNews(untrusted *acl.Signed, texts []*acl.Signed) bool {
-	return len(texts) < 2 || !s.Store.PolicyTaken(texts[1].Hash).After(s.Store.PolicyTaken(untrusted.Hash))
+// voidForks returns acl.VoidForks of the stored texts.
+func (s *service) voidForks(in *acl.Signed, trusted []*acl.Signed) []*acl.Signed {
+	var untrusted []*acl.Signed
+	for _, stored := range s.Store.PolicyLog() {
+		if slices.ContainsFunc(trusted, func(text *acl.Signed) bool { return bytes.Equal(stored, text.Encode()) }) {
+			continue // not worth parsing
+		}
+		if text, err := acl.ParseSigned(stored); err == nil && !s.Store.Admins().Signed(text) {
+			untrusted = append(untrusted, text)
+		}
+	}
+	return acl.VoidForks(in, untrusted)
 }
 
 // policyInForce returns the policy in force, its text, and all texts that count. The first two are nil without a policy.
@@ -112,7 +115,7 @@ func badPolicy(err error) error {
 func (s *service) Log(ctx context.Context, _ *connect.Request[apiv1.LogRequest]) (*connect.Response[apiv1.LogResponse], error) {
 	r := &apiv1.LogResponse{Trust: s.trust()}
 	p, in, texts := s.policyInForce()
-	forks := acl.Forks(in, texts)
+	forks := append(acl.Forks(in, texts), s.voidForks(in, texts)...)
 	for _, stored := range s.Store.PolicyLog() {
 		signed, err := acl.ParseSigned(stored)
 		if err != nil { // the store parsed it before it kept it

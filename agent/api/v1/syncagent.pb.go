@@ -5174,7 +5174,7 @@ type ShowResponse struct {
 	// Other signed texts that the next one must take into account: the last of each fork, and those with a revocation that the text
 	// in force lacks.
 	Others [][]byte `protobuf:"bytes,7,rep,name=others,proto3" json:"others,omitempty"`
-	// Recent signed texts of keys that are no longer trusted, unless the one in force descends from them. Nothing in them counts.
+	// Unmerged texts of keys that are no longer trusted, if they have such lines that the one in force lacks. Nothing in them counts.
 	Untrusted [][]byte `protobuf:"bytes,8,rep,name=untrusted,proto3" json:"untrusted,omitempty"`
 	// Absent: the agent is of a release that follows no handover.
 	Trust         *Trust `protobuf:"bytes,15,opt,name=trust,proto3" json:"trust,omitempty"`

@@ -55,11 +55,6 @@ func (t *Turn) followAdmins(p *acl.Signed) (counts bool, err error) {
 	}
 	if len(next.Followed()) > len(l.admins.Followed()) {
 		l.admins = next
-		for _, fork := range acl.Forks(p, l.texts) {
-			if !next.Signed(fork) {
-				l.voidForks = append(l.voidForks, fork)
-			}
-		}
 		l.Log.Info("the network was handed over", "admins", acl.JoinKeys(next.Keys(), ","))
 		err = l.loadTexts(t.view) // a key may return, and its texts with it, as they would at the next start
 	}
@@ -73,9 +68,9 @@ func (l *Loop) reportLostRevocations(in *acl.Signed) {
 		return
 	}
 	alarm := ""
-	for _, fork := range l.voidForks {
+	for _, fork := range acl.VoidForks(in, l.voidTexts) {
 		if keys := in.File.Readmits(fork.File, l.Clock.Time()); len(keys) > 0 {
-			alarm = fmt.Sprintf("serial %d with hash %x, which the handover did not know of, had revoked or retired %s",
+			alarm = fmt.Sprintf("serial %d with hash %x, whose admin key was replaced, had revoked or retired %s",
 				fork.Serial, fork.Hash[:6], acl.JoinKeys(keys[:min(len(keys), maxNamedKeys)], ", "))
 			break
 		}

@@ -188,7 +188,7 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 // loadTexts reads the stored texts that count. Earlier releases kept thousands: they are sorted out one by one, so that they are never
 // in memory together.
 func (l *Loop) loadTexts(v disk.View) error {
-	l.texts, l.surplusTexts = nil, nil
+	l.texts, l.voidTexts, l.surplusTexts = nil, nil, nil
 	trusted, others := l.newKeeper(), acl.Keeper{Network: l.Network}
 	return v.Scan([]byte{'p'}, nil, true, func(_, value []byte) (bool, error) {
 		p, err := acl.ParseSigned(append([]byte(nil), value...))
@@ -199,7 +199,9 @@ func (l *Loop) loadTexts(v disk.View) error {
 		switch {
 		case counts && trusted.Keeps(p):
 			l.texts = append(l.texts, p)
-		case counts || !others.Keeps(p):
+		case !counts && others.Keeps(p):
+			l.voidTexts = append(l.voidTexts, p)
+		default:
 			l.surplusTexts = append(l.surplusTexts, &acl.Signed{Serial: p.Serial, Hash: p.Hash})
 		}
 		return true, nil

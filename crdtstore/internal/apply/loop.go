@@ -154,10 +154,10 @@ type memory struct {
 	// Policies and invitations.
 	admins        acl.Admins        // after the handovers in the stored policies
 	texts         []*acl.Signed     // policies that are kept
+	voidTexts     []*acl.Signed     // stored policies of keys that are no longer trusted
 	surplusTexts  []*acl.Signed     // serial and hash of stored policies that start deletes
 	forkAlarm     string            // as last raised
 	voidAlarm     string            // as last raised
-	voidForks     []*acl.Signed     // unmerged texts whose keys a handover has replaced in this run
 	rowsBy        []*acl.Policy     // the policies that rows may follow while they are being judged anew; none: not known
 	foreseen      []record.Sighting // while Filling: all that will come
 	firstBlock    []byte            // by which this host shows the invitation; nil: not made yet

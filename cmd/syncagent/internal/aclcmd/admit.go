@@ -36,6 +36,7 @@ type admitOptions struct {
 	group             string
 	groupGiven        bool // else group is the default
 	all, replace, yes bool
+	drop              bool
 }
 
 // Admit returns the command `syncagent acl admit`.
@@ -58,7 +59,8 @@ was waiting, and 8 if all were left out.
 
 A reinstalled host has a new key. --replace gives it the old name, groups and rights. The old key
 loses them, and what it wrote stays. If anyone else may have the old key, run
-` + "`syncagent acl revoke NAME`" + ` first: that also voids what the key wrote.
+` + "`syncagent acl revoke NAME`" + ` first: that also voids what the key wrote. If the old host still
+runs and is the only one with some values, the command fails without --drop.
 
 A host that joined with an invitation is already a member. Once admitted, it stays one even if
 the invitation is revoked or the host is away for a long time.`,
@@ -75,6 +77,7 @@ the invitation is revoked or the host is away for a long time.`,
 	}
 	cmd.Flags().BoolVar(&o.all, "all", false, "admit all waiting hosts")
 	cmd.Flags().BoolVar(&o.replace, "replace", false, "give the host the name of an old key, which is retired")
+	cmd.Flags().BoolVar(&o.drop, "drop", false, "accept the loss of values that only the replaced host has")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().StringVar(&o.group, "group", DefaultGroup, "`@NAME` of the group to add the host to")
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
@@ -90,16 +93,24 @@ func runAdmit(ctx context.Context, env *cli.Env, args []string, o admitOptions) 
 	if err != nil || len(hosts) == 0 {
 		return err
 	}
-	check := func(ctx context.Context, p *change) error {
-		returns := slices.ContainsFunc(p.now.All.Former, func(k acl.KeyLine) bool { // and with the key, what it wrote
-			return slices.ContainsFunc(hosts, func(id acl.Identity) bool { return id.Key == k.Key })
-		})
-		if !o.replace && !returns {
+	return editPolicy(ctx, env, o.adminKey, guardAdmission(env, hosts, o), func(p *change) ([]byte, error) { return admitText(env, p.now, hosts, o) })
+}
+
+// guardAdmission is guardLoss for the admissions that can change a value: a key that was known brings back what it wrote, and one that is
+// replaced loses its rights. A new key changes nothing, so the agent is spared a preview.
+func guardAdmission(env *cli.Env, hosts []acl.Identity, o admitOptions) func(context.Context, *change) error {
+	return func(ctx context.Context, p *change) error {
+		now := p.now.Compiled()
+		if !o.replace && !slices.ContainsFunc(hosts, func(id acl.Identity) bool { return now.Known(id.Key) }) {
 			return nil
 		}
-		return guardLoss(env, lossOptions{keep: o.replace, admits: true})(ctx, p)
+		disconnected := disconnectedKeys(ctx, env)
+		replacesRunning := slices.ContainsFunc(hosts, func(id acl.Identity) bool {
+			old, taken := now.KeyOf(id.Alias)
+			return taken && old != id.Key && !disconnected(old)
+		})
+		return guardLoss(env, lossOptions{keep: o.replace, drop: o.drop, yes: o.yes, admits: true, wiped: !replacesRunning})(ctx, p)
 	}
-	return editPolicy(ctx, env, o.adminKey, check, func(p *change) ([]byte, error) { return admitText(env, p.now, hosts, o) })
 }
 
 // chooseHosts returns the hosts that the lines or names mean, or all that wait, without those that are admitted already.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -12,9 +11,6 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
 )
-
-// maxForeignSerial bounds the serial that a text takes from texts that are not in force. A thief may have signed the highest one.
-const maxForeignSerial = 1 << 32
 
 // change is a policy text on its way to replace the one in force.
 type change struct {
@@ -33,7 +29,7 @@ type change struct {
 	merge     mergeMode
 	once      bool // the command cannot start again from a newer policy
 	handsOver bool // the text replaces the admin keys, which no revert undoes
-	fresh     bool // the text has no parent, and no lines of other texts: it comes with a handover, after which they do not count
+	fresh     bool // the text has no parent: it comes with a handover, and goes back to an earlier one
 
 	text     []byte   // unsigned, without a parent
 	warnings []string // to show before it is signed
@@ -61,7 +57,7 @@ func (p *change) load(ctx context.Context, env *cli.Env) (err error) {
 	p.serial = 1
 	for _, t := range log {
 		p.untrusted = append(p.untrusted, t.Signed)
-		if t.Serial < maxForeignSerial { // other hosts may still have that text in force
+		if t.Serial < acl.MaxLead { // other hosts may still have that text in force
 			p.serial = max(p.serial, t.Serial+1)
 		}
 	}
@@ -97,6 +93,11 @@ func (p *change) set(text []byte) error {
 		return err
 	}
 	p.serial = max(p.serial, file.Serial)
+	if p.now != nil && p.merge == mergeAll {
+		for _, fork := range p.untrusted { // a text can only merge lower ones
+			p.serial = max(p.serial, fork.Serial+1)
+		}
+	}
 	p.text = acl.SetHeader(text, p.network, p.serial)
 	for _, other := range p.others {
 		from := other.File
@@ -114,13 +115,10 @@ func (p *change) set(text []byte) error {
 	return nil
 }
 
-// maxListed bounds the lines that one warning lists.
-const maxListed = 50
-
 // warn notes a warning that lists lines, if there are any.
 func (p *change) warn(what string, lines []string) {
 	if len(lines) > 0 {
-		p.warnings = append(p.warnings, listed(what, lines))
+		p.warnings = append(p.warnings, cli.Listed(what, lines))
 	}
 }
 
@@ -128,13 +126,6 @@ func (p *change) takeWarnings() []string {
 	warnings := p.warnings
 	p.warnings = nil
 	return warnings
-}
-
-func listed(what string, lines []string) string {
-	if len(lines) > maxListed {
-		lines = append(lines[:maxListed:maxListed], fmt.Sprintf("and %d more: `syncagent acl show SERIAL` prints a policy", len(lines)-maxListed))
-	}
-	return what + ":\n  " + strings.Join(lines, "\n  ")
 }
 
 func nameOf(text *acl.Signed) string {
@@ -197,12 +188,17 @@ func (p *change) withParent(ctx context.Context, env *cli.Env) (text []byte, ope
 	if p.now.File.Lineage() == nil { // whatever follows a text without a parent replaces its twins
 		merged, open = p.forks, nil
 	}
-	return acl.SetLineage(p.text, acl.NextLineage(p.now.Signed, p.serial, p.now.Branch, merged, open)), open, nil
+	void := p.untrusted
+	if p.merge == mergeAll {
+		merged, void = slices.Concat(merged, void), nil
+	}
+	return acl.SetLineage(p.text, acl.NextLineage(p.now.Signed, p.serial, p.now.Branch, merged, slices.Concat(open, void))), open, nil
 }
 
 // merges reports whether the change ends a fork, and says which changes of the fork it lacks.
 func (p *change) merges(ctx context.Context, env *cli.Env, fork *acl.Signed) (bool, error) {
-	if p.merge == mergeNone {
+	replaced := p.handsOver && !p.admins.Signed(fork) // the last chance to name what the fork has
+	if p.merge == mergeNone && !replaced {
 		return false, nil
 	}
 	file, err := acl.Parse(p.text)
@@ -215,16 +211,16 @@ func (p *change) merges(ctx context.Context, env *cli.Env, fork *acl.Signed) (bo
 	}
 	missing := missingChanges(file, p.now.Signed, fork, log)
 	if len(missing) > 0 {
-		env.Warn("%s", listed("this lacks changes of "+nameOf(fork), missing))
+		env.Warn("%s", cli.Listed("this lacks changes of "+nameOf(fork), missing))
 	}
-	return len(missing) == 0 || p.merge == mergeAll, nil
+	return len(missing) == 0 || p.merge == mergeAll || replaced, nil
 }
 
 // missingChanges returns the changes of a fork that a text lacks. If the log no longer has a text from before the fork, these are all
 // lines in which the two differ.
 func missingChanges(text *acl.File, inForce, fork *acl.Signed, log []loggedText) []string {
 	differences := acl.Changes(text, fork.File)
-	base := slices.IndexFunc(log, func(t loggedText) bool { return !t.untrusted && inForce.Descends(t.Signed) && fork.Descends(t.Signed) })
+	base := slices.IndexFunc(log, func(t loggedText) bool { return inForce.Descends(t.Signed) && fork.Descends(t.Signed) })
 	if base < 0 {
 		return differences
 	}

@@ -84,13 +84,13 @@ func awaitFollowers(ctx context.Context, env *cli.Env, network *hostcmd.Network)
 	}
 	env.Note("%d of %d hosts trust these keys", len(f.done), len(f.done)+len(f.pending)+len(f.silent)+len(f.unable))
 	if len(f.unable) > 0 {
-		env.Warn("%s", listed("these hosts are cut off from later policies", f.unable))
+		env.Warn("%s", cli.Listed("these hosts are cut off from later policies", f.unable))
 	}
 	if len(f.silent) > 0 {
-		env.Warn("%s", listed("these hosts did not answer; they follow when they are back, unless their release is too old", f.silent))
+		env.Warn("%s", cli.Listed("these hosts did not answer; they follow when they are back, unless their release is too old", f.silent))
 	}
 	if len(f.pending) > 0 {
-		return api.Errorf(api.CodeTimeout, "%s", listed("the handover is in force here, but these hosts have not followed yet", f.pending)).
+		return api.Errorf(api.CodeTimeout, "%s", cli.Listed("the handover is in force here, but these hosts have not followed yet", f.pending)).
 			WithHint("`syncagent acl handover` shows whom each host trusts")
 	}
 	return nil

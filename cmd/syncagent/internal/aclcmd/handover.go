@@ -170,7 +170,10 @@ func (p *change) startAfresh(good *acl.Signed) ([]byte, error) {
 		return nil, cli.Usagef("--from cannot drop %s: a key that stays has signed it", nameOf(p.now.Signed)).
 			WithHint("leave the stolen key out of the new ones; or undo the change with `syncagent acl revert`")
 	}
-	p.fresh, p.origin, p.others = true, good.File, nil
+	p.fresh, p.origin = true, good.File
+	texts := append([]*acl.Signed{p.now.Signed}, p.others...)
+	p.untrusted = slices.Concat(p.untrusted, slices.DeleteFunc(texts, p.admins.Signed))
+	p.others = slices.DeleteFunc(slices.Clone(p.others), func(text *acl.Signed) bool { return !p.admins.Signed(text) })
 	if p.serial > acl.MaxSerial/2 {
 		p.serial = acl.MaxSerial / 4
 	}

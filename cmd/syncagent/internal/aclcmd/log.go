@@ -48,6 +48,8 @@ func runLog(ctx context.Context, env *cli.Env, _ []string) error {
 		switch {
 		case t.GetInForce():
 			state = "in force"
+		case t.GetUntrusted() && t.GetUnmerged():
+			state = "not trusted, not merged"
 		case t.GetUntrusted():
 			state = "not trusted"
 		case t.GetUnmerged():
@@ -76,8 +78,12 @@ func explainForks(env *cli.Env, r *apiv1.LogResponse) error {
 		if !t.unmerged {
 			continue
 		}
+		name := nameOf(t.Signed)
+		if t.untrusted {
+			name += ", which may be a thief's"
+		}
 		if missing := missingChanges(log[at].File, log[at].Signed, t.Signed, log); len(missing) > 0 {
-			env.Warn("%s", listed("the policy in force lacks changes of "+nameOf(t.Signed), missing))
+			env.Warn("%s", cli.Listed("the policy in force lacks changes of "+name, missing))
 		}
 	}
 	env.Hint("to merge: syncagent acl show > FILE, add the changes that you want, syncagent acl apply FILE --merge")

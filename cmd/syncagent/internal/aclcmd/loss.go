@@ -25,7 +25,8 @@ const codeWouldLose = "would_lose"
 // lossOptions choose what happens to values and read rights that a new policy would take away.
 type lossOptions struct {
 	keep, drop, yes bool
-	admits          bool   // only keys that are gone lose read rights: that needs no question, and what they alone had is gone, too
+	admits          bool   // only replaced keys lose read rights, which needs no question
+	wiped           bool   // the hosts that lose rights do not run: the change takes nothing from them that they still have
 	revokes         string // the key whose values are void; empty: none
 }
 
@@ -61,7 +62,7 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 			warnings = append(warnings, fmt.Sprintf("cannot tell what would be lost or return: %v", err))
 		}
 		if o.admits {
-			return env.WarnAndAsk(true, warnings, "", "")
+			return env.WarnAndAsk(o.yes || e.revived.count+len(e.stranded()) == 0, warnings, "", "put this policy in force")
 		}
 		warnings = slices.Concat(warnings, returningKeys(p.file(), file), lossLines(e.reads, 5))
 		if len(warnings) == 0 {
@@ -84,7 +85,7 @@ func acceptLosses(env *cli.Env, o lossOptions, e *effect) error {
 	case len(voided) > 0:
 		return api.Errorf(codeWouldLose, "%s", strings.Join(append(voided, stranded...), "\n")).
 			WithHint("--keep keeps these values and deletes, --drop drops them; `syncagent acl diff FILE` lists them")
-	case len(stranded) > 0 && !o.admits:
+	case len(stranded) > 0 && !o.wiped:
 		return api.Errorf(codeWouldLose, "%s", strings.Join(stranded, "\n")).
 			WithHint("first let a host that stays read and fetch these values; or accept the loss with --drop, which no revert can undo")
 	}
@@ -162,6 +163,13 @@ func dropUnreviewed(_ *cli.Env, p *change, e *effect) ([]byte, error) {
 	if len(e.kept) == 0 {
 		return nil, nil
 	}
+	next, err := acl.Parse(p.text)
+	if err != nil {
+		return nil, err
+	}
+	revokes := func(f *acl.File, key record.PublicKey) bool {
+		return slices.ContainsFunc(f.Revoked, func(r acl.KeyLine) bool { return r.Key == key })
+	}
 	suspect, reviewed := map[acl.Keep]bool{}, map[acl.Keep]bool{}
 	for _, k := range p.reviewed {
 		reviewed[k] = true
@@ -176,7 +184,8 @@ func dropUnreviewed(_ *cli.Env, p *change, e *effect) ([]byte, error) {
 			author, ofRevoked := e.kept[k]
 			switch {
 			case !ofRevoked:
-			case !slices.ContainsFunc(f.Revoked, func(r acl.KeyLine) bool { return r.Key == author }):
+			case p.fresh && !revokes(next, author): // the agent still counts the revocations that the handover drops
+			case !revokes(f, author):
 				suspect[k] = true
 			case f != p.origin: // an admin may have typed the revoke line and overlooked the others
 				reviewed[k] = true
@@ -238,7 +247,7 @@ func returningKeys(now, next *acl.File) (lines []string) {
 	if len(lines) == 0 {
 		return nil
 	}
-	return []string{listed("these keys were retired or removed, and would get rights back", lines)}
+	return []string{cli.Listed("these keys were retired or removed, and would get rights back", lines)}
 }
 
 func (e *effect) undeletedLines() []string {

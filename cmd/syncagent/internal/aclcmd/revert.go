@@ -2,6 +2,7 @@ package aclcmd
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -9,6 +10,7 @@ import (
 	"syncagent/acl"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/crdtstore/record"
 )
 
 // Revert returns the command `syncagent acl revert`.
@@ -47,6 +49,9 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 			p.warnings = append(p.warnings, "no trusted key has signed "+nameOf(signed)+": read it first, it may be a thief's")
 			p.warn("it has these permanent lines", p.file().Lacks(signed.File).Describe())
 		}
+		if p.now == nil {
+			p.resume(signed)
+		}
 		text = acl.SetHeader(signed.Text, p.network, p.serial)
 		if p.now != nil {
 			text, lasting, err = acl.Inherit(text, p.now.File)
@@ -77,4 +82,21 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 		env.Note("still retired: %s; to undo that, remove the `retired` line and use `syncagent acl apply`", strings.Join(retired, ", "))
 	}
 	return nil
+}
+
+// resume prepares the first text of keys that were pinned by hand. If it is the last one of the removed keys, the admin accepts the policy
+// as it was, so the lines that counted beside it survive, as in a handover. An earlier text says that later ones may be a thief's.
+func (p *change) resume(chosen *acl.Signed) {
+	var keys []record.PublicKey
+	for _, s := range chosen.Signatures {
+		keys = append(keys, s.Admin)
+	}
+	if chain := acl.Handovers(chosen.Text); len(chain) > 0 { // the keys that it replaced have signed it too
+		keys = chain[len(chain)-1].To
+	}
+	removed := acl.Pin(p.network, keys)
+	texts := slices.DeleteFunc(slices.Clone(p.untrusted), func(text *acl.Signed) bool { return !removed.Signed(text) })
+	if last := acl.Effective(texts); last != nil && last.Hash == chosen.Hash {
+		p.others, p.forks = texts, acl.Forks(last, texts)
+	}
 }

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"fmt"
+	"strings"
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
@@ -15,6 +17,8 @@ type Policy struct {
 	// See apiv1.ShowResponse.
 	Branch            string
 	Others, Untrusted []*acl.Signed
+
+	compiled *acl.Policy
 }
 
 // Policy returns the policy in force. If there is none, the error of the agent says so.
@@ -52,4 +56,20 @@ func parseAll(texts [][]byte) (all []*acl.Signed, err error) {
 }
 
 // Compiled returns what the agent judges by, ready for access decisions.
-func (p *Policy) Compiled() *acl.Policy { return acl.CompileFile(p.Network, p.All) }
+func (p *Policy) Compiled() *acl.Policy {
+	if p.compiled == nil { // callers ask once for each host
+		p.compiled = acl.CompileFile(p.Network, p.All)
+	}
+	return p.compiled
+}
+
+// maxListed bounds the lines that one warning lists.
+const maxListed = 50
+
+// Listed returns a message with lines of a policy, or names of hosts, below it.
+func Listed(what string, lines []string) string {
+	if len(lines) > maxListed {
+		lines = append(lines[:maxListed:maxListed], fmt.Sprintf("and %d more: `syncagent acl show SERIAL` prints a policy", len(lines)-maxListed))
+	}
+	return what + ":\n  " + strings.Join(lines, "\n  ")
+}

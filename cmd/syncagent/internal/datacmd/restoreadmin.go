@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"crypto/rand"
 	"slices"
 	"time"
 
@@ -93,20 +94,19 @@ func admittingPolicy(env *cli.Env, cfg config.Config, b *backup.Backup, self rec
 			return nil, err
 		}
 	}
-	for _, fork := range acl.Forks(now, texts) { // a text without a parent ends them
-		text, _, err = acl.Inherit(text, fork.File)
-		if err != nil {
-			return nil, err
-		}
-		env.Warn("policy %d of the backup was never merged: its rules are lost; its revocations, retirements and kept versions stay", fork.Serial)
-	}
+	forks := acl.Forks(now, texts)
 	if !trusted {
 		text, err = takeOver(env, text, now, texts)
 		if err != nil {
 			return nil, err
 		}
+	} else if len(forks) > 0 {
+		env.Warn("the backup has a change of the policy that was never merged: `syncagent acl log` lists it when the agent runs")
 	}
-	return admin.SignPolicy(acl.SetHeader(text, network.ID, nextSerial(cfg, now)), now), nil
+	// With a parent, the text cannot pass for the successor of later policies, which other hosts may still have.
+	serial := nextSerial(env, cfg, now)
+	text = acl.SetLineage(acl.SetHeader(text, network.ID, serial), acl.NextLineage(now, serial, rand.Text(), nil, forks))
+	return admin.SignPolicy(text, now), nil
 }
 
 // warnOfOtherAdmin warns if the restored host will not trust the key of --admin-key, although it needs no signature.
@@ -131,13 +131,26 @@ func admitted(env *cli.Env, now *acl.Signed, host acl.Identity, group string) ([
 }
 
 // takeOver prepares the policy of replaced admins for the signature of a new one. Their texts will not count, so it gets the
-// revocations of all of them.
+// revocations of all of them, and the retirements and kept versions of their forks.
 func takeOver(env *cli.Env, text []byte, now *acl.Signed, texts []*acl.Signed) (_ []byte, err error) {
+	forks := acl.Forks(now, texts)
 	for _, other := range texts {
-		text, err = acl.KeepFormer(text, &acl.File{Revoked: other.File.Revoked})
+		from := &acl.File{Revoked: other.File.Revoked}
+		if slices.Contains(forks, other) {
+			from = other.File
+			env.Warn("policy %d of the backup was never merged: its rules are lost", other.Serial)
+		}
+		text, _, err = acl.Inherit(text, from)
 		if err != nil {
 			return nil, err
 		}
+	}
+	file, err := acl.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	if lines := new(acl.File).Lacks(file).Describe(); len(lines) > 0 {
+		env.Warn("%s", cli.Listed("this key signs for the first time what another admin key has added", lines))
 	}
 	env.Warn("the new admin key signs policy %d of the backup, which an earlier key has signed; later changes, also revocations, are not in it", now.Serial)
 	env.Hint("review it with `syncagent acl show` before you admit other hosts")
@@ -145,10 +158,12 @@ func takeOver(env *cli.Env, text []byte, now *acl.Signed, texts []*acl.Signed) (
 }
 
 // nextSerial is also above the serial of the join token, because this host accepts no older policy.
-func nextSerial(cfg config.Config, now *acl.Signed) uint64 {
-	serial := now.Serial
-	if t, err := hostcmd.LoadToken(cfg); err == nil {
-		serial = max(serial, t.PolicySerial)
+func nextSerial(env *cli.Env, cfg config.Config, now *acl.Signed) uint64 {
+	t, err := hostcmd.LoadToken(cfg)
+	if err != nil || t.PolicySerial <= now.Serial {
+		return now.Serial + 1
 	}
-	return serial + 1
+	env.Warn("the network had policy %d, and the backup has only %d: once this agent starts, it replaces the later rules on all hosts", t.PolicySerial, now.Serial)
+	env.Hint("if other hosts still run, do not start it: remove its data directory, and admit it there with `syncagent acl admit`")
+	return t.PolicySerial + 1
 }
