@@ -46,12 +46,14 @@ func runCan(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
+	out := false
 	if !acl.IsSubject(who) {
 		key, err := findKey(now, who)
 		if err != nil {
 			return err
 		}
 		who = cmp.Or(now.All.AliasOf(key), who)
+		out = now.Compiled().Known(key) && !now.Compiled().Live(key)
 	}
 	var has acl.Op
 	rules := []map[string]any{}
@@ -66,6 +68,9 @@ func runCan(ctx context.Context, env *cli.Env, args []string) error {
 	if allowed {
 		return nil
 	}
-	return api.Errorf(api.CodeDenied, "%s may not %s %s", who, word, path).
-		WithHint("a rule such as `%s %s %s` allows it: syncagent acl show > FILE, add it, syncagent acl apply FILE", who, path, word)
+	denied := api.Errorf(api.CodeDenied, "%s may not %s %s", who, word, path)
+	if out {
+		return denied.WithHint("this key is revoked, retired or removed, so no rule applies to it")
+	}
+	return denied.WithHint("a rule such as `%s %s %s` allows it: syncagent acl show > FILE, add it, syncagent acl apply FILE", who, path, word)
 }

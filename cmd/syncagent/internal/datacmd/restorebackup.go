@@ -67,6 +67,9 @@ func runRestoreBackup(ctx context.Context, env *cli.Env, args []string, o restor
 	if o.adminKey == keys.Stdin && args[0] == keys.Stdin {
 		return cli.Usagef("the backup and the admin key cannot both come from standard input").WithHint("give the key as <(COMMAND)")
 	}
+	if o.adminKey == keys.Stdin && o.identity == keys.Stdin {
+		return cli.Usagef("the age identity and the admin key cannot both come from standard input").WithHint("give one of them as <(COMMAND)")
+	}
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
 	if o.identity == keys.Stdin && o.adminKey == keys.Stdin {
