@@ -90,7 +90,7 @@ func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) 
 	defer cancel()
 	for met, open := 0, 0; met < joinHandshakes && len(targets)+open > 0; {
 		var impatient <-chan time.Time
-		if len(targets) > 0 {
+		if len(targets) > 0 && met+open < joinHandshakes { // those that are open may only be slow
 			t := targets[0]
 			asking.Go(func() { outcomes <- outcome{t.Text, ad.handshakeWith(ctx, t.ID, t.Addr)} })
 			targets, open, impatient = targets[1:], open+1, time.After(joinStagger)
