@@ -55,6 +55,7 @@ func TestOnlyAMirrorWithoutProgressIsStalled(t *testing.T) {
 			stalled := false
 			for range 400 {
 				time.Sleep(time.Second)
+				synctest.Wait() // a byte may arrive at this very instant
 				found := alarmTexts{}
 				m.addAlarms(found, nil)
 				if found[alarmStalled]["m"] == "" {
