@@ -16,7 +16,7 @@ groups:
       # Alarms about one host. Only agents of earlier releases raise those of mirrors without syncagent_mirror_alarm.
       - alert: SyncagentAlarm
         expr: >-
-          (syncagent_alarm{code=~"disk-full|disk-hangs|clock-off|identity-reused|mirror-(failing|gone|halted|incomplete|stalled)|trigger-failed"} > 0
+          (syncagent_alarm{code=~"disk-full|disk-hangs|clock-off|identity-reused|old-version|mirror-(failing|gone|halted|incomplete|stalled)|trigger-failed"} > 0
             or syncagent_alarm{code="not-stored"} > 0 unless on (instance) syncagent_alarm{code="disk-full"})
           unless on (instance, code) syncagent_mirror_alarm
         for: 2m
@@ -27,7 +27,7 @@ groups:
       - alert: SyncagentAlarm
         expr: >-
           syncagent_alarm{
-            code!~"disk-full|disk-hangs|clock-off|identity-reused|mirror-(failing|gone|halted|incomplete|stalled)|trigger-failed|not-stored",
+            code!~"disk-full|disk-hangs|clock-off|identity-reused|old-version|mirror-(failing|gone|halted|incomplete|stalled)|trigger-failed|not-stored",
             code!~"certificate-.*|fork|invalid-data|revocation-lost|entry-lost|sync-stalled|isolated|diverged"} > 0
           unless on (instance, code) syncagent_mirror_alarm
         for: 2m

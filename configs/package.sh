@@ -90,7 +90,7 @@ pack_deb() {
 Package: syncagent
 Version: $version
 Architecture: $arch
-Maintainer: syncagent maintainers <maintainers@syncagent.invalid>
+Maintainer: the authors of syncagent
 Section: admin
 Priority: optional
 Suggests: bash-completion
