@@ -217,9 +217,9 @@ func keepLost(env *cli.Env, p *change, e *effect) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case e.undeleted.count > 0:
-		env.Note("kept %d values and %s", e.lost.count, api.Counted(e.undeleted.count, "delete"))
+		env.Note("kept %s and %s", api.Counted(e.lost.count, "value"), api.Counted(e.undeleted.count, "delete"))
 	default:
-		env.Note("kept %d values", e.lost.count)
+		env.Note("kept %s", api.Counted(e.lost.count, "value"))
 	}
 	return text, nil
 }

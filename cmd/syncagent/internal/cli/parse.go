@@ -36,7 +36,7 @@ func ParseMoment(what, s string, now time.Time) (time.Time, error) {
 	case !ok:
 		return t, Usagef("%s %q: want an age such as 10m or 2d, or a time such as %s", what, s, now.Add(-time.Hour).UTC().Format(time.RFC3339))
 	case t.After(now):
-		return t, Usagef("%s %s lies in the future", what, s)
+		return t, Usagef("%s %s is in the future", what, s)
 	}
 	return t, nil
 }

@@ -72,6 +72,7 @@ func TestNoValuePassesBeforeAnError(t *testing.T) {
 		{"Ansible Vault in YAML", "yaml", "a: !vault |\n  $ANSIBLE_VAULT;1.1;AES256\n  3339\n", "the value of a is encrypted"},
 		{"unknown tag", "yaml", "a: 1\npassword: !secret db\n", "line 2: the value of password has a tag"},
 		{"password like a tag", "yaml", "l: [{a: !hunter2 }]\n", "has a tag"},
+		{"tag of the document", "yaml", "--- !foo\na: 1\n", "line 1: the document has a tag"},
 		{"tag of a mapping", "yaml", "a: !include {b: hunter2}\n", "has a tag"},
 		{"name twice in YAML", "yaml", "a: hunter2\na: hunter2\n", `line 2: the name "a" is already set`},
 		{"name twice in JSON", "yaml", "{\"a\": 1,\n\"a\": 2}", `line 2: the name "a" is already set`},

@@ -132,7 +132,11 @@ func (r *yamlReader) visit(name string, n *yaml.Node, depth int) (*yaml.Node, er
 	case encrypted(n.Value):
 		return nil, errorf("the value of %s is encrypted", name).WithHint("%s", decrypt(n.Value))
 	case !slices.Contains(knownTags, n.ShortTag()): // the error omits the tag: it may be a password that begins with !
-		return nil, errorf("line %d: the value of %s has a tag (!NAME) that only another program knows", line, name).
+		what := "the value of " + name
+		if name == "" {
+			what = "the document"
+		}
+		return nil, errorf("line %d: %s has a tag (!NAME) that only another program knows", line, what).
 			WithHint("write the value itself there; put a text that begins with ! into quotation marks")
 	}
 	return n, nil

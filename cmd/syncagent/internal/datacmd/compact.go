@@ -41,7 +41,8 @@ func runCompact(ctx context.Context, env *cli.Env, _ []string, o compactOptions)
 		return err
 	}
 	if h := r.GetOwnHistory(); !env.JSON() {
-		fmt.Fprintf(env.Stdout, "%s of the writes made here count no more, %s do\n", cli.ByteCount(h.GetBytes()-h.GetNeededBytes()), cli.ByteCount(h.GetNeededBytes()))
+		fmt.Fprintf(env.Stdout, "%s of the writes made here can be freed, %s are in use\n",
+			cli.ByteCount(h.GetBytes()-h.GetNeededBytes()), cli.ByteCount(h.GetNeededBytes()))
 	}
 	if !o.dryRun {
 		r, err = compact("compacting", false)

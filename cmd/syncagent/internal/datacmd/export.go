@@ -233,7 +233,7 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 		env.Note("%d exported", written)
 	}
 	if left > 0 {
-		return api.Errorf("partly", "left out %d paths", left).WithHint("the reasons are listed above")
+		return api.Errorf("partly", "left out %s", api.Counted(left, "path")).WithHint("the reasons are listed above")
 	}
 	return incomplete
 }

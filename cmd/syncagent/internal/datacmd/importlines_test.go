@@ -51,8 +51,8 @@ func TestLongLineNeedsBoundedMemory(t *testing.T) {
 		size        int64
 		after, want string
 	}{
-		{`{"op":"put","path":"/a","value":"`, long, `","mode":"0600"}` + "\n" + `{"op":"put","path":"/b","value":"x"}`, "left out 1 files"},
-		{`{"value_base64":"`, long, `","op":"put","path":"/a" }`, "left out 1 files"},
+		{`{"op":"put","path":"/a","value":"`, long, `","mode":"0600"}` + "\n" + `{"op":"put","path":"/b","value":"x"}`, "left out 1 file"},
+		{`{"value_base64":"`, long, `","op":"put","path":"/a" }`, "left out 1 file"},
 		{`{"op":"put","path":"/a","value":"`, 1 << 30, `"}`, "line 1: it has more than 128 MiB"},
 		{`[{"key":"a","value":"`, long, `"}]`, "a value of more than 16 MiB"},
 		{`{"header":{},"kvs":[{"key":"YQ==","value":"`, long, `"}]}`, "a value of more than 16 MiB"},

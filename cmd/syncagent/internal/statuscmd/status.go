@@ -250,7 +250,7 @@ func triggerLine(t *apiv1.Trigger) string {
 
 // historyLine says how large the history that this agent wrote is, and when it goes.
 func historyLine(h *apiv1.OwnHistory) string {
-	line := cli.ByteCount(h.GetBytes()) + " of writes made here, " + cli.ByteCount(h.GetNeededBytes()) + " still count"
+	line := cli.ByteCount(h.GetBytes()) + " of writes made here, " + cli.ByteCount(h.GetNeededBytes()) + " in use"
 	switch {
 	case h.GetStays() != "":
 		return line + "; " + h.GetStays()

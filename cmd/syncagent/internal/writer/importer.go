@@ -468,7 +468,7 @@ func (i *Importer) Finish(err error) error {
 	if i.links > 0 && !i.stream {
 		hint += "\nto import what the links lead to, add --follow-links"
 	}
-	return api.Errorf("partly", "left out %d files", r.Skipped).WithHint("%s", hint)
+	return api.Errorf("partly", "left out %s", api.Counted(r.Skipped, "file")).WithHint("%s", hint)
 }
 
 // noteRemarks says what was left out because nobody misses it.

@@ -198,7 +198,7 @@ func (w *Writer) Failure(err error, done string) error {
 	if err == nil || w.Written == 0 {
 		return err
 	}
-	return api.Errorf("partly", "%s %d paths, then: %w", done, w.Written, api.ErrorOf(err))
+	return api.Errorf("partly", "%s %s, then: %w", done, api.Counted(w.Written, "path"), api.ErrorOf(err))
 }
 
 // DeleteOp returns a delete that also succeeds if the path is missing.
