@@ -75,6 +75,9 @@ func (d *Datastore) path(k ds.Key) (string, error) {
 	if err := record.CheckPath(d.root + key); err != nil {
 		return "", api.Errorf(api.CodeBadPath, "the key makes no valid path: %w", err)
 	}
+	if record.HiddenBelow(d.root, d.root+key) { // queries and hooks would leave it out
+		return "", api.Errorf(api.CodeBadPath, "the key %q is in a directory that rollouts use", key)
+	}
 	return d.root + key, nil
 }
 

@@ -119,7 +119,9 @@ func TestKeysThatAreNoPaths(t *testing.T) {
 	d := open(t, c, "/app", nil)
 	b, err := d.Batch(ctx)
 	check(t, err)
-	for _, key := range []string{"/", "/a\nb", "/\xff", "/../outside", "/a//b", "/" + strings.Repeat("x", 256), strings.Repeat("/x", 32)} {
+	for _, key := range []string{
+		"/", "/a\nb", "/\xff", "/../outside", "/a//b", "/" + strings.Repeat("x", 256), strings.Repeat("/x", 32), "/.syncagent-rollout/x",
+	} {
 		k := ds.RawKey(key)
 		_, get := d.Get(ctx, k)
 		_, has := d.Has(ctx, k)
