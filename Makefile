@@ -83,11 +83,11 @@ faults: ## tests of the tests: planted faults must be found, dying at any named 
 # The figures are those of the program for hosts.
 bench bench-all: export CGO_ENABLED = 0
 bench bench-all: export GOFLAGS += -trimpath
-bench: ## from a change to a finished command, beside etcd and Consul; BENCH=. runs the packages' own benchmarks that match, too
-	$(GO) run ./test/bench -reload
+bench: ## measure and write the figures of docs/performance.md and the README, in about ten minutes; BENCH=. runs the packages' own benchmarks that match, too
+	$(GO) run ./test/bench -write
 	$(if $(BENCH),$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...)
 
-bench-all: bench ## that, and all other figures beside their goals; over an hour
+bench-all: bench ## that, and the figures for developers beside their goals; over an hour
 	$(GO) run ./test/bench -repeat 5
 
 build: ## bin/syncagent, static

@@ -27,17 +27,9 @@ func agentFigures() []figure {
 		{name: "put -> watch on another agent, 20/s, 3 agents", goal: "etcd of 3", unit: "s", measure: apiLatency},
 		{name: "put --wait all --for triggered, 5 agents", goal: "300 ms", unit: "s", measure: waitTriggered},
 		{name: "put -> file on another host -> trigger finished", goal: "150 ms", unit: "s", measure: triggered},
-		{name: "put -> 2,000 remote readers have the value", goal: "2 s", unit: "s", measure: remoteReaders, long: true},
-		{name: "import of 1,000 values beside 2,000 watches of other paths", goal: "1.5 x", unit: "x", measure: besideWatches},
 		{name: "10k files of 1 KiB mirrored to a new host", goal: "5 s", unit: "s", measure: newMirror},
 		{name: "1 GB of 10 MiB values mirrored to a new host", goal: "3 x written, 150 MB", unit: "s", measure: mirrorLarge, long: true},
 		{name: "3 status pages while 10k changes a minute come in", goal: "10 % of a core", unit: "% of a core", measure: watchedPage},
-		{name: "RSS of an idle agent, empty", goal: "40 MB", unit: "MB", measure: memory(0)},
-		{name: "RSS of an idle agent, 100k keys", goal: "45 MB, loading 150", unit: "MB", measure: memory(100_000)},
-		{name: "RSS of an idle agent, 1M keys", unit: "MB", measure: memory(1_000_000), long: true},
-		{name: "start with 100k keys after kill -9, until ready", goal: "1 s", unit: "s", measure: restart(100_000)},
-		{name: "start with 1M keys after kill -9, until ready", goal: "1 s", unit: "s", measure: restart(1_000_000), long: true},
-		{name: "catch-up, 1M records, by a new agent", goal: "15 s, under 400 MB", unit: "s", measure: catchUpMillion(func() []byte { return make([]byte, 100) }), long: true},
 		{name: "catch-up, 1M values of 4 KB, by a new agent", goal: "120 s, under 400 MB", unit: "s", measure: catchUpMillion(randomValues(4 << 10)), long: true},
 	}
 }
@@ -189,32 +181,6 @@ func importValues(h *process.Host, count int, value func() []byte) error {
 
 // memoryOf returns a figure of an agent's memory in MB.
 func memoryOf(h *process.Host, name string) float64 { return h.Memory(name) / (1 << 20) }
-
-func memory(keys int) func(string) (float64, string, error) {
-	return func(dir string) (float64, string, error) {
-		hosts := processes(1)
-		if keys > 0 {
-			if err := importKeys(hosts[0], scaled(keys)); err != nil {
-				return 0, "", err
-			}
-		}
-		time.Sleep(time.Duration(25 * *scale * float64(time.Second))) // it gives back what it needed
-		return memoryOf(hosts[0], "VmRSS"), fmt.Sprintf("%.0f MB at most while loading", memoryOf(hosts[0], "VmHWM")), nil
-	}
-}
-
-func restart(keys int) func(string) (float64, string, error) {
-	return func(dir string) (float64, string, error) {
-		hosts := processes(1)
-		if err := importKeys(hosts[0], scaled(keys)); err != nil {
-			return 0, "", err
-		}
-		hosts[0].Kill()
-		began := time.Now()
-		hosts[0].Start()
-		return time.Since(began).Seconds(), "", nil
-	}
-}
 
 // catchUpMillion is from the start of an empty agent until it shows what the other does: a million values.
 func catchUpMillion(value func() []byte) func(string) (float64, string, error) {

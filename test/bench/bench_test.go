@@ -43,24 +43,16 @@ func TestReloadTableRuns(t *testing.T) {
 	some := regexp.MustCompile(`^many files|no network`)
 	jobs := slices.DeleteFunc(reloadJobs(), func(j job) bool { return !some.MatchString(j.name) })
 	n := sizes{few: 1, many: 2, files: 10, changes: 1, rest: time.Millisecond}
-	r, err := measureReload(jobs, n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, cell := range []string{"fill", "local fill", "plain", "check", "swap", "links", noStore + " many"} {
-		if r[cell] <= 0 || !strings.Contains(r.table(n), r.show("", cell)) {
-			t.Errorf("%s is %g in\n%s", cell, r[cell], r.table(n))
+	r := results{}
+	for _, j := range jobs {
+		if err := j.runHere(n, r); err != nil {
+			t.Fatalf("%s: %v", j.name, err)
 		}
 	}
-}
-
-func TestGoalIsMetOnlyIfMeasured(t *testing.T) {
-	r := results{"peer": 10, "quick": 20, "slow": 21}
-	if got := r.goal(2, "peer", "it", "quick", "slow", "absent"); got != "2 times it: met / missed / -" {
-		t.Error(got)
-	}
-	if got := r.goal(2, "absent", "it", "quick"); got != "2 times it" {
-		t.Error(got)
+	for _, cell := range []string{"fill", "local fill", "plain", "check", "swap", "links", noStore + " many"} {
+		if r[cell] <= 0 || !strings.Contains(r.tables(n), r.show("", cell)) {
+			t.Errorf("%s is %g in\n%s", cell, r[cell], r.tables(n))
+		}
 	}
 }
 

@@ -18,12 +18,7 @@ import (
 	"syncagent/test/process"
 )
 
-func crowdFigures() []figure {
-	return []figure{
-		{name: "one agent with 100 members by TCP, at rest", unit: "% of a core", measure: crowded(100), long: true},
-		{name: "one agent with 1,000 members by TCP, at rest", goal: "none is lost", unit: "% of a core", measure: crowded(1000), long: true},
-	}
-}
+const crowdMembers = 1000
 
 // crowd is many members in this process, each with a node and a socket of its own. They share one store and do not listen, so they
 // cost little, and are connected to their bootstrap agent alone.
@@ -45,50 +40,36 @@ func (c *crowd) Ingest(ctx context.Context, from record.PublicKey, parcels []rec
 	return c.Store.Ingest(ctx, from, parcels)
 }
 
-// crowded measures a real agent that is the bootstrap address of so many members. It fails if the agent loses a connection.
-func crowded(members int) func(string) (float64, string, error) {
-	return func(dir string) (float64, string, error) {
-		const puts = 10
-		members, rest := scaled(members), time.Duration(scaled(20_000))*time.Millisecond
-		hub, err := startHub(members)
-		if err != nil {
-			return 0, "", err
-		}
-		alone := memoryOf(hub, "RssAnon")
-		var c *crowd
-		connecting, err := processorFor(hub, func() (err error) {
-			c, err = startCrowd(dir, hub, members)
-			time.Sleep(rest / 4) // greetings follow the connection
-			return err
-		})
-		if err != nil {
-			return 0, "", err
-		}
-		lostBefore, err := lostConnections(hub) // the first member connects again when it has the policy
-		if err != nil {
-			return 0, "", err
-		}
-		resting, err := processorFor(hub, func() error { time.Sleep(rest); return nil })
-		if err != nil {
-			return 0, "", err
-		}
-		began := time.Now()
-		putting, err := processorFor(hub, func() error { return c.receive(hub, puts, members) })
-		if err != nil {
-			return 0, "", err
-		}
-		share := resting.Seconds() / rest.Seconds()
-		putting -= time.Duration(share * float64(time.Since(began)))
-		lost, err := lostConnections(hub)
-		if err != nil {
-			return 0, "", err
-		}
-		if lost > lostBefore {
-			return 0, "", fmt.Errorf("the agent has lost %d connections", lost-lostBefore)
-		}
-		return 100 * share, fmt.Sprintf("%.0f MB of memory, %.0f alone; processor time: %s for each connection, %s for a put that all receive",
-			memoryOf(hub, "RssAnon"), alone, rounded(connecting/time.Duration(members)), rounded(putting/puts)), nil
+// crowded measures a real agent that is the bootstrap address of many members. It fails if the agent loses a connection.
+func crowded(dir string, _ sizes, r results) error {
+	const puts = 10
+	members, rest := scaled(crowdMembers), time.Duration(scaled(20_000))*time.Millisecond
+	hub, err := startHub(members)
+	check(err)
+	var c *crowd
+	connecting, err := processorFor(hub, func() (err error) {
+		c, err = startCrowd(dir, hub, members)
+		time.Sleep(rest / 4) // greetings follow the connection
+		return err
+	})
+	check(err)
+	lostBefore, err := lostConnections(hub) // the first member connects again when it has the policy
+	check(err)
+	resting, err := processorFor(hub, func() error { time.Sleep(rest); return nil })
+	check(err)
+	began := time.Now()
+	putting, err := processorFor(hub, func() error { return c.receive(hub, puts, members) })
+	check(err)
+	share := resting.Seconds() / rest.Seconds()
+	putting -= time.Duration(share * float64(time.Since(began)))
+	lost, err := lostConnections(hub)
+	check(err)
+	if lost > lostBefore {
+		return fmt.Errorf("the agent has lost %d connections", lost-lostBefore)
 	}
+	r["crowd memory"], r["crowd rest"] = memoryOf(hub, "VmRSS"), 100*share
+	r["crowd connection"], r["crowd put"] = milliseconds(connecting)/float64(members), milliseconds(putting)/puts
+	return nil
 }
 
 func lostConnections(h *process.Host) (int, error) {

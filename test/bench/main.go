@@ -1,9 +1,7 @@
-// Command bench measures the program and prints one table: each figure beside its goal. Goals were set for one machine;
-// the raw figures of this one come first, so that others can be read against them, and what other programs do at the
-// same work in the same run comes with them. Figures are medians of several runs. docs/performance.md says how to read
-// them.
+// Command bench measures the program. With -page it measures the figures of docs/performance.md. Without, it prints a longer table
+// for developers, each figure beside its goal. README.md in this directory says how to use and read both.
 //
-//	go run ./test/bench -reload
+//	go run ./test/bench -page -only 'one value'
 //	go run ./test/bench -only 'catch-up|heal' -repeat 3
 package main
 
@@ -22,7 +20,8 @@ import (
 )
 
 var (
-	reload  = flag.Bool("reload", false, "print the table of the time from a change to a finished command, beside the peers that are installed")
+	page    = flag.Bool("page", false, "measure the figures of docs/performance.md, beside the peers that are installed")
+	write   = flag.Bool("write", false, "as -page, and write the figures to that page and to the README")
 	only    = flag.String("only", "", "measure the figures that match this expression")
 	repeat  = flag.Int("repeat", 5, "measure each figure so often and print the median; the long ones once")
 	scale   = flag.Float64("scale", 1, "so much of the work of each figure: 0.01 tells whether all of them run")
@@ -49,14 +48,17 @@ func main() {
 	}
 }
 
-// playPart does not return if the program has started itself once more, as a hostile member or as the watcher of a peer.
+// playPart does not return if the program has started itself once more, as a hostile member, the watcher of a peer or a job.
 func playPart() {
 	var err error
-	switch attack, peer := os.Getenv(attackVariable), os.Getenv(watcherVariable); {
+	attack, peer, job := os.Getenv(attackVariable), os.Getenv(watcherVariable), os.Getenv(jobVariable)
+	switch {
 	case attack != "":
 		err = hostile(attack)
 	case peer != "":
 		err = watcher(peer, os.Args[1], os.Args[2], os.Args[3], os.Args[4] == "true")
+	case job != "":
+		err = playJob(job)
 	default:
 		return
 	}
@@ -73,15 +75,12 @@ func run() error {
 		return err
 	}
 	defer removeBuilt()
-	if *reload {
-		jobs := slices.DeleteFunc(reloadJobs(), func(j job) bool { return !wanted.MatchString(j.name) })
-		r, err := measureReload(jobs, fullSizes())
-		fmt.Printf("%s, %d CPUs, %s\n\n%s", time.Now().Format("2006-01-02 15:04"), runtime.NumCPU(), runtime.Version(), r.table(fullSizes()))
-		return err
+	if *page || *write {
+		return runPage(wanted)
 	}
 	fmt.Printf("%s, %d CPUs, %s, median of %d\n\n", time.Now().Format("2006-01-02 15:04"), runtime.NumCPU(), runtime.Version(), *repeat)
 	fmt.Printf("| %-54s | %17s | %-22s | %s\n|---|---|---|---\n", "figure", "measured", "goal", "note")
-	for _, f := range slices.Concat(storeFigures(), historyFigures(), readFigures(), backupFigures(), networkFigures(), valueFigures(), floodFigures(), agentFigures(), crowdFigures(), etcdFigures(), growthFigures(), libraryFigures()) {
+	for _, f := range slices.Concat(storeFigures(), historyFigures(), readFigures(), backupFigures(), networkFigures(), valueFigures(), floodFigures(), agentFigures(), etcdFigures(), growthFigures(), libraryFigures()) {
 		if !wanted.MatchString(f.name) {
 			continue
 		}

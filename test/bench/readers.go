@@ -25,6 +25,8 @@ import (
 	"syncagent/test/process"
 )
 
+const readerCount = 2000
+
 // readers are remote mirrors without their files. Each has its own TLS connection, and makes the calls of `syncagent mirror --server`.
 type readers struct {
 	fetched chan error // gets a result each time that a reader has fetched a value, or has failed
@@ -109,20 +111,19 @@ func serveReaders(h *process.Host) (client.Target, error) {
 
 // remoteReaders is from the call of a put of 2 KiB until the last of 2,000 readers has the value. The readers share the machine with
 // the agent. It fails if a policy that does not concern them makes one of them list again.
-func remoteReaders(string) (float64, string, error) {
+func remoteReaders(_ string, _ sizes, figures results) error {
 	const changes, atOnce, rest = 5, 10, 10 * time.Second
 	const rule = "cn:reader /m read"
-	count := scaled(2000) / atOnce * atOnce
+	count := scaled(readerCount) / atOnce * atOnce
 	h := processes(1)[0]
 	fleet := &process.Fleet{T: h.T, Hosts: []*process.Host{h}}
 	fleet.Apply(process.Everything, rule)
 	target, err := serveReaders(h)
 	if err != nil {
-		return 0, "", err
+		return err
 	}
 	value := strings.Repeat("x", 2048)
 	h.MustPut("/m/a", value)
-	alone := h.Memory("VmRSS")
 
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -134,7 +135,7 @@ func remoteReaders(string) (float64, string, error) {
 			running.Go(func() { r.fetched <- r.follow(ctx, target) })
 		}
 		if err := r.await(ctx, atOnce); err != nil {
-			return 0, "", err
+			return err
 		}
 	}
 	var took []time.Duration
@@ -147,41 +148,32 @@ func remoteReaders(string) (float64, string, error) {
 	}
 	var used []time.Duration
 	for range changes {
-		one, err := processorWhile(h, change)
+		one, err := processorFor(h, change)
 		if err != nil {
-			return 0, "", err
+			return err
 		}
 		used = append(used, one)
 	}
 	slices.Sort(took)
 	slices.Sort(used)
 	median := took[changes/2]
-	idle, err := processorWhile(h, func() error { time.Sleep(rest); return nil })
+	idle, err := processorFor(h, func() error { time.Sleep(rest); return nil })
 	if err != nil {
-		return 0, "", err
+		return err
 	}
 	fleet.Apply(process.Everything, rule, "cn:other /else read")
 	if err := change(); err != nil { // its event follows that of the policy
-		return 0, "", err
+		return err
 	}
 	if again := r.resets.Load(); again > 0 {
-		return 0, "", fmt.Errorf("%d readers listed again after a policy that does not concern them", again)
+		return fmt.Errorf("%d readers listed again after a policy that does not concern them", again)
 	}
-	return median.Seconds(), fmt.Sprintf("the agent: %s of processor time for a change, %.1f %% of a core at rest, %.0f MB more; %d connections lost",
-		used[changes/2], 100*idle.Seconds()/rest.Seconds(), (h.Memory("VmRSS")-alone)/1e6, r.lost.Load()), nil
-}
-
-// processorWhile returns the processor time that an agent uses while do runs.
-func processorWhile(h *process.Host, do func() error) (time.Duration, error) {
-	before, err := costsOf(h)
-	if err != nil {
-		return 0, err
+	if lost := r.lost.Load(); lost > 0 {
+		fmt.Fprintf(os.Stderr, "(%d connections were lost and made again) ", lost)
 	}
-	if err := do(); err != nil {
-		return 0, err
-	}
-	after, err := costsOf(h)
-	return after.processor - before.processor, err
+	figures["readers change"], figures["readers processor"] = milliseconds(median), milliseconds(used[changes/2])
+	figures["readers memory"], figures["readers rest"] = memoryOf(h, "VmRSS"), 100*idle.Seconds()/rest.Seconds()
+	return nil
 }
 
 // besideWatches is the processor time of imports beside watches of other paths, divided by that without them. Each import ends with
@@ -201,7 +193,7 @@ func besideWatches(string) (float64, string, error) {
 			}
 			last = stream
 		}
-		all, err := processorWhile(h, func() error {
+		all, err := processorFor(h, func() error {
 			for i := range imports {
 				values := map[string]string{}
 				for k := range 1000 {

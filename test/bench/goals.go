@@ -1,0 +1,57 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+)
+
+// goal limits a figure of the page: to a number in its unit, or to a multiple of another figure.
+type goal struct {
+	figure string
+	most   float64
+	of     string // the other figure, if any
+}
+
+// The goals for one value are 0.8 times and once the time of Consul with consul-template. That took 1.3 and 1.5 times as long as
+// etcd with a bare watcher, which is easier to install.
+var goals = []goal{
+	{"few", 1.04, "etcd few"},
+	{"batch", 1.04, "etcd few"},
+	{"awaited", 1.04, "etcd few"},
+	{"many", 1.5, "etcd many"},
+	{"check", 2, "links"},
+	{"swap", 2, "links"},
+	{"template", 1, "Consul template"},
+	{"render", 1, "Consul template"},
+	{"fill", 0.5, "local fill"},
+	{"watches", 1.5, ""},
+	{"rest", 3.3, ""},
+	{"wakes", 90, ""},
+	{"readers change", 2000, ""},
+	{"memory 0", 40, ""},
+	{"memory 100000", 45, ""},
+	{"start 100000", 1, ""},
+	{"sync memory 1000000", 400, ""},
+}
+
+// verdicts returns a line for each goal whose figures were measured.
+func (r results) verdicts(goals []goal) string {
+	var out strings.Builder
+	for _, g := range goals {
+		value, measured := r[g.figure]
+		base, compared := r[g.of]
+		limit, text := g.most*base, fmt.Sprintf("%g times %s", g.most, g.of)
+		if g.of == "" {
+			limit, text, compared = g.most, fmt.Sprint(g.most), true
+		}
+		if !measured || !compared {
+			continue
+		}
+		verdict := "met"
+		if value > limit {
+			verdict = "missed"
+		}
+		fmt.Fprintf(&out, "%s: %s is %s, goal %s\n", verdict, g.figure, r.show("", g.figure), text)
+	}
+	return out.String()
+}

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"syncagent/test/process"
+)
+
+// jobVariable names the job that a second process of this program runs.
+const jobVariable = "SYNCAGENT_BENCH_JOB"
+
+// results are the figures of docs/performance.md by name.
+type results map[string]float64
+
+// job measures some figures. It has a process and a directory of its own, so it can hang or crash without harm to the next job.
+type job struct {
+	name  string
+	limit time.Duration // about three times what it takes on two cores
+	run   func(dir string, n sizes, r results) error
+}
+
+// pageJobs together must take less than ten minutes on two cores. Slower measurements are figures of `make bench-all`.
+func pageJobs() []job { return slices.Concat(reloadJobs(), sizingJobs()) }
+
+// outcome is what the process of a job leaves behind, also if the job has failed halfway.
+type outcome struct {
+	Results results
+	Error   string
+	Absent  bool // the job needs a program that is not installed
+}
+
+// gap is a job that has not given all of its figures.
+type gap struct{ job, reason string }
+
+var errOverrun = errors.New("overran its time limit")
+
+// runJobs runs all jobs, and returns an error if one of them failed. A program that is not installed only makes a gap.
+func runJobs(ctx context.Context, jobs []job) (r results, gaps []gap, err error) {
+	r = results{}
+	start := time.Now()
+	for i, j := range jobs {
+		began := time.Now()
+		fmt.Fprintf(os.Stderr, "%6s %2d/%d %s: ", began.Sub(start).Round(time.Second), i+1, len(jobs), j.name)
+		failed := j.runApart(ctx, r)
+		took := time.Since(began).Round(time.Second)
+		if failed == nil {
+			fmt.Fprintln(os.Stderr, took)
+			continue
+		}
+		fmt.Fprintf(os.Stderr, "%s, %v\n", took, failed)
+		reason := "failed" // the error itself can name files of this machine
+		switch {
+		case ctx.Err() != nil:
+			return r, gaps, ctx.Err()
+		case errors.Is(failed, errAbsent):
+			gaps = append(gaps, gap{j.name, "not installed"})
+			continue
+		case errors.Is(failed, errOverrun):
+			reason = errOverrun.Error()
+		}
+		gaps = append(gaps, gap{j.name, reason})
+		err = errors.Join(err, fmt.Errorf("%s: %w", j.name, failed))
+	}
+	fmt.Fprintf(os.Stderr, "%6s in all\n", time.Since(start).Round(time.Second))
+	return r, gaps, err
+}
+
+// runApart runs the job in a second process, and adds its figures to r. The agents and servers of that process end with it.
+func (j job) runApart(ctx context.Context, r results) (err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "job")
+	if err != nil {
+		return err
+	}
+	defer func() { // after an overrun, agents can still be writing
+		err = errors.Join(err, process.Await(10*time.Second, 100*time.Millisecond, func() error { return os.RemoveAll(dir) }))
+	}()
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(float64(j.limit)*max(*scale, 1)))
+	defer cancel()
+	file := filepath.Join(dir, "outcome")
+	cmd := exec.CommandContext(ctx, self, "-scale", fmt.Sprint(*scale), "-program", process.Program, "-cpuprofile", *profile, file)
+	cmd.Env = append(os.Environ(), jobVariable+"="+j.name, "TMPDIR="+dir)
+	cmd.Stderr = os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Run(); err != nil {
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return errOverrun
+		}
+		return err
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	var o outcome
+	if err := json.Unmarshal(text, &o); err != nil {
+		return err
+	}
+	maps.Copy(r, o.Results)
+	switch {
+	case o.Absent:
+		return fmt.Errorf("%w: a program is not installed", errAbsent)
+	case o.Error != "":
+		return errors.New(o.Error)
+	}
+	return nil
+}
+
+// playJob is the second process of runApart.
+func playJob(name string) error {
+	flag.Parse()
+	jobs := pageJobs()
+	i := slices.IndexFunc(jobs, func(j job) bool { return j.name == name })
+	if i < 0 {
+		return fmt.Errorf("there is no job %q", name)
+	}
+	o := outcome{Results: results{}}
+	if err := jobs[i].runHere(fullSizes(), o.Results); err != nil {
+		o.Error, o.Absent = err.Error(), errors.Is(err, errAbsent)
+	}
+	text, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(flag.Arg(0), text, 0o600)
+}
+
+func (j job) runHere(n sizes, r results) error {
+	f := figure{measure: func(dir string) (float64, string, error) { return 0, "", j.run(dir, n, r) }}
+	_, err := f.once()
+	return err
+}

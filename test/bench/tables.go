@@ -1,0 +1,98 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+)
+
+// The rows that the README quotes.
+const (
+	reloadRow = "one value of 2 KB to 5 hosts, a put that somebody waits for"
+	putsRow   = "durable puts a second, 64 callers"
+	watchRow  = "a put reaches a watch on another host"
+	storeRow  = "100,000 values"
+)
+
+const unmeasured = "-"
+
+// tables returns the figures in Markdown, one in each cell.
+func (r results) tables(n sizes) string {
+	var out strings.Builder
+	row := func(cells ...string) { fmt.Fprintf(&out, "| %s |\n", strings.Join(cells, " | ")) }
+	table := func(title string, columns ...string) {
+		fmt.Fprintf(&out, "\n## %s\n\n", title)
+		row(columns...)
+		fmt.Fprintf(&out, "%s|\n", strings.Repeat("|---", len(columns)))
+	}
+	ms := func(name string) string { return r.show("ms", name) }
+	files, values := commas(n.files), commas(n.values)
+
+	table("From a change to a reloaded service", "work", "syncagent", "etcd", "Consul", "no network")
+	row(fmt.Sprintf("one value of 2 KB to %d hosts, a put that somebody waits for", n.few), ms("awaited"), ms("etcd few"), ms("Consul few"), ms(noStore+" few"))
+	row("the same in a batch", ms("batch"), "", "", "")
+	row("the same, a put that nobody waits for", ms("default"), "", "", "")
+	row("the same with `debounce` 1 ms, as in all rows below", ms("few"), "", "", "")
+	row(fmt.Sprintf("the same to %d hosts", n.many), ms("many"), ms("etcd many"), ms("Consul many"), ms(noStore+" many"))
+	row("one of "+files+" files", ms("plain"), "", "", "")
+	row("the same with `check` (no network: a hard link for each file)", ms("check"), "", "", ms("links"))
+	row("the same with `swap: directory`", ms("swap"), "", "", "")
+	row("a template over "+values+" values", ms("template"), ms("etcd template"), ms("Consul template"), "")
+	row("the same as a service", ms("render"), "", "", "")
+	row(files+" files to a new host (no network: synced one by one)", ms("fill"), "", "", ms("local fill"))
+	row("processor time of an import beside "+commas(scaled(2000))+" watches of other paths, against one", r.show("times", "watches"), "", "", "")
+	row("at rest: processor time a second, of one agent or server", ms("rest"), ms("etcd rest"), ms("Consul rest"), "")
+	row("at rest: wake-ups a second", r.show("", "wakes"), r.show("", "etcd wakes"), r.show("", "Consul wakes"), "")
+
+	table("Writes and reads", "three agents or servers, one client", "syncagent", "etcd")
+	row("durable puts a second, 1 caller", r.show("", "puts of 1, syncagent"), r.show("", "puts of 1, etcd"))
+	row(putsRow, r.show("", "puts of 64, syncagent"), r.show("", "puts of 64, etcd"))
+	row(watchRow, ms("put to watch, syncagent"), ms("put to watch, etcd"))
+	row("reads a second from one agent, 16 callers", r.show("", "reads"), "")
+
+	table("What a host needs", "store", "memory at rest", "disk", "start after kill -9", "first sync of a new host", "its peak memory")
+	for _, size := range storeSizes {
+		of := func(unit, name string) string { return r.show(unit, fmt.Sprint(name, " ", size)) }
+		row(commas(int(float64(size)**scale))+" values", of("MB", "memory"), of("MB", "disk"), of("s", "start"), of("s", "sync"), of("MB", "sync memory"))
+	}
+	row(commas(scaled(valuesBytes)/1e6)+" MB in values of 4 KB, agents in one process", "", "", "", r.show("s", "first sync of 200 MB"), "")
+
+	table("Many hosts", "one agent with", "memory", "share of a core at rest", "work", "time")
+	memory := func(name string) string { return r.show("MB", name+" memory") }
+	rest := func(name string) string { return r.show("%", name+" rest") }
+	row("19 others, all in one process", "", "", "a put reaches all", ms("put to 20 agents"))
+	row(commas(scaled(crowdMembers))+" members by TCP", memory("crowd"), rest("crowd"), "processor time for a put to all", ms("crowd put"))
+	row("", "", "", "processor time for a new connection", ms("crowd connection"))
+	row(commas(scaled(pastHostCount))+" past hosts", memory("past"), rest("past"), "processor time of a new host's first sync", r.show("s", "past sync"))
+	row(commas(scaled(readerCount))+" remote readers", memory("readers"), rest("readers"), "all have a change of 2 KB", ms("readers change"))
+	row("", "", "", "processor time for that change", ms("readers processor"))
+	return out.String()
+}
+
+// show returns a figure with its unit: two digits below 100, and three from there on.
+func (r results) show(unit, name string) string {
+	v, measured := r[name]
+	if !measured {
+		return unmeasured
+	}
+	var number string
+	switch {
+	case v < 0.995:
+		number = fmt.Sprintf("%.2f", v)
+	case v < 9.95:
+		number = fmt.Sprintf("%.1f", v)
+	default:
+		step := math.Pow(10, max(math.Floor(math.Log10(v))-2, 0))
+		number = commas(int(math.Round(v/step) * step))
+	}
+	return strings.TrimSpace(number + " " + unit)
+}
+
+// commas returns a number with commas between the thousands.
+func commas(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", commas(n/1000), n%1000)
+}
