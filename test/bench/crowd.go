@@ -68,7 +68,7 @@ func crowded(dir string, _ sizes, r results) error {
 		return fmt.Errorf("the agent has lost %d connections", lost-lostBefore)
 	}
 	r["crowd memory"], r["crowd rest"] = memoryOf(hub, "VmRSS"), 100*share
-	r["crowd connection"], r["crowd put"] = milliseconds(connecting)/float64(members), milliseconds(putting)/puts
+	r["crowd connection"], r["crowd put"] = milliseconds(connecting)/float64(members), milliseconds(max(putting, 0))/puts
 	return nil
 }
 

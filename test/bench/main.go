@@ -51,14 +51,14 @@ func main() {
 // playPart does not return if the program has started itself once more, as a hostile member, the watcher of a peer or a job.
 func playPart() {
 	var err error
-	attack, peer, job := os.Getenv(attackVariable), os.Getenv(watcherVariable), os.Getenv(jobVariable)
+	attack, peer, name := os.Getenv(attackVariable), os.Getenv(watcherVariable), os.Getenv(jobVariable)
 	switch {
 	case attack != "":
 		err = hostile(attack)
 	case peer != "":
 		err = watcher(peer, os.Args[1], os.Args[2], os.Args[3], os.Args[4] == "true")
-	case job != "":
-		err = playJob(job)
+	case name != "":
+		err = playJob(name)
 	default:
 		return
 	}
