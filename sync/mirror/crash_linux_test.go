@@ -39,6 +39,7 @@ type crashCase struct {
 	shows  bool              // after it was live for a moment
 	writes bool              // the mirror writes into the source
 	lost   bool              // the journal was
+	many   bool              // the news share one sync of the file system
 }
 
 var crashCases = []crashCase{
@@ -52,6 +53,7 @@ var crashCases = []crashCase{
 	{name: "journal lost", news: newsAfterLoss, lost: true},
 	{name: "journal lost, swap", opt: func(o *Options) { o.Swap = SwapDirectory }, news: newsAfterLoss, lost: true},
 	{name: "journal lost, both", opt: func(o *Options) { o.Mode = ModeBoth }, news: newsAfterLoss, lost: true},
+	{name: "many", news: manyOps(64), many: true},
 	{name: "confirmed", opt: func(o *Options) { o.MaxDelete = 0.01 }, src: manyOps(30), news: manyGone(30)},
 	{
 		name: "push", opt: func(o *Options) { o.Mode = ModePush }, src: []op{}, news: []op{}, writes: true,
@@ -301,6 +303,9 @@ func (c *crashCase) run(t *testing.T) {
 	m := c.mirror(t, c.agreed(t), whole)
 	if _, err := once(m); err != nil && !c.stays {
 		t.Fatal(err)
+	}
+	if c.many && whole.volumeSyncs == 0 {
+		t.Fatal("each file was synced alone")
 	}
 	if c.stays && c.shows {
 		tried = c.tried(t, start)

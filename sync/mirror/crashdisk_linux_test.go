@@ -30,6 +30,8 @@ type crashDisk struct {
 	meddle func(*node, string) // called before a name in a directory is given to another file
 	stopAt int64               // the operation at which the power fails; 0: never
 	single bool                // no file can get a second name
+
+	volumeSyncs int // calls of SyncVolume
 }
 
 var errPower = errors.New("the power failed")

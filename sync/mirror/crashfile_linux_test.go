@@ -282,4 +282,23 @@ func (f *crashFile) Sync() error {
 	return nil
 }
 
+// SyncVolume implements fsys.VolumeFile. It keeps only the contents of files: the mirror must not count on it for names.
+func (f *crashFile) SyncVolume() error {
+	if err := f.disk.step(); err != nil {
+		return err
+	}
+	f.disk.volumeSyncs++
+	var keep func(n *node)
+	keep = func(n *node) {
+		if n.kind == 0 {
+			n.keep()
+		}
+		for _, below := range n.names {
+			keep(below)
+		}
+	}
+	keep(f.disk.top)
+	return nil
+}
+
 func (*crashFile) Close() error { return nil }

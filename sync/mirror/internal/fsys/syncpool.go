@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"syscall"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
@@ -25,29 +26,41 @@ const (
 // the kernel reports errors: all since the descriptor was opened. So the call uses the file that was opened first.
 type SyncPool struct {
 	single errgroup.Group
-	many   bool     // the next file may become first
-	first  *os.File // nil: each file is synced alone
-	device uint64   // of first
-	joined []string // paths that the syncfs is for
+	files  int        // that may come; 0 after the first
+	first  VolumeFile // nil: each file is synced alone
+	joined []string   // paths that the syncfs is for
 
 	mu     sync.Mutex
 	failed map[string]error
 }
 
+// VolumeFile is a file that can sync its whole file system.
+type VolumeFile interface {
+	File
+	SyncVolume() error
+}
+
+// localFile is a file on a file system that syncfsCovers.
+type localFile struct{ *os.File }
+
+func (f localFile) SyncVolume() error { return os.NewSyscallError("syncfs", unix.Syncfs(int(f.Fd()))) }
+
 // NewSyncPool returns an empty pool for up to so many files.
 func NewSyncPool(files int) *SyncPool {
-	p := &SyncPool{failed: map[string]error{}, many: files >= manyFiles && syncfsReportsErrors() && dirtyAtMost(files*dirtyPerFile)}
+	p := &SyncPool{failed: map[string]error{}, files: files}
 	p.single.SetLimit(8)
 	return p
 }
 
 // Sync takes over a file, which was opened after the call before. It blocks while the pool is full.
 func (p *SyncPool) Sync(path string, f File) {
-	local, device := deviceOf(f)
+	if p.files >= manyFiles {
+		p.first = volumeOf(f, p.files)
+	}
 	switch {
-	case p.many && local != nil && syncfsCovers(local):
-		p.first, p.device, p.joined = local, device, []string{path}
-	case p.first != nil && local != nil && device == p.device:
+	case p.first != nil && len(p.joined) == 0:
+		p.joined = []string{path}
+	case p.first != nil && sameDevice(p.first, f):
 		p.joined = append(p.joined, path)
 		p.note(f.Close(), path)
 	default:
@@ -56,7 +69,7 @@ func (p *SyncPool) Sync(path string, f File) {
 			return nil
 		})
 	}
-	p.many = false
+	p.files = 0
 }
 
 // Wait returns when the files are durable, except those whose errors it returns by path.
@@ -64,7 +77,7 @@ func (p *SyncPool) Wait() (failed map[string]error) {
 	if p.first != nil {
 		var err error
 		if len(p.joined) > 1 { // the others may have been in place already
-			err = os.NewSyscallError("syncfs", unix.Syncfs(int(p.first.Fd())))
+			err = p.first.SyncVolume()
 		}
 		// The fsync flushes the disk's cache after the last block, which syncfs omits on ext4 without a journal. It also reports a
 		// failed commit, which syncfs does only since Linux 5.17.
@@ -85,14 +98,20 @@ func (p *SyncPool) note(err error, paths ...string) {
 	}
 }
 
-// deviceOf returns a file of this host with its device; nil if it is none, or the device is not known.
-func deviceOf(f File) (*os.File, uint64) {
-	var st unix.Stat_t
-	local, ok := f.(*os.File)
-	if !ok || unix.Fstat(int(local.Fd()), &st) != nil {
-		return nil, 0
+// volumeOf returns f if one sync of its file system is as safe as a sync of each of so many files, and faster. Otherwise it returns nil.
+func volumeOf(f File, files int) VolumeFile {
+	if local, ok := f.(*os.File); ok && syncfsCovers(local) && syncfsReportsErrors() && dirtyAtMost(files*dirtyPerFile) {
+		return localFile{local}
 	}
-	return local, uint64(st.Dev) //nolint:unconvert // it is smaller on some processors
+	own, _ := f.(VolumeFile)
+	return own
+}
+
+// sameDevice reports whether two files are known to be on one file system. Another one may be mounted below a mirror's directory.
+func sameDevice(a, b File) bool {
+	x, errA := a.Stat()
+	y, errB := b.Stat()
+	return errA == nil && errB == nil && x.Sys().(*syscall.Stat_t).Dev == y.Sys().(*syscall.Stat_t).Dev
 }
 
 // syncfsCovers reports whether syncfs makes the files beside f durable. With FUSE, overlays and network file systems it may not.

@@ -2,44 +2,53 @@ package fsys
 
 import (
 	"errors"
+	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
+	"testing/fstest"
 )
 
-// failingFile is a file on another disk, which fails.
-type failingFile struct{ File }
+var errDisk = errors.New("input/output error")
 
-func (failingFile) Sync() error { return errors.New("input/output error") }
+// fakeFile is a file on a device, with the results of its syncs.
+type fakeFile struct {
+	File
+	stat          syscall.Stat_t
+	alone, volume error
+}
+
+func (f *fakeFile) Stat() (fs.FileInfo, error) { return fstest.MapFS{"f": {Sys: &f.stat}}.Stat("f") }
+func (f *fakeFile) Sync() error                { return f.alone }
+func (f *fakeFile) SyncVolume() error          { return f.volume }
+func (*fakeFile) Close() error                 { return nil }
 
 // A sync of the file system stands only for files on it, and its failure is that of all of them.
 func TestSyncPoolReportsEveryFileThatIsNotDurable(t *testing.T) {
-	for _, fails := range []bool{false, true} {
-		dir := t.TempDir()
-		create := func(name string) *os.File {
-			f, err := os.Create(filepath.Join(dir, name))
-			if err != nil {
-				t.Fatal(err)
-			}
-			return f
-		}
-		p, first := NewSyncPool(3), create("first")
-		if !syncfsCovers(first) {
-			t.Skip("the file system of temporary files gets a sync for each file")
-		}
-		p.many = true
-		p.Sync("first", first)
-		p.Sync("second", create("second"))
-		p.Sync("elsewhere", failingFile{create("elsewhere")})
+	for _, volume := range []error{nil, errDisk} {
+		p := NewSyncPool(manyFiles)
+		p.Sync("first", &fakeFile{volume: volume})
+		p.Sync("second", &fakeFile{})
+		p.Sync("elsewhere", &fakeFile{stat: syscall.Stat_t{Dev: 2}, alone: errDisk})
 		want := []string{"elsewhere"}
-		if fails {
-			first.Close()
+		if volume != nil {
 			want = append(want, "first", "second")
 		}
 		if got := slices.Sorted(maps.Keys(p.Wait())); !slices.Equal(got, want) {
 			t.Errorf("failed: %q, want %q", got, want)
 		}
+	}
+}
+
+func TestOtherFileSystemsAreNotSyncedAsAWhole(t *testing.T) {
+	f, err := os.Open("/proc/self/status")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if volumeOf(f, 1<<20) != nil {
+		t.Error("syncfs is trusted on an unknown file system")
 	}
 }
