@@ -58,6 +58,7 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 			return err
 		}
 	}
+	s.generations.unshareOld(func() bool { return ctx.Err() == nil })
 	if s.outdated > 0 {
 		return fmt.Errorf("mirror %s: %w: the source changes all the time", m.o.Dir, ErrIncomplete)
 	}
@@ -109,6 +110,7 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 	defer s.local.Close()
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
+	s.generations.unshareLater() // the last session may not have finished that
 	for waits, failures := 0, 0; ; {
 		if err := s.pass(ctx); err != nil {
 			return synced, err
@@ -147,6 +149,9 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 			if s.root.Check() == nil { // else the next pass meets the error
 				goto wait
 			}
+		case <-s.generations.unshareDue:
+			s.generations.unshareOld(func() bool { return ctx.Err() == nil && len(s.inbox.Wakes())+len(s.m.wake) == 0 })
+			goto wait
 		case <-ctx.Done():
 			return synced, ctx.Err()
 		case err := <-ended:

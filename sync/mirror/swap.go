@@ -43,6 +43,8 @@ const (
 type generations struct {
 	s    *session
 	live fsys.Dir // the live generation; nil: none
+
+	unshareDue <-chan time.Time // receives when it is time for unshareOld; nil: nothing is left to it
 }
 
 // swaps reports whether the files lie, or will lie, in generations.

@@ -32,9 +32,7 @@ func (g *generations) retire(dir string) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.m.o.Log.Warn("the time of a replaced generation cannot be set", "dir", s.m.o.Dir, "generation", dir, "error", err)
 	}
-	if err := s.top.Unshare(dir, s.rollback.possible()); err != nil { // after a rollback it is live again
-		s.m.o.Log.Warn("files of a replaced generation are still shared with the live one", "dir", s.m.o.Dir, "generation", dir, "error", err)
-	}
+	g.unshareFew(dir)
 	moved := s.m.state().TakeGeneration(s.root.Dir, s.m.o.Dir, dir)
 	if moved != nil && !s.m.o.Triggers.Empty() && !s.rollback.possible() { // it goes before the commands run
 		if err := s.top.ClearDir(dir); err != nil {

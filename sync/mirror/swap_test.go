@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,9 +10,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	"syncagent/internal/pause"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
@@ -342,25 +345,40 @@ func TestCommandsFindNoOldFile(t *testing.T) {
 	}
 }
 
-// The work for one change must not include a copy of every file.
-func TestSwapOfManyFilesCopiesNone(t *testing.T) {
+// Cron skips files that have two names. Many of them are not copied before the commands start, but soon afterwards.
+func TestSwapOfManyFilesLeavesEachOneName(t *testing.T) {
 	t.Parallel()
 	b := swapBench(t)
-	b.src.write(manyOps(150)...)
+	b.src.write(manyOps(fewShared + 20)...)
 	b.mustOnce()
+	shared := func() (n int) {
+		for i := range fewShared + 20 {
+			info, err := os.Stat(b.path(fmt.Sprintf("m%d/f%d", i%3, i)))
+			if err != nil || info.Sys().(*syscall.Stat_t).Nlink > 1 {
+				n++
+			}
+		}
+		return n
+	}
 	b.src.write(put("/p/new", "1"))
 	m := b.mirror()
 	m.grace = time.Hour
 	must(t, m.Once(t.Context()))
-	old, err := filepath.Glob(filepath.Join(b.state, "*"+layout.GenerationPrefix+"*", "m0/f0"))
-	if err != nil || len(old) != 1 {
-		t.Fatal(old, err)
+	if n := shared(); n > 0 {
+		t.Errorf("%d files have two names after a single run", n)
 	}
-	before, err := os.Stat(old[0])
-	must(t, err)
-	now, err := os.Stat(filepath.Join(b.dir, "m0/f0"))
-	if err != nil || !os.SameFile(before, now) {
-		t.Errorf("an unchanged file was copied: %v", err)
+
+	b.src.write(put("/p/newer", "2"))
+	m = b.mirror()
+	m.grace = time.Hour
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ended := make(chan error)
+	go func() { ended <- m.Run(ctx) }()
+	defer func() { cancel(); <-ended }()
+	for b.seen()["newer"] != "2" || shared() > 0 {
+		if !pause.For(ctx, 50*time.Millisecond) {
+			t.Fatalf("%d files of a running mirror keep two names", shared())
+		}
 	}
 }
 

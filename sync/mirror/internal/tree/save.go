@@ -75,40 +75,42 @@ func (t *Tree) CopyTo(path string, to fsys.Dir, as string, durable bool) error {
 	return nil
 }
 
-// Limits of Unshare. They cover a directory of cron jobs, and bound the work before a command starts.
-const (
-	maxUnshared     = 128      // files
-	maxUnsharedSize = 64 << 10 // bytes of each
-)
+// maxUnsharedSize is the size of the largest file that Unshare copies. It covers cron jobs.
+const maxUnsharedSize = 64 << 10
 
-// Unshare replaces the small files below dir that have other names by copies: cron runs no job of a file that has two names. If
-// there are too many, it leaves all as they are. Durable syncs the copies.
-func (t *Tree) Unshare(dir string, durable bool) error {
+// Shared returns the small files below dir that have other names: cron runs no job of such a file. It asks goOn before each file, with
+// the number that it has found. If that says no, it returns none, and fs.SkipAll.
+func (t *Tree) Shared(dir string, goOn func(found int) bool) (shared []string, err error) {
 	defer t.CloseDirs()
-	var shared []string
-	err := t.Walk(dir, func(path string) error {
+	err = t.Walk(dir, func(path string) error {
+		if !goOn(len(shared)) {
+			shared = nil
+			return fs.SkipAll
+		}
 		info, gone := t.Lstat(path)
 		if gone == nil && info.Mode().IsRegular() && info.Size() <= maxUnsharedSize && info.Sys().(*syscall.Stat_t).Nlink > 1 {
 			shared = append(shared, path)
 		}
-		if len(shared) > maxUnshared {
-			return fs.SkipAll
-		}
 		return nil
 	})
-	if errors.Is(err, fs.SkipAll) {
-		return nil
-	}
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	for _, path := range shared {
-		temp := layout.TempName() // in the root: somebody may be listing dir
-		failed := t.CopyTo(path, t.Root, temp, durable)
-		if failed == nil {
-			failed = t.Move(temp, path)
-		}
-		err = errors.Join(err, failed)
+	return shared, err
+}
+
+// Unshare replaces a file by a copy. It makes the copy in scratch, as somebody may be listing the file's directory. Durable syncs it.
+func (t *Tree) Unshare(path string, scratch fsys.Dir, durable bool) error {
+	temp := layout.TempName()
+	if err := t.CopyTo(path, scratch, temp, durable); err != nil {
+		return err
 	}
-	return err
+	dir, err := t.Open(layout.Parent(path))
+	if err == nil {
+		err = scratch.Rename(temp, dir, layout.Name(path))
+	}
+	if err != nil {
+		return errors.Join(err, scratch.Remove(temp))
+	}
+	return nil
 }
