@@ -32,7 +32,11 @@ func (g *generations) retire(dir string) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.m.o.Log.Warn("the time of a replaced generation cannot be set", "dir", s.m.o.Dir, "generation", dir, "error", err)
 	}
-	g.unshareFew(dir)
+	many, err := s.top.UnshareFew(dir, s.rollback.possible()) // after a rollback it is live again
+	g.warnShared(err)
+	if many {
+		g.unshareLater()
+	}
 	moved := s.m.state().TakeGeneration(s.root.Dir, s.m.o.Dir, dir)
 	if moved != nil && !s.m.o.Triggers.Empty() && !s.rollback.possible() { // it goes before the commands run
 		if err := s.top.ClearDir(dir); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/tree"
 	"syncagent/sync/trigger"
 )
 
@@ -349,10 +350,10 @@ func TestCommandsFindNoOldFile(t *testing.T) {
 func TestSwapOfManyFilesLeavesEachOneName(t *testing.T) {
 	t.Parallel()
 	b := swapBench(t)
-	b.src.write(manyOps(fewShared + 20)...)
+	b.src.write(manyOps(tree.FewShared + 20)...)
 	b.mustOnce()
 	shared := func() (n int) {
-		for i := range fewShared + 20 {
+		for i := range tree.FewShared + 20 {
 			info, err := os.Stat(b.path(fmt.Sprintf("m%d/f%d", i%3, i)))
 			if err != nil || info.Sys().(*syscall.Stat_t).Nlink > 1 {
 				n++

@@ -3,7 +3,6 @@ package tree
 import (
 	"errors"
 	"io"
-	"io/fs"
 	"os"
 	"syscall"
 
@@ -71,46 +70,6 @@ func (t *Tree) CopyTo(path string, to fsys.Dir, as string, durable bool) error {
 	err = errors.Join(err, to.Touch(as, info.ModTime()), f.Close())
 	if err != nil {
 		return errors.Join(err, to.Remove(as))
-	}
-	return nil
-}
-
-// maxUnsharedSize is the size of the largest file that Unshare copies. It covers cron jobs.
-const maxUnsharedSize = 64 << 10
-
-// Shared returns the small files below dir that have other names: cron runs no job of such a file. It asks goOn before each file, with
-// the number that it has found. If that says no, it returns none, and fs.SkipAll.
-func (t *Tree) Shared(dir string, goOn func(found int) bool) (shared []string, err error) {
-	defer t.CloseDirs()
-	err = t.Walk(dir, func(path string) error {
-		if !goOn(len(shared)) {
-			shared = nil
-			return fs.SkipAll
-		}
-		info, gone := t.Lstat(path)
-		if gone == nil && info.Mode().IsRegular() && info.Size() <= maxUnsharedSize && info.Sys().(*syscall.Stat_t).Nlink > 1 {
-			shared = append(shared, path)
-		}
-		return nil
-	})
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	return shared, err
-}
-
-// Unshare replaces a file by a copy. It makes the copy in scratch, as somebody may be listing the file's directory. Durable syncs it.
-func (t *Tree) Unshare(path string, scratch fsys.Dir, durable bool) error {
-	temp := layout.TempName()
-	if err := t.CopyTo(path, scratch, temp, durable); err != nil {
-		return err
-	}
-	dir, err := t.Open(layout.Parent(path))
-	if err == nil {
-		err = scratch.Rename(temp, dir, layout.Name(path))
-	}
-	if err != nil {
-		return errors.Join(err, scratch.Remove(temp))
 	}
 	return nil
 }
