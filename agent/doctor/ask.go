@@ -47,7 +47,7 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 		d.fail("agent", e.Hint, "%s", e.Message)
 		return false
 	}
-	s := status.Msg
+	s := api.ServicesByName(status.Msg)
 	d.state(s)
 	d.disk(s.GetDiskFree(), true)
 	d.alarms(s)

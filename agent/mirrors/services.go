@@ -15,6 +15,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
@@ -385,7 +387,12 @@ func (s *services) status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
 	s.rename()
 	all := slices.SortedFunc(maps.Values(s.list), func(a, b *service) int { return cmp.Compare(a.status.GetDir(), b.status.GetDir()) })
 	for _, one := range all {
-		list, triggers = append(list, one.status), append(triggers, one.triggers...)
+		status := proto.CloneOf(one.status)
+		status.Service = ""
+		if status.GetName() != status.GetDir() {
+			status.Service = status.GetName()
+		}
+		list, triggers = append(list, status), append(triggers, one.triggers...)
 	}
 	return list, triggers
 }

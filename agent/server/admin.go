@@ -112,7 +112,7 @@ func (s *service) Status(ctx context.Context, _ *connect.Request[apiv1.StatusReq
 	case c.CheckReadAll(s.Store.Policy(), "") != nil:
 		r = api.WithoutQuotes(r)
 	}
-	return connect.NewResponse(r), nil
+	return connect.NewResponse(api.ServicesByDir(r)), nil
 }
 
 func (s *service) status() *apiv1.StatusResponse {

@@ -3793,7 +3793,9 @@ type Mirror struct {
 	// Why its check could not see the files that it last judged. Empty: it could. In a ReportMirrorRequest: revision 1.
 	Unchecked string `protobuf:"bytes,14,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	// Which of several causes the state has, such as "removals" for held. It may be empty. In a ReportMirrorRequest: revision 2.
-	Cause         string `protobuf:"bytes,20,opt,name=cause,proto3" json:"cause,omitempty"`
+	Cause string `protobuf:"bytes,20,opt,name=cause,proto3" json:"cause,omitempty"`
+	// The name of a service. In a StatusResponse, name and the subjects of its alarms are its directory.
+	Service       string `protobuf:"bytes,21,opt,name=service,proto3" json:"service,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3929,6 +3931,13 @@ func (x *Mirror) GetUnchecked() string {
 func (x *Mirror) GetCause() string {
 	if x != nil {
 		return x.Cause
+	}
+	return ""
+}
+
+func (x *Mirror) GetService() string {
+	if x != nil {
+		return x.Service
 	}
 	return ""
 }
@@ -9079,7 +9088,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05error\x18\r \x01(\tR\x05errorB\x0e\n" +
 	"\f_last_sync_sB\t\n" +
 	"\a_rtt_msB\x10\n" +
-	"\x0e_clock_skew_ms\"\xfd\x02\n" +
+	"\x0e_clock_skew_ms\"\x97\x03\n" +
 	"\x06Mirror\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x12\n" +
@@ -9098,7 +9107,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\brollouts\x18\f \x01(\bR\brollouts\x12\x19\n" +
 	"\bwaves_ms\x18\r \x01(\x03R\awavesMs\x12\x1c\n" +
 	"\tunchecked\x18\x0e \x01(\tR\tunchecked\x12\x14\n" +
-	"\x05cause\x18\x14 \x01(\tR\x05cause\"\xd1\x01\n" +
+	"\x05cause\x18\x14 \x01(\tR\x05cause\x12\x18\n" +
+	"\aservice\x18\x15 \x01(\tR\aservice\"\xd1\x01\n" +
 	"\aTrigger\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\acommand\x18\x02 \x01(\tR\acommand\x12\x12\n" +

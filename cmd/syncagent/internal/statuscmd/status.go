@@ -45,7 +45,7 @@ func runStatus(ctx context.Context, env *cli.Env, _ []string, o statusOptions) e
 	if err != nil {
 		return err
 	}
-	env.Show(cli.MessageJSON(s), func() { printStatus(env, s) })
+	env.Show(cli.MessageJSON(s), func() { printStatus(env, api.ServicesByName(s)) })
 	return nil
 }
 
