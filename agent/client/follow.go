@@ -273,13 +273,30 @@ func (f *follower) absent(ctx context.Context, state map[string]*apiv1.Event) er
 		if e.Entry == nil {
 			e.Entry = &apiv1.Entry{Path: asked[i].GetPath(), Deleted: true}
 		}
-		if a.GetKnown() {
+		gone, err := f.gone(ctx, asked[i].GetPath(), a)
+		if err != nil {
+			return err
+		}
+		if gone {
 			f.write = append(f.write, e)
 		} else {
 			f.behind[asked[i].GetPath()] = e
 		}
 	}
 	return nil
+}
+
+// gone reports whether a path that the agent's state lacked was taken away. The answer is younger than that state: the value may
+// have arrived in between, and then the stream is about to bring it.
+func (f *follower) gone(ctx context.Context, path string, a *apiv1.KnownResponse_Answer) (bool, error) {
+	if !a.GetKnown() || a.GetDeleted() != nil || a.GetWithdrawn() {
+		return a.GetKnown(), nil
+	}
+	_, err := f.client.KV.Get(ctx, connect.NewRequest(&apiv1.GetRequest{Path: path, WithoutValue: true}))
+	if code := connect.CodeOf(err); code == connect.CodeNotFound || code == connect.CodePermissionDenied {
+		return true, nil
+	}
+	return false, err
 }
 
 // reportBehind reports the state of an agent that stayed behind: that is no delay, its policy differs.

@@ -59,3 +59,44 @@ func TestFollowReportsNoDeletesOfAnAgentThatMayReadLess(t *testing.T) {
 		t.Errorf("event %v", <-events)
 	}
 }
+
+// lateAgent gets a value between the state that it sends and the question whether it knows that value.
+type lateAgent struct{ *fakeAgent }
+
+func (l lateAgent) Known(context.Context, *connect.Request[apiv1.KnownRequest]) (*connect.Response[apiv1.KnownResponse], error) {
+	l.put("/b")
+	l.put("/c")
+	return connect.NewResponse(&apiv1.KnownResponse{Answers: []*apiv1.KnownResponse_Answer{{Known: true}}}), nil
+}
+
+func (lateAgent) Get(context.Context, *connect.Request[apiv1.GetRequest]) (*connect.Response[apiv1.GetResponse], error) {
+	return connect.NewResponse(&apiv1.GetResponse{}), nil
+}
+
+func TestG12_FollowReportsNoDeleteOfAValueThatJustArrived(t *testing.T) {
+	ahead, late := newFakeAgent(), lateAgent{newFakeAgent()}
+	ahead.put("/a")
+	ahead.put("/b")
+	late.put("/a")
+	first := httptest.NewServer(ahead.handler())
+	t.Cleanup(first.Close)
+	_, second := apiv1connect.NewKVHandler(late)
+	c := dial(t, Target{Address: first.URL}, Target{Address: serve(t, second)})
+	ctx, cancel := context.WithCancel(t.Context())
+	events, done := make(chan *apiv1.Event, 100), make(chan error, 1)
+	go func() {
+		done <- c.Follow(ctx, &apiv1.WatchRequest{Prefixes: []string{"/"}}, func(e *apiv1.Event) error { events <- e; return nil })
+	}()
+	for e := range events {
+		if e.GetType() == apiv1.EventType_EVENT_TYPE_SYNCED {
+			break
+		}
+	}
+	_ = first.Listener.Close()
+	first.CloseClientConnections()
+	if e := <-events; e.GetEntry().GetPath() != "/c" {
+		t.Errorf("the first event is %v, want the put of /c", e)
+	}
+	cancel()
+	<-done
+}
