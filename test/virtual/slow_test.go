@@ -110,8 +110,8 @@ func TestG11_SlowLineHoldsUpNobodyElse(t *testing.T) {
 			a.start()
 		}
 		f.connect()
-		apart := map[wire.Link]bool{{0, 2}: true, {2, 0}: true}
-		f.network.Set(map[wire.Link]bool{{0, 2}: true, {2, 0}: true, {1, 2}: true, {2, 1}: true}, 0)
+		apart := map[wire.Link]bool{{From: 0, To: 2}: true, {From: 2, To: 0}: true}
+		f.network.Set(map[wire.Link]bool{{From: 0, To: 2}: true, {From: 2, To: 0}: true, {From: 1, To: 2}: true, {From: 2, To: 1}: true}, 0)
 		asker.stop()
 		far.writeRandom(1, 100, 4000)
 		near.writeRandom(1, 1, 10)
