@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Scrape api.http of every agent as job "syncagent". docs/monitoring.md says what to do for each.
+# Alert rules for Prometheus. Scrape api.http of every agent as job "syncagent". Each description says what to do.
 #
 # Alarms that docs/operations.md calls "now" have the severity page. One cause gives one alert: a rule is silent while another one says
 # more, and alarms that one value or one host causes on many hosts are counted, without the label instance.
@@ -99,7 +99,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has no connected peer"
-          description: "It reads, writes and mirrors with what it has, but nothing replicates. syncagent doctor there names addresses that do not answer."
+          description: "It reads, writes and mirrors with what it has, but nothing replicates. syncagent doctor there names addresses that do not answer. If all answer, the network may drop large packets: lower the MTU."
       - alert: SyncagentBehind
         expr: >-
           max by (job, instance) (min_over_time(syncagent_peer_lag_blocks[10m])) > 0
@@ -108,7 +108,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lacks blocks that a peer has"
-          description: "For 20 minutes without catching up. syncagent doctor on the host."
+          description: "For 20 minutes without catching up. Run syncagent doctor on the host. If its check exchange fails, the network drops large packets: lower the MTU."
       - alert: SyncagentEntriesMissing
         expr: >-
           min_over_time(syncagent_entries_missing[30m]) > 0 and syncagent_entries_missing > 0

@@ -24,7 +24,7 @@ type Kind struct {
 	Restart bool   // it stays until the agent is started again: it reports something that happened; others end by themselves
 }
 
-// Kinds are all codes that there are. docs/operations.md has the same table.
+// Kinds are all codes that there are. docs/operations.md lists them with their meaning.
 var Kinds = []Kind{
 	{CodeNoPolicy, "this host has no policy yet: nothing can be read or written",
 		"on the host with the admin key: syncagent acl admit NAME; " +

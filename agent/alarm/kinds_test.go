@@ -22,7 +22,7 @@ func TestAlarmsAreDocumented(t *testing.T) {
 	}
 	var rows, events []string
 	for _, k := range Kinds {
-		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", k.Code, k.Means, k.Hint))
+		rows = append(rows, fmt.Sprintf("| `%s` | %s |\n", k.Code, k.Means))
 		if k.Restart {
 			events = append(events, "`"+k.Code+"`")
 		}

@@ -50,7 +50,12 @@ It has the addresses of several members. If it will outlive them, add a DNS name
 
 Without @GROUP, list the invitations. ` + "`syncagent hosts -l`" + ` shows which hosts joined with them.
 
-While the network is split, each part can admit as many hosts as --hosts allows.`,
+While the network is split, each part can admit as many hosts as --hosts allows. All of them
+stay afterwards, and so does a stopped host that returns after another one took its place. No more
+hosts are admitted while 100 times --hosts, or 10,000, have stopped and are not retired yet.
+
+The clock of a new host may be at most a minute ahead; it joins within two minutes after the clock
+is set. If a member rejects the invitation, an alarm on the new host says why.`,
 		Example: "  syncagent acl invite @web --until 90d > invitation\n  syncagent acl invite @web --until 2030-01-01 --hosts 200 --away 7d > invitation",
 		RunE:    cli.RunWith(env, runInvite, &o),
 	}

@@ -48,7 +48,10 @@ such as 7d or a time such as 2026-11-01T00:00:00Z. Save the lines to keep in a f
 with --keep. Do not rely on the times: anyone with the key can backdate writes.
 
 To bring the host back, remove its identity.key, run ` + "`syncagent join`" + ` there again, and admit the
-new key. It can keep the old name.`,
+new key. It can keep the old name. The test lines of a revoked host become comments: uncomment
+them then.
+
+A policy keeps at most 10,000 versions. For more, let a trusted host write the values again.`,
 		RunE: cli.RunWith(env, runRevoke, &o),
 	}
 	cmd.Flags().StringVar(&o.since, "since", "", "only list what the key wrote since `T`")

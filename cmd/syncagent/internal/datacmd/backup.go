@@ -40,7 +40,8 @@ With --recipient age1... the file is encrypted for that age identity (age-keygen
 one). Otherwise anyone with the file can read the values; its mode is 0600.
 
 If a value is damaged on this host, the backup is written without it, the command names its path,
-and the exit code is 8.
+and the exit code is 8. Back up again when this host has fetched the value, or on another host. An
+incomplete backup keeps the file that it replaces as FILE.before-damage, unless that exists.
 
 syncagent restore-backup restores it, and with --dry-run only verifies it.`,
 		Example: "  syncagent backup /var/backups/syncagent-$(date +%F)",

@@ -42,6 +42,14 @@ showed. Values that are left out are named, with the reason. If one is missing f
 than that it has expired or that this host may not read it, the rest is restored and the exit
 code is 8.
 
+Take a damaged or missing value from another backup. A value that is dated ahead of this host's
+clock appears when the clock is set. If the policy does not allow its author, compare admins in
+the configuration with those of the network.
+
+The command needs about 200 bytes of memory for each version. If the policy has invitations, a
+restore also needs disk space for an uncompressed copy of the backup. A data directory that has
+only chunks counts as empty; they are kept as chunks.before-restore-TIME.
+
 Use this only after the loss of all hosts. If one is left, join and admit the new host instead:
 it then also gets later writes. To restore older values in a running network, see
 ` + "`syncagent export --backup`" + `.
