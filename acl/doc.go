@@ -42,4 +42,10 @@
 // The package is pure: no disk, clock, log or goroutine. Decisions depend on nothing but the texts, so agents with the
 // same texts agree. A text with any error is refused as a whole. A nil *Policy denies everything. A *Policy never
 // changes once it is made, is safe for concurrent use, and judges without allocating.
+//
+// # Invited hosts
+//
+// An invited host sends a heartbeat twice a day, and another when it stops. A host takes blocks from members only, so an invited
+// member first shows a new host its own admission. A store that is new or was off has to believe the date of that admission until
+// its first sync.
 package acl

@@ -6,6 +6,10 @@
 //
 // All three verify that the result is what the agent showed (G15). Omitted lists the differences. If one has another reason than
 // expiry or rights, they do all the rest, and return an error that wraps ErrIncomplete.
+//
+// A restore has nobody to ask. So it reads first what admits invited hosts, takes replaced blocks, and shows a write without a
+// part that the backup lacks if the agent did. The restored host is admitted first, because an agent keeps nothing that it may not
+// read. A backup also has the addresses of members, so that the new host finds old ones that know dead addresses only.
 package backup
 
 import (

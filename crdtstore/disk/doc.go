@@ -20,4 +20,13 @@
 //
 // Commit waits for other commits, and when memtables fill up faster than they become tables. Views never wait for a
 // commit. Open reads everything: 0.2 s for 400,000 small rows.
+//
+// # Large commits and damage
+//
+// A commit of more than 1.2 MB takes several transactions. Nobody reads them before the last one, and after a crash the next start
+// undoes them. Commits have reserved space, so they survive a full disk.
+//
+// badger skips a damaged block of a table without an error. So the tables are verified after a wrong checksum, before merges, and
+// before a backup or a compaction ends, and the agent exits if one is damaged. A foreign file that badger would take for its own
+// gets the suffix ".stray".
 package disk

@@ -9,6 +9,10 @@
 //   - A template that the store or another user can change reads neither files nor environment variables of the host.
 //   - Rendering ends: the rounds of loops, the depth of templates, what is read and every text that is made are bounded.
 //   - Errors name paths, functions and places in the template. They quote no value.
+//
+// The version of the file follows from its text, so equal texts are no change. A Source keeps the values that it has read, and
+// asks the agent only for the changes since. Within the agent it reads one snapshot; a service that has to read further values
+// then checks that none has changed.
 package template
 
 import (

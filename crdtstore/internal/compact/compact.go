@@ -4,6 +4,19 @@
 // The long reads happen in the caller's goroutine. The apply loop makes the changes, in short turns with pauses between them, so a
 // compaction may take minutes and delays no write for long. It looks at one window of blocks at a time (window.go), so its memory
 // does not grow with the store.
+//
+// # When
+//
+// An agent compacts when a third of its log is garbage, and that garbage exceeds 32 MB divided by the number of members. It also
+// compacts when it has more than eight chains. It checks once a day, and after many writes. It ends its chains before it looks at
+// what is needed, so a concurrent write goes into the new one.
+//
+// It waits while it is no member, and while its clock is in doubt: clock-off is raised, or no peer agreed when clocks were last
+// compared. After a start or a jump of its clock it first has to catch up with another member. It also waits for seven days after
+// it met an agent that does not know marks, unless the policy says "format 2".
+//
+// ARCHITECTURE.md says what a receiver keeps of a replaced block. An orphan whose week is over goes with all older versions of its
+// path.
 package compact
 
 import (

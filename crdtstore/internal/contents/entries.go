@@ -4,6 +4,10 @@
 //	segment = (size(u32) entry)*
 //
 // All calls wait for the disk. Unless a function says otherwise, the caller checks the bytes against the ID of the entry.
+//
+// Segments exist because badger would write each value several times. When less than half of one is in use, the agent moves the
+// rest and removes the file. When a host loses a read right, it at once rewrites the segments that held those values. badger keeps
+// deleted bytes in its files, so the next start rewrites these.
 package contents
 
 import (

@@ -7,6 +7,13 @@
 //
 // All methods of List are safe for concurrent use. They hold its lock, for which the apply loop waits: so each looks at a
 // bounded number of slots. One goroutine uses Writes.
+//
+// A value is given up when every other member has answered that it lacks it. If the write is seven days old, one such answer is
+// enough, or seven days without any. The path is reported once, and the value no longer counts as missing. It is still asked for,
+// so giving up too early loses nothing.
+//
+// A version is not shown before all its chunks are there, but stays shown if one is lost later (G4). A write of which a chunk has
+// come is finished before a newer one: otherwise a value that changes faster than the line can carry it would never arrive.
 package missing
 
 import (

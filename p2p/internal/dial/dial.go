@@ -2,6 +2,13 @@
 // full jitter. plan.go decides whom to dial and when, and attempt.go makes one attempt.
 //
 // The goroutines are Run and one for each attempt. Run, Connect, FindPeer and Resolve block on the network; nothing else does.
+//
+// In a large network a host prefers a random 64 members, and fills the places of those that do not answer with others, first the
+// ones that were connected last. It keeps trying the preferred ones, after pauses of up to three seconds. It also dials one
+// retired host every ten seconds, so two sites that have retired each other can rejoin.
+//
+// TCP is dialled first, and QUIC where TCP or large packets do not pass. A host that accepts a connection may be busy: it has 15
+// seconds for the handshake. The lookup of a name has 30 seconds of its own.
 package dial
 
 import (

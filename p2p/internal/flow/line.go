@@ -6,6 +6,13 @@
 //
 // Every wait still ends: see limits.LeastBytes and limits.Queued. The package starts no goroutines. The reads and writes of a stream,
 // Transfer.Next, Lane.Check and the waits of a Lane block; nothing else does.
+//
+// A connection that is silent for five seconds is pinged, and closed if no answer comes within three seconds, or later if the host
+// has answered slowly before.
+//
+// While a transfer is slow, the agent fetches a few packets from another peer. If they come much faster, the peer is slow, and the
+// others are asked beside it. If not, this host's own line is full, and the others wait: they would send the same data. For that
+// reason entries of more than 32 KiB in all stay out of gossip, and are pushed only over a line that has just proved fast.
 package flow
 
 import (

@@ -4,6 +4,16 @@
 // The journal is an append-only file of lines "CRC32C JSON". No line is written before the one before it is synced, so a crash can tear
 // only the last line, which Open cuts off. A file that is damaged elsewhere is set aside: the mirror then knows no file as its own,
 // and removes none. A lock keeps other processes out.
+//
+// # After a restart
+//
+// Version and hash of each file say which files are the mirror's own, and the expiry lets one go on time without a confirmation.
+// The values in a template's text keep a held change held. Runs that are due or were given up, the digest of a refused state, and
+// the reason why a check could not see the files all still count. The last good version fills a lost directory, or a new host.
+//
+// After a kill between rename and record, the next run finds the right file and records it. A swap is finished if the journal
+// names the new directory, and discarded otherwise. A trial continues with its command if all files were in place, and starts
+// again otherwise. A change that is checked in place is called live, and triggers learn of it, only after its check.
 package journal
 
 import (

@@ -6,6 +6,13 @@
 //   - A file is removed only if it has a base, that is, if the mirror wrote or published it.
 //   - Too many removals at once are held, and so is the removal of the last files. Values that expired are never held.
 //   - The files of one write of the source stay together.
+//
+// Mode push reports a difference in the source and does not overwrite it: two hosts that push to one prefix would otherwise
+// overwrite each other without end. Mode both starts after the agent has synced, because an old edit could replace something
+// newer.
+//
+// A removal that is confirmed for all hosts has a hidden marker that names the removed version. The marker is a delete below the
+// removed path, so it needs no rights, signatures or replication of its own.
 package plan
 
 import (
