@@ -44,6 +44,10 @@ has them already.
 --delete also deletes the paths below PREFIX that are not in DIR. The paths of files that
 were left out or could not be read stay.
 
+If a tar file or JSON lines end early, what came before may be written (exit code 8), but nothing
+is deleted. If a path appears twice, the last value wins. An object in JSON lines has at most
+128 MiB, enough for a value of 95 MiB; use a tar file for larger ones.
+
 --watch continues after the import and follows all changes in DIR, like a mirror with
 --mode push --preserve-mode. It keeps a marker file in DIR. The agent signs these writes, so
 it cannot be used with --key.`

@@ -24,9 +24,12 @@ else its prefix. For a service it is the name given to --service, or the directo
 A mirror holds removals, and reports that in status, if
 
   - more than max_delete of its files would be removed at once
-  - all files of a directory that it publishes are missing
+  - all files of a directory that it publishes are missing, or a mount below it came or went
   - the policy no longer lets this host read the files
   - paths were deleted, and data_dir was lost since
+
+Thousands of deletes take several writes, so a mirror can remove up to max_delete of its files
+before it holds the rest. Large removals within ten seconds of each other count as one.
 
 With waves, a mirror also holds each change until the hosts before it have been free of errors
 for a while, and longer if one of them stopped the change. Confirm applies it now.

@@ -57,7 +57,9 @@ conflicting changes the later one wins, and the other stays in the history.
 The command runs until it is interrupted. With --once, it updates DIR and exits. The exit code is
 8 if some paths cannot be written as files. It is 6 if more than half of the files (and more than
 20) would be removed, or if files disappeared from the store without a known deletion. --dry-run
-prints what --once would do.
+prints what --once would do: write, remove, replace (a file of another tool), hold (a removal that
+needs confirmation), keep (a local change), skip (a path that cannot be a file), or put and delete
+(in the store).
 
 --include and --exclude select paths by patterns such as "*.pem" (a name in any directory) or
 "web/**" (from the top). Other files are left alone.
@@ -70,19 +72,23 @@ With --check-in-place, the files are put in place for the check, and taken back 
 Use that with sudo, in containers, and if a daemon does the work, as with "docker exec".
 --on-change runs a shell command after a change. With --rollback, the old files are restored
 if it fails. --probe then runs every second. Unless it succeeds for all of --hold, the old files
-are restored, too. These commands read the changed paths from standard input.
+are restored, too. A newer change waits at most 15s for a probe; then both are tried together.
+The first fill of an empty directory is probed only with --once. These commands read the changed
+paths from standard input.
 
 With --swap directory, all files change at once: the names in DIR are symbolic links through
-DIR/.syncagent-data to a directory with one state of PREFIX.
+DIR/.syncagent-data to a directory with one state of PREFIX. The old one stays for 30s, unless
+--state-dir is on another file system, or more users can enter it than DIR.
 
 --triggers-dir names a directory of JSON files, named NAME or NAME.json, such as
 
   {"path": "/certs/web", "command": "systemctl reload nginx"}
 
-The command runs after files at or below path have changed.
+The command runs after files at or below path have changed. "timeout" and "null" are optional.
 
 With --service NAME, a systemd service does this from now on, as root. The agent itself can keep
-mirrors that need no privileges: see mirrors in its configuration.`,
+mirrors that need no privileges: see mirrors in its configuration. In the file of a service, each
+flag is a variable SYNCAGENT_MIRROR_FLAG; a list has commas or spaces, or is JSON.`,
 		RunE: cli.RunWith(env, runMirror, &f),
 	}
 	fl := cmd.Flags()

@@ -59,7 +59,12 @@ runs a shell command after a change. With --rollback, the old file is restored i
 
 With --follow, the command renders again whenever a value changes, until it is interrupted. With
 --service NAME, a systemd service does this from now on, as root. Templates that need no
-privileges can also be rendered by the agent: see the setting templates in its configuration.`,
+privileges can also be rendered by the agent: see the setting templates in its configuration.
+Without --follow, a FILE that the agent or a service keeps is refused. A symbolic link is followed
+only if root or the agent's user owns it.
+
+--from-config reads a directory at any depth, except hidden directories. wait, default_delimiters
+and the prefix of confd.toml apply to all templates.`,
 		Args: func(cmd *cobra.Command, words []string) error {
 			if f.fromConfig != "" {
 				return cli.Args(0)(cmd, words)
