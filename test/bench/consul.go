@@ -75,7 +75,7 @@ func consulPut(url, key, value string) error {
 // followConsul calls fn with all values below /m, at first and after each change. A blocking query has no smaller answer.
 func followConsul(url string, fn func(values map[string]string) error) error {
 	for index := "0"; ; {
-		answer, err := consulClient.Get(url + "/v1/kv/m/?recurse&index=" + index)
+		answer, err := consulClient.Get(url + "/v1/kv/m/?recurse&index=" + index) //nolint:gosec // the server that the benchmark started
 		if err != nil {
 			return err
 		}

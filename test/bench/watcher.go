@@ -46,7 +46,7 @@ func watcher(system, url, dir, command string, list bool) error {
 		if err := placeFiles(dir, values); err != nil {
 			return err
 		}
-		return exec.Command("/bin/sh", "-c", command).Run()
+		return exec.Command("/bin/sh", "-c", command).Run() //nolint:gosec // the command of the benchmark
 	}
 	switch system {
 	case "etcd":
