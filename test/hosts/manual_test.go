@@ -22,7 +22,6 @@ func TestManual(t *testing.T) {
 			begins: "syncagent acl show", on: "web1", with: map[string]string{"$EDITOR policy.txt": "sed -i '/^serial/a deploy /certs rw\\ncn:grafana /certs read\\ngroup @web web1' policy.txt"},
 			then: "web2: syncagent acl show | grep grafana",
 		},
-		example{begins: "- web2 / write", except: "it shows what another policy would change"},
 		example{
 			begins: "syncagent acl pending", on: "web1", before: "web4: syncagent join TOKEN --name web4; systemctl enable --now syncagent",
 			with: map[string]string{"web3": "web4"}, then: "web1: syncagent acl show | grep 'group.*@web.*web4'",
