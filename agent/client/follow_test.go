@@ -32,29 +32,13 @@ func TestFollowReportsNoDeletesOfAnAgentThatMayReadLess(t *testing.T) {
 	wide.put("/a")
 	wide.put("/b")
 	narrow.put("/a")
-	first := httptest.NewServer(wide.handler())
-	t.Cleanup(first.Close)
-	_, second := apiv1connect.NewKVHandler(narrow)
-	c := dial(t, Target{Address: first.URL}, Target{Address: serve(t, second)})
-	ctx, cancel := context.WithCancel(t.Context())
-	events, done := make(chan *apiv1.Event, 100), make(chan error, 1)
-	go func() {
-		done <- c.Follow(ctx, &apiv1.WatchRequest{Prefixes: []string{"/"}}, func(e *apiv1.Event) error { events <- e; return nil })
-	}()
-	for e := range events {
-		if e.GetType() == apiv1.EventType_EVENT_TYPE_SYNCED {
-			break
-		}
-	}
-	_ = first.Listener.Close()
-	first.CloseClientConnections()
+	events, stop := followToNext(t, wide, narrow)
 	for range 2 { // it comes back, as no other agent is there
 		if path := <-narrow.asked; path != "/b" {
 			t.Errorf("asked about %s", path)
 		}
 	}
-	cancel()
-	<-done
+	stop()
 	for len(events) > 0 {
 		t.Errorf("event %v", <-events)
 	}
@@ -78,9 +62,19 @@ func TestG12_FollowReportsNoDeleteOfAValueThatJustArrived(t *testing.T) {
 	ahead.put("/a")
 	ahead.put("/b")
 	late.put("/a")
-	first := httptest.NewServer(ahead.handler())
+	events, stop := followToNext(t, ahead, late)
+	defer stop()
+	if e := <-events; e.GetEntry().GetPath() != "/c" {
+		t.Errorf("the first event is %v, want the put of /c", e)
+	}
+}
+
+// followToNext follows one agent until it has its state, and then takes that agent away. It returns the later events.
+func followToNext(t *testing.T, lost *fakeAgent, next apiv1connect.KVHandler) (later <-chan *apiv1.Event, stop func()) {
+	t.Helper()
+	first := httptest.NewServer(lost.handler())
 	t.Cleanup(first.Close)
-	_, second := apiv1connect.NewKVHandler(late)
+	_, second := apiv1connect.NewKVHandler(next)
 	c := dial(t, Target{Address: first.URL}, Target{Address: serve(t, second)})
 	ctx, cancel := context.WithCancel(t.Context())
 	events, done := make(chan *apiv1.Event, 100), make(chan error, 1)
@@ -94,9 +88,5 @@ func TestG12_FollowReportsNoDeleteOfAValueThatJustArrived(t *testing.T) {
 	}
 	_ = first.Listener.Close()
 	first.CloseClientConnections()
-	if e := <-events; e.GetEntry().GetPath() != "/c" {
-		t.Errorf("the first event is %v, want the put of /c", e)
-	}
-	cancel()
-	<-done
+	return events, func() { cancel(); <-done }
 }
