@@ -162,7 +162,8 @@ func (p *Policy) Judge() [32]byte {
 	return p.judge
 }
 
-// keyEnd is what the name of a guest ends with. Nobody can make a key with the end of another one, so no host can take a name.
+// keyEnd returns the suffix of a guest's name: the last characters of its key. Nobody can make a key that ends like a given one,
+// so no host can take the name of another.
 func keyEnd(key record.PublicKey) string {
 	id := key.String()
 	return "-" + id[len(id)-12:]

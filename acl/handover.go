@@ -30,7 +30,7 @@ const (
 //
 // Each signature is Ed25519(key, "syncagent handover v1\n" || networkID[32] || SHA-256(the line before " signed")).
 type Handover struct {
-	Time       time.Time          // in milliseconds; later than that of the handover before it
+	Time       time.Time          // in milliseconds; each handover is later than the previous one
 	From, To   []record.PublicKey // ascending
 	Signatures []Signature        // by keys of From, ascending
 }
