@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"os/user"
@@ -218,33 +217,6 @@ func lookupUser(name string) (*user.User, error) {
 		return user.LookupId(name)
 	}
 	return user.Lookup(name)
-}
-
-// batch is the changes of one run.
-type batch struct {
-	paths map[string]string // path -> version of the write that changed it
-	seq   uint64            // the highest that is included
-}
-
-// stdin returns the changed paths in ascending order, each ended by a newline or a NUL byte. Paths hold neither.
-func (b batch) stdin(null bool) (text []byte) {
-	end := byte('\n')
-	if null {
-		end = 0
-	}
-	for _, p := range slices.Sorted(maps.Keys(b.paths)) {
-		text = append(append(text, p...), end)
-	}
-	return text
-}
-
-// writes returns the versions of the newest writes, ascending, separated by spaces.
-func (b batch) writes() string {
-	all := slices.Compact(slices.Sorted(maps.Values(b.paths)))
-	if len(all) > 0 && all[0] == "" { // not known
-		all = all[1:]
-	}
-	return strings.Join(all[max(0, len(all)-maxWrites):], " ")
 }
 
 // ownMounts gives a command a mount namespace of its own and the right to mount there. Without root that takes a user

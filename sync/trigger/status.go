@@ -1,0 +1,66 @@
+package trigger
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Status is the condition of one trigger.
+type Status struct {
+	Name, Path, Command string
+	Runs                int  // finished runs since the start
+	LastExit            int  // exit code of the last run; -1 if it was killed or could not be started
+	Pending             bool // changes wait for a run, or for the end of one
+	LastError           string
+	LastOutput          []byte // at most 64 KiB
+	LastRun             time.Time
+	LastTook            time.Duration
+	Splay               time.Duration
+}
+
+// Status returns the status of all triggers, in the order of the specs.
+func (r *Runner) Status() []Status {
+	out := make([]Status, len(r.triggers))
+	for i, t := range r.triggers {
+		t.mu.Lock()
+		out[i] = t.status
+		out[i].Pending = len(t.waiting.paths) > 0 || t.running
+		t.mu.Unlock()
+	}
+	return out
+}
+
+// Stalled reports whether a command has not ended 30 seconds after its timeout. Not even SIGKILL ends one that waits for a hung disk.
+func (r *Runner) Stalled() bool {
+	round := r.o.Round
+	round.mu.Lock()
+	defer round.mu.Unlock()
+	return slices.ContainsFunc(round.triggers, func(t *state) bool { return t.runner == r && t.work.Stalled() })
+}
+
+// Failed returns why the last run of a trigger failed that saw this change of a path, or a later one; empty: none failed.
+func (r *Runner) Failed(c Change) string {
+	for _, t := range r.triggers {
+		t.mu.Lock()
+		write, seen := t.failed[c.Path]
+		why := t.status.LastError
+		t.mu.Unlock()
+		if seen && write >= c.Write {
+			return fmt.Sprintf("trigger %q: %s", t.spec.Name, why)
+		}
+	}
+	return ""
+}
+
+// GaveUp returns why the last run of a trigger failed, if that was its last attempt; empty otherwise.
+func (r *Runner) GaveUp(name string) (why string) {
+	for _, t := range r.triggers {
+		t.mu.Lock()
+		if t.spec.Name == name && t.gaveUp {
+			why = t.status.LastError
+		}
+		t.mu.Unlock()
+	}
+	return why
+}
