@@ -14,6 +14,7 @@ linters:
     - errcheck
     - errname
     - errorlint
+    - forbidigo
     - gocritic
     - gosec
     - govet
@@ -36,6 +37,10 @@ linters:
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
+    forbidigo:
+      forbid:
+        - pattern: ^synctest\.Test$
+          msg: use bubble.Test, which does not crash the race detector
     gocritic:
       disable-all: true
       enabled-checks:

@@ -11,11 +11,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 )
 
 // restoration is what became of a backup.
@@ -345,7 +345,7 @@ func (nd *node) flipIn(text string) {
 // However long a large store takes to apply a policy, a backup waits for it.
 func TestG15_BackupWaitsForASlowPolicy(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n := newTestNet(t, 1)
 		a := n.start("a", nil)
 		a.apply(n.openPolicy())

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -18,6 +17,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/nethost"
 )
@@ -139,7 +139,7 @@ func TestPathThatDropsLargePacketsIsLeftToQUIC(t *testing.T) {
 func TestQUICIsDialledAfterAMuteConnection(t *testing.T) {
 	g := &gater{n: &Node{}, hangUps: map[peer.ID]hangUps{}}
 	byTCP, byQUIC := ma.StringCast("/ip4/127.0.0.1/tcp/1"), ma.StringCast("/ip4/127.0.0.1/udp/1/quic-v1")
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		g.hungUp("b")
 		g.noteMute("b")
 		if g.InterceptAddrDial("b", byTCP) || !g.InterceptAddrDial("b", byQUIC) || !g.InterceptAddrDial("c", byTCP) {

@@ -7,12 +7,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/codec"
 )
@@ -164,7 +164,7 @@ func TestDigestOfAMomentAgoNeedsNoSync(t *testing.T) {
 	}
 	defer n.Close()
 	n.replica = r
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n.syncer.noteBlocks()
 		before := r.BlockDigest()
 		time.Sleep(time.Hour)

@@ -10,12 +10,13 @@ import (
 
 	"syncagent/agent/alarm"
 	"syncagent/agent/config"
+	"syncagent/internal/bubble"
 	"syncagent/internal/stall"
 )
 
 func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		top, c, answers := t.TempDir(), config.Default(), make(chan struct{})
 		c.DataDir = filepath.Join(top, "data")
 		for _, dir := range []string{"nfs/a", "local", "above"} {
@@ -59,7 +60,7 @@ func TestAStopLeavesAHungMirrorBehind(t *testing.T) {
 	t.Parallel()
 	const hang = 3 * stall.Limit
 	for dirHangs, within := range map[bool]time.Duration{true: 5 * time.Second, false: stall.Limit + 5*time.Second} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			m, err := New(&config.MirrorConfig{Prefix: "/p", Dir: filepath.Join(t.TempDir(), "d")}, slowSource{hang},
 				Setup{StateDir: t.TempDir(), Log: quiet(), poll: time.Hour})
 			if err != nil {

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -15,6 +14,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/client"
+	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
 )
@@ -49,7 +49,7 @@ func (a *restartingAgent) ReportMirror(ctx context.Context, r *connect.Request[a
 
 // After an outage of its agent, a service tries again at once, and reports only a failure that lasts.
 func TestServiceAfterAnOutageOfItsAgent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := &restartingAgent{}
 		m, err := mirror.New(a, mirror.Options{Prefix: "/p", Dir: t.TempDir(), StateDir: t.TempDir(), Log: quiet()})
 		if err != nil {
@@ -88,7 +88,7 @@ func (a *refusingAgent) ReportMirror(context.Context, *connect.Request[apiv1.Rep
 
 // Report switches the waves off when it gives up, so it must not give up on an agent that has taken reports.
 func TestG14_ServiceKeepsItsWavesWhileReportsAreRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m, err := mirror.New(&restartingAgent{}, mirror.Options{Prefix: "/p", Dir: t.TempDir(), StateDir: t.TempDir(), Waves: []string{"1", "all"}, Log: quiet()})
 		if err != nil {
 			t.Fatal(err)

@@ -8,8 +8,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"syncagent/internal/bubble"
 )
 
 // The tests here put the hosts of the simulation into situations that its seeds do not draw.
@@ -20,7 +21,7 @@ func withHosts(t *testing.T, test func(*world), kinds ...hostKind) {
 	for _, kind := range kinds {
 		t.Run(fmt.Sprintf("%+v", kind), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				w := worldOf(t, 0, slices.Repeat([]hostKind{kind}, 4))
 				slices.SortFunc(w.hosts, func(a, b *simHost) int {
 					x, y := (&waves{}).place(a.key), (&waves{}).place(b.key)

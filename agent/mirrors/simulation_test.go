@@ -23,6 +23,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 )
 
 // The simulation runs unequal hosts in virtual time: real mirrors, templates, journals, commands, gates, services and views of
@@ -98,7 +99,7 @@ func (w *world) must(err error) {
 
 // simulate runs the events of a seed, and returns the files of all hosts after each.
 func simulate(t *testing.T, seed uint64, v variant) (trace []string) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w, disturb := newWorld(t, seed, v), rand.New(rand.NewPCG(seed, 2))
 		events := []func() string{w.goodChange, w.badSite, w.badSite, w.badPair, w.halfRepair, w.toggleExtra, w.expiry, w.theft, w.rollOut, w.loseFile, w.join, w.reboot, w.build}
 		for n := range simEvents + 1 {

@@ -11,6 +11,7 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
 )
@@ -45,7 +46,7 @@ func (slowSource) Watch(ctx context.Context, _, _ string, _ func(mirror.Change) 
 func TestOnlyAMirrorWithoutProgressIsStalled(t *testing.T) {
 	t.Parallel()
 	for perByte, want := range map[time.Duration]bool{0: false, stall.Limit - 5*time.Second: false, stall.Limit + 5*time.Second: true} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			m, err := New(&config.MirrorConfig{Name: "m", Prefix: "/p", Dir: filepath.Join(t.TempDir(), "d")}, slowSource{perByte},
 				Setup{StateDir: t.TempDir(), Log: quiet(), poll: time.Hour})
 			if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/internal/fake"
+	"syncagent/internal/bubble"
 )
 
 // rawStream is an open answer of /v1/watch, read line by line.
@@ -170,7 +171,7 @@ func TestRawWatchRefuses(t *testing.T) {
 
 // TestQuietWatchShowsThatItLives holds that both forms of a watch send something before a proxy gives them up.
 func TestQuietWatchShowsThatItLives(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		for _, events := range []bool{false, true} {
 			w := httptest.NewRecorder()
 			l := &eventLine{w: w, events: events}

@@ -8,7 +8,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -19,6 +18,7 @@ import (
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 )
 
 // A list of more than one message gives every entry once, in order, with its own value.
@@ -252,7 +252,7 @@ func (w *slowWriter) Write(b []byte) (int, error) {
 
 // A phone may take several minutes for one answer, such as a history with values. A caller that takes next to nothing may not.
 func TestLargeAnswersReachSlowCallers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		answer := make([]byte, 1<<20)
 		if n, err := (answerWriter{&slowWriter{rate: 2 * minRate}}).Write(answer); n != len(answer) || err != nil {
 			t.Errorf("%d of %d bytes: %v", n, len(answer), err)

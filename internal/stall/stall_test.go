@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"syncagent/internal/bubble"
 )
 
 func TestTimer(t *testing.T) {
@@ -27,7 +29,7 @@ func TestTimer(t *testing.T) {
 		"just resumed":         {func(w *Timer) { defer w.Pause()(); time.Sleep(time.Hour) }, false},
 		"after a wait":         {func(w *Timer) { w.Pause()(); time.Sleep(Limit) }, true},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			var w Timer
 			w.Begin()
 			c.do(&w)
@@ -43,7 +45,7 @@ func TestTimer(t *testing.T) {
 }
 
 func TestProbeHoldsOneCallThatHangs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var p Probe[int]
 		mount := make(chan int)
 		if _, ok := p.Call(func() int { return <-mount }); ok {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 	"syncagent/sync/mirror"
 )
 
@@ -172,7 +173,7 @@ func source(t *testing.T, text string) string {
 
 func TestSourceFollowsWhatItUses(t *testing.T) {
 	file := source(t, `{{ key "a" }}{{ range ls "list" }} {{ .Key }}{{ end }}{{ if keyExists "more" }}{{ key "b" }}{{ end }}`)
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := watch(t, Options{From: file}, "/a", "1", "/b", "x")
 		w.expect(t, "1", 0)
 		w.store.write("/a", "2", "/list/x", "X", "/list/y", "Y")
@@ -204,7 +205,7 @@ func TestSourceFollowsWhatItUses(t *testing.T) {
 
 func TestSourceFollowsItsTemplate(t *testing.T) {
 	file := source(t, `1 {{ key "a" }}`)
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := watch(t, Options{From: file}, "/a", "1")
 		if err := os.WriteFile(file, []byte(`two {{ key "a" }}`), 0o600); err != nil {
 			t.Fatal(err)
@@ -217,7 +218,7 @@ func TestSourceFollowsItsTemplate(t *testing.T) {
 		time.Sleep(2 * pollEvery)
 		w.expect(t, "no such file", 2)
 	})
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := watch(t, Options{From: "/t", Stored: true}, "/a", "1")
 		w.expect(t, "no value at /t", 0)
 		w.store.write("/t", `{{ key "a" }}`)
@@ -231,7 +232,7 @@ func TestSourceFollowsItsTemplate(t *testing.T) {
 func TestSourceSaysHowFarItIs(t *testing.T) {
 	for _, text := range []string{`{{ key "a" }}`, "uses nothing"} {
 		file := source(t, text)
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			w := watch(t, Options{From: file})
 			synctest.Wait()
 			if !w.reached.Load() {
@@ -245,7 +246,7 @@ func TestSourceSaysHowFarItIs(t *testing.T) {
 func TestSourceHoldsWhatNobodyDeleted(t *testing.T) {
 	file := source(t, `{{ range ls "list" }} {{ .Key }}{{ end }}`)
 	for absence, why := range map[mirror.Absence]string{mirror.Withdrawn: "no longer lets this host read it", mirror.Late: "until that has caught up"} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			w := watch(t, Options{From: file}, "/list/x", "X", "/list/y", "Y")
 			if w.Accept() {
 				t.Error("accepted though nothing is held")

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,6 +17,7 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 	"syncagent/test/member"
 )
 
@@ -30,7 +30,7 @@ func TestLargeFleet(t *testing.T) {
 	if *fleetSize == 0 {
 		t.Skip("it takes minutes: -agents=100 runs it")
 	}
-	synctest.Test(t, func(t *testing.T) { measureFleet(t, *fleetSize) })
+	bubble.Test(t, func(t *testing.T) { measureFleet(t, *fleetSize) })
 }
 
 func measureFleet(t *testing.T, n int) {

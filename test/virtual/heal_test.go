@@ -9,11 +9,11 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 	"syncagent/internal/testseed"
 	"syncagent/test/wire"
 )
@@ -44,7 +44,7 @@ func TestG11_PartitionsHeal(t *testing.T) {
 		s := first + uint64(i)
 		t.Run(fmt.Sprintf("seed=%d", s), func(t *testing.T) {
 			t.Parallel() // one alone keeps little more than one core busy
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				h, w := runSchedule(t, s)
 				mu.Lock()
 				defer mu.Unlock()

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"syncagent/acl"
 	"syncagent/agent/internal/fake"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 )
 
@@ -52,7 +52,7 @@ func TestG1_StopWaitsUntilAReaderHasTheWrites(t *testing.T) {
 		after, least, most time.Duration
 		handedOver         bool
 	}{{0, 0, time.Second / 2, true}, {time.Second, time.Second, 2 * time.Second, true}, {time.Hour, 3 * time.Second, 3 * time.Second, false}} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			began := time.Now()
 			h := newHost(t, &slowReader{has: began.Add(c.after)})
 			h.own.Leaver = someWrites(300)
@@ -73,7 +73,7 @@ func (*olderMembers) Report(context.Context, record.PublicKey) ([]byte, error) {
 
 // TestStopDoesNotWaitForWhatEarlierReleasesNeverSay: they do not confirm that the place of an invited host is free.
 func TestStopDoesNotWaitForWhatEarlierReleasesNeverSay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		h, began, invitation := newHost(t, &olderMembers{}), time.Now(), record.PublicKey{7}
 		file, err := acl.Parse(fmt.Appendf(nil, "syncagent-policy 1\nidentity db1 %s\nidentity invite %s\nretired %[2]s 2100-01-01T00:00:00Z\n"+
 			"group @all db1\n@all peer\ninvite /.sys/invite/@all/20d/1 write\n", fake.SamplePeers["db1"], invitation))

@@ -3,15 +3,15 @@ package pending
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 )
 
 // TestWaitingHostsAreBounded: notes end after some minutes, and many from one address push out none of others.
 func TestWaitingHostsAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := New()
 		key := func(i int) record.PublicKey { return record.PublicKey{byte(i), byte(i >> 8), 1} }
 		w.Add(key(0), "honest", "10.0.0.1")

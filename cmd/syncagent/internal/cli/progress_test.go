@@ -6,10 +6,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/bubble"
 )
 
 func TestProgress(t *testing.T) {
@@ -35,7 +35,7 @@ func TestProgress(t *testing.T) {
 
 // A timer prints the line, even before anything is counted. A step does not print it.
 func TestProgressPrintsByTheClock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		p := startProgress(&out, "restoring", "paths")
 		time.Sleep(time.Second + progressEvery/2)
@@ -64,7 +64,7 @@ func TestProgressFollowsTheAgent(t *testing.T) {
 		},
 		`^\|compacting, 1s.*\|compacting, 2s\|$`: {nil, nil, nil},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			var out strings.Builder
 			began := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second-time.Millisecond)

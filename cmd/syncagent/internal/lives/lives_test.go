@@ -15,8 +15,8 @@ import (
 	"slices"
 	"syscall"
 	"testing"
-	"testing/synctest"
 
+	"syncagent/internal/bubble"
 	"syncagent/internal/testseed"
 	"syncagent/p2p"
 	"syncagent/test/member"
@@ -50,7 +50,7 @@ func TestLives(t *testing.T) {
 	first := testseed.For(t)
 	for seed := first; seed < first+uint64(*count); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				l := newLife(t, seed)
 				l.goOn(*steps / 10)
 				young := l.weigh()
