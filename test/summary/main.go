@@ -1,6 +1,7 @@
 // Command summary reads the output of `go test -json` and prints what a reader needs: a line for each package with the tests
 // that took long, the whole output of every test that failed, and at the end how many tests passed, failed and were skipped,
-// with the reasons for skipping. It exits 1 unless everything passed.
+// with the reasons for skipping. What failed is named again there, because many viewers show only the end of a long log. It exits 1
+// unless everything passed.
 package main
 
 import (
@@ -36,6 +37,7 @@ type summary struct {
 	broken                  int // packages that failed apart from their tests: build, TestMain, panic, timeout
 	failedIn                map[string]bool
 	slow                    map[string]string // by package: the tests that took long
+	recap                   []string          // what failed, with the end of its output
 }
 
 func main() {
@@ -61,6 +63,7 @@ func summarize(in io.Reader, out io.Writer) (bool, error) {
 		}
 		s.add(e)
 	}
+	fmt.Fprint(out, strings.Join(s.recap, ""))
 	total := s.passed + s.failed
 	fmt.Fprintf(out, "tests: %d passed, %d failed, %d skipped", s.passed, s.failed, s.skipped)
 	if s.broken > 0 {
@@ -97,6 +100,7 @@ func (s *summary) endTest(e event, t test) {
 	case "fail":
 		s.failedIn[t.pkg] = true
 		s.print(t)
+		s.remember(t)
 		if top {
 			s.failed++
 		}
@@ -116,6 +120,7 @@ func (s *summary) endPackage(e event) {
 	if e.Action == "fail" && !s.failedIn[e.Package] {
 		s.broken++
 		s.print(test{e.Package, ""})
+		s.remember(test{e.Package, ""})
 		for t := range s.output { // tests that never ended: a panic or the timeout
 			if t.pkg == e.Package && t.name != "" {
 				s.print(t)
@@ -132,6 +137,18 @@ func (s *summary) print(t test) {
 	for _, line := range s.output[t] {
 		if !strings.HasPrefix(line, "=== ") {
 			fmt.Fprint(s.out, line)
+		}
+	}
+}
+
+// remember keeps the name and the last lines of a test or a package that failed.
+func (s *summary) remember(t test) {
+	const lines = 4
+	output := s.output[t]
+	s.recap = append(s.recap, fmt.Sprintf("failed: %s %s\n", t.pkg, t.name))
+	for _, line := range output[max(0, len(output)-lines):] {
+		if !strings.HasPrefix(line, "=== ") {
+			s.recap = append(s.recap, line)
 		}
 	}
 }

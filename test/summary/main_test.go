@@ -32,7 +32,7 @@ func TestSummary(t *testing.T) {
 {"Action":"skip","Package":"p","Test":"TestB"}
 {"Action":"fail","Package":"p"}`,
 			false,
-			[]string{"want 1, got 2", "needs root", "FAIL p", "tests: 0 passed, 1 failed, 1 skipped"},
+			[]string{"want 1, got 2", "needs root", "FAIL p", "failed: p TestA\nwant 1, got 2\ntests: 0 passed, 1 failed, 1 skipped"},
 			"=== RUN",
 		},
 		{
