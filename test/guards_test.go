@@ -188,8 +188,10 @@ var guards = []guard{
 	{"void files leave the last good state", `return c == Expired || c == Revoked`, `return false`,
 		"TestStepsApplyOnTopOfTheLastGoodState", ""},
 	{"a blind check proves nothing", `e.tests && !w.files[i].Unchecked {`, `e.tests {`, "TestG14_HostThatProvesNothingLetsNoBadFileThrough", "stopped it"},
-	{"an added file repairs nothing by itself", `o.Earlier, o.Refused = true, g.Refused.stands(`, `o.Earlier, o.Refused = true, false && g.Refused.stands(`,
-		"TestG14_UnrelatedWriteDoesNotPassOnAStoppedChange", "put a stopped file again"},
+	{"an added file does not clear a stopped change", `stands := g.Refused.stands(versions)`, `stands := false`,
+		"TestG14_UnrelatedWritesTakeABadFileToOneMoreHostAtMost", "host 3 saw"},
+	{"two lost hosts hold a change", `case (room || t.have == 0) && len(t.lost) > max(1, t.healthy):`, `case false:`,
+		"TestG14_ChangeThatTakesAServiceDownForGoodReachesTwoHosts", "host 3 saw"},
 	// What a mirror does to the files of a host.
 	{"links above a mirror", `if err := safepath.Check(o.Path); err != nil {`, `if err := safepath.Check("/"); err != nil {`,
 		"TestG8_LinkOfAnotherUserAboveTheRootHalts", ""},

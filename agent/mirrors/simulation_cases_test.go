@@ -48,12 +48,12 @@ func (w *world) wantCurrent(hosts ...*simHost) {
 	}
 }
 
-// wantBadOnFirstOnly requires that the commands of no other host have seen anything bad.
-func (w *world) wantBadOnFirstOnly() {
+// wantBadOn requires that the commands of the first n hosts have seen something bad, and no others.
+func (w *world) wantBadOn(n int) {
 	w.t.Helper()
-	for n, h := range w.started() {
-		if saw := strings.Join(append(h.saw("ran"), h.saw("checked")...), "; "); strings.Contains(saw, "bad") != (n == 0) {
-			w.t.Errorf("host %d saw %q", n+1, saw)
+	for i, h := range w.hosts {
+		if saw := strings.Join(append(h.saw("ran"), h.saw("checked")...), "; "); strings.Contains(saw, "bad") != (i < n) {
+			w.t.Errorf("host %d saw %q", i+1, saw)
 		}
 	}
 }
@@ -68,7 +68,7 @@ func TestG14_BadFileUnderAnotherNameStaysOnTheFirstHost(t *testing.T) {
 		w.bootAllButLast()
 		w.settle(map[string]string{"extra": "bad"})
 		w.settle(map[string]string{"extra": "", "other": "bad"})
-		w.wantBadOnFirstOnly()
+		w.wantBadOn(1)
 	}, hostKind{check: true}, hostKind{service: true})
 }
 
@@ -103,7 +103,7 @@ func TestConfirmationTakesAChangePastCheckAndRollback(t *testing.T) {
 		}
 		confirm(w.hosts[0], nil)
 		w.wantCurrent(w.hosts[0])
-		w.wantBadOnFirstOnly()
+		w.wantBadOn(1)
 		confirm(w.hosts[1], func(string) bool { return true })
 		w.wantCurrent(w.started()...)
 		w.settle(map[string]string{"site": "better"})
@@ -116,7 +116,7 @@ func TestG14_FirstHostOfAnEarlierRelease(t *testing.T) {
 		w.hosts[0].earlier = true
 		w.bootAllButLast()
 		w.settle(map[string]string{"site": "bad"})
-		w.wantBadOnFirstOnly()
+		w.wantBadOn(1)
 		w.settle(map[string]string{"site": "better"})
 		w.wantCurrent(w.started()...)
 	}, hostKind{rollback: true})
@@ -197,17 +197,24 @@ func TestG14_HostThatProvesNothingLetsNoBadFileThrough(t *testing.T) {
 	}, hostKind{push: true}, hostKind{blind: true, service: true})
 }
 
-func TestG14_UnrelatedWriteDoesNotPassOnAStoppedChange(t *testing.T) {
+func (w *world) restartAll() {
+	for _, h := range w.started() {
+		h.stop()
+		h.start()
+	}
+}
+
+func TestG14_UnrelatedWritesTakeABadFileToOneMoreHostAtMost(t *testing.T) {
 	withHosts(t, func(w *world) {
+		w.boot(w.hosts[3])
 		good := w.stopBadSite()
 		w.hosts[0].switchOff()
 		w.settle(map[string]string{"extra": "1"})
-		for _, h := range w.started() {
-			h.stop()
-			h.start()
-		}
+		w.hosts[1].switchOff()
 		w.settle(map[string]string{"extra": "2"})
-		time.Sleep(6 * time.Minute)
+		w.restartAll()
+		w.settle(map[string]string{"extra": "3"})
+		w.wantBadOn(2)
 		for _, h := range w.started() {
 			w.wantStatus(h, good, "put a stopped file again")
 		}
@@ -217,16 +224,29 @@ func TestG14_UnrelatedWriteDoesNotPassOnAStoppedChange(t *testing.T) {
 }
 
 // The repair is a file that the refused change did not have.
-func TestG14_CheckTriesAnAddedFileWhileTheFirstHostIsOff(t *testing.T) {
+func TestG14_AddedFileRepairsWhileTheFirstHostIsOff(t *testing.T) {
 	withHosts(t, func(w *world) {
-		w.hosts[1].check = false
 		w.bootAllButLast()
 		w.settle(map[string]string{"crt": "1"})
 		w.hosts[0].switchOff()
-		w.write(map[string]string{"key": "1"})
-		time.Sleep(simSettle)
+		w.settle(map[string]string{"key": "1"})
 		w.wantCurrent(w.started()...)
-	}, hostKind{check: true, service: true})
+	}, hostKind{check: true, service: true}, hostKind{rollback: true}, hostKind{template: true, service: true})
+}
+
+func TestG14_AddedFileRepairsWhileTheSecondHostIsOff(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.bootAllButLast()
+		w.settle(map[string]string{"crt": "1"})
+		w.hosts[0].switchOff()
+		w.settle(map[string]string{"extra": "1"})
+		w.hosts[1].switchOff()
+		if !w.hosts[0].check { // else no service was at risk, and the third host may try
+			w.hosts[0].start()
+		}
+		w.settle(map[string]string{"key": "1"})
+		w.wantCurrent(w.started()...)
+	}, hostKind{check: true}, hostKind{rollback: true, service: true})
 }
 
 func TestG14_NewFirstHostLeavesTheNextTryToTheOldOne(t *testing.T) {
@@ -237,39 +257,35 @@ func TestG14_NewFirstHostLeavesTheNextTryToTheOldOne(t *testing.T) {
 		time.Sleep(simSettle / 4)
 		w.settle(map[string]string{"extra": "1"})
 		w.settle(map[string]string{"extra": "2"})
-		w.wantBadOnFirstOnly()
+		w.wantBadOn(1)
 	}, hostKind{check: true}, hostKind{service: true})
 }
 
 func TestG14_FirstHostWhoseServiceHasDied(t *testing.T) {
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
-		good := w.state()
 		w.makeIll(w.hosts[0])
 		w.settle(map[string]string{"site": "better"})
-		if !w.hosts[0].probe { // the change may have taken it down
-			w.wantStatus(w.hosts[1], good, "stopped it")
-			time.Sleep(5 * time.Minute)
-		}
 		w.wantCurrent(w.hosts[1:3]...)
 		w.settle(map[string]string{"site": "best"})
 		w.wantCurrent(w.hosts[1:3]...)
 	}, hostKind{probe: true, service: true}, hostKind{probe: true, check: true}, hostKind{rollback: true})
 }
 
-func TestG14_ChangeThatTakesAServiceDownForGoodStaysStopped(t *testing.T) {
+func TestG14_ChangeThatTakesAServiceDownForGoodReachesTwoHosts(t *testing.T) {
 	withHosts(t, func(w *world) {
 		for _, h := range w.hosts {
 			w.must(os.MkdirAll(h.top, 0o700))
 			w.must(os.WriteFile(filepath.Join(h.top, "frail"), nil, 0o600))
 		}
 		w.stopBadSite()
-		time.Sleep(11 * time.Minute)
-		for n, h := range w.started() {
-			if saw := strings.Contains(fmt.Sprint(h.saw("ran")), "bad"); saw != (n == 0 || n == 1 && !h.probe) {
-				w.t.Errorf("host %d saw it: %t", n+1, saw)
-			}
+		for n := range 2 {
+			w.settle(map[string]string{"extra": fmt.Sprint(n)})
+			w.restartAll()
 		}
+		w.wantBadOn(2)
+		w.settle(map[string]string{"site": "better"})
+		w.wantCurrent(w.hosts[2])
 	}, hostKind{probe: true}, hostKind{rollback: true, service: true})
 }
 

@@ -101,7 +101,7 @@ func (w *world) must(err error) {
 func simulate(t *testing.T, seed uint64, v variant) (trace []string) {
 	bubble.Test(t, func(t *testing.T) {
 		w, disturb := newWorld(t, seed, v), rand.New(rand.NewPCG(seed, 2))
-		events := []func() string{w.goodChange, w.badSite, w.badSite, w.badPair, w.halfRepair, w.toggleExtra, w.expiry, w.theft, w.rollOut, w.loseFile, w.join, w.reboot, w.build}
+		events := []func() string{w.goodChange, w.badSite, w.badSite, w.badPair, w.halfRepair, w.toggleExtra, w.expiry, w.theft, w.rollOut, w.loseFile, w.join, w.reboot, w.build, w.repairWhileOff}
 		for n := range simEvents + 1 {
 			event := events[w.dice.IntN(len(events))]
 			if n == simEvents {
@@ -301,6 +301,31 @@ func (w *world) toggleExtra() string {
 		return w.write(map[string]string{"extra": ""})
 	}
 	return w.write(map[string]string{"extra": w.next("")})
+}
+
+// repairWhileOff repairs a pair by a write that only adds to the stopped change, while the hosts that have tried that are off.
+func (w *world) repairWhileOff() string {
+	w.repair()
+	time.Sleep(simSettle)
+	crt := w.next("")
+	w.write(map[string]string{"crt": crt})
+	time.Sleep(simSettle)
+	off := slices.DeleteFunc(w.started(), func(h *simHost) bool {
+		saw := slices.Concat(h.saw("ran"), h.saw("checked"))
+		return !h.judges() || !slices.ContainsFunc(saw, func(state string) bool { return slices.Contains(strings.Fields(state), "crt="+crt) })
+	})
+	name := "a key is added without"
+	for _, h := range off {
+		h.switchOff()
+		name += " " + h.name
+	}
+	w.halfRepair()
+	time.Sleep(simSettle)
+	w.check(true)
+	for _, h := range off {
+		h.start()
+	}
+	return name
 }
 
 // build has the publisher edit its file, which may be bad.

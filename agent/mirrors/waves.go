@@ -103,7 +103,6 @@ type waveGate struct {
 
 	triggerFails bool // in its last run
 	hasRefused   bool // a check or trial has refused a change, and the mirror has not worked since
-	blind        bool // its check could not see the last change
 }
 
 // decision is the result of a look.
@@ -281,7 +280,6 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 		g.begin(change, awaited)
 	}
 	g.turn.Members(members)
-	g.turn.Checks(g.checks())
 	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer { return g.askAll(ctx, ids, hosts, asked) })
 	if ctx.Err() != nil || g.cannotAsk() != "" { // the others did not answer because of this host
 		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
@@ -295,13 +293,6 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 	}
 	g.memory.waits(g.dir, change, awaited, v.Obstacle)
 	return decision{Turn: mirror.Turn{Held: v.Held, Why: g.reason(v, hosts, awaited)}, obstacle: v.Obstacle, at: now, until: time.Now().Add(v.Again)}
-}
-
-// checks reports whether the mirror has a check that sees changes.
-func (g *waveGate) checks() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.Tests&testsCheck != 0 && !g.blind
 }
 
 // cannotAsk returns why the silence of other hosts means nothing at present; empty: they can be asked.
@@ -331,9 +322,6 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 // reason says why a change waits: for which host, in which step, and because of which file.
 func (g *waveGate) reason(v wave.Verdict, hosts map[wave.ID]p2p.PeerStatus, awaited []mirror.Planned) string {
 	why := v.Why
-	if v.Held && v.Obstacle.Earlier && v.Obstacle.Refused {
-		why += "; it cannot try what was written since, so put a stopped file again to have another host try"
-	}
 	if who, named := hosts[v.Who]; named {
 		why = nameOfHost(who) + " " + why
 	} else if v.Who != (wave.ID{}) {

@@ -405,7 +405,6 @@ func (g *waveGate) note(status *apiv1.Mirror, triggers []*apiv1.Trigger, refused
 	g.triggerFails = failing(triggers)
 	refuses := len(refused) > 0 && status.GetState() != string(mirror.StateHeld) // a first fill that is held looks like a refusal
 	g.hasRefused = !works && (g.hasRefused || refuses && !g.triggerFails)
-	g.blind = status.GetUnchecked() != ""
 	stopped := (refuses || g.triggerFails) && status.GetState() != string(mirror.StateSyncing)
 	g.mu.Unlock()
 	if works || stopped {

@@ -117,6 +117,9 @@ func answerFrom(m *apiv1.WaveAnswer, asked []mirror.Planned) wave.Answer {
 			Host: wave.ID(o.GetHost()), Silent: duration(o.GetSilentMs()), Refused: o.GetRefused(), Fault: oneLine(o.GetFault()), Path: path(o.GetPath()),
 			Grounds: groundsOf(o.GetGrounds()), Earlier: o.GetEarlier(),
 		}
+		if len(o.GetReplaces()) == len(wave.ID{}) {
+			a.Obstacle.Replaces = wave.ID(o.GetReplaces())
+		}
 	}
 	return a
 }
@@ -132,6 +135,7 @@ func messageOf(a wave.Answer) *apiv1.WaveAnswer {
 	if o := a.Obstacle; o.Host != (wave.ID{}) {
 		m.Obstacle = &apiv1.WaveObstacle{
 			Host: o.Host[:], SilentMs: o.Silent.Milliseconds(), Refused: o.Refused, Fault: o.Fault, Path: o.Path, Grounds: uint32(o.Grounds), Earlier: o.Earlier,
+			Replaces: o.Replaces[:],
 		}
 	}
 	return m

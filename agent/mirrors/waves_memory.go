@@ -46,7 +46,7 @@ type gateMemory struct {
 
 	Change   string        `json:"change,omitempty"` // that waits
 	Obstacle wave.Obstacle `json:"obstacle,omitzero"`
-	Refused  savedChange   `json:"refused,omitempty"` // by that obstacle
+	Refused  savedChange   `json:"refused,omitempty"` // the first part of that change that was stopped
 
 	Tried     savedChange `json:"tried,omitempty"`     // what the gate has let through since the mirror last worked
 	Announced savedChange `json:"announced,omitempty"` // what the members were told that it has stopped
@@ -65,9 +65,9 @@ func savedChangeOf(change []mirror.Planned) savedChange {
 }
 
 // stands reports whether it is a change of which nothing has been replaced.
-func (c savedChange) stands(now func(path string) record.Version) bool {
+func (c savedChange) stands(now map[string]record.Version) bool {
 	for path, v := range c {
-		if now(path).String() != v {
+		if now[path].String() != v {
 			return false
 		}
 	}
@@ -150,26 +150,34 @@ func (m *waveMemory) waits(dir, change string, awaited []mirror.Planned, o wave.
 	o.Silent = 0 // a host that starts again gives the obstacle its full time
 	m.update(dir, func(g *gateMemory) bool {
 		changed := g.Obstacle != o || g.Change != change && o != wave.Obstacle{}
+		stopped := o.Refused || o.Replaces != wave.ID{}
 		switch {
-		case !o.Refused, len(awaited) > maxTaken: // every write counts as the repair of a change that is too large to remember
-			g.Refused = nil
-		case changed && (!o.Earlier || g.Refused == nil):
+		case g.Refused.stands(versionsOf(awaited)): // the fault may be in that part, whatever was refused since
+		case stopped && len(awaited) <= maxTaken: // every write counts as the repair of a change that is too large to remember
 			g.Refused = savedChangeOf(awaited)
+		default:
+			g.Refused = nil
 		}
 		g.Change, g.Obstacle = change, o
 		return changed
 	})
 }
 
-// obstacle returns what waits has recorded, if it was for this change, or names a host that refused an earlier one.
+// obstacle returns what waits has recorded, if it was for this change, or names a host that refused an earlier one or was lost with it.
 func (m *waveMemory) obstacle(dir, change string, versions map[string]record.Version) (o wave.Obstacle) {
 	m.update(dir, func(g *gateMemory) bool {
+		stands := g.Refused.stands(versions)
 		switch {
 		case g.Change == change:
 			o = g.Obstacle
 		case g.Obstacle.Refused, g.Obstacle.Earlier:
 			o = g.Obstacle
-			o.Earlier, o.Refused = true, g.Refused.stands(func(path string) record.Version { return versions[path] })
+			o.Earlier, o.Refused = true, stands
+			if !stands {
+				o.Replaces = wave.ID{}
+			}
+		case stands && g.Obstacle.Replaces != wave.ID{}:
+			o = g.Obstacle
 		}
 		return false
 	})

@@ -108,7 +108,11 @@ func (w *waves) withStop(answer *apiv1.WaveAnswer, q *apiv1.WaveQuestion, mayRea
 		if err != nil {
 			return nil, err
 		}
-		if s.Change.stands(func(path string) record.Version { return stored[path].version }) {
+		now := make(map[string]record.Version, len(stored))
+		for path, state := range stored {
+			now[path] = state.version
+		}
+		if s.Change.stands(now) {
 			return messageOf(wave.Answer{Kind: wave.Apart, Obstacle: wave.Obstacle{Host: s.Host, Refused: true}}), nil
 		}
 	}

@@ -52,6 +52,8 @@ type Obstacle struct {
 	Path    string
 	Grounds progress.Grounds
 	Earlier bool // it refused an earlier change, and is to try this one; with Refused, all of that change is in this one
+
+	Replaces ID // a host that the change may have taken down before; zero: none
 }
 
 // blames reports whether the host has refused this change or an earlier one.

@@ -8,7 +8,7 @@
 // still wait. Only the first step asks all hosts. It counts them, and its answers give that number to the later steps.
 //
 // A refusal is remembered until the host that refused succeeds, or another change waits. Waiting hosts pass it on, so it outlives
-// that host. It also holds for a change that only adds to the refused one: refusal.go has these rules.
+// that host. refusal.go says who tries the next change.
 //
 // Nothing here reads a clock, a disk or the network, so nothing blocks but the question that the caller passes in.
 //

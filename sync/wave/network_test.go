@@ -172,7 +172,7 @@ func (n *network) run() {
 			n.hosts[0].up = false
 		}
 		for i := range n.hosts {
-			if h := &n.hosts[i]; n.now == n.blackout {
+			if h := &n.hosts[i]; n.now == n.blackout && h.up {
 				h.up, h.back = false, n.now+time.Duration(len(n.hosts)-i)*10*time.Second
 			}
 		}
@@ -431,13 +431,15 @@ var scenarios = []scenario{
 	{name: "good", writes: writes(1, 0, good, good), within: time.Minute},
 	{name: "good, ten in ten seconds", writes: writes(10, time.Second, good, good), within: time.Minute},
 	{name: "good, faults", writes: writes(1, 0, good, good), faults: true, within: 6 * time.Minute},
-	{name: "good, answers are lost", writes: writes(1, 0, good, good), faults: true, lossy: true, within: 6 * time.Minute},
+	{name: "good, answers are lost", writes: writes(1, 0, good, good), lossy: true, within: 2 * time.Minute},
+	{name: "good, faults, answers are lost", writes: writes(1, 0, good, good), faults: true, lossy: true, within: 6 * time.Minute},
 	{name: "good, cut for three minutes", writes: writes(1, 0, good, good), cut: 3 * time.Minute, within: 5 * time.Minute},
 	{name: "good, one mirror never follows", writes: writes(1, 0, good, good), passive: true, within: 3 * time.Minute},
 	{name: "good, two at a time", writes: writes(1, 0, good, good), steps: Steps{"1", "+2"}, within: 12 * time.Minute},
 	{name: "good, a tenth at a time", writes: writes(1, 0, good, good), steps: Steps{"1", "+10%"}, within: 4 * time.Minute},
 	{name: "bad", writes: writes(1, 0, refuse, refuse), reached: 1},
 	{name: "bad, ten in ten seconds", writes: writes(10, time.Second, refuse, refuse), reached: 1},
+	{name: "bad, answers are lost", writes: writes(1, 0, refuse, refuse), lossy: true, reached: 1},
 	{name: "bad, faults", writes: writes(1, 0, refuse, refuse), faults: true, reached: 2},
 	{name: "bad, cut before", writes: writes(1, 0, refuse, refuse), cut: 3 * time.Minute, cutFirst: true, reached: 1},
 	{name: "bad, cut meanwhile", writes: writes(1, 0, refuse, refuse), cut: 3 * time.Minute, reached: 1},
@@ -445,6 +447,7 @@ var scenarios = []scenario{
 	{name: "bad, repaired after half a minute", writes: writes(2, 30*time.Second, refuse, good), reached: 1, within: time.Minute},
 	{name: "bad, the first host comes later", writes: writes(1, 0, refuse, refuse), away: true, reached: 1},
 	{name: "the host vanishes", writes: writes(1, 0, kills, kills), reached: 2},
+	{name: "the host vanishes, then all lose power", writes: writes(1, 0, kills, kills), blackout: 12 * time.Minute, watched: 13 * time.Minute, reached: 2},
 	{name: "it takes others along", writes: writes(1, 0, takeSite, takeSite), reached: 6},
 	{name: "bad on three of ten", writes: writes(1, 0, some, some), steps: Steps{"1", "+10%"}, reached: 14},
 	{name: "good, the first hosts run no commands", writes: writes(1, 0, good, good), partial: true, within: 2 * time.Minute},
@@ -485,7 +488,7 @@ func TestG14_Networks(t *testing.T) {
 					times = append(times, int(n.everywhere/time.Second))
 				}
 				switch {
-				case len(n.early) > 0 && !n.lossy:
+				case len(n.early) > 0 && !(n.lossy && n.faults): // a host that returns may miss who has taken its place
 					t.Errorf("seed %d, %d hosts: %s", seed, len(n.hosts), n.early[0])
 				case len(n.bad) > s.reached:
 					t.Errorf("seed %d, %d hosts: the bad version reached %d", seed, len(n.hosts), len(n.bad))

@@ -7,22 +7,22 @@ import (
 	"syncagent/internal/progress"
 )
 
-// The next write after a refusal may leave the fault in place, so the host that refused goes first with it. If that host is off:
+// Every write after a refusal makes a new change, which may be the repair. It may also leave the fault in place, so the host that
+// refused goes first with it. If that host is off or its service is down, another one goes first.
 //
-//   - A write that replaces a file of the refused change is a repair. Another host goes first.
-//   - A write that only adds to the change leaves it stopped. But where a check refused it, a host with a check may try: that puts no
-//     service at risk.
-//
-// If a command fails with the old files too, either the change has taken the service down for good, or it had died before. That is the
-// doubt about a host that vanishes, and has the same answer: after giveUpAfter one other host tries the change.
+// A host may be in that state because of the change. So may a host that vanishes with it, or whose command fails with the old files
+// too. Such a host is lost. One lost host is replaced; two hold the change, which would otherwise take down one host after the other.
+// They stay lost for writes that only add to the change. The count starts again when a write replaces a file of it.
 
 // hear takes in what another host, or this one before a restart, knew of an obstacle. A host's own word weighs more.
 func (t *Turn) hear(now time.Time, o Obstacle) {
+	if o.Replaces != (ID{}) && o.Replaces != t.self {
+		t.host(o.Replaces).lost = true
+	}
 	if o.Host == (ID{}) || o.Host == t.self {
 		return
 	}
 	h := t.host(o.Host)
-	o.Refused = o.Refused && !t.mayCheck(o)
 	if o.Refused || !o.Earlier { // else nobody waits for it while it is off
 		h.told = true
 		if seen := now.Add(-o.Silent); seen.After(h.seen) {
@@ -45,27 +45,23 @@ func (t *Turn) noteRefusal(now time.Time, h *host, o Obstacle) {
 	}
 }
 
-// mayCheck reports whether this host may try a change in spite of an obstacle.
-func (t *Turn) mayCheck(o Obstacle) bool { return t.checks && byEarlierCheck(o) }
-
-func byEarlierCheck(o Obstacle) bool {
-	return o.Refused && o.Earlier && o.Grounds == progress.GroundsCheck
-}
-
-// leavesItHere reports whether a waiting host will not use its turn, while this one may try the change again.
+// leavesItHere reports whether a waiting host will not use its turn, because this one is to try the change again.
 func (t *Turn) leavesItHere(h *host) bool {
 	o := h.answer.Obstacle
-	return o.blames() && o.Host == t.self || t.mayCheck(o)
+	return o.blames() && o.Host == t.self
 }
 
-// refusalOf returns the refusal of a host, which may be none. Nothing is unclear about a change that two hosts have refused.
-func (t *Turn) refusalOf(h *host) Obstacle {
-	o := h.refusal
-	if !o.Refused && h.away {
+// obstacleOf returns what others should know of the host that a change waits for, which may be nothing.
+func (t *Turn) obstacleOf(now time.Time, h *host) (o Obstacle) {
+	if h.refusal.Refused || !h.away {
+		o = h.refusal
+	}
+	if !o.blames() && !h.lost && !h.seen.After(t.lately) {
 		return Obstacle{}
 	}
-	if slices.ContainsFunc(t.refusers, func(other *host) bool { return other != h && other.refusal.Refused }) && o.Grounds == progress.GroundsUnclear {
-		o.Grounds = progress.GroundsRan
+	o.Host, o.Silent, o.Replaces = h.id, min(now.Sub(h.seen), giveUpAfter), ID{}
+	if i := slices.IndexFunc(t.order, func(other *host) bool { return other != h && other.lost }); i >= 0 {
+		o.Replaces = t.order[i].id
 	}
 	return o
 }
@@ -79,20 +75,34 @@ func (t *Turn) prefers(now time.Time, h *host) bool {
 	return h.refusal.Earlier && !h.away && !h.apart && h.answer.Kind == Waits && now.Sub(h.blamed) < patience
 }
 
-// refuser completes the state of a host that has refused the change, or a part of it.
-func (t *Turn) refuser(now time.Time, h *host, s state) state {
-	o := t.refusalOf(h)
-	unclear := o.Refused && o.Grounds == progress.GroundsUnclear
-	triesAgain := o.Earlier && !h.away && !h.apart
+// unable returns for how long a host has been known to be off, or not to try the change.
+func (h *host) unable(now time.Time) time.Duration {
 	switch {
-	case unclear && now.Sub(h.blamed) >= giveUpAfter:
-		s.kind, s.since = Away, giveUpAfter
-	case triesAgain && s.kind == Waits && t.leavesItHere(h) && compare(t.self, h.id) < 0: // both have refused it, and would wait for each other
-		s.idle = true
-	case triesAgain:
-		s.kind = Tries
-	default:
-		s.kind, s.fault, s.weak = Refused, o.Fault, unclear || byEarlierCheck(o)
+	case h.away:
+		return now.Sub(h.seen)
+	case h.at.IsZero(): // its connection may outlast it
+		return now.Sub(h.blamed)
+	case h.apart:
+		return now.Sub(h.first)
 	}
-	return s
+	return 0
+}
+
+// refuser is stateOf for a host that has refused the change, or a part of it.
+func (t *Turn) refuser(now time.Time, h *host, s state) (state, bool) {
+	o := h.refusal
+	switch {
+	case !o.Earlier && o.Grounds != progress.GroundsUnclear:
+		s.kind, s.fault = Refused, o.Fault
+	case !o.Earlier:
+		s.kind, s.fault, s.lost = Tries, o.Fault, now.Sub(h.blamed) >= comeBack
+	case h.unable(now) >= muteRepair:
+		s.fault, s.lost = o.Fault, true
+		return s, o.Grounds != progress.GroundsCheck // no service has loaded what a check refused
+	case s.kind == Waits && t.leavesItHere(h) && compare(t.self, h.id) < 0: // both have refused it, and would wait for each other
+		s.idle = true
+	default:
+		s.kind = Tries
+	}
+	return s, true
 }

@@ -21,7 +21,7 @@ type state struct {
 	since   time.Duration // for how long it is known to be of that kind
 	partial bool          // see Answer
 	idle    bool          // it waits, but not for its turn
-	weak    bool          // Refused: one host that is well with the change outweighs that
+	lost    bool          // another host is to take its place, whatever its kind
 	hosts   int           // see Answer
 	fault   string
 }
@@ -35,7 +35,7 @@ type tally struct {
 	ahead   int // wait, and come before the asking host
 	behind  int // wait, and come after it and after all that have the change
 	refused int
-	lost    int // will say nothing about the change
+	lost    []*state // will say nothing about the change, and may have suffered from it
 
 	trying, absent, next, refusal *state // the host to name for each reason to wait
 }
@@ -53,11 +53,13 @@ func count(hold time.Duration, self ID, others []state) tally {
 		h := &others[i]
 		earlier := compare(h.id, self) < 0
 		switch {
+		case h.lost:
+			t.lost = append(t.lost, h)
+			continue
 		case h.kind == Away && !earlier: // it cannot have had its turn
 			continue
-		case h.kind == Away && h.since >= giveUpAfter, h.kind == Tries && h.since >= giveUpAfter+hold, // a probe takes the hold
-			h.kind == Refused && h.weak && t.healthy > 0:
-			t.lost++
+		case h.kind == Away && h.since >= giveUpAfter, h.kind == Tries && h.since >= giveUpAfter+hold: // a probe takes the hold
+			t.lost = append(t.lost, h)
 			continue
 		case !h.partial:
 			t.all++
@@ -111,8 +113,8 @@ func (t *tally) verdict(room bool, hold time.Duration) Verdict {
 	switch {
 	case t.refused*many > t.healthy:
 		return Verdict{Held: true, Again: 15 * time.Second, Who: t.refusal.id, Why: "stopped it: " + t.refusal.fault}
-	case room && t.lost > max(1, t.healthy):
-		return Verdict{Held: true, Again: 15 * time.Second, Why: fmt.Sprintf("%d hosts that may have it do not answer", t.lost)}
+	case (room || t.have == 0) && len(t.lost) > max(1, t.healthy):
+		return t.tooManyLost()
 	case room:
 		return Verdict{Take: true}
 	case t.trying != nil && t.trying.kind == Tries:
@@ -125,6 +127,18 @@ func (t *tally) verdict(room bool, hold time.Duration) Verdict {
 		return Verdict{Again: 2 * time.Second, Who: t.next.id, Why: "is to take it before"}
 	}
 	return Verdict{Again: 5 * time.Second, Why: "others are to take it before"}
+}
+
+// tooManyLost is the verdict if no further host may take the place of a lost one. It names one that has given a reason, if there is any.
+func (t *tally) tooManyLost() Verdict {
+	h, why := t.lost[len(t.lost)-1], "may have it, and does not answer"
+	for _, other := range t.lost {
+		if other.fault != "" {
+			h, why = other, "stopped it: "+other.fault
+		}
+	}
+	why += fmt.Sprintf("; it may have taken %d hosts down, so put a stopped file again to have another host try", len(t.lost))
+	return Verdict{Held: true, Again: 15 * time.Second, Who: h.id, Why: why}
 }
 
 // settles reports whether a verdict stands without the hosts that come after the tallied ones.

@@ -11,6 +11,7 @@ const (
 	before     = 15 * time.Second // a host may have got a change so much earlier than this one
 	mute       = time.Minute      // a host that is reached but has not answered for so long counts as away
 	muteRepair = 5 * time.Second  // the same if a repair waits for the host that stopped the bad change
+	comeBack   = 20 * time.Second // for a service that fails with the old files too: its fourth retry comes after systemd's start limit
 	firstBatch = 4                // hosts that are asked together at first; later batches grow by half
 )
 
@@ -26,7 +27,6 @@ type Turn struct {
 	refusers []*host  // have refused the change that waits, and may have succeeded since
 	replaced bool     // see Replaced; until the next Look
 	recalled Obstacle // see Recall; the same
-	checks   bool     // see Checks
 
 	change string    // what waits; empty: nothing
 	since  time.Time // something has waited from then on without a break
@@ -54,6 +54,7 @@ type about struct {
 	first   time.Time // answer of that kind
 	at      time.Time // last answer; zero: none yet
 	told    bool      // another host waits for it, so it may have the change
+	lost    bool      // another host has taken its place; it is lost for as long as it is unable to try the change
 	passive bool      // it left its turn unused
 	refusal Obstacle  // it refused the change, and has not been well since
 	blamed  time.Time // when that became known here
@@ -100,9 +101,6 @@ func (t *Turn) Replaced() { t.replaced = true }
 // Recall gives the next Look the obstacle that its change had before a restart, or that an earlier change had: see Obstacle.Earlier.
 func (t *Turn) Recall(o Obstacle) { t.recalled = o }
 
-// Checks says whether this host has a check that sees a change before any service loads it.
-func (t *Turn) Checks(checks bool) { t.checks = checks }
-
 // Look decides about a change, which is any text that names exactly the versions. Ask returns what hosts say; those that do not
 // answer in time are missing. It is called with connected hosts and members only, and may block.
 func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID) map[ID]Answer) Verdict {
@@ -126,10 +124,7 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 	}
 	if h := t.hosts[v.Who]; h != nil {
 		h.passive = h.passive || !v.Held && now.Sub(t.unused) >= idle
-		v.Obstacle = t.refusalOf(h)
-		if v.Obstacle.blames() || h.seen.After(t.lately) {
-			v.Obstacle.Host, v.Obstacle.Silent = v.Who, min(now.Sub(h.seen), giveUpAfter)
-		}
+		v.Obstacle = t.obstacleOf(now, h)
 	}
 	t.last = v
 	return v
@@ -169,7 +164,7 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 	case Refused:
 		t.noteRefusal(now, h, Obstacle{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path, Grounds: a.Grounds})
 	case Well:
-		h.refusal = Obstacle{}
+		h.refusal, h.lost = Obstacle{}, false
 	}
 }
 
@@ -186,7 +181,9 @@ func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 	s := state{id: h.id, kind: h.answer.Kind, since: h.held(), partial: h.answer.Partial, hosts: h.answer.Hosts}
 	switch {
 	case h.refusal.Refused, t.prefers(now, h):
-		s = t.refuser(now, h, s)
+		return t.refuser(now, h, s)
+	case h.lost && (h.away || h.apart || h.at.IsZero()):
+		s.lost = true
 	case h.apart, h.suspect && now.Sub(t.since) >= muteRepair:
 		return s, false
 	case h.away:

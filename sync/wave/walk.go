@@ -65,7 +65,11 @@ func (w walk) tally(window []*host) (t tally, away int) {
 			away++
 		}
 	}
-	return count(w.hold, w.self, others), away
+	t = count(w.hold, w.self, others)
+	for _, s := range t.lost {
+		w.hosts[s.id].lost = true
+	}
+	return t, away
 }
 
 // collect asks those of the hosts that are due, and reports whether there were any.

@@ -7564,6 +7564,7 @@ type WaveObstacle struct {
 	Path          string                 `protobuf:"bytes,5,opt,name=path,proto3" json:"path,omitempty"`
 	Grounds       uint32                 `protobuf:"varint,6,opt,name=grounds,proto3" json:"grounds,omitempty"`
 	Earlier       bool                   `protobuf:"varint,7,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	Replaces      []byte                 `protobuf:"bytes,8,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7645,6 +7646,13 @@ func (x *WaveObstacle) GetEarlier() bool {
 		return x.Earlier
 	}
 	return false
+}
+
+func (x *WaveObstacle) GetReplaces() []byte {
+	if x != nil {
+		return x.Replaces
+	}
+	return nil
 }
 
 type ReportMirrorRequest struct {
@@ -9376,7 +9384,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tKIND_WELL\x10\x03\x12\x10\n" +
 	"\fKIND_REFUSED\x10\x04\x12\x0e\n" +
 	"\n" +
-	"KIND_APART\x10\x05\"\xb7\x01\n" +
+	"KIND_APART\x10\x05\"\xd3\x01\n" +
 	"\fWaveObstacle\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\fR\x04host\x12\x1b\n" +
 	"\tsilent_ms\x18\x02 \x01(\x03R\bsilentMs\x12\x18\n" +
@@ -9384,7 +9392,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05fault\x18\x04 \x01(\tR\x05fault\x12\x12\n" +
 	"\x04path\x18\x05 \x01(\tR\x04path\x12\x18\n" +
 	"\agrounds\x18\x06 \x01(\rR\agrounds\x12\x18\n" +
-	"\aearlier\x18\a \x01(\bR\aearlier\"\xce\x05\n" +
+	"\aearlier\x18\a \x01(\bR\aearlier\x12\x1a\n" +
+	"\breplaces\x18\b \x01(\fR\breplaces\"\xce\x05\n" +
 	"\x13ReportMirrorRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06mirror\x18\x02 \x01(\v2\x14.syncagent.v1.MirrorR\x06mirror\x121\n" +
