@@ -223,6 +223,22 @@ func TestG14_UnrelatedWritesTakeABadFileToOneMoreHostAtMost(t *testing.T) {
 	}, hostKind{rollback: true}, hostKind{template: true, probe: true, service: true})
 }
 
+// Each host is gone before its probe has a result.
+func TestG14_ChangeThatKillsHostsReachesTwo(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.bootAllButLast()
+		for n, name := range []string{"site", "extra", "other"} {
+			w.write(map[string]string{name: "bad"})
+			for end := time.Now().Add(simSettle); time.Now().Before(end) && !strings.Contains(fmt.Sprint(w.hosts[n].saw("ran")), "bad"); {
+				time.Sleep(time.Second / 2)
+			}
+			w.hosts[n].switchOff()
+			time.Sleep(simSettle / 4)
+		}
+		w.wantBadOn(2)
+	}, hostKind{probe: true})
+}
+
 // The repair is a file that the refused change did not have.
 func TestG14_AddedFileRepairsWhileTheFirstHostIsOff(t *testing.T) {
 	withHosts(t, func(w *world) {

@@ -95,7 +95,7 @@ func (t *Turn) See(now time.Time, connected []ID) {
 func (t *Turn) Idle() { t.change = "" }
 
 // Replaced says that the next change replaces a version of the one that waits, and does not only add to it. So a host that vanished
-// with the old one is not waited for any more.
+// with the old one does not count as lost.
 func (t *Turn) Replaced() { t.replaced = true }
 
 // Recall gives the next Look the obstacle that its change had before a restart, or that an earlier change had: see Obstacle.Earlier.
@@ -133,6 +133,7 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 // begin starts over with another change.
 func (t *Turn) begin(now time.Time, change string) {
 	obstacle := t.hosts[t.last.Who]
+	var vanished *host // with a change that this one adds to
 	switch {
 	case t.change == "":
 		t.since, t.lately, t.order = now, now.Add(-before), nil
@@ -143,9 +144,11 @@ func (t *Turn) begin(now time.Time, change string) {
 		if obstacle != nil {
 			obstacle.suspect = true
 		}
+	case obstacle != nil && obstacle.away && !t.last.Obstacle.blames():
+		vanished = obstacle
 	}
 	for _, h := range t.hosts {
-		h.about, h.suspect = about{}, h.suspect && t.change != ""
+		h.about, h.suspect = about{lost: h == vanished}, h.suspect && t.change != ""
 	}
 	t.change, t.last, t.refusers = change, Verdict{}, nil
 }
