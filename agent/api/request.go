@@ -16,6 +16,15 @@ const UnknownField = "the request has a field that this agent does not know"
 // show. That differs from what it shows otherwise while a rollout has reached the host.
 const FilesHeader = "Syncagent-Files"
 
+// CompleteHeader says, with true or false, whether the write of a Put, Delete or Batch is complete: no other write belongs with it, so the
+// default debounce does not delay commands. Without it only a Batch is. It is no field because older agents would refuse that.
+const CompleteHeader = "Syncagent-Complete"
+
+// Complete returns what the value of a CompleteHeader says, or unsaid if that is neither true nor false.
+func Complete(header string, unsaid bool) bool {
+	return header == "true" || header != "false" && unsaid
+}
+
 // Limits of one request.
 const (
 	MaxKnown  = 1000 // versions in a KnownRequest

@@ -83,7 +83,7 @@ func (s signing) loaded() (signing, bool) {
 
 // write signs operations and has the agent pass them on. An agent that is older than what this needs makes the write by plain, unless
 // that would replace the rights of the key by others.
-func (s signing) write(ctx context.Context, ops []*apiv1.Op, plain func() (*connect.Response[apiv1.WriteResponse], error)) (*connect.Response[apiv1.WriteResponse], error) {
+func (s signing) write(ctx context.Context, ops []*apiv1.Op, complete bool, plain func() (*connect.Response[apiv1.WriteResponse], error)) (*connect.Response[apiv1.WriteResponse], error) {
 	s, ok := s.loaded()
 	if !ok || len(ops) == 0 {
 		return plain()
@@ -92,6 +92,7 @@ func (s signing) write(ctx context.Context, ops []*apiv1.Op, plain func() (*conn
 	if err != nil {
 		return nil, err
 	}
+	drafts[0].complete = complete
 	w, err := s.relay(ctx, drafts)
 	if err != nil && s.file != "" && (api.ErrorOf(err).Message == api.UnknownField || connect.CodeOf(err) == connect.CodeUnimplemented) {
 		return plain()
@@ -104,15 +105,18 @@ func (s signing) write(ctx context.Context, ops []*apiv1.Op, plain func() (*conn
 
 // Put implements apiv1connect.KVClient, as do the others.
 func (s signing) Put(ctx context.Context, r *connect.Request[apiv1.PutRequest]) (*connect.Response[apiv1.WriteResponse], error) {
-	return s.write(ctx, []*apiv1.Op{{Op: &apiv1.Op_Put{Put: r.Msg}}}, func() (*connect.Response[apiv1.WriteResponse], error) { return s.KVClient.Put(ctx, r) })
+	ops, complete := []*apiv1.Op{{Op: &apiv1.Op_Put{Put: r.Msg}}}, api.Complete(r.Header().Get(api.CompleteHeader), false)
+	return s.write(ctx, ops, complete, func() (*connect.Response[apiv1.WriteResponse], error) { return s.KVClient.Put(ctx, r) })
 }
 
 func (s signing) Delete(ctx context.Context, r *connect.Request[apiv1.DeleteRequest]) (*connect.Response[apiv1.WriteResponse], error) {
-	return s.write(ctx, []*apiv1.Op{{Op: &apiv1.Op_Delete{Delete: r.Msg}}}, func() (*connect.Response[apiv1.WriteResponse], error) { return s.KVClient.Delete(ctx, r) })
+	ops, complete := []*apiv1.Op{{Op: &apiv1.Op_Delete{Delete: r.Msg}}}, api.Complete(r.Header().Get(api.CompleteHeader), false)
+	return s.write(ctx, ops, complete, func() (*connect.Response[apiv1.WriteResponse], error) { return s.KVClient.Delete(ctx, r) })
 }
 
 func (s signing) Batch(ctx context.Context, r *connect.Request[apiv1.BatchRequest]) (*connect.Response[apiv1.WriteResponse], error) {
-	return s.write(ctx, r.Msg.GetOps(), func() (*connect.Response[apiv1.WriteResponse], error) { return s.KVClient.Batch(ctx, r) })
+	complete := api.Complete(r.Header().Get(api.CompleteHeader), true)
+	return s.write(ctx, r.Msg.GetOps(), complete, func() (*connect.Response[apiv1.WriteResponse], error) { return s.KVClient.Batch(ctx, r) })
 }
 
 func (s signing) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreRequest]) (*connect.Response[apiv1.WriteResponse], error) {

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"slices"
+	"strconv"
 	"sync"
 
 	"connectrpc.com/connect"
@@ -68,20 +69,34 @@ func (q *queue) write(ctx context.Context, c *Client, r *apiv1.BatchRequest) (*a
 
 // send makes one write by a request of its own.
 func send(ctx context.Context, c *Client, r *apiv1.BatchRequest) (*apiv1.WriteResponse, error) {
+	return sendAs(ctx, c, r, len(r.GetOps()) > 1)
+}
+
+// sendAs is send for a write that is complete, or is not: see api.CompleteHeader.
+func sendAs(ctx context.Context, c *Client, r *apiv1.BatchRequest, complete bool) (*apiv1.WriteResponse, error) {
 	var w *connect.Response[apiv1.WriteResponse]
 	var err error
 	switch ops := r.GetOps(); {
 	case len(ops) == 1 && ops[0].GetPut() != nil:
-		w, err = c.KV.Put(ctx, connect.NewRequest(ops[0].GetPut()))
+		w, err = c.KV.Put(ctx, writeRequest(ops[0].GetPut(), complete, false))
 	case len(ops) == 1 && ops[0].GetDelete() != nil:
-		w, err = c.KV.Delete(ctx, connect.NewRequest(ops[0].GetDelete()))
+		w, err = c.KV.Delete(ctx, writeRequest(ops[0].GetDelete(), complete, false))
 	default:
-		w, err = c.KV.Batch(ctx, connect.NewRequest(r))
+		w, err = c.KV.Batch(ctx, writeRequest(r, complete, true))
 	}
 	if err != nil {
 		return nil, err
 	}
 	return w.Msg, nil
+}
+
+// writeRequest returns a request that says whether its write is complete, unless the agent takes it for that anyway.
+func writeRequest[T any](message *T, complete, unsaid bool) *connect.Request[T] {
+	r := connect.NewRequest(message)
+	if complete != unsaid {
+		r.Header().Set(api.CompleteHeader, strconv.FormatBool(complete))
+	}
+	return r
 }
 
 // remove takes a write out that was not sent yet.

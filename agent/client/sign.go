@@ -52,6 +52,7 @@ type draft struct {
 	keepsMode bool             // of its path
 	narrow    bool             // keeps the path's mode if its own would let more users read or write the file
 	only      *apiv1.Condition // nil: none
+	complete  bool             // in the first draft: of the write, see api.CompleteHeader
 }
 
 func conditional(drafts []*draft) bool {
@@ -148,6 +149,7 @@ func (s signing) sign(ctx context.Context, drafts []*draft) (*apiv1.RelayRequest
 			request.Conditions = append(request.Conditions, cmp.Or(d.only, &apiv1.Condition{}))
 		}
 	}
+	at.hlc = wire.HLCFor(at.hlc, drafts[0].complete)
 	if i := slices.IndexFunc(drafts, func(d *draft) bool { return d.only.GetPast() }); i >= 0 {
 		shown, _, _ := strings.Cut(drafts[i].only.GetIfVersion(), "-")
 		hlc, err := strconv.ParseUint(shown, 16, 64)

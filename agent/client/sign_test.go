@@ -22,7 +22,7 @@ func TestWriteSigned(t *testing.T) {
 	if err != nil || r.GetPaths() != 2 || len(agent.relayed) != 1 {
 		t.Fatalf("%v, %v", r, err)
 	}
-	if w := agent.relayed[0]; w.Author != record.KeyOf(key) || !w.Verify(agent.network) || w.HLC != agent.clock+1 || !w.Slots[0].Matches(agent.network, "/a") {
+	if w := agent.relayed[0]; w.Author != record.KeyOf(key) || !w.Verify(agent.network) || w.HLC != (agent.clock+1).For(true) || !w.Slots[0].Matches(agent.network, "/a") {
 		t.Errorf("%+v", w)
 	}
 	if _, err := c.WriteSigned(t.Context(), key, "", []*apiv1.Op{put}); err != nil {

@@ -122,7 +122,7 @@ func (c *Client) Put(ctx context.Context, path string, value []byte, options ...
 	if op.err != nil {
 		return "", op.err
 	}
-	return c.write(ctx, nil, op)
+	return c.write(ctx, nil, false, op)
 }
 
 // PutFrom is Put of what r returns until io.EOF, a piece at a time. If r fails, nothing is written.
@@ -131,22 +131,27 @@ func (c *Client) PutFrom(ctx context.Context, path string, r io.Reader, options 
 	if op.err != nil {
 		return "", op.err
 	}
-	return c.write(ctx, r, op)
+	return c.write(ctx, r, false, op)
 }
 
 // Delete deletes a path.
 func (c *Client) Delete(ctx context.Context, path string, options ...Option) (version string, err error) {
-	return c.Batch(ctx, Delete(path, options...))
+	op := Delete(path, options...)
+	if op.err != nil {
+		return "", op.err
+	}
+	return c.write(ctx, nil, false, op)
 }
 
-// Batch makes up to 1024 changes of different paths as one atomic write: every agent shows all of it or nothing.
+// Batch makes up to 1024 changes of different paths as one atomic write: every agent shows all of it or nothing. The write is
+// complete, see WritePart.
 func (c *Client) Batch(ctx context.Context, ops ...Op) (version string, err error) {
 	for _, op := range ops {
 		if op.err != nil {
 			return "", op.err
 		}
 	}
-	return c.write(ctx, nil, ops...)
+	return c.write(ctx, nil, true, ops...)
 }
 
 // Write makes one atomic write of messages of the API, which Put, Delete and Batch make of Go values. Content is nil, or the value of
@@ -161,8 +166,17 @@ func (c *Client) Write(ctx context.Context, ops []*apiv1.Op, content io.Reader) 
 	return c.Upload(ctx, ops[0].GetPut(), content)
 }
 
-// write is Write for Go values. It waits for other agents if an option says so.
-func (c *Client) write(ctx context.Context, content io.Reader, ops ...Op) (version string, err error) {
+// WritePart is Write for one of the writes of a change, such as an import. The last one is complete: the default debounce does not delay
+// the commands of mirrors after it. Write takes several operations for complete, but not a single one, and no write with content.
+func (c *Client) WritePart(ctx context.Context, ops []*apiv1.Op, content io.Reader, last bool) (*apiv1.WriteResponse, error) {
+	if content != nil || last == (len(ops) > 1) {
+		return c.Write(ctx, ops, content)
+	}
+	return sendAs(ctx, c, &apiv1.BatchRequest{Ops: ops}, last) // a shared request has no place to say it
+}
+
+// write is WritePart for Go values. It waits for other agents if an option says so.
+func (c *Client) write(ctx context.Context, content io.Reader, last bool, ops ...Op) (version string, err error) {
 	messages := make([]*apiv1.Op, len(ops))
 	for i, op := range ops {
 		if op.put != nil {
@@ -171,7 +185,7 @@ func (c *Client) write(ctx context.Context, content io.Reader, ops ...Op) (versi
 			messages[i] = &apiv1.Op{Op: &apiv1.Op_Delete{Delete: op.delete}}
 		}
 	}
-	w, err := c.Write(ctx, messages, content)
+	w, err := c.WritePart(ctx, messages, content, last)
 	if err != nil {
 		return "", failed(err)
 	}

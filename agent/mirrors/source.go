@@ -187,7 +187,6 @@ func (s Source) confirmed(ctx context.Context, gone []*apiv1.KnownResponse_Answe
 func (s Source) Watch(ctx context.Context, prefix, cursor string, fn func(mirror.Change) error) error {
 	r := &apiv1.WatchRequest{Prefixes: []string{prefix}, Since: cursor, Durable: true} // no file is ahead of its store
 	reached := func(state uint64) { _ = fn(mirror.Change{Reached: state}) }            // a mirror takes it without an error
-	var write writeSoFar
 	err := s.agent().Watch(ctx, r, func(e *apiv1.Event) error {
 		deleted := e.GetType() == apiv1.EventType_EVENT_TYPE_DELETE
 		switch {
@@ -202,7 +201,7 @@ func (s Source) Watch(ctx context.Context, prefix, cursor string, fn func(mirror
 		if err != nil {
 			return err
 		}
-		return fn(mirror.Change{File: f, Deleted: deleted, More: e.GetMore(), Complete: write.add(f, e.GetMore())})
+		return fn(mirror.Change{File: f, Deleted: deleted, More: e.GetMore(), Complete: f.Version.HLC.Complete()})
 	}, reached)
 	if codeOf(err) == api.CodeBadCursor {
 		return fmt.Errorf("%w: %w", mirror.ErrReset, err)

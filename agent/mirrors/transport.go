@@ -25,6 +25,11 @@ type transport interface {
 // overHTTP is the transport of other processes.
 type overHTTP struct{ *client.Client }
 
+// Write makes a write that is not complete, as in the agent: a mirror cannot know whether more files will be edited.
+func (c overHTTP) Write(ctx context.Context, ops []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error) {
+	return c.WritePart(ctx, ops, content, false)
+}
+
 // Watch follows one stream: a mirror lists again after a lost connection. States have no numbers here, see mirror.Change.
 func (c overHTTP) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv1.Event) error, reached func(state uint64)) error {
 	reached(0) // the call below returns with the first event, which may never come

@@ -4,6 +4,8 @@ import (
 	"encoding/hex"
 	"fmt"
 	"time"
+
+	"syncagent/crdtstore/record/wire"
 )
 
 // HLC is a hybrid logical clock reading: 48 bits of Unix milliseconds, then a 16 bit counter.
@@ -31,6 +33,12 @@ func (h HLC) Next() HLC {
 	}
 	return h + 1
 }
+
+// Complete reports whether the write of this reading says that no other one belongs with it.
+func (h HLC) Complete() bool { return wire.Complete(uint64(h)) }
+
+// For returns the lowest reading from h on for a write that is complete, or is not.
+func (h HLC) For(complete bool) HLC { return HLC(wire.HLCFor(uint64(h), complete)) }
 
 // String returns 16 hexadecimal digits, which sort as the readings do.
 func (h HLC) String() string { return fmt.Sprintf("%016x", uint64(h)) }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"syncagent/crdtstore/record"
 )
@@ -148,13 +147,12 @@ func (u *Used) paths() (paths []string) {
 	return paths
 }
 
-// latest returns when the latest of the used values was written.
-func (u *Used) latest() time.Time {
-	var last record.HLC
+// latest returns the clock reading of the latest of the used values.
+func (u *Used) latest() (last record.HLC) {
 	for _, v := range u.versions {
 		last = max(last, v.HLC)
 	}
-	return time.UnixMilli(last.Milli()).UTC()
+	return last
 }
 
 // common returns the longest prefix that covers all paths; empty if there are none.

@@ -91,7 +91,8 @@ type rendering struct {
 	Result
 	err    error // why there is no text
 	cursor string
-	paths  []string // of Used: a service reports them every second
+	paths  []string   // of Used: a service reports them every second
+	latest record.HLC // of Used
 	file   mirror.File
 	at     time.Time // when it was finished
 	took   time.Duration
@@ -109,7 +110,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	if err != nil {
 		return nil, fmt.Errorf("render %s: %w", s.o.From, err)
 	}
-	next.cursor, next.paths = cursor, next.Used.paths()
+	next.cursor, next.paths, next.latest = cursor, next.Used.paths(), next.Used.latest()
 	if next.err == nil {
 		next.err = s.checkMissing(ctx, &next.Used)
 	}
@@ -272,6 +273,9 @@ func (s *Source) Watch(ctx context.Context, _, _ string, fn func(mirror.Change) 
 		next, err := s.render(ctx)
 		if err != nil {
 			return err
+		}
+		if next.latest > now.latest { // it may be a later write than the one that the watch has reported, such as the end of an import
+			complete = complete || next.latest.Complete()
 		}
 		if next.file != now.file {
 			if err := fn(mirror.Change{File: next.file, Complete: complete}); err != nil {

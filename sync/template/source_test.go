@@ -108,9 +108,10 @@ func (r fakeReader) List(prefix string, _ bool, fn func(Value) error) error {
 // watched follows a source in a bubble of synctest.
 type watched struct {
 	*Source
-	store   *fakeStore
-	changes atomic.Int32
-	reached atomic.Bool // a message without a path has come
+	store    *fakeStore
+	changes  atomic.Int32
+	complete atomic.Bool // of the last change
+	reached  atomic.Bool // a message without a path has come
 }
 
 func watch(t *testing.T, o Options, first ...string) *watched {
@@ -131,6 +132,7 @@ func watch(t *testing.T, o Options, first ...string) *watched {
 				w.reached.Store(true)
 			} else {
 				w.changes.Add(1)
+				w.complete.Store(c.Complete)
 			}
 			return nil
 		})
@@ -199,6 +201,26 @@ func TestSourceFollowsWhatItUses(t *testing.T) {
 		}
 		if _, _, uses := w.Uses("/c"); uses {
 			t.Error("uses /c")
+		}
+	})
+}
+
+// The watch reports only the first part of an import if the rendering after it has the last part already.
+func TestTextWithTheEndOfAnImportIsComplete(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := watch(t, Options{From: source(t, `{{ range ls "p" }}{{ .Value }}{{ end }}`)}, "/p/a", "1", "/p/z", "9")
+		w.store.mu.Lock()
+		w.store.now["/p/z"] = Value{Path: "/p/z", Text: "3", Version: record.Version{HLC: record.HLC(1).For(true)}}
+		w.store.mu.Unlock()
+		w.store.write("/p/a", "2")
+		w.expect(t, "23", 1)
+		if !w.complete.Load() {
+			t.Error("the text after the import is not complete")
+		}
+		w.store.write("/p/a", "4")
+		w.expect(t, "43", 2)
+		if w.complete.Load() {
+			t.Error("the text after a put is complete")
 		}
 	})
 }

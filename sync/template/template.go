@@ -110,7 +110,7 @@ func renderAs(ctx context.Context, t Template, foreign error, from Reader) (Resu
 		if !first || !r.timed || err != nil {
 			return Result{Text: text, Mode: r.mode, Used: r.used}, err
 		}
-		now = r.used.latest() // the time is that of the latest write, so that rendering again gives the same bytes
+		now = r.used.latest().Time() // the time is that of the latest write, so that rendering again gives the same bytes
 	}
 }
 

@@ -353,7 +353,7 @@ func TestUsed(t *testing.T) {
 	if got := shared(shared("", "/a/b/c"), "/a/b/d"); got != "/a/b" {
 		t.Error(got)
 	}
-	if got := (&Used{versions: map[string]record.Version{"/x": {HLC: 5 << 16}}}).latest(); !got.Equal(time.UnixMilli(5)) {
+	if got := (&Used{versions: map[string]record.Version{"/x": {HLC: 5 << 16}}}).latest().Time(); !got.Equal(time.UnixMilli(5)) {
 		t.Error(got)
 	}
 }

@@ -16,7 +16,7 @@ type goal struct {
 // etcd with a bare watcher, which is easier to install.
 var goals = []goal{
 	{"few", 1.04, "etcd few"},
-	{"batch", 1.04, "etcd few"},
+	{"import", 1.04, "etcd few"},
 	{"awaited", 1.04, "etcd few"},
 	{"many", 1.5, "etcd many"},
 	{"check", 2, "links"},

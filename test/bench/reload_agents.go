@@ -3,9 +3,13 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
@@ -48,6 +52,24 @@ func putCertificate(h *process.Host) func(string) error {
 	return func(word string) error { return h.Put("/m/"+hot, certificate(word)) }
 }
 
+// importCertificate returns a changer.prepare that starts `syncagent import`, and a changer.put that gives it its input. So the start
+// of the program counts as little as in the other rows.
+func importCertificate(h *process.Host) (prepare func(), put func(string) error) {
+	var cmd *exec.Cmd
+	var input io.WriteCloser
+	prepare = func() {
+		var err error
+		cmd = h.Command("import", "-", "/m")
+		input, err = cmd.StdinPipe()
+		check(err)
+		check(cmd.Start())
+	}
+	return prepare, func(word string) error {
+		err := json.NewEncoder(input).Encode(map[string]string{"op": "put", "path": "/" + hot, "value": certificate(word)})
+		return errors.Join(err, input.Close(), cmd.Wait())
+	}
+}
+
 // loadBelowM writes values as an import does.
 func loadBelowM(h *process.Host, values map[string]string) {
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(values)), 1000) {
@@ -68,11 +90,9 @@ func agentsOneValue(dir string, n sizes, r results) error {
 
 	mirrorOnAll(hosts, c, "mode: pull")
 	r["default"] = c.median(n.few, n.changes/5)
-	c.put = func(word string) error {
-		return writer.Batch(map[string]string{"/m/" + hot: certificate(word), "/other": word})
-	}
-	r["batch"] = c.median(n.few, n.changes)
-	c.put = func(word string) error { return putAndWait(writer, certificate(word)) }
+	c.prepare, c.put = importCertificate(writer)
+	r["import"] = c.median(n.few, n.changes)
+	c.prepare, c.put = func() {}, func(word string) error { return putAndWait(writer, certificate(word)) }
 	r["awaited"] = c.median(n.few, n.changes)
 
 	var pids []int
@@ -95,11 +115,12 @@ func agentsOneValue(dir string, n sizes, r results) error {
 func putAndWait(h *process.Host, value string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	w, err := h.Client.KV.Put(ctx, connect.NewRequest(&apiv1.PutRequest{Path: "/m/" + hot, Value: []byte(value)}))
+	put := &apiv1.PutRequest{Path: "/m/" + hot, Value: []byte(value)}
+	w, err := h.Client.WritePart(ctx, []*apiv1.Op{{Op: &apiv1.Op_Put{Put: put}}}, nil, true)
 	if err != nil {
 		return err
 	}
-	_, err = h.Client.KV.Wait(ctx, connect.NewRequest(&apiv1.WaitRequest{Path: "/m/" + hot, Version: w.Msg.GetVersion(), Stage: apiv1.Stage_STAGE_TRIGGERED}))
+	_, err = h.Client.KV.Wait(ctx, connect.NewRequest(&apiv1.WaitRequest{Path: "/m/" + hot, Version: w.GetVersion(), Stage: apiv1.Stage_STAGE_TRIGGERED}))
 	return err
 }
 

@@ -58,6 +58,7 @@ func addresses(count int) map[string]string {
 // command, which writes the first word of the file to a pipe.
 type changer struct {
 	put     func(word string) error // writes a value that begins with the word
+	prepare func()                  // for the next put, before its time counts
 	pipe    string
 	reports chan report
 	count   int
@@ -70,7 +71,7 @@ type report struct {
 }
 
 func newChanger(dir string, put func(word string) error) *changer {
-	c := &changer{put: put, pipe: filepath.Join(dir, "commands"), reports: make(chan report, 1024)}
+	c := &changer{put: put, prepare: func() {}, pipe: filepath.Join(dir, "commands"), reports: make(chan report, 1024)}
 	check(syscall.Mkfifo(c.pipe, 0o600))
 	pipe, err := os.OpenFile(c.pipe, os.O_RDWR, 0) // so it does not end between two commands
 	check(err)
@@ -116,11 +117,13 @@ func (c *changer) await(hosts int) (last time.Time) {
 // median returns the milliseconds from the call of a put until all hosts have run their command. A first change does not count: it
 // waits for hosts that are still starting.
 func (c *changer) median(hosts, changes int) float64 {
+	c.prepare()
 	c.write()
 	c.await(hosts)
 	flushDisk(filepath.Dir(c.pipe))
 	var took []time.Duration
 	for range max(changes, 1) {
+		c.prepare()
 		time.Sleep(changeGap)
 		began := time.Now()
 		c.write()

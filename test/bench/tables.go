@@ -31,7 +31,7 @@ func (r results) tables(n sizes) string {
 
 	table("From a change to a reloaded service", "work", "syncagent", "etcd", "Consul", "no network")
 	row(fmt.Sprintf("one value of 2 KB to %d hosts, a put that somebody waits for", n.few), ms("awaited"), ms("etcd few"), ms("Consul few"), ms(noStore+" few"))
-	row("the same as the first path of a batch whose others are not mirrored", ms("batch"), "", "", "")
+	row("the same as an import", ms("import"), "", "", "")
 	row("the same, a put that nobody waits for", ms("default"), "", "", "")
 	row("the same with `debounce` 1 ms, as in all rows below", ms("few"), "", "", "")
 	row(fmt.Sprintf("the same to %d hosts", n.many), ms("many"), ms("etcd many"), ms("Consul many"), ms(noStore+" many"))

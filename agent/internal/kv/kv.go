@@ -7,6 +7,7 @@ import (
 	"connectrpc.com/connect"
 
 	"syncagent/acl"
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
@@ -19,6 +20,7 @@ func (s *Service) Put(ctx context.Context, r *connect.Request[apiv1.PutRequest])
 	if err != nil {
 		return nil, err
 	}
+	op.Complete = api.Complete(r.Header().Get(api.CompleteHeader), false)
 	return Respond(s.write(ctx, []crdtstore.Op{op}))
 }
 
@@ -28,6 +30,7 @@ func (s *Service) Delete(ctx context.Context, r *connect.Request[apiv1.DeleteReq
 	if err != nil {
 		return nil, err
 	}
+	op.Complete = api.Complete(r.Header().Get(api.CompleteHeader), false)
 	return Respond(s.write(ctx, []crdtstore.Op{op}))
 }
 
@@ -37,6 +40,7 @@ func (s *Service) Batch(ctx context.Context, r *connect.Request[apiv1.BatchReque
 	if err != nil {
 		return nil, err
 	}
+	ops[0].Complete = api.Complete(r.Header().Get(api.CompleteHeader), true)
 	return Respond(s.write(ctx, ops))
 }
 
@@ -163,6 +167,7 @@ func (s *Service) CheckedOps(ctx context.Context, r *apiv1.BatchRequest) (ops []
 	if err != nil {
 		return nil, err
 	}
+	ops[0].Complete = len(ops) > 1 // as if it had a request of its own: a single operation stands for a Put or Delete
 	return ops, access.CallerOf(ctx).CheckWrite(s.Store.Policy(), ops)
 }
 

@@ -56,6 +56,7 @@ func (t *Turn) put(req *Write) error {
 		}
 		paths[i] = p
 	}
+	hlc = hlc.For(req.ops[0].Complete)
 	past := req.ops[0].Past
 	if past {
 		hlc = req.ops[0].IfVersion.HLC - 1

@@ -29,6 +29,8 @@ type Op struct {
 	Narrow bool
 	// Past adds the value to the path's history alone, just below the version in IfVersion. It is for the only operation of a write.
 	Past bool
+	// Complete, in the first operation of a write, says that no other write belongs with it: see record.HLC.Complete.
+	Complete bool
 }
 
 // NoMode in Op.Mode stands for no permission bits: a mirror uses its default.

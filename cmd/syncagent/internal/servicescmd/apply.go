@@ -175,7 +175,7 @@ func publish(ctx context.Context, env *cli.Env, o applyOptions, r release) error
 		paths = append(paths, services.PathOf(group))
 		ops = append(ops, writer.PutOps(&apiv1.PutRequest{Path: services.PathOf(group), Value: value})...)
 	}
-	written, err := w.Write(ctx, ops, nil)
+	written, err := w.Batch(ctx, ops)
 	if err != nil {
 		return err
 	}

@@ -75,7 +75,7 @@ func runBatch(ctx context.Context, env *cli.Env, args []string, o writer.Options
 			return err
 		}
 	}
-	r, err := w.Write(ctx, ops, nil)
+	r, err := w.Batch(ctx, ops)
 	if err != nil {
 		return err
 	}

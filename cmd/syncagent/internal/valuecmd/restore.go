@@ -135,7 +135,7 @@ func restoreTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix str
 		err = r.restoreSince(ctx, prefix, at, o.yes)
 	}
 	if err == nil {
-		err = r.Flush(ctx)
+		err = r.Finish(ctx)
 	}
 	if err != nil {
 		return r.Failure(err, "restored")

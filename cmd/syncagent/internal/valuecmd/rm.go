@@ -161,7 +161,7 @@ func removeAll(ctx context.Context, env *cli.Env, w *writer.Writer, paths *write
 		err = paths.Each(remove)
 	}
 	if err == nil {
-		err = w.Flush(ctx)
+		err = w.Finish(ctx)
 	}
 	return w.Failure(err, "deleted")
 }

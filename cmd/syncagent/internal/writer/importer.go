@@ -114,7 +114,7 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	if err != nil {
 		return err
 	}
-	return i.writer.Flush(ctx)
+	return i.writer.Finish(ctx)
 }
 
 // ask returns what the store shows of paths. Changes of them that were collected are written first.

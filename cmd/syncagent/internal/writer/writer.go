@@ -43,7 +43,7 @@ func (o *Options) AddKeyFlag(cmd *cobra.Command) {
 }
 
 // Writer sends the writes of one command. Write sends one at once. Add and Change collect changes, and send them in atomic writes that
-// stay below all limits. The command calls Flush after its last change, and Await at its end.
+// stay below all limits. The command calls Finish after its last change, and Await at its end.
 type Writer struct {
 	env     *cli.Env
 	agent   *client.Client             // it signs with the key of --key
@@ -90,15 +90,25 @@ func signingAgent(env *cli.Env, keyFile string) (*client.Client, error) {
 	return env.Agent().WithKey(key, cfg.Network), nil // without a configuration the agent names the network
 }
 
-// Write sends one atomic write. Content is the value of a large put, or nil; sending it has no time limit without --timeout.
+// Write sends one atomic write. Content is the value of a large put, or nil; sending it has no time limit without --timeout. Other puts
+// may belong with it, unless the command waits for the commands of mirrors.
 func (w *Writer) Write(ctx context.Context, ops []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error) {
+	return w.send(ctx, ops, content, w.wait.GetStage() == apiv1.Stage_STAGE_TRIGGERED)
+}
+
+// Batch sends one atomic write that is complete: the commands of mirrors need not wait for another.
+func (w *Writer) Batch(ctx context.Context, ops []*apiv1.Op) (*apiv1.WriteResponse, error) {
+	return w.send(ctx, ops, nil, true)
+}
+
+func (w *Writer) send(ctx context.Context, ops []*apiv1.Op, content io.Reader, complete bool) (*apiv1.WriteResponse, error) {
 	limited := w.env.WithShortTimeout
 	if content != nil {
 		limited = w.env.WithStreamTimeout
 	}
 	ctx, cancel := limited(ctx)
 	defer cancel()
-	r, err := w.agent.Write(ctx, ops, content)
+	r, err := w.agent.WritePart(ctx, ops, content, complete)
 	if err == nil {
 		w.wrote(r, ops)
 	}
@@ -166,16 +176,21 @@ func (w *Writer) putLarge(ctx context.Context, put *apiv1.PutRequest, content io
 	if err := w.Flush(ctx); err != nil {
 		return err
 	}
-	_, err := w.Write(ctx, PutOps(put), content)
+	_, err := w.send(ctx, PutOps(put), content, false)
 	return err
 }
 
-// Flush sends the collected changes.
-func (w *Writer) Flush(ctx context.Context) error {
+// Flush sends the collected changes, before further ones.
+func (w *Writer) Flush(ctx context.Context) error { return w.flush(ctx, false) }
+
+// Finish sends the last changes. Their write is complete, as that of Batch.
+func (w *Writer) Finish(ctx context.Context) error { return w.flush(ctx, true) }
+
+func (w *Writer) flush(ctx context.Context, last bool) error {
 	if len(w.ops) == 0 || w.hold {
 		return nil
 	}
-	if _, err := w.Write(ctx, w.ops, nil); err != nil {
+	if _, err := w.send(ctx, w.ops, nil, last); err != nil {
 		return err
 	}
 	w.ops, w.bytes, w.slotBytes = nil, 0, 0
