@@ -398,7 +398,7 @@ func (r *running) newServer(ctx context.Context) *server.Server {
 func (r *running) responder() fleet.Responder {
 	return fleet.Responder{Self: record.KeyOf(r.agent.key), Network: r.agent.network, Store: r.ownStore(), Mirrors: r.mirrors,
 		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL, WhyWaiting: r.mirrors.WhyWaiting,
-		Leaver: r.store, Alias: r.alias}
+		Leaver: r.store, Alias: r.alias, Now: r.store.AgentTime}
 }
 
 func (r *running) ownStore() staging.Store {

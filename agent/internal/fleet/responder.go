@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
+	"time"
 
 	"syncagent/acl"
 	"syncagent/agent/alarm"
@@ -21,10 +23,11 @@ type Responder struct {
 	Mirrors Mirrors
 	Alarms  *alarm.Alarms
 	Peers   Peers
-	Serves  func() bool   // false while the agent starts or stops
-	URL     func() string // of the API by TLS, see listen.Listeners
-	Leaver  Leaver        // nil: this agent cannot leave
-	Alias   func() string // the name by which the policy knows an invited host, empty for others; may be nil
+	Now     func() time.Time // agent time
+	Serves  func() bool      // false while the agent starts or stops
+	URL     func() string    // of the API by TLS, see listen.Listeners
+	Leaver  Leaver           // nil: this agent cannot leave
+	Alias   func() string    // the name by which the policy knows an invited host, empty for others; may be nil
 
 	// WhyWaiting asks a host why its files wait for other hosts, see mirrors.Set. It may be nil.
 	WhyWaiting func(ctx context.Context, host record.PublicKey, of []progress.PathVersion) string
@@ -49,6 +52,8 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 		return out // the agent stops
 	}
 	defer snap.Close()
+	mayRead := func(prefix string) bool { return asker == o.Self || rights.MayReadPath(asker, prefix) }
+	behind := sync.OnceValue(func() time.Duration { return o.behind(asker) }) // it lists all peers
 	for i, placed := range list {
 		if record.Reserved(placed.Path) {
 			continue
@@ -61,7 +66,7 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 			out.Fault = cmp.Or(out.Fault, "its policy does not let it read all of this")
 			continue
 		}
-		reached, fault, err := o.one(snap, placed, want, func(prefix string) bool { return asker == o.Self || rights.MayReadPath(asker, prefix) })
+		reached, fault, err := o.one(snap, placed, want, mayRead, behind)
 		if err != nil {
 			fault = "its store cannot be read" // it has an alarm
 		}
@@ -82,12 +87,17 @@ func (o Responder) forWriter(snap kv.Snapshot, rights *acl.Policy, asker record.
 }
 
 // one returns how far the agent is with one path, and what holds it up on the way to want.
-func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progress.Stage, mayRead func(prefix string) bool) (r progress.Reached, fault string, err error) {
+func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progress.Stage, mayRead func(prefix string) bool,
+	behind func() time.Duration,
+) (r progress.Reached, fault string, err error) {
 	shown, visible, err := snap.Shown(placed.Path)
 	if err != nil {
 		return r, "", err
 	}
 	r.Shown = shown
+	if !visible && shown == placed.Version && o.expiredEarly(snap, placed, behind) {
+		return r, "its clock is ahead, so the value has expired there", nil
+	}
 	stored, err := snap.Holds(o.Network.PathKey(placed.Path), placed.Version)
 	if err != nil || !stored {
 		return r, "", err
@@ -101,6 +111,25 @@ func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progr
 		}
 	}
 	return r, fault, nil
+}
+
+// expiredEarly reports whether a version that shows nothing here is a value that has not expired by the asker's clock. Store and mirrors
+// are done with it, as with a delete, although this host lacks what the asker waits for.
+func (o Responder) expiredEarly(snap kv.Snapshot, placed progress.PathVersion, behind func() time.Duration) bool {
+	const noise = time.Second // of a measured skew
+	item, err := snap.Version(placed.Path, placed.Version)
+	return err == nil && !item.Expires.IsZero() && behind() > noise && item.Expires.After(o.Now().Add(-behind()))
+}
+
+// behind returns how far the clock of a host is behind this one's, or zero if that is unknown.
+func (o Responder) behind(host record.PublicKey) time.Duration {
+	id := host.String()
+	for _, p := range o.Peers.Peers() {
+		if p.GetPeerId() == id {
+			return -time.Duration(p.GetClockSkewMs() * float64(time.Millisecond))
+		}
+	}
+	return 0
 }
 
 // Listing calls fn for each path that this agent shows and the reader may read, and returns the number of the other paths.
