@@ -33,7 +33,7 @@ func printWrite(env *cli.Env, w *apiv1.WriteResponse, done string) {
 	}
 }
 
-// explainMissing adds to a "not found" error of a path how many paths lie below it and the command that takes them, or who deleted it.
+// explainMissing adds to a "not found" error of a path how many paths lie below it and the command that takes them, or why it is gone.
 func explainMissing(ctx context.Context, env *cli.Env, path string, err error, command string) error {
 	e := api.ErrorOf(err)
 	if e == nil || e.Code != api.CodeNotFound {
@@ -47,6 +47,9 @@ func explainMissing(ctx context.Context, env *cli.Env, path string, err error, c
 		return e
 	}
 	last := r.GetEntries()[0]
+	if last.GetExpires() != nil {
+		return e.WithHint("it expired at %s; %s wrote it at %s", api.UTC(last.GetExpires().AsTime()), cli.AuthorOf(last), cli.TimeOf(last.GetHlc()))
+	}
 	hlc, err := record.ParseHLC(last.GetHlc())
 	if err != nil {
 		return e
