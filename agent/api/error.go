@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -134,6 +135,9 @@ func unreachable(err error) *Error {
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		e.Message = "no agent at " + at + ": " + errno.Error()
 	}
+	if _, ok := errors.AsType[*net.DNSError](err); ok {
+		e.Hint = "check the host name in --server, and the name servers of this machine"
+	}
 	if errors.Is(err, os.ErrPermission) {
 		e.Message = "no access to the agent at " + at
 		e.Hint = "use sudo, or add your user to the group of the socket (api.socket_group, else syncagent): usermod -aG GROUP USER"
@@ -148,8 +152,11 @@ func tlsFailure(err error) *Error {
 			Hint: "the certificate must belong to an identity key in the policy, or be signed by an authority in api.tls.client_ca there; the log of that agent says more"}
 	}
 	if bad, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return &Error{Code: CodeUnreachable, Err: err, Message: "the server is not who it should be: " + bad.Err.Error(),
-			Hint: "name the authority that signed its certificate with --ca; the certificate must contain the host name in --server"}
+		hint := "name the authority that signed its certificate with --ca; the certificate must contain the host name in --server"
+		if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+			hint = "if the clock of this machine is right (date -u), renew the certificate in api.tls.cert on that host"
+		}
+		return &Error{Code: CodeUnreachable, Err: err, Message: "the server is not who it should be: " + bad.Err.Error(), Hint: hint}
 	}
 	if header, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		return &Error{Code: CodeUnreachable, Err: err, Message: "the server does not speak TLS: " + header.Msg, Hint: "use the port of api.tls.listen in --server"}

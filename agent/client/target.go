@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -31,9 +30,6 @@ type Target struct {
 	// CA is a file of the authorities that may sign for the agent; empty: those of the system.
 	CA string
 }
-
-// identityCertLife is how long a certificate is valid that is made for one connection.
-const identityCertLife = 24 * time.Hour
 
 // socket reports whether the target is a unix socket.
 func (t Target) socket() bool { return !strings.Contains(t.Address, "://") }
@@ -88,7 +84,7 @@ func (t Target) certificate() (*tls.Certificate, error) {
 		if err != nil {
 			return nil, err
 		}
-		c, err := keys.Certificate(key, identityCertLife)
+		c, err := keys.TimelessCertificate(key)
 		return &c, err
 	}
 	if err := keys.CheckMode(t.Key); err != nil {

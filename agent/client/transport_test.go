@@ -112,3 +112,19 @@ func mortalHost(t *testing.T, server string) (address string, die func()) {
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
+
+// The agent checks the dates of the certificate by its own clock.
+func TestCertificateOfAnIdentityIsValidByAnyClock(t *testing.T) {
+	_, key := writeTLSFiles(t, nil)
+	c, err := Target{Key: key}.certificate()
+	if err != nil {
+		t.Fatal(err)
+	}
+	leaf, err := x509.ParseCertificate(c.Certificate[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if leaf.NotBefore.After(time.Unix(0, 0)) || leaf.NotAfter.Before(time.Now().AddDate(100, 0, 0)) {
+		t.Errorf("valid from %s to %s", leaf.NotBefore, leaf.NotAfter)
+	}
+}

@@ -141,7 +141,20 @@ func CheckMode(file string) error {
 
 // Certificate makes a certificate of an identity key, signed by itself: for the API the key says who it is.
 func Certificate(key ed25519.PrivateKey, valid time.Duration) (tls.Certificate, error) {
-	t := Template(wire.KeyString([32]byte(key.Public().(ed25519.PublicKey))), valid)
+	return selfSigned(key, Template("", valid))
+}
+
+// TimelessCertificate is Certificate for a single connection, valid whatever the clocks of both sides say. The handshake proves the key,
+// and the policy decides how long that counts.
+func TimelessCertificate(key ed25519.PrivateKey) (tls.Certificate, error) {
+	t := Template("", 0)
+	t.NotBefore = time.Date(1950, 1, 1, 0, 0, 0, 0, time.UTC)
+	t.NotAfter = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC) // "no expiry" in RFC 5280
+	return selfSigned(key, t)
+}
+
+func selfSigned(key ed25519.PrivateKey, t *x509.Certificate) (tls.Certificate, error) {
+	t.Subject.CommonName = wire.KeyString([32]byte(key.Public().(ed25519.PublicKey)))
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
 	if err != nil {
