@@ -247,6 +247,8 @@ func (d *crashDisk) MkdirAll(p string, mode fs.FileMode) error {
 
 func (d *crashDisk) MountPoint(string) string { return "/" }
 
+func (d *crashDisk) ReadOnly(string) bool { return false }
+
 func (d *crashDisk) MountsBelow(string) ([]string, error) { return nil, nil }
 
 func (d *crashDisk) OpenDir(p string) (fsys.Dir, error) {

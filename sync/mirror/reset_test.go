@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/rootdir"
 	"syncagent/sync/trigger"
 )
 
@@ -73,6 +75,40 @@ func TestG8_EmptyDirectoryIsFilledUnlessItsMountIsMissing(t *testing.T) {
 				}
 				b.expectSource(map[string]string{"a": "1", "d/b": "2"})
 			}
+		}
+	}
+}
+
+// sandboxDisk is read-only, except for one bind mount while that is there.
+type sandboxDisk struct{ mountDisk }
+
+func (d *sandboxDisk) ReadOnly(string) bool { return d.missing }
+
+// A deployment copies the directory with its marker, and renames the copy. ReadWritePaths= stays with the old one.
+func TestReadOnlyCopyOfTheDirectoryAsksForARestart(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []Mode{ModePull, ModeBoth, ModePush} {
+		b := pushBench(t, mode)
+		b.write("a", "1")
+		d := &sandboxDisk{mountDisk{at: b.dir}}
+		m := b.twoWay()
+		m.disk = d
+		if err := m.Once(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(os.Rename(b.dir, b.dir+".old"), os.CopyFS(b.dir, os.DirFS(b.dir+".old"))); err != nil {
+			t.Fatal(err)
+		}
+		d.missing = true
+		err := m.Once(t.Context())
+		if mode == ModePush && err != nil || mode != ModePush && rootdir.CauseOf(err) != cause.Unbound {
+			t.Errorf("mode %s: error %v", mode, err)
+		}
+		d.missing = false
+		m = b.twoWay()
+		m.disk = d
+		if err := m.Once(t.Context()); err != nil {
+			t.Errorf("mode %s, after the restart: %v", mode, err)
 		}
 	}
 }

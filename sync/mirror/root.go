@@ -7,8 +7,6 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
 	"syncagent/internal/pause"
 	"syncagent/internal/safepath"
 	"syncagent/sync/mirror/internal/fsys"
@@ -114,17 +112,7 @@ func (m *Mirror) openRoot(j *journal.Journal, owner ids) (*rootdir.Root, error) 
 	o := m.rootOptions(j)
 	o.Owner, o.Group = owner.user, owner.group
 	o.TakeOver, o.Renew = asked, how == continues
-	r, err := rootdir.Open(o)
-	var halt *rootdir.HaltError
-	if mount := o.Header.Mount; errors.As(err, &halt) && mount != "" && m.disk.MountPoint(mount) != mount {
-		halt.Reason += ", and nothing is mounted at " + mount + " any more"
-		if errors.Is(unix.Access(m.o.Dir, unix.W_OK), unix.EROFS) {
-			halt.Unbound = true
-			halt.Reason += ". If a deployment replaced the directory, restart this service and do not reset the mirror: " +
-				"ReadWritePaths= of systemd stays with the old directory, unless it names the one above"
-		}
-	}
-	return r, err
+	return rootdir.OpenMounted(o, m.o.Mode != ModePush && m.Filled())
 }
 
 // header returns the first line of the journal for the directory as it is now.

@@ -31,6 +31,7 @@ type FS interface {
 	MkdirAll(path string, mode fs.FileMode) error
 	OpenDir(path string) (Dir, error)         // follows the links in the path that package safepath allows
 	MountPoint(path string) string            // where the file system of the path is mounted; empty: unknown
+	ReadOnly(path string) bool                // a read-only mount forbids writing there
 	MountsBelow(dir string) ([]string, error) // relative to dir, parents first
 }
 
@@ -421,6 +422,9 @@ func (OS) MountPoint(path string) string {
 	}
 	return path
 }
+
+// ReadOnly reports whether a read-only mount keeps this process from writing to a path.
+func (OS) ReadOnly(path string) bool { return errors.Is(unix.Access(path, unix.W_OK), unix.EROFS) }
 
 // Resolve makes a path absolute and follows the symbolic links in the part of it that exists.
 func Resolve(path string) string {

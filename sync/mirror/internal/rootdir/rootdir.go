@@ -164,6 +164,31 @@ func Open(o Options) (*Root, error) {
 	return r, nil
 }
 
+// OpenMounted is Open, with a HaltError that says so if the mount of the journal's header is gone. A mirror that has written to the
+// directory in this run also halts at a read-only copy of it: that has the right marker, but no change could reach it.
+func OpenMounted(o Options, hasWritten bool) (*Root, error) {
+	r, err := Open(o)
+	mount := o.Header.Mount
+	if mount == "" || o.FS.MountPoint(mount) == mount {
+		return r, err
+	}
+	unbound := o.FS.ReadOnly(o.Path)
+	if err == nil && unbound && hasWritten {
+		r, err = nil, errors.Join(o.halt("the directory is read-only"), r.Close())
+	}
+	halt, halted := errors.AsType[*HaltError](err)
+	if !halted {
+		return r, err
+	}
+	halt.Unbound = unbound
+	halt.Reason += ", and nothing is mounted at " + mount + " any more"
+	if unbound {
+		halt.Reason += ". If a deployment replaced the directory, restart this service and do not reset the mirror: " +
+			"ReadWritePaths= of systemd stays with the old directory, unless it names the one above"
+	}
+	return nil, err
+}
+
 // makeTop makes the root of a mirror and those above it that are missing, whatever the umask, so that the owner of the files
 // can come to them.
 func makeTop(d fsys.FS, dir string, owner, group int) error {
