@@ -99,7 +99,7 @@ func TestConfirmationTakesAChangePastCheckAndRollback(t *testing.T) {
 			status, _ := h.running().Status()
 			_, err := h.running().Confirm(w.t.Context(), status[0].GetName(), forAll)
 			w.must(err)
-			time.Sleep(simSettle / 4)
+			time.Sleep(time.Second) // no periodic look is needed
 		}
 		confirm(w.hosts[0], nil)
 		w.wantCurrent(w.hosts[0])

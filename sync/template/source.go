@@ -11,6 +11,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -289,6 +290,17 @@ func (s *Source) Watch(ctx context.Context, _, _ string, fn func(mirror.Change) 
 // Stalled reports whether Watch hangs, for instance on a file of this host that the template reads.
 func (s *Source) Stalled() bool { return s.work.Stalled() }
 
+// passConfirmation reports the confirmation of a used value as one of the file. The text stays the same, but may go live now.
+func (s *Source) passConfirmation(r *rendering, c mirror.Change, fn func(mirror.Change) error) error {
+	if !c.Deleted || !record.Confirms(c.Path) {
+		return nil
+	}
+	if _, uses := r.Used.Version(path.Dir(c.Path)); !uses {
+		return nil
+	}
+	return fn(mirror.Change{File: mirror.File{Path: record.Confirmation(s.Path(), r.file.Version)}, Deleted: true})
+}
+
 var errChanged = errors.New("a used value has changed")
 
 // changed returns nil when something is not as it was for a rendering, or when it is time to try again what failed. It hands on
@@ -306,6 +318,9 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 			watch <- s.store.Watch(ctx, prefix, r.cursor, func(c mirror.Change) error {
 				if c.Path == "" {
 					return reached(c)
+				}
+				if err := s.passConfirmation(r, c, reached); err != nil {
+					return err
 				}
 				_, uses := r.Used.Version(c.Path)
 				concerned = concerned || uses
