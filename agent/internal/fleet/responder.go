@@ -15,7 +15,7 @@ import (
 	"syncagent/internal/progress"
 )
 
-// Responder answers the questions of other members. It reveals nothing about paths that the asker may neither read nor write.
+// Responder answers the questions of other members. Of paths that the asker may not read, it reveals only what forWriter does.
 type Responder struct {
 	Self    record.PublicKey
 	Network record.NetworkID
@@ -75,9 +75,10 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 	return out
 }
 
-// forWriter tells a host that may only write a path whether a version is stored here, and nothing else. It needs that to leave.
+// forWriter tells a host whether a version that it may have written is stored here, and nothing else. It needs that to leave, also if
+// it has lost the right to the path and the policy keeps the version.
 func (o Responder) forWriter(snap kv.Snapshot, rights *acl.Policy, asker record.PublicKey, placed progress.PathVersion) (r progress.Reached) {
-	if !rights.MayWritePath(asker, placed.Path) || !rights.MayReadPath(o.Self, placed.Path) {
+	if !rights.MayReadPath(o.Self, placed.Path) || !rights.Allowed(asker, o.Network.Tags(placed.Path), placed.Version) {
 		return r
 	}
 	if stored, err := snap.Holds(o.Network.PathKey(placed.Path), placed.Version); err == nil && stored {
