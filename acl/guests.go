@@ -28,6 +28,8 @@ type Guest struct {
 	Seen    time.Time // the last time that it said it lives
 	Stopped bool      // it said then that its agent ends. It stays a member, but takes no place of its invitation
 	Until   time.Time // when it was away for too long; zero: it was not
+
+	FollowsHandovers bool // its last heartbeat is of a release that can follow a handover
 }
 
 // Away returns how long it may be away.
@@ -236,6 +238,7 @@ func guestOf(seen []record.Sighting, invitations map[record.PublicKey][]Invitati
 		}
 	}
 	g.Alias, g.Stopped = GuestAlias(g.Name, g.Key), last == record.Stops
+	g.FollowsHandovers = last != record.Renames // pulses came with the same release
 	slices.SortStableFunc(g.By, func(a, b Invitation) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Name, b.Name)) })
 	until := g.Seen.Add(g.Away())
 	if last != record.Renames && last != record.Stops {

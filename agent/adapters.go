@@ -48,6 +48,8 @@ func (n ownNetwork) Peers() []*apiv1.Peer {
 			Equal:        p.Equal,
 			PolicySerial: p.Serial,
 			Error:        p.DialError,
+
+			FollowsHandovers: p.FollowsHandovers,
 		}
 		if !p.LastSync.IsZero() {
 			peers[i].LastSyncS = new(time.Since(p.LastSync).Seconds())

@@ -26,6 +26,8 @@ type PeerStatus struct {
 	Skew        time.Duration // its agent time minus ours
 	Incarnation uint64        // of its store
 	DialError   string        // why it could not be reached; empty while it is connected
+	// FollowsHandovers is set if the peer has shown, now or earlier, that its release can follow a handover of the admin keys.
+	FollowsHandovers bool
 	// LastArriving is when bytes last came from it that completed no frame, so that the replica could not see them yet. It moves
 	// every second while a transfer is under way on a slow line. Pings, digests and other small frames never move it.
 	LastArriving time.Time
@@ -77,6 +79,10 @@ func (n *Node) Peers() []PeerStatus {
 		}
 		s.mu.Unlock()
 		out = append(out, p)
+	}
+	for i := range out {
+		r, _ := n.book.Get(out[i].Peer.PeerID())
+		out[i].FollowsHandovers = r.FollowsHandovers
 	}
 	slices.SortFunc(out, func(a, b PeerStatus) int {
 		return cmp.Or(cmp.Compare(a.Alias, b.Alias), record.CompareKeys(a.Peer, b.Peer))

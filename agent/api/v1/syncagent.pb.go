@@ -3644,9 +3644,11 @@ type Peer struct {
 	// Its clock minus ours.
 	ClockSkewMs *float64 `protobuf:"fixed64,12,opt,name=clock_skew_ms,json=clockSkewMs,proto3,oneof" json:"clock_skew_ms,omitempty"`
 	// Why it could not be reached at the last attempt; empty while it is connected, or if no address of it is known.
-	Error         string `protobuf:"bytes,13,opt,name=error,proto3" json:"error,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Error string `protobuf:"bytes,13,opt,name=error,proto3" json:"error,omitempty"`
+	// It has shown, now or earlier, that its release can follow a handover of the admin keys.
+	FollowsHandovers bool `protobuf:"varint,14,opt,name=follows_handovers,json=followsHandovers,proto3" json:"follows_handovers,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Peer) Reset() {
@@ -3768,6 +3770,13 @@ func (x *Peer) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *Peer) GetFollowsHandovers() bool {
+	if x != nil {
+		return x.FollowsHandovers
+	}
+	return false
 }
 
 type Mirror struct {
@@ -7055,9 +7064,11 @@ type Host struct {
 	Invitations []string `protobuf:"bytes,8,rep,name=invitations,proto3" json:"invitations,omitempty"`
 	Echo        Echo     `protobuf:"varint,9,opt,name=echo,proto3,enum=syncagent.v1.Echo" json:"echo,omitempty"`
 	// It came by an invitation and has said that it stops, so it takes no place of the invitation.
-	Stopped       bool `protobuf:"varint,10,opt,name=stopped,proto3" json:"stopped,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Stopped bool `protobuf:"varint,10,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	// As in Peer. It is also known of a host that is away.
+	FollowsHandovers bool `protobuf:"varint,11,opt,name=follows_handovers,json=followsHandovers,proto3" json:"follows_handovers,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Host) Reset() {
@@ -7156,6 +7167,13 @@ func (x *Host) GetEcho() Echo {
 func (x *Host) GetStopped() bool {
 	if x != nil {
 		return x.Stopped
+	}
+	return false
+}
+
+func (x *Host) GetFollowsHandovers() bool {
+	if x != nil {
+		return x.FollowsHandovers
 	}
 	return false
 }
@@ -9077,7 +9095,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x12\n" +
 	"\x04hint\x18\x04 \x01(\tR\x04hint\x12\x18\n" +
 	"\asubject\x18\x05 \x01(\tR\asubject\x12\x16\n" +
-	"\x06prefix\x18\x06 \x01(\tR\x06prefix\"\x9c\x03\n" +
+	"\x06prefix\x18\x06 \x01(\tR\x06prefix\"\xc9\x03\n" +
 	"\x04Peer\x12\x17\n" +
 	"\apeer_id\x18\x01 \x01(\tR\x06peerId\x12\x14\n" +
 	"\x05alias\x18\x02 \x01(\tR\x05alias\x12\x1c\n" +
@@ -9093,7 +9111,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	" \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\v \x01(\tR\aversion\x12'\n" +
 	"\rclock_skew_ms\x18\f \x01(\x01H\x02R\vclockSkewMs\x88\x01\x01\x12\x14\n" +
-	"\x05error\x18\r \x01(\tR\x05errorB\x0e\n" +
+	"\x05error\x18\r \x01(\tR\x05error\x12+\n" +
+	"\x11follows_handovers\x18\x0e \x01(\bR\x10followsHandoversB\x0e\n" +
 	"\f_last_sync_sB\t\n" +
 	"\a_rtt_msB\x10\n" +
 	"\x0e_clock_skew_ms\"\x97\x03\n" +
@@ -9321,7 +9340,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x12\n" +
 	"\x04echo\x18\x02 \x01(\bR\x04echo\"9\n" +
 	"\rHostsResponse\x12(\n" +
-	"\x05hosts\x18\x01 \x03(\v2\x12.syncagent.v1.HostR\x05hosts\"\xc0\x02\n" +
+	"\x05hosts\x18\x01 \x03(\v2\x12.syncagent.v1.HostR\x05hosts\"\xed\x02\n" +
 	"\x04Host\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x18\n" +
@@ -9333,7 +9352,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\vinvitations\x18\b \x03(\tR\vinvitations\x12&\n" +
 	"\x04echo\x18\t \x01(\x0e2\x12.syncagent.v1.EchoR\x04echo\x12\x18\n" +
 	"\astopped\x18\n" +
-	" \x01(\bR\astopped\"\xfa\x03\n" +
+	" \x01(\bR\astopped\x12+\n" +
+	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\"\xfa\x03\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +

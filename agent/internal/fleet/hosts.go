@@ -40,6 +40,7 @@ func (q *Querier) Hosts(ctx context.Context, r *connect.Request[apiv1.HostsReque
 			h.Invitations = append(h.Invitations, i.Name)
 		}
 		h.Stopped = g.Stopped
+		h.FollowsHandovers = h.FollowsHandovers || g.FollowsHandovers // heartbeats reach every host, address records may not
 	}
 	return connect.NewResponse(&apiv1.HostsResponse{Hosts: hosts}), nil
 }
@@ -48,7 +49,8 @@ func (q *Querier) Hosts(ctx context.Context, r *connect.Request[apiv1.HostsReque
 func SeenBy(hosts []*apiv1.Host, mayRead func(prefix string) bool) []*apiv1.Host {
 	out := make([]*apiv1.Host, len(hosts))
 	for i, h := range hosts {
-		out[i] = &apiv1.Host{Name: h.Name, PeerId: h.PeerId, Version: h.Version, State: h.State, Error: h.Error, Behind: h.Behind}
+		out[i] = &apiv1.Host{Name: h.Name, PeerId: h.PeerId, Version: h.Version, State: h.State, Error: h.Error, Behind: h.Behind,
+			FollowsHandovers: h.FollowsHandovers}
 		if h.Report != nil {
 			out[i].Report = narrowed(h.Report, mayRead)
 		}
@@ -91,7 +93,7 @@ func (q *Querier) Waiting(ctx context.Context, _ *connect.Request[apiv1.WaitingR
 func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.Host {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	own := &apiv1.Host{Name: q.ownName(), PeerId: q.own.Self.String(), Version: q.version, Report: q.own.report()}
+	own := &apiv1.Host{Name: q.ownName(), PeerId: q.own.Self.String(), Version: q.version, FollowsHandovers: true, Report: q.own.report()}
 	own.State = stateOfHost(own)
 	hosts := []*apiv1.Host{own}
 	p := q.own.Store.Policy()
@@ -101,7 +103,7 @@ func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.
 		if err != nil || !p.Member(key) {
 			continue
 		}
-		h := &apiv1.Host{Name: PeerName(peer), PeerId: peer.GetPeerId(), Version: peer.GetVersion()}
+		h := &apiv1.Host{Name: PeerName(peer), PeerId: peer.GetPeerId(), Version: peer.GetVersion(), FollowsHandovers: peer.GetFollowsHandovers()}
 		hosts = append(hosts, h)
 		if p.Stopped(key) && !peer.GetConnected() {
 			h.State, h.Error = apiv1.HostState_HOST_STATE_AWAY, "its agent was stopped"

@@ -50,7 +50,10 @@ type Record struct {
 	Signed []byte // as it is sent to others
 	Addrs  []ma.Multiaddr
 	Met    uint64 // higher for a peer that was connected more recently
-	seq    uint64
+	// FollowsHandovers is set if the record was signed by a release that can follow a handover of the admin keys.
+	FollowsHandovers bool
+
+	seq uint64
 }
 
 // bookFile is the layout of the file. The records prove themselves. The peer that was connected most recently comes first.
@@ -93,7 +96,7 @@ func verify(signed []byte) (peer.ID, Record, error) {
 	if len(signed) > codec.MaxAddrRecord {
 		return "", Record{}, codec.Invalidf("address record of %d bytes", len(signed))
 	}
-	var r peer.PeerRecord
+	var r payload
 	env, err := envelope.ConsumeTypedEnvelope(signed, &r)
 	if err != nil {
 		return "", Record{}, codec.Invalidf("address record: %v", err)
@@ -104,7 +107,7 @@ func verify(signed []byte) (peer.ID, Record, error) {
 	if len(r.Addrs) > peeraddr.MaxPerPeer {
 		r.Addrs = r.Addrs[:peeraddr.MaxPerPeer]
 	}
-	return r.PeerID, Record{Signed: bytes.Clone(signed), seq: r.Seq, Addrs: r.Addrs}, nil
+	return r.PeerID, Record{Signed: bytes.Clone(signed), seq: r.Seq, Addrs: r.Addrs, FollowsHandovers: r.followsHandovers}, nil
 }
 
 // Verify checks the signature of a record and returns whose it is. It skips the check for a record that the book holds.
@@ -176,15 +179,17 @@ func (b *Book) All() map[peer.ID]Record {
 	return maps.Clone(b.peers)
 }
 
-// SignOwn keeps a new record of this host's addresses if they changed, and reports whether they did. The record is newer than the
-// last one even if the clock was set back. If not all addresses fit, those in use come first, then those in the last record.
+// SignOwn keeps a new record of this host's addresses if they changed, or an earlier release signed the last one, and reports whether
+// it did. The record is newer than the last one even if the clock was set back. If not all addresses fit, those in use come first, then
+// those in the last record.
 func (b *Book) SignOwn(key crypto.PrivKey, self peer.ID, addrs []ma.Multiaddr, inUse func(ma.Multiaddr) bool) (changed bool, err error) {
 	old, known := b.Get(self)
 	addrs = mostUseful(addrs, old.Addrs, inUse)
-	if known && sameAddrs(old.Addrs, addrs) {
+	if known && old.FollowsHandovers && sameAddrs(old.Addrs, addrs) {
 		return false, nil
 	}
-	r := &peer.PeerRecord{PeerID: self, Addrs: addrs, Seq: max(uint64(time.Now().UnixNano()), old.seq+1)}
+	r := &payload{followsHandovers: true}
+	r.PeerID, r.Addrs, r.Seq = self, addrs, max(uint64(time.Now().UnixNano()), old.seq+1)
 	env, err := envelope.Seal(r, key)
 	if err != nil {
 		return false, fmt.Errorf("sign address record: %w", err)

@@ -2,6 +2,7 @@ package aclcmd
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -23,7 +24,7 @@ const (
 type followers struct {
 	done    []string // trust the new keys
 	pending []string // will, when the policy arrives
-	silent  []string // did not answer
+	silent  []string // did not answer, but have shown that their release can follow
 	unable  []string // with the reason
 }
 
@@ -35,8 +36,10 @@ func sortFollowers(hosts []*apiv1.Host, network *hostcmd.Network) (f followers) 
 		now := acl.Pin(network.ID, trusted)
 		then, _ := now.Follow(network.Chain())
 		switch {
-		case !answers(h):
+		case !answers(h) && h.GetFollowsHandovers():
 			f.silent = append(f.silent, h.GetName())
+		case !answers(h):
+			f.unable = append(f.unable, h.GetName()+": it does not answer, and has not shown that its release can follow")
 		case len(trusted) == 0:
 			f.unable = append(f.unable, h.GetName()+": its release is too old")
 		case slices.Equal(now.Keys(), want):
@@ -62,14 +65,45 @@ func askFollowers(ctx context.Context, env *cli.Env, network *hostcmd.Network) (
 	return sortFollowers(r.GetHosts(), network), err
 }
 
-// checkFollowers refuses a handover that would cut hosts off, unless the admin accepts that.
-func checkFollowers(ctx context.Context, env *cli.Env, network *hostcmd.Network, cutOff bool) error {
-	f, err := askFollowers(ctx, env, network)
-	if err != nil || len(f.unable) == 0 || cutOff {
+// membersUnder returns the hosts that an earlier policy admits. A thief's hosts are not among them. Those that a thief has put out are,
+// and nothing is known of them.
+func membersUnder(earlier *acl.Policy, present []*apiv1.Host) (hosts []*apiv1.Host) {
+	named, invitations := map[string]string{}, map[string]bool{}
+	for _, key := range earlier.Members() {
+		named[key.String()] = earlier.Alias(key)
+	}
+	for _, i := range earlier.File().Invitations() {
+		invitations[i.Name] = true
+	}
+	for _, h := range present {
+		_, stays := named[h.GetPeerId()]
+		if stays || slices.ContainsFunc(h.GetInvitations(), func(name string) bool { return invitations[name] }) {
+			hosts = append(hosts, h)
+		}
+		delete(named, h.GetPeerId())
+	}
+	for _, name := range slices.Sorted(maps.Values(named)) {
+		hosts = append(hosts, &apiv1.Host{Name: name, State: apiv1.HostState_HOST_STATE_AWAY})
+	}
+	return hosts
+}
+
+// checkFollowers refuses a handover that would cut hosts off. Earlier is the text to which it goes back, or nil.
+func checkFollowers(ctx context.Context, env *cli.Env, network *hostcmd.Network, earlier *acl.Signed) error {
+	r, err := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{})
+	if err != nil {
 		return err
 	}
-	return api.Errorf(api.CodePrecondition, "nothing changed: these hosts cannot follow, so they would get no later policy or revocation:\n  %s", strings.Join(f.unable, "\n  ")).
-		WithHint("upgrade them, or correct admins in their configurations; --cut-off goes on without them")
+	hosts := r.GetHosts()
+	if earlier != nil {
+		hosts = membersUnder(acl.CompileFile(network.ID, earlier.File), hosts)
+	}
+	f := sortFollowers(hosts, network)
+	if len(f.unable) == 0 {
+		return nil
+	}
+	return api.Errorf(api.CodePrecondition, "nothing changed: a host that cannot follow gets no later policy or revocation:\n  %s", strings.Join(f.unable, "\n  ")).
+		WithHint("start and upgrade them, retire them, or correct admins in their configurations; --cut-off goes on without them")
 }
 
 // awaitFollowers waits until the hosts that answer trust the new keys, and names all that do not.
@@ -84,10 +118,10 @@ func awaitFollowers(ctx context.Context, env *cli.Env, network *hostcmd.Network)
 	}
 	env.Note("%d of %d hosts trust these keys", len(f.done), len(f.done)+len(f.pending)+len(f.silent)+len(f.unable))
 	if len(f.unable) > 0 {
-		env.Warn("%s", cli.Listed("these hosts are cut off from later policies", f.unable))
+		env.Warn("%s", cli.Listed("these hosts get no later policy until they can follow", f.unable))
 	}
 	if len(f.silent) > 0 {
-		env.Warn("%s", cli.Listed("these hosts did not answer; they follow when they are back, unless their release is too old", f.silent))
+		env.Warn("%s", cli.Listed("these hosts did not answer; they follow when they are back", f.silent))
 	}
 	if len(f.pending) > 0 {
 		return api.Errorf(api.CodeTimeout, "%s", cli.Listed("the handover is in force here, but these hosts have not followed yet", f.pending)).

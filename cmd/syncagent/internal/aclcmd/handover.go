@@ -39,8 +39,9 @@ write several keys to one pipe.
 The new keys sign the policy in force. If a thief may have changed it, find the last good one
 with ` + "`syncagent acl log`" + `, and name it with --from.
 
-Hosts of earlier releases cannot follow. The command names them, and needs --cut-off to go on:
-they then get no later policy, and trust the old keys until they are upgraded.
+Hosts of earlier releases cannot follow: they get no later policy, and trust the old keys until
+they are upgraded. The command names them, and needs --cut-off to go on. It does the same for a
+host that is away and has not shown that its release can follow.
 
 Without KEY, list the admin keys that each host trusts.`,
 		Example: "  syncagent acl handover new.key --admin-key admin.key\n" +
@@ -75,10 +76,16 @@ func runHandover(ctx context.Context, env *cli.Env, args []string, o handoverOpt
 	if err != nil {
 		return err
 	}
-	if err := checkFollowers(ctx, env, admin.Network, o.cutOff); err != nil {
+	good, err := lastGoodPolicy(ctx, env, admin, o.from)
+	if err != nil {
 		return err
 	}
-	if err := signForSuccessor(ctx, env, admin, o); err != nil {
+	if !o.cutOff {
+		if err := checkFollowers(ctx, env, admin.Network, good); err != nil {
+			return err
+		}
+	}
+	if err := signForSuccessor(ctx, env, admin, good, o.loss); err != nil {
 		return err
 	}
 	env.Note("the admins are now %s", acl.JoinKeys(to, ", "))
@@ -126,27 +133,32 @@ func handoverKeys(network *hostcmd.Network, args, files []string) (to []record.P
 	return to, signers, nil
 }
 
-// signForSuccessor puts the policy in force that carries the handover.
-func signForSuccessor(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, o handoverOptions) error {
-	return applyAs(ctx, env, admin, guardLoss(env, o.loss), ofTextInForce(func(p *change) ([]byte, error) {
+// lastGoodPolicy returns the text that --from names, or nil without that flag.
+func lastGoodPolicy(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, from string) (*acl.Signed, error) {
+	if from == "" {
+		return nil, nil
+	}
+	chosen, err := choosePolicy(ctx, env, []string{from})
+	if err != nil {
+		return nil, err
+	}
+	good, err := acl.ParseSigned(chosen.GetSigned())
+	if err != nil {
+		return nil, err
+	}
+	return good, admin.CheckBase(good)
+}
+
+// signForSuccessor puts the policy in force that carries the handover. It goes back to the good text, unless that is nil.
+func signForSuccessor(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, good *acl.Signed, loss lossOptions) error {
+	return applyAs(ctx, env, admin, guardLoss(env, loss), ofTextInForce(func(p *change) ([]byte, error) {
 		p.handsOver = true
 		p.once = true // the admin has not seen a policy that came between, and it may be a thief's
 		if err := refuseHostKeys(p.now, admin.Admins); err != nil {
 			return nil, err
 		}
-		if o.from == "" {
+		if good == nil {
 			return p.now.Text, nil
-		}
-		chosen, err := choosePolicy(ctx, env, []string{o.from})
-		if err != nil {
-			return nil, err
-		}
-		good, err := acl.ParseSigned(chosen.GetSigned())
-		if err != nil {
-			return nil, err
-		}
-		if err := admin.CheckBase(good); err != nil {
-			return nil, err
 		}
 		return p.startAfresh(good)
 	}))
