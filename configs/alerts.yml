@@ -49,8 +49,11 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: *shared
+      # By a clock that is far ahead, every certificate has expired.
       - alert: SyncagentCertificateExpires
-        expr: count by (job) (syncagent_certificate_seconds < 86400 and on (instance) syncagent_alarm{code="certificate-ends"} > 0)
+        expr: >-
+          count by (job) (syncagent_certificate_seconds < 86400 and on (instance) syncagent_alarm{code="certificate-ends"} > 0
+            unless on (instance) syncagent_alarm{code="clock-off"})
         for: 2m
         labels: {severity: page}
         annotations:

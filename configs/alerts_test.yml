@@ -59,6 +59,17 @@ tests:
           - {labels: '{alertname="SyncagentCertificateExpires", severity="page"}', value: 1}
           - {labels: '{alertname="SyncagentDiverged", severity="warning"}', value: 1}
 
+  - name: a clock that is a year ahead pages once
+    interval: 1m
+    input_series:
+      - {series: 'syncagent_alarm{instance="a",code="clock-off"}', values: '1x10'}
+      - {series: 'syncagent_alarm{instance="a",code="certificate-ends"}', values: '1x10'}
+      - {series: 'syncagent_certificate_seconds{instance="a"}', values: '-5x10'}
+    promql_expr_test:
+      - expr: count by (code, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{code="clock-off", severity="page"}', value: 1}]
+
   - name: a certificate with a week left wakes nobody
     interval: 1m
     input_series:
