@@ -2,6 +2,7 @@ package mirrorcmd
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -84,6 +85,9 @@ func newSetup(env *cli.Env, f *fileFlags, m *config.ChangeConfig) (s mirrors.Set
 	case m.Debounce.Min > 0 && m.Rollback:
 		return s, cli.Usagef("--debounce cannot be used with --rollback, which runs --on-change at once")
 	}
+	if err := f.keepFromCommands(); err != nil {
+		return s, err
+	}
 	s.Shell, s.Service = true, unit.OwnName()
 	s.StateDir, err = f.journalDir()
 	if err != nil {
@@ -91,6 +95,26 @@ func newSetup(env *cli.Env, f *fileFlags, m *config.ChangeConfig) (s mirrors.Set
 	}
 	s.Log, _, err = agent.NewLogger(env.RawStderr, agent.LogConfig{Level: env.LogLevel(), Format: "auto"})
 	return s, err
+}
+
+// keepFromCommands removes the variables that set this mirror's commands, and how they run, from the environment that these inherit.
+// A command that calls syncagent mirror or render itself would otherwise be run again by that call, without end.
+func (f *fileFlags) keepFromCommands() error {
+	if f.cmd == nil { // no flags were read
+		return nil
+	}
+	names := []string{"triggers-dir"}
+	for field := range reflect.TypeFor[config.ChangeConfig]().Fields() {
+		names = append(names, config.FlagName(field.Tag.Get("yaml")))
+	}
+	for _, name := range names {
+		if flag := f.cmd.Flags().Lookup(name); flag != nil {
+			if err := os.Unsetenv(cli.VariableOf(f.cmd, flag)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // journalDir returns where a mirror records which files it wrote: it removes only those.
