@@ -48,7 +48,7 @@ func explainMissing(ctx context.Context, env *cli.Env, path string, err error, c
 	}
 	last := r.GetEntries()[0]
 	if last.GetExpires() != nil {
-		return e.WithHint("it expired at %s; %s wrote it at %s", api.UTC(last.GetExpires().AsTime()), cli.AuthorOf(last), cli.TimeOf(last.GetHlc()))
+		return e.WithHint("it expired at %s; %s wrote it at %s", last.GetExpires().AsTime().Format(time.RFC3339), cli.AuthorOf(last), cli.TimeOf(last.GetHlc()))
 	}
 	hlc, err := record.ParseHLC(last.GetHlc())
 	if err != nil {
