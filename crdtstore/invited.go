@@ -121,12 +121,17 @@ func (s *Store) Admit(ctx context.Context, host record.PublicKey, block []byte) 
 	}
 	p := s.Policy()
 	if g, _ := p.Guest(host); !g.Until.IsZero() {
-		return fmt.Errorf("%w: this host's clock is %s behind", ErrInvitation, s.AgentTime().Sub(g.Seen).Round(time.Second))
+		return wrongClock(s.AgentTime().Sub(g.Seen), "behind")
 	}
 	if !p.Member(host) {
 		return fmt.Errorf("%w: the policy names this host or its name, or the group of the invitation may not replicate", ErrInvitation)
 	}
 	return nil
+}
+
+// wrongClock refuses a host for its clock. Only this text reaches that host, so it has the remedy.
+func wrongClock(by time.Duration, way string) error {
+	return fmt.Errorf("%w: this host's clock is %s %s; set it, and the host joins within two minutes", ErrInvitation, by.Round(time.Second), way)
 }
 
 // checkFirst checks what the rules for policies cannot: they must give the same result everywhere, whatever the time.
@@ -147,7 +152,7 @@ func (s *Store) checkFirst(host record.PublicKey, raw []byte) error {
 			return fmt.Errorf("%w: a first block with something else than an admission", record.ErrFormat)
 		}
 		if ahead := time.UnixMilli(w.HLC.Milli()).Sub(now); ahead > admissionAhead {
-			return fmt.Errorf("%w: this host's clock is %s ahead", ErrInvitation, ahead.Round(time.Second))
+			return wrongClock(ahead, "ahead")
 		}
 		for _, i := range p.File().Invitations() {
 			if i.Key == w.Author && !p.Revoked(i.Key) {

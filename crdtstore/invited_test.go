@@ -179,8 +179,8 @@ func TestInvitationsNotTaken(t *testing.T) {
 		{name: "revoked", hosts: 1, lines: []string{"revoke " + record.KeyOf(testKey("invitation")).String()}, want: "it is revoked, or not known here yet"},
 		{name: "full", hosts: 1, want: "all 1 hosts of it are there"},
 		{name: "ended", hosts: 2, now: 31 * 24 * time.Hour, want: "it ended on 2026-10-"},
-		{name: "ahead", hosts: 2, ahead: 47 * time.Minute, want: "this host's clock is 47m0s ahead"},
-		{name: "behind", hosts: 2, ahead: -21 * 24 * time.Hour, want: "this host's clock is 504h0m0s behind"},
+		{name: "ahead", hosts: 2, ahead: 47 * time.Minute, want: "this host's clock is 47m0s ahead; set it"},
+		{name: "behind", hosts: 2, ahead: -21 * 24 * time.Hour, want: "this host's clock is 504h0m0s behind; set it"},
 		{name: "former", hosts: 2, lines: []string{"former " + record.KeyOf(testKey("former")).String()}, want: "the policy names this host"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

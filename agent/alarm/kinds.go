@@ -45,7 +45,7 @@ var Kinds = []Kind{
 	{p2p.AlarmUnproven, "this host is connected only to hosts that it cannot take for members, so it gets no values; they may be invited hosts that run an older version",
 		"name another member: syncagent join TOKEN --peer HOST:PORT, then syncagent reload; or install this version on that host", false},
 	{p2p.AlarmInvitation, "other hosts reject the invitation of this host; the message says why",
-		"on the host with the admin key, admit this host: syncagent acl admit NAME, as syncagent acl pending lists it; or make a new invitation: syncagent acl invite @GROUP; then here: syncagent join @FILE, and restart the agent", false},
+		"do what the message says; or, on the host with the admin key, admit this host: syncagent acl admit NAME, as syncagent acl pending lists it; or make a new invitation: syncagent acl invite @GROUP; then here: syncagent join @FILE, and restart the agent", false},
 	{p2p.AlarmClosed, "a part of the configuration cannot work on this host, so it is disabled; everything else runs",
 		"correct what the message names; the part then starts without a restart (except after a change of `api.socket_mode`)", false},
 	{"bad-reload", "the configuration has an error; the old settings stay in force",

@@ -126,7 +126,7 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 			WithHint("choose another directory for the new network with --dir, or move %s away first", before.data)
 	case t.Expired(time.Now()) && (before == nil || before.token != t.Text): // a host may always rejoin with its own token
 		return api.Errorf("bad_token", "the token expired at %s", t.Expires.UTC().Format(time.RFC3339)).
-			WithHint("`syncagent token` on the host with the admin key prints a new one")
+			WithHint("`syncagent token` on the host with the admin key prints a new one; the clock of this host says %s", time.Now().UTC().Format(time.RFC3339))
 	}
 	cfg.Network = t.Network.String()
 	for _, k := range t.Admins {
