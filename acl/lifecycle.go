@@ -24,6 +24,21 @@ func (f *File) AliasOf(key record.PublicKey) string {
 	return ""
 }
 
+// KeyOf returns the key that has exactly this name.
+func (f *File) KeyOf(alias string) (record.PublicKey, bool) {
+	i := slices.IndexFunc(f.Identities, func(id Identity) bool { return id.Alias == alias })
+	if i < 0 || LooksLikeKey(alias) { // see CheckAlias
+		return record.PublicKey{}, false
+	}
+	return f.Identities[i].Key, true
+}
+
+// HasKey reports whether any line names a key: as an identity, or as former, retired or revoked.
+func (f *File) HasKey(key record.PublicKey) bool {
+	has := func(k KeyLine) bool { return k.Key == key }
+	return f.AliasOf(key) != "" || f.retired(key) || slices.ContainsFunc(f.Former, has) || slices.ContainsFunc(f.Revoked, has)
+}
+
 // Revoke returns the unsigned text with all writes of the key voided but the kept versions. The identity line becomes the
 // revoke line, and its name leaves the groups and is free for another key: rules that name it give nothing to anybody
 // until then. Tests of the name become comments, for they would fail. Comments and layout stay. Tests of groups may fail

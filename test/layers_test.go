@@ -72,6 +72,7 @@ var below = map[string][]string{
 	"sync/trigger":         {"sync/trigger", "crdtstore/record", "crdtstore/fault", "configs/usertext"},
 	"sync/wave":            {},
 	"internal":             {},
+	"internal/inforce":     {"acl", "agent/api", "crdtstore/record"},
 	"internal/progress":    {"crdtstore/record"},
 	"acl":                  {"acl", "crdtstore/record", "configs/usertext"},
 	"configs":              {},

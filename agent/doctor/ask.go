@@ -23,6 +23,7 @@ import (
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/inforce"
 	"syncagent/internal/shell"
 )
 
@@ -59,22 +60,18 @@ func (d *diagnosis) askAgent(ctx context.Context, client *client.Client) bool {
 	if s.GetPolicySerial() == 0 {
 		return true // there is an alarm
 	}
-	shown, err := client.Policy.Show(ctx, connect.NewRequest(&apiv1.ShowRequest{}))
+	policy, err := inforce.Ask(ctx, func(ctx context.Context, r *apiv1.ShowRequest) (*apiv1.ShowResponse, error) {
+		shown, err := client.Policy.Show(ctx, connect.NewRequest(r))
+		if err != nil {
+			return nil, err
+		}
+		return shown.Msg, nil
+	}, &apiv1.ShowRequest{Paths: []string{"/"}})
 	if err != nil {
 		d.fail("policy", "", "%s", kv.ErrorOf(err).Message)
 		return true
 	}
-	signed, err := acl.ParseSigned(shown.Msg.GetSigned())
-	if err != nil {
-		d.fail("policy", "", "%v", err)
-		return true
-	}
-	all, err := acl.ParseWithGuests(signed.Text, shown.Msg.GetGuests())
-	if err != nil {
-		d.fail("policy", "", "%v", err)
-		return true
-	}
-	d.policy(s, acl.CompileFile(signed.Network, all))
+	d.policy(s, policy)
 	return true
 }
 
@@ -244,15 +241,15 @@ func (d *diagnosis) mirrors(s *apiv1.StatusResponse) {
 }
 
 // policy looks for rights that make the network fragile.
-func (d *diagnosis) policy(s *apiv1.StatusResponse, p *acl.Policy) {
+func (d *diagnosis) policy(s *apiv1.StatusResponse, p *inforce.Policy) {
 	self, err := record.ParsePublicKey(s.GetPeerId())
 	if err != nil || !p.Member(self) {
-		d.fail("policy", fleet.HowToAdmit(s.GetName(), s.GetPeerId()), "%s is not a member in the policy with serial %d", s.GetName(), p.Serial())
+		d.fail("policy", fleet.HowToAdmit(s.GetName(), s.GetPeerId()), "%s is not a member in the policy with serial %d", s.GetName(), p.Serial)
 		return
 	}
 	readers := 0
 	for _, m := range p.Members() {
-		if p.MayReadPath(m, "/") {
+		if p.May(m.Key, acl.Read, "/") {
 			readers++
 		}
 	}
@@ -261,5 +258,5 @@ func (d *diagnosis) policy(s *apiv1.StatusResponse, p *acl.Policy) {
 			"%d of %d members may read everything: a value that only one host may read is lost with that host", readers, len(p.Members()))
 		return
 	}
-	d.ok("policy", "serial %d, %d members, %d may read everything", p.Serial(), len(p.Members()), readers)
+	d.ok("policy", "serial %d, %d members, %d may read everything", p.Serial, len(p.Members()), readers)
 }

@@ -21,6 +21,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/inforce"
 )
 
 // find returns the findings of a check as text.
@@ -172,7 +173,13 @@ func TestDoctorPolicy(t *testing.T) {
 			t.Fatal(err)
 		}
 		d := diagnosis{}
-		d.policy(&apiv1.StatusResponse{Name: "web1", PeerId: tc.self}, acl.Compile(network, signed, []*acl.Signed{signed}))
+		policy, err := inforce.Ask(t.Context(), func(context.Context, *apiv1.ShowRequest) (*apiv1.ShowResponse, error) {
+			return &apiv1.ShowResponse{Signed: signed.Encode()}, nil
+		}, &apiv1.ShowRequest{Paths: []string{"/"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.policy(&apiv1.StatusResponse{Name: "web1", PeerId: tc.self}, policy)
 		if got := d.text("policy"); !strings.HasPrefix(got, tc.want) {
 			t.Errorf("%q: %q, want %q", tc.rules, got, tc.want)
 		}

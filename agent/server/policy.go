@@ -18,13 +18,18 @@ import (
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/inforce"
 )
 
-// Show returns the policy in force, and all else that a command needs to make the next one.
-func (s *service) Show(context.Context, *connect.Request[apiv1.ShowRequest]) (*connect.Response[apiv1.ShowResponse], error) {
+// Show returns the policy in force, what it decides, and all else that a command needs to make the next one.
+func (s *service) Show(_ context.Context, request *connect.Request[apiv1.ShowRequest]) (*connect.Response[apiv1.ShowResponse], error) {
 	p, in, texts := s.policyInForce()
 	if in == nil {
 		return nil, crdtstore.ErrNoPolicy
+	}
+	decisions, err := inforce.Decide(p, request.Msg)
+	if err != nil {
+		return nil, err
 	}
 	uninvited, err := s.Store.Uninvited()
 	if err != nil {
@@ -36,7 +41,7 @@ func (s *service) Show(context.Context, *connect.Request[apiv1.ShowRequest]) (*c
 	}
 	r := &apiv1.ShowResponse{
 		Signed: in.Encode(), Serial: p.Serial(), Hash: hashOf(p), Guests: p.GuestLines(), Implied: p.Implied() + former.String(),
-		Branch: s.branch, Trust: s.trust(),
+		Branch: s.branch, Decisions: decisions, Trust: s.trust(),
 	}
 	forks := acl.Forks(in, texts)
 	for _, text := range texts {

@@ -548,7 +548,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -5139,8 +5139,15 @@ func (x *BackupResponse) GetViewDigest() string {
 	return ""
 }
 
+// Agents that send no decisions refuse these fields.
 type ShowRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Give the rights of each identity at these paths or prefixes, at most 1024.
+	Paths []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	// With one path: list the rules that apply there to this name, key or name in a certificate.
+	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	// Run the test lines of this policy text.
+	Draft         []byte `protobuf:"bytes,3,opt,name=draft,proto3" json:"draft,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5175,6 +5182,27 @@ func (*ShowRequest) Descriptor() ([]byte, []int) {
 	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
 }
 
+func (x *ShowRequest) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+func (x *ShowRequest) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *ShowRequest) GetDraft() []byte {
+	if x != nil {
+		return x.Draft
+	}
+	return nil
+}
+
 type ShowResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The signed text.
@@ -5194,6 +5222,8 @@ type ShowResponse struct {
 	Others [][]byte `protobuf:"bytes,7,rep,name=others,proto3" json:"others,omitempty"`
 	// Unmerged texts of keys that are no longer trusted, if they have such lines that the one in force lacks. Nothing in them counts.
 	Untrusted [][]byte `protobuf:"bytes,8,rep,name=untrusted,proto3" json:"untrusted,omitempty"`
+	// Absent: the agent is of an earlier release.
+	Decisions *Decisions `protobuf:"bytes,9,opt,name=decisions,proto3" json:"decisions,omitempty"`
 	// Absent: the agent is of a release that follows no handover.
 	Trust         *Trust `protobuf:"bytes,15,opt,name=trust,proto3" json:"trust,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5286,11 +5316,221 @@ func (x *ShowResponse) GetUntrusted() [][]byte {
 	return nil
 }
 
+func (x *ShowResponse) GetDecisions() *Decisions {
+	if x != nil {
+		return x.Decisions
+	}
+	return nil
+}
+
 func (x *ShowResponse) GetTrust() *Trust {
 	if x != nil {
 		return x.Trust
 	}
 	return nil
+}
+
+// Decisions are what the agent enforces. Operations are bits: 1 read, 2 write.
+type Decisions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Those that are neither revoked nor retired, including invited hosts.
+	Identities []*LiveIdentity `protobuf:"bytes,1,rep,name=identities,proto3" json:"identities,omitempty"`
+	// For the subject of the request.
+	Rules []*PolicyRule `protobuf:"bytes,2,rep,name=rules,proto3" json:"rules,omitempty"`
+	// Of the draft in the request, each with its line and the reason.
+	FailedTests   []string `protobuf:"bytes,3,rep,name=failed_tests,json=failedTests,proto3" json:"failed_tests,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Decisions) Reset() {
+	*x = Decisions{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Decisions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Decisions) ProtoMessage() {}
+
+func (x *Decisions) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Decisions.ProtoReflect.Descriptor instead.
+func (*Decisions) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *Decisions) GetIdentities() []*LiveIdentity {
+	if x != nil {
+		return x.Identities
+	}
+	return nil
+}
+
+func (x *Decisions) GetRules() []*PolicyRule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+func (x *Decisions) GetFailedTests() []string {
+	if x != nil {
+		return x.FailedTests
+	}
+	return nil
+}
+
+type LiveIdentity struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	PeerId string                 `protobuf:"bytes,1,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
+	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// It may replicate.
+	Member bool `protobuf:"varint,3,opt,name=member,proto3" json:"member,omitempty"`
+	// Its operations at each path of the request.
+	Rights        []uint32 `protobuf:"varint,4,rep,packed,name=rights,proto3" json:"rights,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LiveIdentity) Reset() {
+	*x = LiveIdentity{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LiveIdentity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LiveIdentity) ProtoMessage() {}
+
+func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LiveIdentity.ProtoReflect.Descriptor instead.
+func (*LiveIdentity) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *LiveIdentity) GetPeerId() string {
+	if x != nil {
+		return x.PeerId
+	}
+	return ""
+}
+
+func (x *LiveIdentity) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LiveIdentity) GetMember() bool {
+	if x != nil {
+		return x.Member
+	}
+	return false
+}
+
+func (x *LiveIdentity) GetRights() []uint32 {
+	if x != nil {
+		return x.Rights
+	}
+	return nil
+}
+
+type PolicyRule struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Line    int64                  `protobuf:"varint,1,opt,name=line,proto3" json:"line,omitempty"`
+	Subject string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	// With the name in place of {self}.
+	Path          string `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
+	Operations    uint32 `protobuf:"varint,4,opt,name=operations,proto3" json:"operations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PolicyRule) Reset() {
+	*x = PolicyRule{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolicyRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolicyRule) ProtoMessage() {}
+
+func (x *PolicyRule) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
+func (*PolicyRule) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *PolicyRule) GetLine() int64 {
+	if x != nil {
+		return x.Line
+	}
+	return 0
+}
+
+func (x *PolicyRule) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *PolicyRule) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *PolicyRule) GetOperations() uint32 {
+	if x != nil {
+		return x.Operations
+	}
+	return 0
 }
 
 // Trust says whose policies an agent takes. Callers can check it: the genesis names the first admins, and handovers prove the later ones.
@@ -5311,7 +5551,7 @@ type Trust struct {
 
 func (x *Trust) Reset() {
 	*x = Trust{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5323,7 +5563,7 @@ func (x *Trust) String() string {
 func (*Trust) ProtoMessage() {}
 
 func (x *Trust) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5336,7 +5576,7 @@ func (x *Trust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trust.ProtoReflect.Descriptor instead.
 func (*Trust) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Trust) GetNetwork() string {
@@ -5384,7 +5624,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5396,7 +5636,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5409,7 +5649,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ApplyRequest) GetSigned() []byte {
@@ -5430,7 +5670,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5442,7 +5682,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5455,7 +5695,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ApplyResponse) GetSerial() uint64 {
@@ -5480,7 +5720,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5492,7 +5732,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5505,7 +5745,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
 }
 
 type LogResponse struct {
@@ -5519,7 +5759,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5531,7 +5771,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5544,7 +5784,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *LogResponse) GetTexts() []*PolicyText {
@@ -5584,7 +5824,7 @@ type PolicyText struct {
 
 func (x *PolicyText) Reset() {
 	*x = PolicyText{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5596,7 +5836,7 @@ func (x *PolicyText) String() string {
 func (*PolicyText) ProtoMessage() {}
 
 func (x *PolicyText) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5609,7 +5849,7 @@ func (x *PolicyText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyText.ProtoReflect.Descriptor instead.
 func (*PolicyText) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PolicyText) GetSigned() []byte {
@@ -5682,14 +5922,16 @@ type PreviewRequest struct {
 	// Revision 1: list the rights that would come and go.
 	Rights bool `protobuf:"varint,2,opt,name=rights,proto3" json:"rights,omitempty"`
 	// Revision 1: ask the remaining readers whether they have the values of hosts that would leave. That can take some seconds.
-	AskReaders    bool `protobuf:"varint,3,opt,name=ask_readers,json=askReaders,proto3" json:"ask_readers,omitempty"`
+	AskReaders bool `protobuf:"varint,3,opt,name=ask_readers,json=askReaders,proto3" json:"ask_readers,omitempty"`
+	// Revision 1: peer IDs of the admins after a handover that comes with the text. Texts of other keys would no longer count.
+	Admins        []string `protobuf:"bytes,4,rep,name=admins,proto3" json:"admins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5701,7 +5943,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5714,7 +5956,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PreviewRequest) GetText() []byte {
@@ -5738,6 +5980,13 @@ func (x *PreviewRequest) GetAskReaders() bool {
 	return false
 }
 
+func (x *PreviewRequest) GetAdmins() []string {
+	if x != nil {
+		return x.Admins
+	}
+	return nil
+}
+
 type PreviewResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Changes []*PathChange          `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
@@ -5751,14 +6000,16 @@ type PreviewResponse struct {
 	Unread      *Stranded `protobuf:"bytes,6,opt,name=unread,proto3" json:"unread,omitempty"`
 	Undelivered *Stranded `protobuf:"bytes,7,opt,name=undelivered,proto3" json:"undelivered,omitempty"`
 	// Peer IDs of hosts whose only invitations the text revokes: at most 1,000, those heard of last.
-	Expelled      []string `protobuf:"bytes,8,rep,name=expelled,proto3" json:"expelled,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Expelled []string `protobuf:"bytes,8,rep,name=expelled,proto3" json:"expelled,omitempty"`
+	// Names of retired keys that could read again.
+	ReturningReaders []string `protobuf:"bytes,9,rep,name=returning_readers,json=returningReaders,proto3" json:"returning_readers,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5770,7 +6021,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5783,7 +6034,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PreviewResponse) GetChanges() []*PathChange {
@@ -5842,6 +6093,13 @@ func (x *PreviewResponse) GetExpelled() []string {
 	return nil
 }
 
+func (x *PreviewResponse) GetReturningReaders() []string {
+	if x != nil {
+		return x.ReturningReaders
+	}
+	return nil
+}
+
 // RightChange is what a subject would gain or lose at a prefix and below. Operations are bits: 1 read, 2 write, 4 peer.
 type RightChange struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -5858,7 +6116,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5870,7 +6128,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5883,7 +6141,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RightChange) GetSubject() string {
@@ -5933,7 +6191,7 @@ type ReadLoss struct {
 
 func (x *ReadLoss) Reset() {
 	*x = ReadLoss{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5945,7 +6203,7 @@ func (x *ReadLoss) String() string {
 func (*ReadLoss) ProtoMessage() {}
 
 func (x *ReadLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5958,7 +6216,7 @@ func (x *ReadLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLoss.ProtoReflect.Descriptor instead.
 func (*ReadLoss) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ReadLoss) GetSubjects() []string {
@@ -5987,7 +6245,7 @@ type KeptVersion struct {
 
 func (x *KeptVersion) Reset() {
 	*x = KeptVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5999,7 +6257,7 @@ func (x *KeptVersion) String() string {
 func (*KeptVersion) ProtoMessage() {}
 
 func (x *KeptVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6012,7 +6270,7 @@ func (x *KeptVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptVersion.ProtoReflect.Descriptor instead.
 func (*KeptVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *KeptVersion) GetVersion() string {
@@ -6036,14 +6294,16 @@ type Stranded struct {
 	// A few of their paths, as far as this agent may read them.
 	Paths []string `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty"`
 	// A few of the readers that are away, or still lack values.
-	Readers       []string `protobuf:"bytes,3,rep,name=readers,proto3" json:"readers,omitempty"`
+	Readers []string `protobuf:"bytes,3,rep,name=readers,proto3" json:"readers,omitempty"`
+	// All readers of one of the values have answered, and each of them lacks values.
+	Confirmed     bool `protobuf:"varint,4,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Stranded) Reset() {
 	*x = Stranded{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6055,7 +6315,7 @@ func (x *Stranded) String() string {
 func (*Stranded) ProtoMessage() {}
 
 func (x *Stranded) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6068,7 +6328,7 @@ func (x *Stranded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stranded.ProtoReflect.Descriptor instead.
 func (*Stranded) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Stranded) GetValues() int64 {
@@ -6092,6 +6352,13 @@ func (x *Stranded) GetReaders() []string {
 	return nil
 }
 
+func (x *Stranded) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
+	}
+	return false
+}
+
 // LivePaths counts live paths below a prefix, all of them with the same rules of either text. Each path counts once.
 type LivePaths struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -6105,7 +6372,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6117,7 +6384,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6130,7 +6397,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -6167,14 +6434,16 @@ type PathChange struct {
 	// Version of the delete that wins the path now and would not be allowed any more, if an older value would return.
 	Undeleted string `protobuf:"bytes,5,opt,name=undeleted,proto3" json:"undeleted,omitempty"`
 	// A version that is void now would win the path.
-	Revived       bool `protobuf:"varint,6,opt,name=revived,proto3" json:"revived,omitempty"`
+	Revived bool `protobuf:"varint,6,opt,name=revived,proto3" json:"revived,omitempty"`
+	// That version would take the place of a value or a delete.
+	Displaces     bool `protobuf:"varint,7,opt,name=displaces,proto3" json:"displaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6186,7 +6455,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6199,7 +6468,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PathChange) GetPath() string {
@@ -6244,6 +6513,13 @@ func (x *PathChange) GetRevived() bool {
 	return false
 }
 
+func (x *PathChange) GetDisplaces() bool {
+	if x != nil {
+		return x.Displaces
+	}
+	return false
+}
+
 type WrittenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Peer ID.
@@ -6256,7 +6532,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6268,7 +6544,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6281,7 +6557,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -6307,7 +6583,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6319,7 +6595,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6332,7 +6608,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -6354,7 +6630,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6366,7 +6642,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6379,7 +6655,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -6410,7 +6686,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6422,7 +6698,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6435,7 +6711,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -6470,7 +6746,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6482,7 +6758,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6495,7 +6771,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -6535,7 +6811,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6547,7 +6823,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6560,7 +6836,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -6640,7 +6916,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6652,7 +6928,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6665,7 +6941,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -6720,7 +6996,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6732,7 +7008,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6745,7 +7021,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -6793,7 +7069,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6805,7 +7081,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6818,7 +7094,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -6853,7 +7129,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6865,7 +7141,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6878,7 +7154,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -6907,7 +7183,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6919,7 +7195,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6932,7 +7208,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -6961,7 +7237,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6973,7 +7249,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6986,7 +7262,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -7012,7 +7288,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7024,7 +7300,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7037,7 +7313,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -7073,7 +7349,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7085,7 +7361,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7098,7 +7374,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Host) GetName() string {
@@ -7211,7 +7487,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7223,7 +7499,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7236,7 +7512,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -7366,7 +7642,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7378,7 +7654,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7391,7 +7667,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -7467,7 +7743,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7479,7 +7755,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7492,7 +7768,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -7589,7 +7865,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7601,7 +7877,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7614,7 +7890,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -7716,7 +7992,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7728,7 +8004,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7741,7 +8017,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -7888,7 +8164,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7900,7 +8176,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7913,7 +8189,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -7937,7 +8213,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7949,7 +8225,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7962,7 +8238,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -7999,7 +8275,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8011,7 +8287,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8024,7 +8300,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -8068,7 +8344,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8080,7 +8356,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8093,7 +8369,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -8160,7 +8436,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8172,7 +8448,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8185,7 +8461,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -8231,7 +8507,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8243,7 +8519,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8256,7 +8532,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -8314,7 +8590,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8326,7 +8602,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8339,7 +8615,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -8389,7 +8665,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8401,7 +8677,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8414,7 +8690,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -8495,7 +8771,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8507,7 +8783,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8520,7 +8796,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 type WaitingResponse struct {
@@ -8533,7 +8809,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8545,7 +8821,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8558,7 +8834,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -8583,7 +8859,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8595,7 +8871,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8608,7 +8884,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -8649,7 +8925,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8661,7 +8937,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8718,7 +8994,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8730,7 +9006,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9206,8 +9482,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aentries\x18\x04 \x01(\x03R\aentries\x12'\n" +
 	"\x0fmissing_entries\x18\x05 \x01(\x03R\x0emissingEntries\x12\x1f\n" +
 	"\vview_digest\x18\x06 \x01(\tR\n" +
-	"viewDigest\"\r\n" +
-	"\vShowRequest\"\xfd\x01\n" +
+	"viewDigest\"S\n" +
+	"\vShowRequest\x12\x14\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12\x14\n" +
+	"\x05draft\x18\x03 \x01(\fR\x05draft\"\xb4\x02\n" +
 	"\fShowResponse\x12\x16\n" +
 	"\x06signed\x18\x01 \x01(\fR\x06signed\x12\x16\n" +
 	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x12\n" +
@@ -9216,8 +9495,28 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aimplied\x18\x05 \x01(\tR\aimplied\x12\x16\n" +
 	"\x06branch\x18\x06 \x01(\tR\x06branch\x12\x16\n" +
 	"\x06others\x18\a \x03(\fR\x06others\x12\x1c\n" +
-	"\tuntrusted\x18\b \x03(\fR\tuntrusted\x12)\n" +
-	"\x05trust\x18\x0f \x01(\v2\x13.syncagent.v1.TrustR\x05trust\"\x87\x01\n" +
+	"\tuntrusted\x18\b \x03(\fR\tuntrusted\x125\n" +
+	"\tdecisions\x18\t \x01(\v2\x17.syncagent.v1.DecisionsR\tdecisions\x12)\n" +
+	"\x05trust\x18\x0f \x01(\v2\x13.syncagent.v1.TrustR\x05trust\"\x9a\x01\n" +
+	"\tDecisions\x12:\n" +
+	"\n" +
+	"identities\x18\x01 \x03(\v2\x1a.syncagent.v1.LiveIdentityR\n" +
+	"identities\x12.\n" +
+	"\x05rules\x18\x02 \x03(\v2\x18.syncagent.v1.PolicyRuleR\x05rules\x12!\n" +
+	"\ffailed_tests\x18\x03 \x03(\tR\vfailedTests\"k\n" +
+	"\fLiveIdentity\x12\x17\n" +
+	"\apeer_id\x18\x01 \x01(\tR\x06peerId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
+	"\x06member\x18\x03 \x01(\bR\x06member\x12\x16\n" +
+	"\x06rights\x18\x04 \x03(\rR\x06rights\"n\n" +
+	"\n" +
+	"PolicyRule\x12\x12\n" +
+	"\x04line\x18\x01 \x01(\x03R\x04line\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\x12\x1e\n" +
+	"\n" +
+	"operations\x18\x04 \x01(\rR\n" +
+	"operations\"\x87\x01\n" +
 	"\x05Trust\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x16\n" +
 	"\x06pinned\x18\x02 \x03(\tR\x06pinned\x12\x14\n" +
@@ -9244,12 +9543,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\arevokes\x18\x06 \x01(\x03R\arevokes\x120\n" +
 	"\x05taken\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05taken\x12\x1c\n" +
 	"\tuntrusted\x18\b \x01(\bR\tuntrusted\x12\x1a\n" +
-	"\bunmerged\x18\t \x01(\bR\bunmerged\"]\n" +
+	"\bunmerged\x18\t \x01(\bR\bunmerged\"u\n" +
 	"\x0ePreviewRequest\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\fR\x04text\x12\x16\n" +
 	"\x06rights\x18\x02 \x01(\bR\x06rights\x12\x1f\n" +
 	"\vask_readers\x18\x03 \x01(\bR\n" +
-	"askReaders\"\x93\x03\n" +
+	"askReaders\x12\x16\n" +
+	"\x06admins\x18\x04 \x03(\tR\x06admins\"\xc0\x03\n" +
 	"\x0fPreviewResponse\x122\n" +
 	"\achanges\x18\x01 \x03(\v2\x18.syncagent.v1.PathChangeR\achanges\x12+\n" +
 	"\x04live\x18\x02 \x03(\v2\x17.syncagent.v1.LivePathsR\x04live\x121\n" +
@@ -9259,7 +9559,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04kept\x18\x05 \x03(\v2\x19.syncagent.v1.KeptVersionR\x04kept\x12.\n" +
 	"\x06unread\x18\x06 \x01(\v2\x16.syncagent.v1.StrandedR\x06unread\x128\n" +
 	"\vundelivered\x18\a \x01(\v2\x16.syncagent.v1.StrandedR\vundelivered\x12\x1a\n" +
-	"\bexpelled\x18\b \x03(\tR\bexpelled\"{\n" +
+	"\bexpelled\x18\b \x03(\tR\bexpelled\x12+\n" +
+	"\x11returning_readers\x18\t \x03(\tR\x10returningReaders\"{\n" +
 	"\vRightChange\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -9271,15 +9572,16 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04lost\x18\x02 \x01(\v2\x17.syncagent.v1.LivePathsR\x04lost\"?\n" +
 	"\vKeptVersion\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
-	"\x06author\x18\x02 \x01(\tR\x06author\"R\n" +
+	"\x06author\x18\x02 \x01(\tR\x06author\"p\n" +
 	"\bStranded\x12\x16\n" +
 	"\x06values\x18\x01 \x01(\x03R\x06values\x12\x14\n" +
 	"\x05paths\x18\x02 \x03(\tR\x05paths\x12\x18\n" +
-	"\areaders\x18\x03 \x03(\tR\areaders\"Q\n" +
+	"\areaders\x18\x03 \x03(\tR\areaders\x12\x1c\n" +
+	"\tconfirmed\x18\x04 \x01(\bR\tconfirmed\"Q\n" +
 	"\tLivePaths\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05paths\x18\x02 \x01(\x03R\x05paths\x12\x16\n" +
-	"\x06unseen\x18\x03 \x01(\x03R\x06unseen\"\xbc\x01\n" +
+	"\x06unseen\x18\x03 \x01(\x03R\x06unseen\"\xda\x01\n" +
 	"\n" +
 	"PathChange\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
@@ -9287,7 +9589,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04then\x18\x03 \x01(\v2\x13.syncagent.v1.EntryR\x04then\x12\x12\n" +
 	"\x04lost\x18\x04 \x01(\tR\x04lost\x12\x1c\n" +
 	"\tundeleted\x18\x05 \x01(\tR\tundeleted\x12\x18\n" +
-	"\arevived\x18\x06 \x01(\bR\arevived\"Z\n" +
+	"\arevived\x18\x06 \x01(\bR\arevived\x12\x1c\n" +
+	"\tdisplaces\x18\a \x01(\bR\tdisplaces\"Z\n" +
 	"\x0eWrittenRequest\x12\x16\n" +
 	"\x06author\x18\x01 \x01(\tR\x06author\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"G\n" +
@@ -9602,7 +9905,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 116)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 119)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(EventType)(0),                     // 1: syncagent.v1.EventType
@@ -9682,80 +9985,83 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*BackupResponse)(nil),             // 75: syncagent.v1.BackupResponse
 	(*ShowRequest)(nil),                // 76: syncagent.v1.ShowRequest
 	(*ShowResponse)(nil),               // 77: syncagent.v1.ShowResponse
-	(*Trust)(nil),                      // 78: syncagent.v1.Trust
-	(*ApplyRequest)(nil),               // 79: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 80: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 81: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 82: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 83: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 84: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 85: syncagent.v1.PreviewResponse
-	(*RightChange)(nil),                // 86: syncagent.v1.RightChange
-	(*ReadLoss)(nil),                   // 87: syncagent.v1.ReadLoss
-	(*KeptVersion)(nil),                // 88: syncagent.v1.KeptVersion
-	(*Stranded)(nil),                   // 89: syncagent.v1.Stranded
-	(*LivePaths)(nil),                  // 90: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 91: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 92: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 93: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 94: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 95: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 96: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 97: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 98: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 99: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 100: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 101: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 102: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 103: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 104: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 105: syncagent.v1.Host
-	(*HostReport)(nil),                 // 106: syncagent.v1.HostReport
-	(*WaveQuestion)(nil),               // 107: syncagent.v1.WaveQuestion
-	(*WaveAnswer)(nil),                 // 108: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 109: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 110: syncagent.v1.ReportMirrorRequest
-	(*MirrorPreparation)(nil),          // 111: syncagent.v1.MirrorPreparation
-	(*WaitingValue)(nil),               // 112: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 113: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 114: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 115: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 116: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 117: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 118: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 119: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 120: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 121: syncagent.v1.WaitingHost
-	nil,                                // 122: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 123: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 124: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 125: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 126: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 127: google.protobuf.MethodOptions
+	(*Decisions)(nil),                  // 78: syncagent.v1.Decisions
+	(*LiveIdentity)(nil),               // 79: syncagent.v1.LiveIdentity
+	(*PolicyRule)(nil),                 // 80: syncagent.v1.PolicyRule
+	(*Trust)(nil),                      // 81: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 82: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 83: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 84: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 85: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 86: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 87: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 88: syncagent.v1.PreviewResponse
+	(*RightChange)(nil),                // 89: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 90: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 91: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 92: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 93: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 94: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 95: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 96: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 97: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 98: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 99: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 100: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 101: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 102: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 103: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 104: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 105: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 106: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 107: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 108: syncagent.v1.Host
+	(*HostReport)(nil),                 // 109: syncagent.v1.HostReport
+	(*WaveQuestion)(nil),               // 110: syncagent.v1.WaveQuestion
+	(*WaveAnswer)(nil),                 // 111: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 112: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 113: syncagent.v1.ReportMirrorRequest
+	(*MirrorPreparation)(nil),          // 114: syncagent.v1.MirrorPreparation
+	(*WaitingValue)(nil),               // 115: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 116: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 117: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 118: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 119: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 120: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 121: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 122: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 123: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 124: syncagent.v1.WaitingHost
+	nil,                                // 125: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 126: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 127: syncagent.v1.KnownResponse.Answer
+	(*timestamppb.Timestamp)(nil),      // 128: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 129: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 130: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	7,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	125, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	125, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	126, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	128, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	128, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	129, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	11,  // 4: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	12,  // 5: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	13,  // 6: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
 	14,  // 7: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
 	18,  // 8: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
 	15,  // 9: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	95,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	98,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	10,  // 11: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	122, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	123, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	124, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	126, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	125, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	126, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	127, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	129, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 16: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	25,  // 17: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 18: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	126, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	129, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	25,  // 20: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	100, // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	103, // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	32,  // 22: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
 	10,  // 23: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
 	10,  // 24: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
@@ -9768,153 +10074,156 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	53,  // 31: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
 	49,  // 32: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	44,  // 33: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	125, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	128, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	44,  // 35: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	125, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	128, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	51,  // 37: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	126, // 38: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	125, // 39: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	78,  // 40: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	83,  // 41: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	78,  // 42: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	125, // 43: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	91,  // 44: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	90,  // 45: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	86,  // 46: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	87,  // 47: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	88,  // 48: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	89,  // 49: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	89,  // 50: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	90,  // 51: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	10,  // 52: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	10,  // 53: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	125, // 54: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	94,  // 55: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	10,  // 56: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	98,  // 57: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	2,   // 58: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	3,   // 59: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	11,  // 60: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	31,  // 61: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	100, // 62: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	10,  // 63: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	126, // 64: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	105, // 65: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	5,   // 66: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	106, // 67: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	4,   // 68: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	50,  // 69: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	121, // 70: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	108, // 71: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	112, // 72: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	8,   // 73: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	109, // 74: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	112, // 75: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	52,  // 76: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	53,  // 77: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	118, // 78: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	116, // 79: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	112, // 80: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	112, // 81: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	111, // 82: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	112, // 83: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	117, // 84: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	115, // 85: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	113, // 86: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	112, // 87: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	60,  // 88: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	61,  // 89: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	95,  // 90: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	121, // 91: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	125, // 92: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	10,  // 93: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	127, // 94: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	9,   // 95: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	11,  // 96: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	33,  // 97: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	35,  // 98: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	37,  // 99: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	12,  // 100: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	14,  // 101: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	39,  // 102: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	19,  // 103: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	23,  // 104: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	28,  // 105: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	29,  // 106: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	31,  // 107: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	99,  // 108: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	101, // 109: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	26,  // 110: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	21,  // 111: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	42,  // 112: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	54,  // 113: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	56,  // 114: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	58,  // 115: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	64,  // 116: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	68,  // 117: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	62,  // 118: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	96,  // 119: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	70,  // 120: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	72,  // 121: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	74,  // 122: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	60,  // 123: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	110, // 124: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	16,  // 125: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	45,  // 126: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	47,  // 127: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	103, // 128: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	119, // 129: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	66,  // 130: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	76,  // 131: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	79,  // 132: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	81,  // 133: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	84,  // 134: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	92,  // 135: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	15,  // 136: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	34,  // 137: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	36,  // 138: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	38,  // 139: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	15,  // 140: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	15,  // 141: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	40,  // 142: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	20,  // 143: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	24,  // 144: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	15,  // 145: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	30,  // 146: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	15,  // 147: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	15,  // 148: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	102, // 149: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	27,  // 150: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	22,  // 151: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	43,  // 152: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	55,  // 153: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	57,  // 154: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	59,  // 155: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	65,  // 156: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	69,  // 157: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	63,  // 158: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	97,  // 159: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	71,  // 160: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	73,  // 161: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	75,  // 162: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	61,  // 163: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	114, // 164: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	17,  // 165: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	46,  // 166: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	48,  // 167: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	104, // 168: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	120, // 169: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	67,  // 170: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	77,  // 171: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	80,  // 172: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	82,  // 173: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	85,  // 174: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	93,  // 175: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	136, // [136:176] is the sub-list for method output_type
-	96,  // [96:136] is the sub-list for method input_type
-	95,  // [95:96] is the sub-list for extension type_name
-	94,  // [94:95] is the sub-list for extension extendee
-	0,   // [0:94] is the sub-list for field type_name
+	129, // 38: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	128, // 39: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	78,  // 40: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	81,  // 41: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	79,  // 42: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	80,  // 43: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	86,  // 44: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	81,  // 45: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	128, // 46: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	94,  // 47: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	93,  // 48: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	89,  // 49: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	90,  // 50: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	91,  // 51: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	92,  // 52: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	92,  // 53: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	93,  // 54: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	10,  // 55: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	10,  // 56: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	128, // 57: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	97,  // 58: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	10,  // 59: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	101, // 60: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	2,   // 61: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	3,   // 62: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	11,  // 63: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	31,  // 64: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	103, // 65: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	10,  // 66: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	129, // 67: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	108, // 68: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	5,   // 69: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	109, // 70: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	4,   // 71: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	50,  // 72: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	124, // 73: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	111, // 74: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	115, // 75: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	8,   // 76: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	112, // 77: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	115, // 78: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	52,  // 79: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	53,  // 80: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	121, // 81: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	119, // 82: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	115, // 83: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	115, // 84: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	114, // 85: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	115, // 86: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	120, // 87: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	118, // 88: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	116, // 89: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	115, // 90: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	60,  // 91: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	61,  // 92: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	98,  // 93: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	124, // 94: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	128, // 95: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	10,  // 96: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	130, // 97: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	9,   // 98: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	11,  // 99: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	33,  // 100: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	35,  // 101: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	37,  // 102: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	12,  // 103: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	14,  // 104: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	39,  // 105: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	19,  // 106: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	23,  // 107: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	28,  // 108: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	29,  // 109: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	31,  // 110: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	102, // 111: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	104, // 112: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	26,  // 113: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	21,  // 114: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	42,  // 115: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	54,  // 116: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	56,  // 117: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	58,  // 118: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	64,  // 119: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	68,  // 120: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	62,  // 121: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	99,  // 122: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	70,  // 123: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	72,  // 124: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	74,  // 125: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	60,  // 126: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	113, // 127: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	16,  // 128: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	45,  // 129: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	47,  // 130: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	106, // 131: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	122, // 132: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	66,  // 133: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	76,  // 134: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	82,  // 135: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	84,  // 136: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	87,  // 137: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	95,  // 138: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	15,  // 139: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	34,  // 140: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	36,  // 141: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	38,  // 142: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	15,  // 143: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	15,  // 144: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	40,  // 145: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	20,  // 146: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	24,  // 147: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	15,  // 148: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	30,  // 149: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	15,  // 150: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	15,  // 151: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	105, // 152: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	27,  // 153: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	22,  // 154: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	43,  // 155: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	55,  // 156: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	57,  // 157: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	59,  // 158: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	65,  // 159: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	69,  // 160: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	63,  // 161: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	100, // 162: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	71,  // 163: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	73,  // 164: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	75,  // 165: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	61,  // 166: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	117, // 167: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	17,  // 168: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	46,  // 169: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	48,  // 170: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	107, // 171: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	123, // 172: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	67,  // 173: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	77,  // 174: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	83,  // 175: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	85,  // 176: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	88,  // 177: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	96,  // 178: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	139, // [139:179] is the sub-list for method output_type
+	99,  // [99:139] is the sub-list for method input_type
+	98,  // [98:99] is the sub-list for extension type_name
+	97,  // [97:98] is the sub-list for extension extendee
+	0,   // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -9943,7 +10252,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   116,
+			NumMessages:   119,
 			NumExtensions: 1,
 			NumServices:   9,
 		},

@@ -1490,7 +1490,7 @@ func (UnimplementedMembershipHandler) Leave(context.Context, *connect.Request[v1
 
 // PolicyClient is a client for the syncagent.v1.Policy service.
 type PolicyClient interface {
-	// Show gives the signed text in force.
+	// Show gives the signed text in force, and what the agent decides by it.
 	Show(context.Context, *connect.Request[v1.ShowRequest]) (*connect.Response[v1.ShowResponse], error)
 	// Apply hands in a signed text. It returns when the text is in force on this agent. A text with a parent is refused with
 	// the code precondition if another policy is in force.
@@ -1584,7 +1584,7 @@ func (c *policyClient) Written(ctx context.Context, req *connect.Request[v1.Writ
 
 // PolicyHandler is an implementation of the syncagent.v1.Policy service.
 type PolicyHandler interface {
-	// Show gives the signed text in force.
+	// Show gives the signed text in force, and what the agent decides by it.
 	Show(context.Context, *connect.Request[v1.ShowRequest]) (*connect.Response[v1.ShowResponse], error)
 	// Apply hands in a signed text. It returns when the text is in force on this agent. A text with a parent is refused with
 	// the code precondition if another policy is in force.

@@ -18,7 +18,7 @@ func AddRules(ctx context.Context, env *cli.Env, adminKey string, rules []string
 	defer func() { env.Format = format }()
 	err := editPolicy(ctx, env, adminKey, nil, func(p *change) ([]byte, error) {
 		text := append(acl.Unsigned(p.now.Text), strings.Join(rules, "\n")+"\n"...)
-		_, err := checkPolicy("the policy with "+strings.Join(rules, ", "), text)
+		_, err := checkDraft(ctx, env, "the policy with "+strings.Join(rules, ", "), text)
 		return text, err
 	})
 	if err != nil {

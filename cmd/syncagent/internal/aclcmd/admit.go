@@ -93,15 +93,21 @@ func runAdmit(ctx context.Context, env *cli.Env, args []string, o admitOptions) 
 	if err != nil || len(hosts) == 0 {
 		return err
 	}
-	return editPolicy(ctx, env, o.adminKey, guardAdmission(env, hosts, o), func(p *change) ([]byte, error) { return admitText(env, p.now, hosts, o) })
+	return editPolicy(ctx, env, o.adminKey, guardAdmission(env, hosts, o), func(p *change) ([]byte, error) {
+		text, err := admitText(env, p.now, hosts, o)
+		if text != nil {
+			_, err = checkDraft(ctx, env, "policy", text)
+		}
+		return text, err
+	})
 }
 
 // guardAdmission is guardLoss for the admissions that can change a value: a key that was known brings back what it wrote, and one that is
 // replaced loses its rights. A new key changes nothing, so the agent is spared a preview.
 func guardAdmission(env *cli.Env, hosts []acl.Identity, o admitOptions) func(context.Context, *change) error {
 	return func(ctx context.Context, p *change) error {
-		now := p.now.Compiled()
-		if !o.replace && !slices.ContainsFunc(hosts, func(id acl.Identity) bool { return now.Known(id.Key) }) {
+		now := p.now.All
+		if !o.replace && !slices.ContainsFunc(hosts, func(id acl.Identity) bool { return now.HasKey(id.Key) }) {
 			return nil
 		}
 		disconnected := disconnectedKeys(ctx, env)
@@ -251,7 +257,7 @@ func chooseNamed(env *cli.Env, l waitingList, names []string) (chosen []*apiv1.W
 		if err != nil {
 			return nil, nil, err
 		}
-		if old, known := l.policy.Compiled().KeyOf(h.GetName()); known && l.replaceable != nil && !l.replaceable(old) {
+		if old, known := l.policy.All.KeyOf(h.GetName()); known && l.replaceable != nil && !l.replaceable(old) {
 			env.Warn("the host that has been %s is connected: the one that waits with this name may be a stranger", h.GetName())
 		}
 		if !slices.Contains(chosen, h) {
@@ -361,21 +367,21 @@ func admitText(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOptio
 			return nil, err
 		}
 	}
-	if unlessInForce(now, text) == nil {
-		return nil, nil
+	return unlessInForce(now, text), nil
+}
+
+// AdmitText returns the text of a policy from a backup with one more host in a group, or nil if it has the host already.
+func AdmitText(env *cli.Env, policy *acl.Signed, host acl.Identity, group string) ([]byte, error) {
+	now := &cli.Policy{Signed: policy, All: policy.File}
+	text, err := admitText(env, now, []acl.Identity{host}, admitOptions{group: group, groupGiven: group != DefaultGroup})
+	if text != nil {
+		_, err = checkPolicy("policy", text)
 	}
-	_, err = checkPolicy("policy", text)
 	return text, err
 }
 
-// AdmitText returns the text of a policy with one more host in a group, or nil if it has the host already.
-func AdmitText(env *cli.Env, policy *acl.Signed, host acl.Identity, group string) ([]byte, error) {
-	now := &cli.Policy{Signed: policy, All: policy.File}
-	return admitText(env, now, []acl.Identity{host}, admitOptions{group: group, groupGiven: group != DefaultGroup})
-}
-
 func admitOne(env *cli.Env, p *cli.Policy, text []byte, id acl.Identity, group string, o admitOptions) (_ []byte, err error) {
-	old, taken := p.Compiled().KeyOf(id.Alias)
+	old, taken := p.All.KeyOf(id.Alias)
 	taken = taken && old != id.Key
 	hint := "`syncagent acl show` lists the identities"
 	switch guest := p.All.AliasOf(id.Key); {

@@ -10,6 +10,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
 )
@@ -42,7 +43,7 @@ func runCan(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
-	now, err := env.Policy(ctx)
+	now, err := env.AskPolicy(ctx, &apiv1.ShowRequest{Subject: who, Paths: []string{path}})
 	if err != nil {
 		return err
 	}
@@ -53,15 +54,16 @@ func runCan(ctx context.Context, env *cli.Env, args []string) error {
 			return err
 		}
 		who = cmp.Or(now.All.AliasOf(key), who)
-		out = now.Compiled().Known(key) && !now.Compiled().Live(key)
+		out = now.All.HasKey(key) && !now.Live(key)
 	}
 	var has acl.Op
 	rules := []map[string]any{}
 	text := ""
-	for _, r := range now.Compiled().RulesAt(who, path) {
-		has |= r.Op
-		rules = append(rules, map[string]any{"line": r.Line, "who": r.Subject, "path": r.Path, "operation": r.Op.String()})
-		text += fmt.Sprintf("line %d: %s %s %s\n", r.Line, r.Subject, r.Path, r.Op)
+	for _, r := range now.Rules {
+		op := acl.Op(r.GetOperations())
+		has |= op
+		rules = append(rules, map[string]any{"line": r.GetLine(), "who": r.GetSubject(), "path": r.GetPath(), "operation": op.String()})
+		text += fmt.Sprintf("line %d: %s %s %s\n", r.GetLine(), r.GetSubject(), r.GetPath(), op)
 	}
 	allowed := want&^has == 0
 	env.Show(map[string]any{"allowed": allowed, "rules": rules}, func() { fmt.Fprint(env.Stdout, text) })

@@ -63,8 +63,8 @@ func checkedPolicy(ctx context.Context, env *cli.Env, words []string) (name stri
 		return "", nil, err
 	}
 	name = "policy in force"
-	file, err = checkPolicy(name, now.Text)
-	if bad := api.ErrorOf(err); bad != nil {
+	file, err = checkDraft(ctx, env, name, now.Text)
+	if bad := api.ErrorOf(err); bad != nil && bad.Code == api.CodeBadPolicy {
 		bad.Err = cli.ErrPolicyInForce
 		err = bad
 	}

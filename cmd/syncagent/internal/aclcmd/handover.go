@@ -168,7 +168,7 @@ func signForSuccessor(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, g
 func refuseHostKeys(now *cli.Policy, admins acl.Admins) error {
 	followed := admins.Followed()
 	for _, key := range admins.Keys() {
-		if now.Compiled().Member(key) && !slices.Contains(followed[len(followed)-1].From, key) {
+		if now.Member(key) && !slices.Contains(followed[len(followed)-1].From, key) {
 			return cli.Usagef("%s is the key of the host %s", key, now.All.AliasOf(key)).WithHint("make a key for the admin alone: syncagent id new --out FILE")
 		}
 	}

@@ -112,7 +112,7 @@ func confirmRevocation(env *cli.Env, p *change, o lossOptions, e *effect, previe
 		warnings = append(warnings, "cannot tell whether the policy keeps versions of this key: check its "+api.Counted(n, "`keep` line"))
 	}
 	hint := ""
-	if key, err := p.now.File.Find(o.revokes); err == nil && p.now.Compiled().Live(key) {
+	if key, err := p.now.File.Find(o.revokes); err == nil && p.now.Live(key) {
 		hint = fmt.Sprintf("if the host was only wiped, use `syncagent acl retire %s`: it keeps what the host wrote", shell.Quote(o.revokes))
 	}
 	return env.WarnAndAsk(o.yes, warnings, hint, "permanently revoke "+o.revokes)

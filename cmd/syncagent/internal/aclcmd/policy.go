@@ -15,6 +15,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/inforce"
 	"syncagent/internal/pause"
 )
 
@@ -40,25 +41,52 @@ func readPolicy(name string) ([]byte, error) {
 	return text, badPolicy(name, acl.CheckWords(text))
 }
 
-// checkPolicy parses a text and runs its tests. The error lists all mistakes, one a line.
+// checkPolicy parses a file that the user has named, and runs its tests. It needs no agent. The error lists all mistakes, one a line.
 func checkPolicy(name string, text []byte) (*acl.File, error) {
 	file, err := acl.Parse(acl.Unsigned(text))
 	if err != nil {
 		return nil, badPolicy(name, err)
 	}
-	var failed []error
-	for _, id := range file.Identities {
-		if err := acl.CheckAlias(id.Alias); err != nil {
-			failed = append(failed, fmt.Errorf("line %d: %w", id.Line, err))
-		}
+	return file, faultsOf(name, file, inforce.FailedTests(file))
+}
+
+// checkDraft is checkPolicy for the text in force, or a command's edit of it. The agent runs the tests.
+func checkDraft(ctx context.Context, env *cli.Env, name string, text []byte) (*acl.File, error) {
+	file, err := acl.Parse(acl.Unsigned(text))
+	if err != nil {
+		return nil, badPolicy(name, err)
 	}
-	for _, f := range acl.CompileFile(file.Network, file).RunTests() {
-		failed = append(failed, errors.New(f.String()))
-	}
-	if err := badPolicy(name, errors.Join(failed...)); err != nil {
+	failed, err := askTests(ctx, env, text, file)
+	if err != nil {
 		return nil, err
 	}
-	return file, nil
+	return file, faultsOf(name, file, failed)
+}
+
+// askTests describes the test lines of a text that do not hold. File is the parsed text.
+func askTests(ctx context.Context, env *cli.Env, text []byte, file *acl.File) ([]string, error) {
+	if len(file.Tests) == 0 {
+		return nil, nil
+	}
+	answer, err := env.AskPolicy(ctx, &apiv1.ShowRequest{Draft: text})
+	if err != nil {
+		return nil, err
+	}
+	return answer.FailedTests, nil
+}
+
+// faultsOf returns an error for the failed tests of a text, and for names that no new text may have.
+func faultsOf(name string, file *acl.File, failedTests []string) error {
+	var faults []error
+	for _, id := range file.Identities {
+		if err := acl.CheckAlias(id.Alias); err != nil {
+			faults = append(faults, fmt.Errorf("line %d: %w", id.Line, err))
+		}
+	}
+	for _, f := range failedTests {
+		faults = append(faults, errors.New(f))
+	}
+	return badPolicy(name, errors.Join(faults...))
 }
 
 // badPolicy makes one error of the faults of a policy, one a line. It returns nil for none.

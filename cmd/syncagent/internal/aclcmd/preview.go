@@ -15,6 +15,7 @@ type effect struct {
 	lost, undeleted, revived pathCount
 	rights                   []acl.RightChange
 	reads                    []acl.ReadLoss
+	returning                []string // names of retired keys that could read again
 	unread, undelivered      *apiv1.Stranded
 	kept                     map[acl.Keep]record.PublicKey // keep lines for versions of revoked keys, with those keys
 	expelled                 []acl.KeyLine                 // hosts of invitations that the text revokes
@@ -106,14 +107,14 @@ func (e *effect) add(r *apiv1.PreviewResponse) error {
 	return nil
 }
 
-// completeForOldAgent works out the rights, which agents of earlier releases do not. It cannot see invited hosts.
+// completeForOldAgent works out the rights, which agents of earlier releases do not.
 func (e *effect) completeForOldAgent(env *cli.Env, p *change, live map[string]acl.Live) error {
 	file, err := acl.Parse(p.text)
 	if err != nil {
 		return err
 	}
-	before, after := acl.CompileFile(p.network, p.now.File), acl.CompileFile(p.network, file)
-	e.rights, e.reads = acl.Diff(before, after), acl.ReadLosses(before, after, live)
+	c := p.now.CompareForOldAgent(file, live)
+	e.rights, e.reads, e.returning = c.Rights, c.ReadLosses, c.ReturningReaders
 	if len(live) == 0 && slices.ContainsFunc(e.rights, func(r acl.RightChange) bool { return r.Lost&acl.Read != 0 }) {
 		env.Warn("some hosts would lose read rights; this agent is too old to count the paths: `syncagent acl diff` lists the rights")
 	}

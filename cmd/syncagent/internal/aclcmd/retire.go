@@ -57,7 +57,7 @@ func runRetire(ctx context.Context, env *cli.Env, args []string, o retireOptions
 		if slices.ContainsFunc(p.now.File.Invitations(), func(i acl.Invitation) bool { return i.Key == key }) {
 			until = until.Add(time.Minute) // the clocks of hosts that came by it may be ahead
 		}
-		if p.now.Compiled().Member(key) && disconnectedKeys(ctx, env)(key) {
+		if p.now.Member(key) && disconnectedKeys(ctx, env)(key) {
 			env.Note("%s is not connected to this agent: writes that it has not sent to any host are lost with it", args[0])
 		}
 		text, err = acl.Retire(text, key, until)

@@ -90,8 +90,8 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 				WithHint("remove it from admins: `syncagent acl handover` with the keys that stay")
 		}
 		p.reviewed = keeps
-		ofClient = !p.now.Compiled().Member(key) && p.now.File.AliasOf(key) == p.now.All.AliasOf(key)
-		return revokeText(env, p, text, key, keeps)
+		ofClient = !p.now.Member(key) && p.now.File.AliasOf(key) == p.now.All.AliasOf(key)
+		return revokeText(ctx, env, p, text, key, keeps)
 	})
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 }
 
 // revokeText returns the text that revokes a key, or nil if the text in force already does all of that.
-func revokeText(env *cli.Env, p *change, text []byte, key record.PublicKey, keeps []acl.Keep) ([]byte, error) {
+func revokeText(ctx context.Context, env *cli.Env, p *change, text []byte, key record.PublicKey, keeps []acl.Keep) ([]byte, error) {
 	text, err := acl.Revoke(text, key, keeps)
 	if errors.Is(err, acl.ErrTooManyKeeps) {
 		return nil, tooManyKeeps(err)
@@ -116,8 +116,8 @@ func revokeText(env *cli.Env, p *change, text []byte, key record.PublicKey, keep
 	if err != nil {
 		return nil, err
 	}
-	// A revocation does not wait until the tests are corrected.
-	for _, f := range acl.CompileFile(p.network, file).RunTests() {
+	failed, _ := askTests(ctx, env, text, file) // a revocation waits neither for the tests nor for their correction
+	for _, f := range failed {
 		env.Note("warning: a test of the policy fails now: %s", f)
 	}
 	return text, nil

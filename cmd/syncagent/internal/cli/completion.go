@@ -136,9 +136,8 @@ func (env *Env) MemberNames(ctx context.Context, given []string) (words []string
 	if err != nil || len(given) > 0 {
 		return nil
 	}
-	p := now.Compiled()
-	for _, key := range p.Members() {
-		words = append(words, p.Alias(key))
+	for _, host := range now.Members() {
+		words = append(words, host.Alias)
 	}
 	return words
 }

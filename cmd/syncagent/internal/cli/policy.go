@@ -5,62 +5,23 @@ import (
 	"fmt"
 	"strings"
 
-	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/inforce"
 )
 
-// Policy is the policy in force on the agent.
-type Policy struct {
-	*acl.Signed
-	All *acl.File // what the agent judges by: File, with its lines for invited hosts and for what counts of other texts
+// Policy is the policy in force on the agent, with what the agent decides by it.
+type Policy = inforce.Policy
 
-	// See apiv1.ShowResponse.
-	Branch            string
-	Others, Untrusted []*acl.Signed
-
-	compiled *acl.Policy
+// Policy returns the policy in force, with the rights at these paths. If there is none, the error of the agent says so.
+func (env *Env) Policy(ctx context.Context, paths ...string) (*Policy, error) {
+	return env.AskPolicy(ctx, &apiv1.ShowRequest{Paths: paths})
 }
 
-// Policy returns the policy in force. If there is none, the error of the agent says so.
-func (env *Env) Policy(ctx context.Context) (*Policy, error) {
-	r, err := Ask(ctx, env, env.Agent().Policy.Show, &apiv1.ShowRequest{})
-	if err != nil {
-		return nil, err
-	}
-	signed, err := acl.ParseSigned(r.GetSigned())
-	if err != nil {
-		return nil, err
-	}
-	p := &Policy{Signed: signed, Branch: r.GetBranch()}
-	p.All, err = acl.ParseWithGuests(signed.Text, r.GetGuests()+r.GetImplied())
-	if err != nil {
-		return nil, err
-	}
-	p.Others, err = parseAll(r.GetOthers())
-	if err != nil {
-		return nil, err
-	}
-	p.Untrusted, err = parseAll(r.GetUntrusted())
-	return p, err
-}
-
-func parseAll(texts [][]byte) (all []*acl.Signed, err error) {
-	for _, text := range texts {
-		signed, err := acl.ParseSigned(text)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, signed)
-	}
-	return all, nil
-}
-
-// Compiled returns what the agent judges by, ready for access decisions.
-func (p *Policy) Compiled() *acl.Policy {
-	if p.compiled == nil { // callers ask once for each host
-		p.compiled = acl.CompileFile(p.Network, p.All)
-	}
-	return p.compiled
+// AskPolicy is Policy for any request.
+func (env *Env) AskPolicy(ctx context.Context, request *apiv1.ShowRequest) (*Policy, error) {
+	return inforce.Ask(ctx, func(ctx context.Context, r *apiv1.ShowRequest) (*apiv1.ShowResponse, error) {
+		return Ask(ctx, env, env.Agent().Policy.Show, r)
+	}, request)
 }
 
 // maxListed bounds the lines that one warning lists.

@@ -74,7 +74,11 @@ func admittingPolicy(env *cli.Env, cfg config.Config, b *backup.Backup, self rec
 			WithHint("set admins there to those of the network; %s", hintNewAdmin)
 	}
 	host := acl.Identity{Alias: cfg.AgentName(), Key: self}
-	member := acl.Compile(network.ID, now, []*acl.Signed{now}).Member(self)
+	inBackup := acl.Compile(network.ID, now, texts) // no agent runs yet
+	if inBackup.Revoked(self) {
+		return nil, api.Errorf(api.CodeDenied, "a policy in the backup has revoked this host, %s", host).WithHint("remove its identity.key, and restore again with --admin-key FILE")
+	}
+	member := inBackup.Member(self)
 	if member && trusted {
 		warnOfOtherAdmin(env, network, o.adminKey)
 		return nil, nil

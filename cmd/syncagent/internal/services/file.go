@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/inforce"
 )
 
 // Limits of a file. An agent takes the reports of 200 services, and one write has all copies.
@@ -137,11 +138,11 @@ func (f *File) For(groups []string) (all []Definition, err error) {
 }
 
 // CheckAgainst returns an error if the file names a group that the policy lacks, or has services that collide on one of its hosts.
-func (f *File) CheckAgainst(name string, policy *acl.File) error {
+func (f *File) CheckAgainst(name string, policy *inforce.Policy) error {
 	var faults config.Faults
 	for i := range f.groups {
 		g := &f.groups[i]
-		if !policy.HasGroup(g.Name) {
+		if !policy.All.HasGroup(g.Name) {
 			faults = append(faults, g.Fault("", "the policy has no such group; `syncagent acl show` lists them"))
 		} else if _, err := f.For([]string{g.Name}); err != nil {
 			faults = append(faults, g.Fault("", err.Error()))
@@ -161,16 +162,18 @@ type Host struct {
 	Groups []string
 }
 
-// HostsOf returns the members that a policy names, in its order.
-func HostsOf(policy *acl.File) (hosts []Host) {
-	rights, groups := acl.CompileFile(policy.Network, policy), map[string][]string{}
+// HostsOf returns the members by the policy in force, in its order.
+func HostsOf(policy *inforce.Policy) []Host { return membersOf(policy.All, policy.Member) }
+
+func membersOf(policy *acl.File, member func(record.PublicKey) bool) (hosts []Host) {
+	groups := map[string][]string{}
 	for _, g := range policy.Groups {
 		for _, alias := range g.Members {
 			groups[alias] = append(groups[alias], g.Name)
 		}
 	}
 	for _, id := range policy.Identities {
-		if rights.Member(id.Key) {
+		if member(id.Key) {
 			hosts = append(hosts, Host{id, groups[id.Alias]})
 		}
 	}

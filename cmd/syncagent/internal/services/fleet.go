@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
@@ -39,7 +40,11 @@ func NotRunning(ctx context.Context, env *cli.Env, timeout time.Duration) (map[s
 	if len(groups) == 0 {
 		return why, nil
 	}
-	policy, err := env.Policy(ctx)
+	var paths []string
+	for _, group := range groups {
+		paths = append(paths, PathOf(group))
+	}
+	policy, err := env.Policy(ctx, paths...)
 	if err != nil {
 		return nil, err
 	}
@@ -55,13 +60,12 @@ func NotRunning(ctx context.Context, env *cli.Env, timeout time.Duration) (map[s
 	for _, p := range answer.GetHosts() {
 		progress[p.GetPeerId()] = p
 	}
-	rights := policy.Compiled()
-	for _, h := range HostsOf(policy.All) {
+	for _, h := range HostsOf(policy) {
 		id := h.Key.String()
 		i := slices.IndexFunc(h.Groups, func(g string) bool { return slices.Contains(groups, g) })
 		switch p := progress[id]; {
 		case i < 0:
-		case !rights.MayReadPath(h.Key, PathOf(h.Groups[i])):
+		case !policy.May(h.Key, acl.Read, PathOf(h.Groups[i])):
 			why[id] = "it may not read the services of " + h.Groups[i] + ": `syncagent services apply` adds the rule"
 		case p.GetUnmirrored():
 			why[id] = "it does not follow the services of " + h.Groups[i] + ": run `syncagent services enable` there"

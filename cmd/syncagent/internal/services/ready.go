@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -76,7 +77,11 @@ func definitionsHere(status *apiv1.StatusResponse) (all []Definition, missing *f
 
 // noteReady says what the services have. One without files has failed if this host may not read its prefix.
 func noteReady(ctx context.Context, env *cli.Env, status *apiv1.StatusResponse, all []Definition) error {
-	policy, err := env.Policy(ctx)
+	var prefixes []string
+	for i := range all {
+		prefixes = append(prefixes, all[i].From)
+	}
+	policy, err := env.Policy(ctx, prefixes...)
 	if err != nil {
 		return err
 	}
@@ -88,7 +93,7 @@ func noteReady(ctx context.Context, env *cli.Env, status *apiv1.StatusResponse, 
 		switch d := &all[i]; {
 		case reportOf(status, &d.Service).GetFiles() > 0:
 			env.Note("%s: %s is up to date", d, d.To)
-		case reportOf(status, &d.Service).GetMode() == string(mirror.ModePull) && !policy.Compiled().MayReadPath(self, d.From):
+		case reportOf(status, &d.Service).GetMode() == string(mirror.ModePull) && !policy.May(self, acl.Read, d.From):
 			return api.Errorf(api.CodeDenied, "%s has no files: this host may not read %s", d, d.From).
 				WithHint("give its group that right: syncagent acl apply")
 		default:

@@ -72,7 +72,7 @@ func (t *trust) groups() (groups []string, err error) {
 		return nil, err
 	}
 	rights, admitted := acl.CompileFile(t.network, t.policy.File), false
-	for _, h := range HostsOf(t.policy.File) {
+	for _, h := range membersOf(t.policy.File, rights.Member) {
 		if h.Key == self {
 			groups, admitted = h.Groups, true
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
@@ -68,11 +69,11 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	if err != nil {
 		return err
 	}
-	policy, err := env.Policy(ctx)
+	policy, err := env.Policy(ctx, api.ServicesPrefix)
 	if err != nil {
 		return err
 	}
-	if err := file.CheckAgainst(name, policy.All); err != nil {
+	if err := file.CheckAgainst(name, policy); err != nil {
 		return err
 	}
 	before, err := readPublished(ctx, env, policy)
@@ -125,7 +126,7 @@ type hostChange struct {
 // showChanges prints what a file changes on each host.
 func showChanges(env *cli.Env, policy *cli.Policy, before *services.Signed, after *services.File) {
 	var changes []hostChange
-	for _, h := range services.HostsOf(policy.All) {
+	for _, h := range services.HostsOf(policy) {
 		old, _ := before.For(h.Groups) // after an error the host runs none of them
 		now, _ := after.For(h.Groups)  // CheckAgainst has seen it
 		for _, c := range services.Compare(old, now) {

@@ -13,6 +13,7 @@ import (
 )
 
 // missingRules returns the lines that the policy lacks so that the hosts of these groups can read the file, and this agent can publish it.
+// The policy must have the rights at api.ServicesPrefix.
 func missingRules(ctx context.Context, env *cli.Env, policy *cli.Policy, groups []string) (rules []string, err error) {
 	for _, group := range groups {
 		if !mayRead(policy, group) {
@@ -27,7 +28,7 @@ func missingRules(ctx context.Context, env *cli.Env, policy *cli.Policy, groups 
 	if err != nil {
 		return nil, err
 	}
-	if rights := policy.Compiled(); rights.MayWritePath(self, api.ServicesPrefix) && rights.MayReadPath(self, api.ServicesPrefix) {
+	if policy.May(self, acl.Read|acl.Write, api.ServicesPrefix) {
 		return rules, nil
 	}
 	i := slices.IndexFunc(policy.File.Identities, func(id acl.Identity) bool { return id.Key == self })
@@ -48,8 +49,7 @@ func mayRead(policy *cli.Policy, group string) bool {
 		}
 		label = label && r.Subject != group
 	}
-	rights := policy.Compiled()
-	return label && !slices.ContainsFunc(services.HostsOf(policy.All), func(h services.Host) bool {
-		return slices.Contains(h.Groups, group) && !rights.MayReadPath(h.Key, api.ServicesPrefix)
+	return label && !slices.ContainsFunc(services.HostsOf(policy), func(h services.Host) bool {
+		return slices.Contains(h.Groups, group) && !policy.May(h.Key, acl.Read, api.ServicesPrefix)
 	})
 }

@@ -49,7 +49,7 @@ func noteHosts(ctx context.Context, env *cli.Env, policy *cli.Policy, paths []st
 		return err
 	}
 	named := map[string]bool{}
-	for _, h := range services.HostsOf(policy.All) {
+	for _, h := range services.HostsOf(policy) {
 		named[h.Key.String()] = slices.ContainsFunc(h.Groups, func(g string) bool { return slices.Contains(paths, services.PathOf(g)) })
 	}
 	var apart []string

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -217,15 +218,14 @@ func ShowHostsWith(ctx context.Context, env *cli.Env, path string) error {
 // noteUnreadable names the members that are not asked because they have no right to read there. It prints nothing if the
 // caller may not see the policy.
 func noteUnreadable(ctx context.Context, env *cli.Env, prefix string, asked []*apiv1.HostProgress) {
-	now, err := env.Policy(ctx)
+	policy, err := env.Policy(ctx, prefix)
 	if err != nil {
 		return
 	}
-	policy := now.Compiled()
 	var names []string
-	for _, key := range policy.Members() {
-		if !slices.ContainsFunc(asked, func(h *apiv1.HostProgress) bool { return h.GetPeerId() == key.String() }) && !policy.MayReadPath(key, prefix) {
-			names = append(names, policy.Alias(key))
+	for _, host := range policy.Members() {
+		if !slices.ContainsFunc(asked, func(h *apiv1.HostProgress) bool { return h.GetPeerId() == host.Key.String() }) && !policy.May(host.Key, acl.Read, prefix) {
+			names = append(names, host.Alias)
 		}
 	}
 	if len(names) > 0 {
