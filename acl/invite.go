@@ -34,6 +34,14 @@ type Invitation struct {
 	Hosts int       // at most so many at a time
 }
 
+// InvitationGrace is how long an invitation stays open after it was retired: the clocks of hosts that came by it may be ahead.
+const InvitationGrace = time.Minute
+
+// Ended reports whether the invitation has expired or was retired, although its grace may still last.
+func (i *Invitation) Ended(now time.Time) bool {
+	return !i.Until.After(now.Add(2 * InvitationGrace)) // the admin's clock may be ahead, too
+}
+
 // path returns the path of the rule.
 func (i *Invitation) path() string {
 	return fmt.Sprintf("%s%s/%dd/%d", invitePrefix, i.Group, i.Away, i.Hosts)

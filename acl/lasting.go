@@ -67,18 +67,24 @@ func (f *File) Lacks(from *File) (l Lasting) {
 	return l
 }
 
-// Readmits returns the keys that another text has revoked or retired by now, and this one has not.
+// Readmits returns the keys that another text has revoked or retired, and that can have rights or admit hosts by this one.
 func (f *File) Readmits(from *File, now time.Time) (keys []record.PublicKey) {
 	lacked := f.Lacks(from)
 	for _, id := range lacked.Revoked {
 		keys = append(keys, id.Key)
 	}
-	ended := map[record.PublicKey]bool{}
+	out := map[record.PublicKey]bool{}
+	for _, i := range from.Invitations() { // every invitation has a retired line; one that this text lacks admits nobody
+		out[i.Key] = true
+	}
 	for _, r := range f.Retired {
-		ended[r.Key] = !r.Until.After(now)
+		out[r.Key] = true
+	}
+	for _, i := range f.Invitations() {
+		out[i.Key] = i.Ended(now)
 	}
 	for _, r := range lacked.Retired {
-		if !r.Until.After(now) && !ended[r.Key] {
+		if !out[r.Key] {
 			keys = append(keys, r.Key)
 		}
 	}

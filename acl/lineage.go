@@ -23,6 +23,9 @@ import (
 // before. The history has the last serial of each branch that the text descends from, its own first, and * stands for all texts up
 // to a serial.
 //
+// A text that starts afresh under other admin keys has a history, but no parent. It replaces any policy, and the forks that its admin
+// has not seen are still found.
+//
 // An earlier release copies both comments into the next text, with a new serial. They count only if the first entry has the serial
 // of the text.
 
@@ -42,7 +45,7 @@ var (
 // Lineage says where a text comes from.
 type Lineage struct {
 	Parent       [32]byte // hash of the text that it replaces
-	ParentSerial uint64
+	ParentSerial uint64   // 0: it has no parent
 	branch       string
 	history      map[string]uint64 // by branch
 }
@@ -73,13 +76,16 @@ func (l *Lineage) belongsTo(serial uint64) bool {
 			return false
 		}
 	}
-	return l.ParentSerial > 0 && l.ParentSerial < serial && l.branch != anyBranch && l.history[l.branch] == serial
+	return l.ParentSerial < serial && l.branch != anyBranch && l.history[l.branch] == serial
 }
 
-// Lineage returns where the text comes from, or nil for a text without a parent.
+// Lineage returns where the text comes from, or nil for a text without a history.
 func (f *File) Lineage() *Lineage { return f.lineage }
 
-// ancestors returns the history of a text. A text without a parent replaces all before it.
+// HasParent reports whether applying the text is a compare-and-set.
+func (f *File) HasParent() bool { return f.lineage != nil && f.lineage.ParentSerial > 0 }
+
+// ancestors returns the history of a text. A text without one replaces all before it.
 func (s *Signed) ancestors() map[string]uint64 {
 	if l := s.File.lineage; l != nil {
 		return l.history
@@ -100,7 +106,7 @@ func (s *Signed) Descends(old *Signed) bool {
 // was carried here from an agent that is further.
 func (s *Signed) Follows(inForce *Signed) bool {
 	l := s.File.lineage
-	if l == nil || inForce == nil || s.Hash == inForce.Hash {
+	if !s.File.HasParent() || inForce == nil || s.Hash == inForce.Hash {
 		return true
 	}
 	return l.Parent == inForce.Hash || l.ParentSerial > inForce.Serial && s.Descends(inForce)
@@ -134,7 +140,14 @@ func isFork(s, inForce *Signed, higher []*Signed) bool {
 // NextLineage returns the lineage of a text with this serial that replaces parent. The text has merged some forks, and others stay
 // open. Branch names the agent on which it will be applied.
 func NextLineage(parent *Signed, serial uint64, branch string, merged, open []*Signed) *Lineage {
-	history := maps.Clone(parent.ancestors())
+	l := FreshLineage(serial, branch, append([]*Signed{parent}, merged...), open)
+	l.Parent, l.ParentSerial = parent.Hash, parent.Serial
+	return l
+}
+
+// FreshLineage is NextLineage for a text without a parent. All merged texts must have lower serials.
+func FreshLineage(serial uint64, branch string, merged, open []*Signed) *Lineage {
+	history := map[string]uint64{}
 	for _, fork := range merged {
 		for b, last := range fork.ancestors() {
 			history[b] = max(history[b], last)
@@ -154,7 +167,7 @@ func NextLineage(parent *Signed, serial uint64, branch string, merged, open []*S
 	}
 	floor := history[anyBranch]
 	maps.DeleteFunc(history, func(b string, last uint64) bool { return b != anyBranch && last <= floor })
-	return &Lineage{Parent: parent.Hash, ParentSerial: parent.Serial, branch: branch, history: history}
+	return &Lineage{branch: branch, history: history}
 }
 
 func branchName(seed string) string {
@@ -174,8 +187,10 @@ func SetLineage(text []byte, l *Lineage) []byte {
 	}
 	d := newDocument(text)
 	at := d.last("serial", "") + 1
-	d.insert(at, fmt.Sprintf("# parent  %d %x", l.ParentSerial, l.Parent))
-	d.insert(at+1, history)
+	d.insert(at, history)
+	if l.ParentSerial > 0 {
+		d.insert(at, fmt.Sprintf("# parent  %d %x", l.ParentSerial, l.Parent))
+	}
 	return d.bytes()
 }
 

@@ -98,6 +98,19 @@ func TestCopyByAnEarlierReleaseHasNoParent(t *testing.T) {
 	}
 }
 
+func TestFreshTextReplacesAnyPolicyButHidesNoFork(t *testing.T) {
+	one := signed(t, 1, "")
+	seen, unseen := child(t, one, "a", "", nil, nil), child(t, one, "b", "# elsewhere", nil, nil)
+	text := SetLineage([]byte(header(9)), FreshLineage(9, "c", []*Signed{seen}, nil))
+	fresh, err := ParseSigned(Sign(text, testNetwork, private("admin")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if forks := Forks(fresh, []*Signed{one, seen, unseen}); !fresh.Follows(unseen) || !slices.Equal(forks, []*Signed{unseen}) {
+		t.Errorf("%d forks of\n%s", len(forks), text)
+	}
+}
+
 func TestFollows(t *testing.T) {
 	one := signed(t, 1, "")
 	two := child(t, one, "a", "", nil, nil)

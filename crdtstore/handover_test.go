@@ -62,9 +62,12 @@ func TestHandoverReportsTheRevocationsThatItVoids(t *testing.T) {
 		return acl.Sign(acl.WithHandovers(acl.SetHeader(text, n.id, serial), chain), n.id, key)
 	}
 	handover := n.handOver(t, n.admin, next)
+	keep := "keep " + record.Version{HLC: 1}.String()
 	for name, lines := range map[string][2]string{
 		"a": {"revoke " + host.String(), "revoke " + host.String()},
 		"b": {"retired " + host.String() + " 2020-01-01T00:00:00Z", "retired " + host.String() + " 2021-01-01T00:00:00Z"},
+		"c": {"retired " + host.String() + " 2100-01-01T00:00:00Z", "retired " + host.String() + " 2101-01-01T00:00:00Z"},
+		"d": {keep, keep},
 	} {
 		nd := n.start(name, nil)
 		nd.apply(signed(n.admin, 2, lines[0]))

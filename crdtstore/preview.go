@@ -25,6 +25,8 @@ type PathChange struct {
 	Undeleted *record.Version
 	// Revived is set if a version that is void now would win the path.
 	Revived bool
+	// Displaces is set if that version would take the place of a value or a delete.
+	Displaces bool
 }
 
 // Preview calls fn for every path that would show something else here, or lose its value, if next were in force. It
@@ -69,6 +71,7 @@ func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, fn func(PathCh
 			change.Undeleted = &winner.Version
 		}
 		change.Revived = heir != nil && !now.Allowed(heir) && (heirShows || winner != nil && n.mayBeValue(winner))
+		change.Displaces = change.Revived && winner != nil
 		unseen := change.Lost != nil || change.Undeleted != nil || change.Revived // it happens on other hosts, if not here
 		if !unseen && (before == after || change.Now == nil && change.Then == nil) {
 			return nil

@@ -36,7 +36,7 @@ var Kinds = []Kind{
 		"syncagent acl log lists the missing changes; add those that you want to the output of syncagent acl show, then syncagent acl apply FILE --merge", false},
 	{"rival-handover", "the same admin keys have handed the network over twice, to different keys; one of the two may be a thief's",
 		"on every host: write the right keys into `admins`, and restart the agent; syncagent acl handover, without arguments, shows whom each host trusts", true},
-	{"revocation-lost", "a change of the admin keys has voided a policy that was not merged, so hosts that it revoked or retired are members again",
+	{"revocation-lost", "a change of the admin keys has voided a policy that was not merged, so hosts that it revoked or retired are members again, and versions that it kept are void",
 		"on this host, syncagent acl log lists its lines; repeat them with syncagent acl revoke or acl retire; if they are a thief's, apply the output of syncagent acl show with --merge", false},
 	{codePolicyDiffers, "a connected peer has had another policy for more than 30 seconds",
 		"one of the two hosts rejects the other's policy: compare `admins` in their configurations, and look for \"policy from a peer not taken\" in their logs", false},

@@ -97,7 +97,7 @@ func (s *service) Apply(ctx context.Context, r *connect.Request[apiv1.ApplyReque
 	}
 	// The store keeps a valid text without a parent that another one outranks; the caller asked for it to be in force. A text with a
 	// parent was in force, even if the next one has followed by now.
-	if p := s.Store.Policy(); p.Hash() != signed.Hash && signed.File.Lineage() == nil {
+	if p := s.Store.Policy(); p.Hash() != signed.Hash && !signed.File.HasParent() {
 		return nil, &api.Error{
 			Code:    api.CodePrecondition,
 			Message: fmt.Sprintf("policy with serial %d is not in force: the one with serial %d outranks it", signed.Serial, p.Serial()),

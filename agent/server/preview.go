@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/inforce"
 	"syncagent/internal/pause"
 )
 
@@ -41,8 +42,12 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 	if err != nil {
 		return badPolicy(err)
 	}
+	texts, err := s.textsAfterHandover(r.Msg.GetAdmins())
+	if err != nil {
+		return err
+	}
 	v := preview{service: s, now: s.Store.Policy(), out: batched[apiv1.PreviewResponse]{stream: stream, message: &apiv1.PreviewResponse{}}}
-	v.next, err = s.Store.Judge(&acl.Signed{Text: text, File: file, Serial: file.Serial, Network: s.Network}, s.Store.PolicyTexts())
+	v.next, err = s.Store.Judge(&acl.Signed{Text: text, File: file, Serial: file.Serial, Network: s.Network}, texts)
 	if err != nil {
 		return err
 	}
@@ -63,7 +68,7 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 	if err := v.sendKept(ctx); err != nil {
 		return err
 	}
-	v.out.message.Expelled = v.expelled()
+	v.out.message.Expelled, v.out.message.ReturningReaders = v.expelled(), inforce.ReturningReaders(v.now, v.next)
 	losses := acl.ReadLosses(v.now, v.next, live)
 	for _, l := range losses {
 		v.out.message.ReadLosses = append(v.out.message.ReadLosses, &apiv1.ReadLoss{Subjects: l.Who, Lost: livePaths(l.Prefix, l.Live)})
@@ -84,13 +89,26 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 	return v.out.flush()
 }
 
+// textsAfterHandover returns the texts that would count under these admins. Without any, they are those that count now.
+func (s *service) textsAfterHandover(ids []string) ([]*acl.Signed, error) {
+	if len(ids) == 0 {
+		return s.Store.PolicyTexts(), nil
+	}
+	keys, err := acl.ParsePeerIDs(ids)
+	if err != nil {
+		return nil, kv.BadRequest("admins: %v", err)
+	}
+	admins := acl.Pin(s.Network, keys)
+	return slices.DeleteFunc(slices.Clone(s.Store.PolicyTexts()), func(text *acl.Signed) bool { return !admins.Signed(text) }), nil
+}
+
 func livePaths(prefix string, live acl.Live) *apiv1.LivePaths {
 	return &apiv1.LivePaths{Prefix: prefix, Paths: int64(live.Paths), Unseen: int64(live.Unseen)}
 }
 
 func (v *preview) sendChange(c crdtstore.PathChange) error {
 	l := kv.Labels{Policy: v.now}
-	change := &apiv1.PathChange{Path: c.Path, Revived: c.Revived}
+	change := &apiv1.PathChange{Path: c.Path, Revived: c.Revived, Displaces: c.Displaces}
 	if c.Lost != nil {
 		change.Lost = c.Lost.String()
 	}
@@ -176,6 +194,7 @@ func (v *preview) findStranded(ctx context.Context, ask bool) error {
 	undelivered := &apiv1.Stranded{}
 	for _, u := range v.askReaders(ctx, slices.Collect(maps.Values(open))) {
 		undelivered.Values += u.Values
+		undelivered.Confirmed = undelivered.Confirmed || u.Confirmed
 		undelivered.Paths = withExamples(undelivered.Paths, u.Paths...)
 		for _, k := range u.readers {
 			undelivered.Readers = withExamples(undelivered.Readers, v.now.Alias(k))
@@ -198,9 +217,13 @@ func withExamples(examples []string, more ...string) []string {
 // one by one: a reader counts if it has all blocks and lacks no value.
 func (v *preview) askReaders(ctx context.Context, open []*unconfirmed) []*unconfirmed {
 	for end := time.Now().Add(readersWait); len(open) > 0; {
-		upToDate := map[string]bool{}
+		upToDate, lacking := map[string]bool{}, map[string]bool{}
 		for _, h := range v.AskHosts(ctx, fleet.DefaultTimeout) {
 			upToDate[h.GetPeerId()] = h.GetReport().GetReady() && h.GetBehind() == 0 && h.GetReport().GetMissingEntries() == 0
+			lacking[h.GetPeerId()] = h.GetReport().GetMissingEntries() > 0
+		}
+		for _, u := range open {
+			u.Confirmed = !slices.ContainsFunc(u.readers, func(k record.PublicKey) bool { return !lacking[k.String()] })
 		}
 		open = slices.DeleteFunc(open, func(u *unconfirmed) bool {
 			return slices.ContainsFunc(u.readers, func(k record.PublicKey) bool { return upToDate[k.String()] })

@@ -3,6 +3,7 @@ package apply
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
@@ -61,17 +62,17 @@ func (t *Turn) followAdmins(p *acl.Signed) (counts bool, err error) {
 	return err == nil, err
 }
 
-// reportLostRevocations raises an alarm while the text in force lets keys in that a text of a replaced admin key had put out. That
-// text was made elsewhere, so no command has listed its lines, and only an admin can tell whether they are a thief's.
+// reportLostRevocations raises an alarm while the text in force lets keys in that a text of a replaced admin key had put out, or lacks
+// versions that it had kept. That text was made elsewhere, so no command has listed its lines. Only an admin can tell whether they are
+// a thief's: a stolen key signs its own handover, too.
 func (l *Loop) reportLostRevocations(in *acl.Signed) {
 	if in == nil {
 		return
 	}
 	alarm := ""
 	for _, fork := range acl.VoidForks(in, l.voidTexts) {
-		if keys := in.File.Readmits(fork.File, l.Clock.Time()); len(keys) > 0 {
-			alarm = fmt.Sprintf("serial %d with hash %x, whose admin key was replaced, had revoked or retired %s",
-				fork.Serial, fork.Hash[:6], acl.JoinKeys(keys[:min(len(keys), maxNamedKeys)], ", "))
+		if lost := lostLines(in.File, fork.File, l.Clock.Time()); lost != "" {
+			alarm = fmt.Sprintf("serial %d with hash %x, whose admin key was replaced, had %s", fork.Serial, fork.Hash[:6], lost)
 			break
 		}
 	}
@@ -79,4 +80,15 @@ func (l *Loop) reportLostRevocations(in *acl.Signed) {
 		l.voidAlarm = alarm
 		l.Alarm("revocation-lost", alarm)
 	}
+}
+
+// lostLines says what a void text did that the one in force does not. It is empty if there is nothing.
+func lostLines(in, void *acl.File, now time.Time) string {
+	if keys := in.Readmits(void, now); len(keys) > 0 {
+		return "revoked or retired " + acl.JoinKeys(keys[:min(len(keys), maxNamedKeys)], ", ")
+	}
+	if len(in.Lacks(void).Keeps) > 0 {
+		return "kept versions that are void now"
+	}
+	return ""
 }

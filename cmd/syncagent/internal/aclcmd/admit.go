@@ -59,8 +59,8 @@ was waiting, and 8 if all were left out.
 
 A reinstalled host has a new key. --replace gives it the old name, groups and rights. The old key
 loses them, and what it wrote stays. If anyone else may have the old key, run
-` + "`syncagent acl revoke NAME`" + ` first: that also voids what the key wrote. If the old host still
-runs and is the only one with some values, the command fails without --drop.
+` + "`syncagent acl revoke NAME`" + ` first: that also voids what the key wrote. If only the old host
+has some values, the command fails without --drop.
 
 A host that joined with an invitation is already a member. Once admitted, it stays one even if
 the invitation is revoked or the host is away for a long time.`,
@@ -77,7 +77,7 @@ the invitation is revoked or the host is away for a long time.`,
 	}
 	cmd.Flags().BoolVar(&o.all, "all", false, "admit all waiting hosts")
 	cmd.Flags().BoolVar(&o.replace, "replace", false, "give the host the name of an old key, which is retired")
-	cmd.Flags().BoolVar(&o.drop, "drop", false, "accept the loss of values that only the replaced host has")
+	cmd.Flags().BoolVar(&o.drop, "drop", false, "accept that values are lost with the replaced host, or replaced by versions that were void")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().StringVar(&o.group, "group", DefaultGroup, "`@NAME` of the group to add the host to")
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
@@ -110,11 +110,16 @@ func guardAdmission(env *cli.Env, hosts []acl.Identity, o admitOptions) func(con
 		if !o.replace && !slices.ContainsFunc(hosts, func(id acl.Identity) bool { return now.HasKey(id.Key) }) {
 			return nil
 		}
-		disconnected := disconnectedKeys(ctx, env)
-		replacesRunning := slices.ContainsFunc(hosts, func(id acl.Identity) bool {
-			old, taken := now.KeyOf(id.Alias)
-			return taken && old != id.Key && !disconnected(old)
-		})
+		disconnected, replacesRunning := disconnectedKeys(ctx, env), false
+		for _, id := range hosts {
+			switch old, taken := now.KeyOf(id.Alias); {
+			case !taken || old == id.Key:
+			case !disconnected(old):
+				replacesRunning = true
+			case p.now.Member(old):
+				noteUnsent(env, "the old "+id.Alias)
+			}
+		}
 		return guardLoss(env, lossOptions{keep: o.replace, drop: o.drop, yes: o.yes, admits: true, wiped: !replacesRunning})(ctx, p)
 	}
 }

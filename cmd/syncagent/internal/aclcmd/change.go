@@ -2,6 +2,7 @@ package aclcmd
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"slices"
 
@@ -170,7 +171,11 @@ func (p *change) listForeignLines(ctx context.Context, env *cli.Env, admin recor
 
 // withParent returns the text to sign, and the forks that it leaves open.
 func (p *change) withParent(ctx context.Context, env *cli.Env) (text []byte, open []*acl.Signed, err error) {
-	if p.now == nil || p.fresh || p.now.Branch == "" { // an earlier release could take two texts for one place in the history
+	if p.now == nil || p.fresh {
+		text, open = p.withoutParent()
+		return text, open, nil
+	}
+	if p.now.Branch == "" { // an earlier release could take two texts for one place in the history
 		return p.text, nil, nil
 	}
 	var merged []*acl.Signed
@@ -193,6 +198,21 @@ func (p *change) withParent(ctx context.Context, env *cli.Env) (text []byte, ope
 		merged, void = slices.Concat(merged, void), nil
 	}
 	return acl.SetLineage(p.text, acl.NextLineage(p.now.Signed, p.serial, p.now.Branch, merged, slices.Concat(open, void))), open, nil
+}
+
+// withoutParent is withParent for a text that replaces any policy. Its history has only the texts whose lines the command has taken or
+// listed, so a fork on another host still raises an alarm there.
+func (p *change) withoutParent() (text []byte, open []*acl.Signed) {
+	for _, fork := range p.forks {
+		if p.fresh && p.admins.Signed(fork) && !p.now.Descends(fork) {
+			open = append(open, fork)
+		}
+	}
+	seen := slices.DeleteFunc(slices.Concat(p.untrusted, p.others), func(t *acl.Signed) bool { return t.Serial >= p.serial || slices.Contains(open, t) })
+	if len(seen) == 0 {
+		return p.text, open
+	}
+	return acl.SetLineage(p.text, acl.FreshLineage(p.serial, rand.Text(), seen, open)), open
 }
 
 // merges reports whether the change ends a fork, and says which changes of the fork it lacks.

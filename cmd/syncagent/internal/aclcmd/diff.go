@@ -90,7 +90,11 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 		env.Show(map[string]any{"type": "readers", "subjects": l.Who, "path": l.Prefix, "paths": l.Paths, "unseen": l.Unseen}, func() {}) // people get warnings
 	}
 	env.Note("%d paths would change here, %d of them would lose their value", len(changes), lost)
-	for _, line := range slices.Concat(p.takeWarnings(), e.undeletedLines(), e.stranded(), lossLines(e.reads, 0)) {
+	next, err := acl.Parse(p.text)
+	if err != nil {
+		return err
+	}
+	for _, line := range slices.Concat(p.takeWarnings(), e.undeletedLines(), e.displacingLines(), e.stranded(), exposures(p, next, e), lossLines(e.reads, 0)) {
 		env.Warn("%s", line)
 	}
 	return nil

@@ -49,7 +49,7 @@ Without KEY, list the admin keys that each host trusts.`,
 		RunE: cli.RunWith(env, runHandover, &o),
 	}
 	cmd.Flags().StringArrayVar(&o.adminKeys, "admin-key", nil, "sign with the keys in `FILE`; - is standard input")
-	cmd.Flags().StringVar(&o.from, "from", "", "sign the policy with this `SERIAL`, and drop all later changes, also revocations")
+	cmd.Flags().StringVar(&o.from, "from", "", "sign the policy with this `SERIAL`, and drop later changes, also revocations by the replaced keys")
 	cmd.Flags().BoolVar(&o.cutOff, "cut-off", false, "go on although some hosts cannot follow")
 	o.loss.add(cmd)
 	return cmd
@@ -160,7 +160,11 @@ func signForSuccessor(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, g
 		if good == nil {
 			return p.now.Text, nil
 		}
-		return p.startAfresh(good)
+		log, err := askLog(ctx, env)
+		if err != nil {
+			return nil, err
+		}
+		return p.startAfresh(good, log)
 	}))
 }
 
@@ -176,8 +180,8 @@ func refuseHostKeys(now *cli.Policy, admins acl.Admins) error {
 }
 
 // startAfresh goes back to an earlier text, and lists what that undoes. The new text has no parent, so a thief cannot hold it off by
-// signing policies all the time, nor by using up the serials.
-func (p *change) startAfresh(good *acl.Signed) ([]byte, error) {
+// signing policies all the time, nor by using up the serials. The lasting lines that a remaining key has signed since then survive.
+func (p *change) startAfresh(good *acl.Signed, log []loggedText) ([]byte, error) {
 	if good.Hash != p.now.Hash && p.admins.Signed(p.now.Signed) {
 		return nil, cli.Usagef("--from cannot drop %s: a key that stays has signed it", nameOf(p.now.Signed)).
 			WithHint("leave the stolen key out of the new ones; or undo the change with `syncagent acl revert`")
@@ -186,6 +190,12 @@ func (p *change) startAfresh(good *acl.Signed) ([]byte, error) {
 	texts := append([]*acl.Signed{p.now.Signed}, p.others...)
 	p.untrusted = slices.Concat(p.untrusted, slices.DeleteFunc(texts, p.admins.Signed))
 	p.others = slices.DeleteFunc(slices.Clone(p.others), func(text *acl.Signed) bool { return !p.admins.Signed(text) })
+	p.others = append(p.others, good) // for the history
+	for _, t := range log {
+		if t.Serial > good.Serial && p.now.Descends(t.Signed) && p.admins.Signed(t.Signed) {
+			p.others, p.forks = append(p.others, t.Signed), append(p.forks, t.Signed)
+		}
+	}
 	if p.serial > acl.MaxSerial/2 {
 		p.serial = acl.MaxSerial / 4
 	}

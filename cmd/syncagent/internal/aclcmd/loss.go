@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -26,18 +27,18 @@ const codeWouldLose = "would_lose"
 type lossOptions struct {
 	keep, drop, yes bool
 	admits          bool   // only replaced keys lose read rights, which needs no question
-	wiped           bool   // the hosts that lose rights do not run: the change takes nothing from them that they still have
+	wiped           bool   // the hosts that lose rights do not run: readers that are away are no reason to wait
 	revokes         string // the key whose values are void; empty: none
 }
 
 func (f *lossOptions) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.keep, "keep", false, "keep the live values and the deletes that would be lost")
-	cmd.Flags().BoolVar(&f.drop, "drop", false, "accept that live values are lost, or deleted ones return")
+	cmd.Flags().BoolVar(&f.drop, "drop", false, "accept that values are lost or replaced, or that deleted values or retired keys return")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation if hosts would lose read rights")
 	cmd.MarkFlagsMutuallyExclusive("keep", "drop")
 }
 
-// guardLoss refuses a text under which live values or deletes would be lost, or adds lines that keep them. It warns of all else that
+// guardLoss refuses a text that would lose or expose values, or adds lines that keep them. It warns of all else that
 // goes or returns, and asks the user. A revocation only the answer of a user on a terminal can stop.
 func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error {
 	return func(ctx context.Context, p *change) error {
@@ -50,19 +51,19 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 		case err != nil && !o.drop && (o.keep || !o.admits):
 			return err
 		}
-		if err := acceptLosses(env, o, e); err != nil {
-			return err
-		}
 		file, parseErr := acl.Parse(p.text)
 		if parseErr != nil {
 			return parseErr
 		}
-		warnings := append(p.takeWarnings(), e.revived.lines("this would bring back %s that the policy in force voids", "version")...)
+		if err := acceptLosses(env, o, e, exposures(p, file, e)); err != nil {
+			return err
+		}
+		warnings := append(p.takeWarnings(), e.revivedLines()...)
 		if err != nil {
 			warnings = append(warnings, fmt.Sprintf("cannot tell what would be lost or return: %v", err))
 		}
 		if o.admits {
-			return env.WarnAndAsk(o.yes || e.revived.count+len(e.stranded()) == 0, warnings, "", "put this policy in force")
+			return env.WarnAndAsk(o.yes || e.revived.count+e.displacing.count+len(e.stranded()) == 0, warnings, "", "put this policy in force")
 		}
 		warnings = slices.Concat(warnings, returningKeys(p.file(), file), lossLines(e.reads, 5))
 		if len(warnings) == 0 {
@@ -71,28 +72,64 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 		hint := ""
 		if lasting := p.file().Lacks(file); p.now != nil && !p.handsOver && len(lasting.Revoked)+len(lasting.Retired)+len(e.stranded()) == 0 {
 			hint = fmt.Sprintf("`syncagent acl revert %d` undoes this", p.now.Serial)
+			if e.lost.older+e.undeleted.count+e.revived.count+e.displacing.count > 0 {
+				hint += ", with --drop"
+			}
 		}
 		return env.WarnAndAsk(o.yes, warnings, hint, "put this policy in force")
 	}
 }
 
-// acceptLosses returns an error unless the admin has accepted what would be lost.
-func acceptLosses(env *cli.Env, o lossOptions, e *effect) error {
+// acceptLosses returns an error unless the admin has accepted what would be lost or exposed.
+func acceptLosses(env *cli.Env, o lossOptions, e *effect, exposed []string) error {
 	voided := append(e.lost.lines("this would lose %s", "live value"), e.undeletedLines()...)
 	stranded := e.stranded()
+	losses := slices.Concat(voided, stranded, e.displacingLines())
+	hint := ""
 	switch {
 	case o.drop:
 	case len(voided) > 0:
-		return api.Errorf(codeWouldLose, "%s", strings.Join(append(voided, stranded...), "\n")).
-			WithHint("--keep keeps these values and deletes, --drop drops them; `syncagent acl diff FILE` lists them")
+		hint = "--keep keeps these values and deletes, --drop drops them; `syncagent acl diff FILE` lists them"
 	case len(stranded) > 0 && !o.wiped:
-		return api.Errorf(codeWouldLose, "%s", strings.Join(stranded, "\n")).
-			WithHint("first let a host that stays read and fetch these values; or accept the loss with --drop, which no revert can undo")
+		hint = "first let a host that stays read and fetch these values; or accept the loss with --drop, which no revert can undo"
+	case e.unread.GetValues() > 0 || e.undelivered.GetConfirmed():
+		hint = "if the old host can run again, first let a host that stays read and fetch these values; or accept the loss with --drop"
+	case e.displacing.count > 0:
+		hint = "accept that with --drop; to keep a present value, write it again first"
+	case len(exposed) > 0:
+		hint = "copy the `retired` lines from `syncagent acl show` into the file; or accept this with --drop"
 	}
-	for _, line := range append(voided, stranded...) {
+	if hint != "" {
+		return api.Errorf(codeWouldLose, "%s", strings.Join(append(losses, exposed...), "\n")).WithHint("%s", hint)
+	}
+	for _, line := range losses { // returningKeys names the rest
 		env.Warn("%s", line)
 	}
 	return nil
+}
+
+// exposures describes the retired keys that could read again, and the ended invitations that would admit hosts again.
+func exposures(p *change, next *acl.File, e *effect) (lines []string) {
+	if p.now == nil || p.fresh { // with --from, the admin has asked to drop later retirements
+		return nil
+	}
+	if len(e.returning) > 0 {
+		lines = append(lines, cli.Listed("these keys are retired, and could read again", e.returning))
+	}
+	ended, now := map[record.PublicKey]bool{}, time.Now()
+	for _, i := range p.now.File.Invitations() {
+		ended[i.Key] = i.Ended(now)
+	}
+	var reopened []string
+	for _, i := range next.Invitations() {
+		if ended[i.Key] && !i.Ended(now) {
+			reopened = append(reopened, i.Name)
+		}
+	}
+	if len(reopened) > 0 {
+		lines = append(lines, cli.Listed("these invitations were ended, and would admit hosts again", reopened))
+	}
+	return lines
 }
 
 func confirmRevocation(env *cli.Env, p *change, o lossOptions, e *effect, previewErr error) error {
@@ -104,7 +141,7 @@ func confirmRevocation(env *cli.Env, p *change, o lossOptions, e *effect, previe
 		}
 		warnings = append(warnings, void)
 	}
-	warnings = slices.Concat(warnings, e.undeletedLines(), e.stranded(), p.takeWarnings(), lossLines(e.reads, 5))
+	warnings = slices.Concat(warnings, e.undeletedLines(), e.displacingLines(), e.revivedLines(), e.stranded(), p.takeWarnings(), lossLines(e.reads, 5))
 	if previewErr != nil {
 		warnings = append(warnings, fmt.Sprintf("cannot tell what would be lost: %v", previewErr))
 	}
@@ -163,10 +200,6 @@ func dropUnreviewed(_ *cli.Env, p *change, e *effect) ([]byte, error) {
 	if len(e.kept) == 0 {
 		return nil, nil
 	}
-	next, err := acl.Parse(p.text)
-	if err != nil {
-		return nil, err
-	}
 	revokes := func(f *acl.File, key record.PublicKey) bool {
 		return slices.ContainsFunc(f.Revoked, func(r acl.KeyLine) bool { return r.Key == key })
 	}
@@ -184,7 +217,6 @@ func dropUnreviewed(_ *cli.Env, p *change, e *effect) ([]byte, error) {
 			author, ofRevoked := e.kept[k]
 			switch {
 			case !ofRevoked:
-			case p.fresh && !revokes(next, author): // the agent still counts the revocations that the handover drops
 			case !revokes(f, author):
 				suspect[k] = true
 			case f != p.origin: // an admin may have typed the revoke line and overlooked the others
@@ -252,6 +284,14 @@ func returningKeys(now, next *acl.File) (lines []string) {
 
 func (e *effect) undeletedLines() []string {
 	return e.undeleted.lines("this would bring back %s", "deleted value")
+}
+
+func (e *effect) revivedLines() []string {
+	return e.revived.lines("this would bring back %s that the policy in force voids", "version")
+}
+
+func (e *effect) displacingLines() []string {
+	return e.displacing.lines("this would bring back %s that the policy in force voids, in place of the present value or delete", "version")
 }
 
 // stranded describes the values that may end up on no host.

@@ -12,13 +12,14 @@ import (
 
 // effect is what a text would change, as the agent has worked it out.
 type effect struct {
-	lost, undeleted, revived pathCount
-	rights                   []acl.RightChange
-	reads                    []acl.ReadLoss
-	returning                []string // names of retired keys that could read again
-	unread, undelivered      *apiv1.Stranded
-	kept                     map[acl.Keep]record.PublicKey // keep lines for versions of revoked keys, with those keys
-	expelled                 []acl.KeyLine                 // hosts of invitations that the text revokes
+	lost, undeleted     pathCount
+	revived, displacing pathCount // void versions that would count: at empty paths, and in place of a value or delete
+	rights              []acl.RightChange
+	reads               []acl.ReadLoss
+	returning           []string // names of retired keys that could read again
+	unread, undelivered *apiv1.Stranded
+	kept                map[acl.Keep]record.PublicKey // keep lines for versions of revoked keys, with those keys
+	expelled            []acl.KeyLine                 // hosts of invitations that the text revokes
 }
 
 // previewOptions ask for the parts of an effect that take time.
@@ -34,6 +35,9 @@ func preview(ctx context.Context, env *cli.Env, p *change, o previewOptions) (*e
 	request := &apiv1.PreviewRequest{Text: p.text}
 	if p.now != nil && p.now.Branch != "" {
 		request.Rights, request.AskReaders = o.rights, o.askReaders
+	}
+	if p.handsOver {
+		request.Admins = acl.PeerIDs(p.admins.Keys())
 	}
 	if o.changes != nil {
 		*o.changes = nil
@@ -64,7 +68,11 @@ func liveOf(l *apiv1.LivePaths) acl.Live {
 }
 
 func (e *effect) addChange(c *apiv1.PathChange) error {
-	if c.GetRevived() {
+	later := c.GetNow() != nil && c.GetThen().GetVersion() > c.GetNow().GetVersion() // all that an earlier release tells of it
+	switch {
+	case c.GetDisplaces() || later:
+		e.displacing.add(c)
+	case c.GetRevived():
 		e.revived.add(c)
 	}
 	switch {
@@ -103,6 +111,7 @@ func (e *effect) add(r *apiv1.PreviewResponse) error {
 		}
 		e.expelled = append(e.expelled, acl.KeyLine{Key: key})
 	}
+	e.returning = append(e.returning, r.GetReturningReaders()...)
 	e.unread, e.undelivered = r.GetUnread(), r.GetUndelivered() // the last message has them
 	return nil
 }

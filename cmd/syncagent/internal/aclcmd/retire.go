@@ -55,10 +55,10 @@ func runRetire(ctx context.Context, env *cli.Env, args []string, o retireOptions
 			return nil, err
 		}
 		if slices.ContainsFunc(p.now.File.Invitations(), func(i acl.Invitation) bool { return i.Key == key }) {
-			until = until.Add(time.Minute) // the clocks of hosts that came by it may be ahead
+			until = until.Add(acl.InvitationGrace)
 		}
 		if p.now.Member(key) && disconnectedKeys(ctx, env)(key) {
-			env.Note("%s is not connected to this agent: writes that it has not sent to any host are lost with it", args[0])
+			noteUnsent(env, args[0])
 		}
 		text, err = acl.Retire(text, key, until)
 		if err != nil {
@@ -66,4 +66,9 @@ func runRetire(ctx context.Context, env *cli.Env, args []string, o retireOptions
 		}
 		return text, err
 	})
+}
+
+// noteUnsent names the loss that no agent can count.
+func noteUnsent(env *cli.Env, host string) {
+	env.Note("%s is not connected to this agent: writes that it has not sent to any host are lost with it", host)
 }

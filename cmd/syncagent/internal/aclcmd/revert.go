@@ -79,7 +79,7 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 		env.Note("still revoked: %s; a revocation is permanent, `syncagent acl revoke --help` says how to bring a host back", strings.Join(revoked, ", "))
 	}
 	if len(retired) > 0 {
-		env.Note("still retired: %s; to undo that, remove the `retired` line and use `syncagent acl apply`", strings.Join(retired, ", "))
+		env.Note("still retired: %s; to undo that, remove the `retired` line and use `syncagent acl apply --drop`", strings.Join(retired, ", "))
 	}
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
