@@ -31,7 +31,7 @@ import (
 
 const (
 	anyBranch   = "*"
-	maxBranches = 16 // in a new history; older ones become part of *
+	maxBranches = 64 // in a new history; older ones become part of *, which hides a fork that has stayed away for so long
 )
 
 // MaxLead bounds how far a serial is raised to pass a text that is not trusted. A thief may have signed the highest one.

@@ -54,7 +54,7 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 		}
 		text = acl.SetHeader(signed.Text, p.network, p.serial)
 		if p.now != nil {
-			text, lasting, err = acl.Inherit(text, p.now.File)
+			text, lasting, err = inheritSince(ctx, env, text, signed, p.now.Signed)
 		}
 		if err != nil {
 			return nil, err
@@ -82,6 +82,38 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 		env.Note("still retired: %s; to undo that, remove the `retired` line and use `syncagent acl apply --drop`", strings.Join(retired, ", "))
 	}
 	return nil
+}
+
+// inheritSince adds the lasting lines of the text in force to an earlier one. That includes the retirements of keys whose lines an admin
+// has deleted since: only the texts in between still have them.
+func inheritSince(ctx context.Context, env *cli.Env, text []byte, earlier, inForce *acl.Signed) ([]byte, acl.Lasting, error) {
+	log, err := askLog(ctx, env)
+	if err != nil {
+		return nil, acl.Lasting{}, err
+	}
+	deleted := map[record.PublicKey]bool{}
+	for _, k := range inForce.File.Former {
+		deleted[k.Key] = earlier.File.AliasOf(k.Key) != ""
+	}
+	from := *inForce.File
+	from.Retired = slices.Clone(from.Retired)
+	for _, t := range log {
+		if t.untrusted || t.Serial <= earlier.Serial || !inForce.Descends(t.Signed) {
+			continue
+		}
+		for _, r := range t.File.Retired {
+			if deleted[r.Key] {
+				from.Retired = append(from.Retired, r)
+			}
+		}
+		for _, id := range t.File.Identities { // the last text that names a key decides
+			delete(deleted, id.Key)
+		}
+		for _, r := range t.File.Retired {
+			delete(deleted, r.Key)
+		}
+	}
+	return acl.Inherit(text, &from)
 }
 
 // resume prepares the first text of keys that were pinned by hand. If it is the last one of the removed keys, the admin accepts the policy
