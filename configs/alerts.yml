@@ -1,7 +1,7 @@
 # Alert rules for Prometheus. Scrape api.http of every agent as job "syncagent". Each description says what to do.
 #
-# Alarms that docs/operations.md calls "now" have the severity page. One cause gives one alert: a rule is silent while another one says
-# more, and alarms that one value or one host causes on many hosts are counted, without the label instance.
+# Alarms that docs/operations.md calls "now" have the severity page. One cause gives one page. If one value or one host can raise an
+# alarm on many hosts, its page counts them and has no label instance. Each of these hosts also gets a warning, with that label.
 groups:
   - name: syncagent
     rules:
@@ -28,7 +28,7 @@ groups:
         expr: >-
           syncagent_alarm{
             code!~"disk-full|disk-hangs|clock-off|identity-reused|old-version|mirror-(failing|gone|halted|incomplete|stalled)|trigger-failed|not-stored",
-            code!~"certificate-.*|fork|invalid-data|revocation-lost|entry-lost|sync-stalled|isolated|diverged"} > 0
+            code!="isolated"} > 0
           unless on (instance, code) syncagent_mirror_alarm
         for: 2m
         labels: {severity: warning}
@@ -39,16 +39,9 @@ groups:
         expr: count by (job, code) (syncagent_alarm{code=~"certificate-.*|fork|invalid-data|revocation-lost", code!="certificate-ends"} > 0)
         for: 2m
         labels: {severity: page}
-        annotations: &shared
+        annotations:
           summary: "{{ $labels.code }} on {{ $value }} host(s)"
           description: "syncagent hosts -l names them, and says what to do."
-      - alert: SyncagentAlarm
-        expr: >-
-          count by (job, code) (syncagent_alarm{code=~"entry-lost|sync-stalled"} > 0
-            or syncagent_alarm{code="certificate-ends"} > 0 unless on (instance) syncagent_certificate_seconds < 86400)
-        for: 2m
-        labels: {severity: warning}
-        annotations: *shared
       # By a clock that is far ahead, every certificate has expired.
       - alert: SyncagentCertificateExpires
         expr: >-
@@ -67,12 +60,12 @@ groups:
           summary: "agents show different content, and nothing explains it"
           description: "syncagent hosts names them. Run syncagent doctor PEER on both."
 
-      # Mirrors: by host if the cause is there, and once for all hosts if a value can be the cause.
+      # Mirrors: a page for each host if the cause is there, and one for all hosts if a value can be the cause.
       - alert: SyncagentMirrorFailing
         expr: syncagent_mirror_alarm{code=~"mirror-(failing|gone|halted|stalled)"} > 0
         for: 2m
         labels: {severity: page}
-        annotations:
+        annotations: &mirror
           summary: "mirror {{ $labels.mirror }} on {{ $labels.instance }} raises {{ $labels.code }}"
           description: "syncagent status there shows the error."
       - alert: SyncagentMirrorFailing
@@ -81,22 +74,19 @@ groups:
             or on (instance, mirror) syncagent_mirror_alarm{code="trigger-failed"} > 0)
         for: 2m
         labels: {severity: page}
-        annotations: &mirrors
+        annotations:
           summary: "mirror {{ $labels.mirror }} raises {{ $labels.code }} on {{ $value }} host(s)"
           description: "syncagent hosts -l names them, and says what to do."
       - alert: SyncagentMirrorFailing
-        expr: >-
-          count by (job, mirror, code) (syncagent_mirror_alarm{code!~"mirror-(failing|gone|halted|stalled|incomplete|held)|trigger-failed"} > 0
-            or syncagent_mirror_alarm{code="mirror-held"} > 0
-              unless on (job, mirror) syncagent_mirror_alarm{code=~"mirror-incomplete|trigger-failed"})
+        expr: syncagent_mirror_alarm{code!~"mirror-(failing|gone|halted|stalled)"} > 0
         for: 2m
         labels: {severity: warning}
-        annotations: *mirrors
+        annotations: *mirror
 
       # Earlier releases do not have the alarm.
       - alert: SyncagentIsolated
         expr: >-
-          max by (job, instance) (syncagent_alarm{code="isolated"} > 0 or syncagent_peers_connected == 0 and syncagent_peers_known > 0)
+          max without (code) (syncagent_alarm{code="isolated"} > 0 or syncagent_peers_connected == 0 and syncagent_peers_known > 0)
           unless on (instance) syncagent_alarm{code=~"no-policy|no-member|paused|refused|invitation|copied"}
         for: 5m
         labels: {severity: warning}
@@ -105,7 +95,7 @@ groups:
           description: "It reads, writes and mirrors with what it has, but nothing replicates. syncagent doctor there names addresses that do not answer. If all answer, the network may drop large packets: lower the MTU."
       - alert: SyncagentBehind
         expr: >-
-          max by (job, instance) (min_over_time(syncagent_peer_lag_blocks[10m])) > 0
+          max without (peer) (min_over_time(syncagent_peer_lag_blocks[10m])) > 0
           unless on (instance) syncagent_alarm{code=~"sync-stalled|disk-full|disk-hangs|not-stored"}
         for: 10m
         labels: {severity: warning}

@@ -38,7 +38,7 @@ tests:
           - {labels: '{alertname="SyncagentGarbage", instance="a"}', value: 1}
           - {labels: '{alertname="SyncagentDiskFilling", instance="a"}', value: 1}
 
-  - name: each cause shows on several hosts, and gives one alert
+  - name: each cause shows on several hosts, and gives one page, and a warning for each host
     interval: 1m
     input_series:
       - {series: 'syncagent_alarm{instance="a",code="mirror-incomplete"}', values: '1x10'}
@@ -52,12 +52,16 @@ tests:
       - {series: 'syncagent_alarm{instance="a",code="diverged"}', values: '1x10'}
       - {series: 'syncagent_alarm{instance="b",code="diverged"}', values: '1x10'}
     promql_expr_test:
-      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, severity, instance) (ALERTS{alertstate="firing"})
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="SyncagentMirrorFailing", severity="page"}', value: 1}
           - {labels: '{alertname="SyncagentCertificateExpires", severity="page"}', value: 1}
           - {labels: '{alertname="SyncagentDiverged", severity="warning"}', value: 1}
+          - {labels: '{alertname="SyncagentMirrorFailing", severity="warning", instance="a"}', value: 1}
+          - {labels: '{alertname="SyncagentMirrorFailing", severity="warning", instance="b"}', value: 1}
+          - {labels: '{alertname="SyncagentAlarm", severity="warning", instance="a"}', value: 2}
+          - {labels: '{alertname="SyncagentAlarm", severity="warning", instance="b"}', value: 2}
 
   - name: a clock that is a year ahead pages once
     interval: 1m
@@ -66,7 +70,7 @@ tests:
       - {series: 'syncagent_alarm{instance="a",code="certificate-ends"}', values: '1x10'}
       - {series: 'syncagent_certificate_seconds{instance="a"}', values: '-5x10'}
     promql_expr_test:
-      - expr: count by (code, severity) (ALERTS{alertstate="firing"})
+      - expr: count by (code, severity) (ALERTS{alertstate="firing",severity="page"})
         eval_time: 10m
         exp_samples: [{labels: '{code="clock-off", severity="page"}', value: 1}]
 

@@ -12,7 +12,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 )
 
-// Each alarm gives exactly one alert by the shipped rules, and that pages if docs/operations.md calls the alarm "now".
+// Each alarm gives exactly one page by the shipped rules if docs/operations.md calls it "now", and else none. It also gives exactly one
+// alert with the labels of its host, by which users route.
 func TestAlertsPageForWhatIsUrgent(t *testing.T) {
 	t.Parallel()
 	promtool, err := exec.LookPath("promtool")
@@ -30,13 +31,13 @@ func TestAlertsPageForWhatIsUrgent(t *testing.T) {
 	}
 	text := fmt.Sprintf("rule_files: [%q]\ntests:\n", rules)
 	for _, k := range Kinds {
-		severity := "warning"
+		pages := 0
 		if strings.Contains(urgent, "`"+k.Code+"`") {
-			severity = "page"
+			pages = 1
 		}
 		text += "- name: " + k.Code + "\n  interval: 1m\n  input_series:\n"
 		series := func(name, labels string, value int) {
-			text += fmt.Sprintf("  - {series: 'syncagent_%s{instance=\"a\",%s}', values: %dx7}\n", name, labels, value)
+			text += fmt.Sprintf("  - {series: 'syncagent_%s{instance=\"a\",team=\"x\",%s}', values: %dx7}\n", name, labels, value)
 		}
 		code := fmt.Sprintf("code=%q", k.Code)
 		series("alarm", code, 1)
@@ -48,12 +49,13 @@ func TestAlertsPageForWhatIsUrgent(t *testing.T) {
 			series("peers_connected", "", 0)
 			series("peers_known", "", 2)
 		}
-		text += fmt.Sprintf(`  promql_expr_test:
-  - expr: count by (severity) (ALERTS)
+		text += "  promql_expr_test:\n"
+		for labels, want := range map[string]int{`severity="page"`: pages, `instance="a",team="x"`: 1} {
+			text += fmt.Sprintf(`  - expr: count(ALERTS{alertstate="firing",%s,of!=%q}) or vector(0)
     eval_time: 6m
-    exp_samples: [{labels: '{severity=%q}', value: 1}]
-`, severity)
-		text = strings.Replace(text, "(ALERTS)", fmt.Sprintf("(ALERTS{alertstate=\"firing\",of!=%q})", k.Code), 1) // a failure then names the code
+    exp_samples: [{labels: '{}', value: %d}]
+`, labels, k.Code, want) // a failure names the code
+		}
 	}
 	file := filepath.Join(t.TempDir(), "test.yml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {

@@ -54,7 +54,7 @@ func TestAlertsInPrometheus(t *testing.T) {
 		t.Fatalf("a healthy network: %v", err)
 	}
 
-	const firing = `count by (alertname, severity, mirror, code) (ALERTS{alertstate="firing"})`
+	const firing = `count by (alertname, severity, mirror, code) (ALERTS{alertstate="firing",severity="page"})`
 	expect := func(alerts ...string) {
 		t.Helper()
 		process.Eventually(t, func() error { return p.has(firing+" == 1", alerts...) })
@@ -69,6 +69,9 @@ func TestAlertsInPrometheus(t *testing.T) {
 	a.MustPut("/web/site", "broken")
 	process.Eventually(t, func() error { return p.has(`count(syncagent_mirror_alarm) == 3`, "{}") })
 	expect(`{"alertname":"SyncagentMirrorFailing","code":"mirror-incomplete","mirror":"web","severity":"page"}`)
+	process.Eventually(t, func() error {
+		return p.has(`count(count by (instance) (ALERTS{alertstate="firing",severity="warning",instance!=""})) == 3`, "{}")
+	})
 	a.MustPut("/web/site", "repaired")
 	expect()
 
