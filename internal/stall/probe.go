@@ -15,7 +15,9 @@ type Probe[T any] struct {
 
 // Call returns the result of look, or false if that takes too long. A system call cannot be cancelled, so look then continues in the
 // background. Until it returns, further calls fail at once: each would hold another thread.
-func (p *Probe[T]) Call(look func() T) (result T, ok bool) {
+func (p *Probe[T]) Call(look func() T) (result T, ok bool) { return p.within(patience, look) }
+
+func (p *Probe[T]) within(wait time.Duration, look func() T) (result T, ok bool) {
 	if p.overdue.Load() > 0 {
 		return result, false
 	}
@@ -24,7 +26,7 @@ func (p *Probe[T]) Call(look func() T) (result T, ok bool) {
 	select {
 	case result = <-done:
 		return result, true
-	case <-time.After(patience):
+	case <-time.After(wait):
 	}
 	p.overdue.Add(1)
 	go func() {

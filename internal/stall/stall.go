@@ -2,7 +2,7 @@
 // network that drops large packets return no error, so only time can tell.
 //
 // The part that does the work keeps a Timer, and another goroutine reads it. A stall is only reported: nothing is cancelled or
-// restarted, and the work continues when its cause is gone. Nothing here blocks, except Probe.Call, for a limited time.
+// restarted, and the work continues when its cause is gone. Nothing here blocks, except Probe.Call and Read, for a limited time.
 package stall
 
 import (

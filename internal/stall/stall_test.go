@@ -3,6 +3,7 @@ package stall
 import (
 	"io"
 	"strings"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -58,6 +59,34 @@ func TestProbeHoldsOneCallThatHangs(t *testing.T) {
 		synctest.Wait()
 		if n, ok := p.Call(func() int { return 2 }); n != 2 || !ok {
 			t.Errorf("after the hang: %d, %t", n, ok)
+		}
+	})
+}
+
+func TestReadTellsSlowFromHung(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		name := t.TempDir()
+		for i, c := range []struct {
+			takes, waited time.Duration
+			want          error
+		}{
+			{time.Hour, patience, ErrHangs},
+			{2 * patience, patience, ErrHangs},
+			{2 * patience, 2 * patience, nil},
+			{0, 0, nil},
+			{Limit - moment, Limit - moment, nil},
+			{time.Hour, Limit, ErrHangs},
+			{time.Hour, patience, ErrHangs},
+		} {
+			start := time.Now()
+			got, err := Read(name, func() (bool, error) { time.Sleep(c.takes); return true, nil })
+			if !errors.Is(err, c.want) || got != (err == nil) || time.Since(start) != c.waited {
+				t.Errorf("read %d: %t, %v after %s", i, got, err, time.Since(start))
+			}
+			if _, err := Read(name+"/other", func() (bool, error) { return true, nil }); err != nil {
+				t.Errorf("read %d holds up another file: %v", i, err)
+			}
+			time.Sleep(c.takes)
 		}
 	})
 }

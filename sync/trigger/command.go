@@ -3,6 +3,7 @@ package trigger
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 	"time"
 
 	"syncagent/internal/children"
+	"syncagent/internal/stall"
 
 	"golang.org/x/sys/unix"
 )
@@ -62,6 +64,9 @@ func (c Command) Run(ctx context.Context, stdin []byte, env ...string) Result {
 	defer cancel()
 	args := slices.Concat(c.Via, c.words())
 	cmd := exec.CommandContext(limited, args[0], args[1:]...)
+	if err := awaitProgram(limited, cmd.Path); err != nil {
+		return Result{Exit: -1, Err: fmt.Errorf("run command: %w", cmp.Or(ctx.Err(), err)), Took: time.Since(start)}
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if len(c.Via) > 0 {
 		ownMounts(cmd.SysProcAttr)
@@ -173,9 +178,11 @@ func readText(file string, most int64) string {
 	return text
 }
 
-// readsMirrorVariables reports whether the command, or a script that it names, reads the variables that differ between mirrors.
+// readsMirrorVariables reports whether the command, or a script that it names, reads the variables that differ between mirrors. A script
+// that hangs may do so.
 func (c Command) readsMirrorVariables() bool {
-	return slices.ContainsFunc(c.Texts(maxScript), func(text string) bool {
+	texts, err := stall.Read(strings.Join(c.Args, " "), func() ([]string, error) { return c.Texts(maxScript), nil })
+	return err != nil || slices.ContainsFunc(texts, func(text string) bool {
 		return strings.Contains(text, "SYNCAGENT_PREFIX") || strings.Contains(text, "SYNCAGENT_DIR")
 	})
 }
