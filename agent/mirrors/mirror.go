@@ -41,6 +41,11 @@ type Mirror struct {
 	prepare     preparer  // nil: it has no agent on this host
 	disk        stall.Probe[fileState]
 
+	// See Start.
+	opening  stall.Timer // of the mirror for which this one stands in
+	relieved atomic.Bool // that mirror is there, and continues the reports
+	reportID string      // empty: Report chooses one
+
 	awaitsValue bool        // see AwaitValue
 	endReports  func()      // of Serve
 	superseded  atomic.Bool // it has stopped, and only reports
@@ -177,8 +182,8 @@ func (one *Mirror) runs() bool { return !one.paused && !one.hung && one.closed =
 func (one *Mirror) stalled() string {
 	var what string
 	switch {
-	case one.hung:
-		return "it cannot start: its file system does not answer"
+	case one.hung, one.opening.Stalled():
+		return "it cannot start: a file system that it needs does not answer"
 	case one.Stalled():
 		what = "its directory, its journal or its check does not answer"
 	case one.template != nil && one.template.Stalled():

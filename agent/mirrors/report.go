@@ -84,14 +84,14 @@ const reconnectTime = 5 * time.Second
 // status know of it. It returns an error if the agent does not take reports.
 func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 	waves, hold := one.Waves()
-	r := &apiv1.ReportMirrorRequest{Id: rand.Text(), Waves: waves}
+	r := &apiv1.ReportMirrorRequest{Id: cmp.Or(one.reportID, rand.Text()), Waves: waves}
 	if len(waves) > 0 { // else only the probe has a hold, and agents refuse it
 		r.HoldMs = hold.Milliseconds()
 	}
 	var revision uint32       // of the agent, by its last answer
 	var away time.Time        // when the agent last did not answer
 	var accepted, warned bool // the agent has taken a report; the log says that it takes none at present
-	for ctx.Err() == nil {
+	for ctx.Err() == nil && !one.relieved.Load() {
 		status := one.Status()
 		if status.State == mirror.StateFailing && time.Since(away) < reconnectTime {
 			one.RetryNow()

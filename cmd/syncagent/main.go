@@ -18,12 +18,19 @@ package main
 import (
 	"context"
 	"os"
+	"runtime"
 
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
+// The first thread only waits. Linux gives it the signals of the process, also while it hangs in a file system that does not answer, and
+// SIGTERM would then stay undelivered. Only during init is a goroutine sure to be on that thread.
+func init() { runtime.LockOSThread() }
+
 func main() {
-	os.Exit(program().Run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	code := make(chan int)
+	go func() { code <- program().Run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr) }()
+	os.Exit(<-code)
 }
 
 // program returns syncagent with all its commands.

@@ -13,6 +13,7 @@ import (
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/secret"
+	"syncagent/internal/stall"
 )
 
 // All arguments, flags and variables of a command are checked here and in variables.go before it runs. Scripts and services fail in a few ways,
@@ -125,6 +126,16 @@ func namesFile(placeholder string) bool {
 	return slices.Contains([]string{"DIR", "FILE", "DEST", "TEMPLATE"}, placeholder)
 }
 
+// isNoDirectory reports whether something other than a directory has a name. It does not wait for a mount that hangs: a service has to
+// start and report that.
+func isNoDirectory(name string) bool {
+	is, _ := stall.Read(name, func() (bool, error) {
+		info, err := os.Stat(name)
+		return err == nil && !info.IsDir(), nil
+	})
+	return is
+}
+
 // checkFiles refuses names of files and directories that only a shell would understand. It replaces a ~ at the beginning of flags.
 func checkFiles(cmd *cobra.Command, words []string) error {
 	for i, word := range words {
@@ -146,7 +157,7 @@ func checkFiles(cmd *cobra.Command, words []string) error {
 		if err := usertext.CheckFile("", f.Value.String()); err != nil && namesFile(kind) {
 			failed = Usagef("--%s %q: %v", f.Name, f.Value, err)
 		}
-		if info, err := os.Stat(f.Value.String()); kind == "DIR" && f.Name != "from" && err == nil && !info.IsDir() { // --from takes a file, too
+		if kind == "DIR" && f.Name != "from" && isNoDirectory(f.Value.String()) { // --from takes a file, too
 			failed = Usagef("--%s %s: it is no directory", f.Name, f.Value)
 		}
 	})

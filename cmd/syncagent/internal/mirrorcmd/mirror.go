@@ -5,21 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"syncagent/agent"
 	"syncagent/agent/api"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
-	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )
@@ -128,51 +123,20 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	if f.settings.Mode == "pull" {
 		mirrors.ForFiles(client)
 	}
-	m, faults, err := newMirror(env, client, prefix, dir, f) // checks the flags before the agent is asked
+	if !f.once && !f.dryRun && f.service == "" {
+		return followPrefix(ctx, env, client, prefix, dir, f)
+	}
+	if f.service != "" {
+		return startMirrorService(ctx, env, client, prefix, dir, f)
+	}
+	m, faults, err := openMirror(ctx, env, client, prefix, dir, &f)
 	if err != nil {
 		return err
-	}
-	defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
-	above, root, err := singleFile(ctx, client, m, dir, &f)
-	if err == nil && f.service != "" {
-		to, target := m.Status().Dir, m.Status().Dir
-		if root != dir { // it names a single file
-			target = filepath.Dir(to)
-		}
-		return startService(env, f.fileFlags, prefix, to, target)
-	}
-	if err == nil && above != prefix {
-		m, faults, err = newMirror(env, client, above, root, f)
-	}
-	if err != nil {
-		return err
-	}
-	if faults != nil {
-		env.Note("some triggers are invalid and do not run: %v", faults)
 	}
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
 	if f.dryRun {
 		return previewMirror(ctx, env, m)
-	}
-	if !f.once {
-		serving, stop := context.WithCancelCause(ctx)
-		defer stop(nil)
-		endReports := func() {}
-		if len(f.settings.Include) == 0 {
-			endReports = m.AwaitValue()
-			go func() {
-				if awaitSingle(serving, client, m) {
-					stop(mirrors.ErrSuperseded)
-				}
-			}()
-		}
-		defer endReports()
-		if err := serveMirror(serving, env, client, m); err != nil || !errors.Is(context.Cause(serving), mirrors.ErrSuperseded) {
-			return err
-		}
-		defer time.AfterFunc(handOver, endReports).Stop()
-		return keepDirectory(ctx, env, prefix, dir, f)
 	}
 	done := env.Busy("updating the files")
 	err = m.Once(ctx)
@@ -183,81 +147,79 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	if faults != nil {
 		return api.Errorf("partly", "the directory is up to date, but some triggers are invalid: %w", faults)
 	}
-	if m.Status().Files == 0 && f.settings.Mode == "pull" {
-		env.Note("nothing that this host may read lies below %s, so %s has no files of it", above, root)
+	if s := m.Status(); s.Files == 0 && f.settings.Mode == "pull" {
+		env.Note("nothing that this host may read lies below %s, so %s has no files of it", s.Prefix, s.Dir)
 	}
 	return nil
 }
 
-// startWait is how long a service manager waits for the files of a mirror. A host must start although its agent has none yet.
-const startWait = 20 * time.Second
-
-// serveMirror runs a mirror until ctx ends, or the terminal is closed.
-func serveMirror(ctx context.Context, env *cli.Env, client *client.Client, m *mirrors.Mirror) error {
-	ctx, stop := untilHangup(ctx)
-	defer stop()
-	go func() {
-		for !m.Filled() {
-			if !pause.For(ctx, 50*time.Millisecond) {
-				return
-			}
-		}
-		agent.NotifyReady()
-	}()
-	if env.Server.Address != "" { // the agent is on another host
-		client = nil
+// startMirrorService has a service of systemd keep the files.
+func startMirrorService(ctx context.Context, env *cli.Env, client *client.Client, prefix, dir string, f mirrorOptions) error {
+	m, _, err := newMirror(env, client, prefix, dir, f)
+	if err != nil {
+		return err
 	}
-	return m.Serve(ctx, client)
+	_, root, err := singleFile(ctx, client, m, dir, &f)
+	if err != nil {
+		return err
+	}
+	to, target := m.Status().Dir, m.Status().Dir
+	if root != dir { // it names a single file
+		target = filepath.Dir(to)
+	}
+	return startService(env, f.fileFlags, prefix, to, target)
 }
 
-// untilHangup returns a context that ends when the terminal of this process is closed. SIGHUP for another reason changes nothing:
-// by that, programs with templates are told to read them again, which ours do by themselves.
-func untilHangup(ctx context.Context) (context.Context, func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	hup := make(chan os.Signal, 1)
-	if hadTerminal := hasTerminal(); !signal.Ignored(syscall.SIGHUP) { // else nohup started it
-		signal.Notify(hup, syscall.SIGHUP)
-		go func() {
-			for range hup {
-				if hadTerminal && !hasTerminal() {
-					cancel(mirrors.ErrHangup)
-				}
-			}
-		}()
-	}
-	return ctx, func() { signal.Stop(hup); close(hup); cancel(nil) }
-}
-
-func hasTerminal() bool {
-	f, err := os.OpenFile("/dev/tty", os.O_RDWR|syscall.O_NOCTTY, 0)
-	return err == nil && f.Close() == nil
-}
-
-// newMirror makes a mirror of the flags. Faults name triggers that cannot run, beside others that can.
-func newMirror(env *cli.Env, client *client.Client, prefix, dir string, f mirrorOptions) (m *mirrors.Mirror, faults, err error) {
-	set := f.settings
-	switch {
-	case set.Mode == "pull" && (set.PreserveMode || set.ConflictCopy):
-		return nil, nil, cli.Usagef("--preserve-mode and --conflict-copy cannot be used with --mode pull")
-	case set.Mode == "push" && (len(set.Check)+len(set.OnChange) > 0 || set.ConflictCopy):
-		return nil, nil, cli.Usagef("--check, --on-change and --conflict-copy cannot be used with --mode push, which changes no files")
-	case set.Mode == "push" && len(set.Probe) > 0:
-		return nil, nil, cli.Usagef("--probe cannot be used with --mode push, which changes no files")
-	}
-	s, err := newSetup(env, &f.fileFlags, &set.ChangeConfig)
+// openMirror is newMirror for a prefix or a single value. For that it changes the patterns in f.
+func openMirror(ctx context.Context, env *cli.Env, client *client.Client, prefix, dir string, f *mirrorOptions) (m *mirrors.Mirror, faults, err error) {
+	m, faults, err = newMirror(env, client, prefix, dir, *f) // checks the flags before the agent is asked
 	if err != nil {
 		return nil, nil, err
 	}
+	above, root, err := singleFile(ctx, client, m, dir, f)
+	if err == nil && above != prefix {
+		m, faults, err = newMirror(env, client, above, root, *f)
+	}
+	if err == nil && faults != nil {
+		env.Note("some triggers are invalid and do not run: %v", faults)
+	}
+	return m, faults, err
+}
+
+// mirrorSettings checks the flags, and returns the settings that they make. It does not look at the disk.
+func mirrorSettings(env *cli.Env, prefix, dir string, f mirrorOptions) (_ *config.MirrorConfig, s mirrors.Setup, err error) {
+	set := f.settings
+	switch {
+	case set.Mode == "pull" && (set.PreserveMode || set.ConflictCopy):
+		return nil, s, cli.Usagef("--preserve-mode and --conflict-copy cannot be used with --mode pull")
+	case set.Mode == "push" && (len(set.Check)+len(set.OnChange) > 0 || set.ConflictCopy):
+		return nil, s, cli.Usagef("--check, --on-change and --conflict-copy cannot be used with --mode push, which changes no files")
+	case set.Mode == "push" && len(set.Probe) > 0:
+		return nil, s, cli.Usagef("--probe cannot be used with --mode push, which changes no files")
+	}
+	s, err = newSetup(env, &f.fileFlags, &set.ChangeConfig)
+	if err != nil {
+		return nil, s, err
+	}
 	set.Dir, err = filepath.Abs(dir)
 	if err != nil {
-		return nil, nil, cli.ReadFailure("directory", dir, err)
+		return nil, s, cli.ReadFailure("directory", dir, err)
 	}
 	set.Prefix, set.Name = prefix, set.Dir
 	if set.ConflictCopy {
 		s.Host, err = os.Hostname()
 		if err != nil {
-			return nil, nil, fmt.Errorf("name conflict copies: %w", err)
+			return nil, s, fmt.Errorf("name conflict copies: %w", err)
 		}
+	}
+	return &set, s, nil
+}
+
+// newMirror makes a mirror of the flags. Faults name triggers that cannot run, beside others that can.
+func newMirror(env *cli.Env, client *client.Client, prefix, dir string, f mirrorOptions) (m *mirrors.Mirror, faults, err error) {
+	set, s, err := mirrorSettings(env, prefix, dir, f)
+	if err != nil {
+		return nil, nil, err
 	}
 	taken := []string{s.StateDir}
 	if set.TriggersDir != "" {
@@ -278,7 +240,7 @@ func newMirror(env *cli.Env, client *client.Client, prefix, dir string, f mirror
 	if err := checkPlace(env, set.Dir, taken...); err != nil {
 		return nil, nil, err
 	}
-	m, err = mirrors.New(&set, mirrors.Source{Client: client}, s)
+	m, err = mirrors.New(set, mirrors.Source{Client: client}, s)
 	if err != nil {
 		return nil, nil, api.Errorf("usage", "%w", err)
 	}

@@ -9,12 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
-	"syncagent/agent"
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
@@ -99,7 +97,7 @@ func runRender(ctx context.Context, env *cli.Env, args []string, f renderOptions
 	return render(ctx, env, args[0], args[1], f)
 }
 
-// templateFrom returns the settings of a template, and the store that it is rendered from.
+// templateFrom returns the settings of a template, and the store that it is rendered from. It does not look at the disk.
 func templateFrom(env *cli.Env, from, file string, f renderOptions) (t *config.TemplateConfig, store mirrors.Source, err error) {
 	t = &f.template
 	t.Prefix, err = env.CleanPrefix(t.Prefix)
@@ -115,10 +113,6 @@ func templateFrom(env *cli.Env, from, file string, f renderOptions) (t *config.T
 			return nil, store, err
 		}
 	}
-	if _, err := os.Stat(from); errors.Is(err, fs.ErrNotExist) && !t.FromStore {
-		return nil, store, api.Errorf("bad_template", "read %s: no such file or directory", from).
-			WithHint("for a template that is a value of the store, add --from-store")
-	}
 	t.Source, t.Destination = from, file
 	store.Client, err = env.DialForFiles()
 	if err != nil {
@@ -127,6 +121,18 @@ func templateFrom(env *cli.Env, from, file string, f renderOptions) (t *config.T
 	mirrors.ForFiles(store.Client)
 	store.Prefix = t.Prefix
 	return t, store, nil
+}
+
+// checkSource refuses a template whose file does not exist.
+func checkSource(t *config.TemplateConfig) error {
+	if t.FromStore {
+		return nil
+	}
+	if _, err := os.Stat(t.Source); errors.Is(err, fs.ErrNotExist) {
+		return api.Errorf("bad_template", "read %s: no such file or directory", t.Source).
+			WithHint("for a template that is a value of the store, add --from-store")
+	}
+	return nil
 }
 
 // printPeerTemplates prints the configuration of another program as that of the agent.
@@ -149,6 +155,9 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	}
 	env.IgnoredExcept("the text does not go into a regular file", "from-store", "prefix", "functions", "left-delimiter", "right-delimiter", "dry-run")
 	t, store, err := templateFrom(env, from, cmp.Or(file, "/stdout"), f)
+	if err == nil {
+		err = checkSource(t)
+	}
 	if err != nil {
 		return err
 	}
@@ -178,21 +187,21 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 	if err != nil {
 		return cli.ReadFailure("file", file, err)
 	}
-	if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() && !info.IsDir() && !f.dryRun {
-		return renderInto(ctx, env, from, file, f)
+	if f.follow && f.service == "" {
+		return followTemplate(ctx, env, from, file, f)
 	}
-	file, err = template.Behind(file)
-	if err != nil {
-		return api.Errorf("usage", "%w", err)
+	if isSpecial(file) && !f.dryRun {
+		return renderInto(ctx, env, from, file, f)
 	}
 	t, store, err := templateFrom(env, from, file, f)
 	if err != nil {
 		return err
 	}
-	m, err := newTemplate(env, t, store, f)
+	m, err := openTemplate(env, *t, store, f)
 	if err != nil {
 		return err
 	}
+	file = m.Template().Path()
 	if f.service != "" {
 		if !t.FromStore {
 			from, err = filepath.Abs(from)
@@ -204,10 +213,6 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 	}
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
-	if f.follow {
-		defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
-		return serveMirror(ctx, env, store.Client, m)
-	}
 	text, err := m.Template().Render(ctx)
 	if err != nil {
 		return renderFailure(err, f)
@@ -235,11 +240,19 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 	return err
 }
 
-// newTemplate checks the flags, and makes what keeps the file of a template.
-func newTemplate(env *cli.Env, t *config.TemplateConfig, store mirrors.Source, f renderOptions) (*mirrors.Mirror, error) {
-	file := t.Destination
-	s, err := newSetup(env, &f.fileFlags, &t.ChangeConfig)
+// isSpecial reports whether a file is a device, a pipe or a socket.
+func isSpecial(file string) bool {
+	info, err := os.Stat(file)
+	return err == nil && !info.Mode().IsRegular() && !info.IsDir()
+}
+
+// openTemplate is newTemplate for the file behind the destination, if the files of this host allow it.
+func openTemplate(env *cli.Env, t config.TemplateConfig, store mirrors.Source, f renderOptions) (*mirrors.Mirror, error) {
+	file, err := template.Behind(t.Destination)
 	if err != nil {
+		return nil, api.Errorf("usage", "%w", err)
+	}
+	if err := checkSource(&t); err != nil {
 		return nil, err
 	}
 	if info, err := os.Stat(file); err == nil && info.IsDir() {
@@ -248,8 +261,18 @@ func newTemplate(env *cli.Env, t *config.TemplateConfig, store mirrors.Source, f
 	if err := checkPlace(env, file); err != nil {
 		return nil, err
 	}
+	t.Destination = file
+	return newTemplate(env, &t, store, f)
+}
+
+// newTemplate checks the flags, and makes what keeps the file of a template. It does not look at the disk.
+func newTemplate(env *cli.Env, t *config.TemplateConfig, store mirrors.Source, f renderOptions) (*mirrors.Mirror, error) {
+	s, err := newSetup(env, &f.fileFlags, &t.ChangeConfig)
+	if err != nil {
+		return nil, err
+	}
 	s.Once = !f.follow
-	m, err := mirrors.NewTemplate(t, file, store, s)
+	m, err := mirrors.NewTemplate(t, t.Destination, store, s)
 	if err != nil {
 		return nil, api.Errorf("usage", "%w", err)
 	}

@@ -1,0 +1,90 @@
+package mirrors
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/agent/client"
+	"syncagent/agent/config"
+	"syncagent/agent/internal/kv"
+	"syncagent/internal/bubble"
+	"syncagent/internal/stall"
+)
+
+// onlyServices is an agent that takes reports, and does nothing else.
+type onlyServices struct {
+	apiv1connect.MirrorsClient
+	*services
+}
+
+func (a onlyServices) ReportMirror(ctx context.Context, r *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
+	return kv.Respond(a.report(ctx, proto.CloneOf(r.Msg)))
+}
+
+func TestServiceThatHangsAtItsStart(t *testing.T) {
+	t.Parallel()
+	for name, dir := range map[string]string{"the mount answers": "/nfs/a", "it is a single file": "/nfs", "it is stopped": ""} {
+		bubble.Test(t, func(t *testing.T) {
+			agent, _ := newServices(&waves{}, "", slog.New(slog.DiscardHandler))
+			c := &client.Client{Mirrors: onlyServices{services: agent}}
+			mirrorOf := func(dir string) (*Mirror, error) {
+				return New(&config.MirrorConfig{Prefix: "/p", Dir: dir}, slowSource{}, Setup{StateDir: "/state", Log: quiet()})
+			}
+			// after returns the alarms after some time, and the most services that the agent has known at once.
+			after := func(d time.Duration) (found alarmTexts, most int) {
+				for range d / time.Second {
+					time.Sleep(time.Second)
+					list, _ := agent.status()
+					found, most = alarmTexts{}, max(most, len(list))
+					agent.addAlarms(found, nil, time.Now())
+				}
+				return found, most
+			}
+			standIn, err := mirrorOf("/nfs/a")
+			if err != nil {
+				t.Fatal(err)
+			}
+			mount := make(chan string)
+			defer close(mount)
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			var service sync.WaitGroup
+			service.Go(func() {
+				var m *Mirror
+				m, err = Start(ctx, c, standIn, func() (*Mirror, error) { return mirrorOf(<-mount) })
+				if err == nil {
+					err = m.Report(ctx, c)
+				}
+			})
+			if found, known := after(stall.Limit - 5*time.Second); len(found) > 0 || known != 1 {
+				t.Errorf("%s: a slow start gives %d services, and %v", name, known, found)
+			}
+			if found, _ := after(10 * time.Second); found[alarmStalled]["/nfs/a"] == "" {
+				t.Errorf("%s: a start that hangs gives %v", name, found)
+			}
+			if dir == "" {
+				stop()
+				service.Wait()
+				if found, _ := after(2 * restartTime); !errors.Is(err, context.Canceled) || found[alarmGone]["/nfs/a"] == "" {
+					t.Errorf("%s: %v, with the alarms %v", name, err, found)
+				}
+				return
+			}
+			mount <- dir
+			if found, known := after(2 * restartTime); len(found) > 0 || known != 1 {
+				t.Errorf("%s: %d services, and %v", name, known, found)
+			}
+			stop()
+			service.Wait()
+		})
+	}
+}

@@ -1,0 +1,136 @@
+package mirrorcmd
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"syncagent/agent"
+	"syncagent/agent/api"
+	"syncagent/agent/client"
+	"syncagent/agent/mirrors"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/pause"
+)
+
+// This file has mirror and render where they run until they are stopped. They first look at the disk within mirrors.Start, so that a
+// mount that hangs raises an alarm, and holds up neither the service manager nor a stop.
+
+// startWait is how long a service manager waits for the files of a mirror. A host must start although its agent has none yet.
+const startWait = 20 * time.Second
+
+// followPrefix keeps a directory, or the file of a single value, until ctx ends.
+func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, prefix, dir string, f mirrorOptions) error {
+	defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
+	set, s, err := mirrorSettings(env, prefix, dir, f)
+	if err != nil {
+		return err
+	}
+	if set.TriggersDir != "" {
+		s.Unread = "the service is starting"
+	}
+	standIn, err := mirrors.New(set, mirrors.Source{Client: client}, s)
+	if err != nil {
+		return api.Errorf("usage", "%w", err)
+	}
+	m, err := mirrors.Start(ctx, ownAgent(env, client), standIn, func() (*mirrors.Mirror, error) {
+		m, _, err := openMirror(ctx, env, client, prefix, dir, &f)
+		return m, err
+	})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := env.WithStreamTimeout(ctx)
+	defer cancel()
+	serving, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	endReports := func() {}
+	if len(f.settings.Include) == 0 {
+		endReports = m.AwaitValue()
+		go func() {
+			if awaitSingle(serving, client, m) {
+				stop(mirrors.ErrSuperseded)
+			}
+		}()
+	}
+	defer endReports()
+	if err := serveMirror(serving, env, client, m); err != nil || !errors.Is(context.Cause(serving), mirrors.ErrSuperseded) {
+		return err
+	}
+	defer time.AfterFunc(handOver, endReports).Stop()
+	return followPrefix(ctx, env, client, prefix, dir, f)
+}
+
+// followTemplate keeps the file of a template until ctx ends.
+func followTemplate(ctx context.Context, env *cli.Env, from, file string, f renderOptions) error {
+	defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
+	t, store, err := templateFrom(env, from, file, f)
+	if err != nil {
+		return err
+	}
+	standIn, err := newTemplate(env, t, store, f)
+	if err != nil {
+		return err
+	}
+	m, err := mirrors.Start(ctx, ownAgent(env, store.Client), standIn, func() (*mirrors.Mirror, error) {
+		if isSpecial(file) {
+			return nil, cli.Usagef("--follow needs a regular file, which %s is not", file)
+		}
+		return openTemplate(env, *t, store, f)
+	})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := env.WithStreamTimeout(ctx)
+	defer cancel()
+	return serveMirror(ctx, env, store.Client, m)
+}
+
+// ownAgent returns the client if its agent is on this host, and else nil.
+func ownAgent(env *cli.Env, client *client.Client) *client.Client {
+	if env.Server.Address != "" {
+		return nil
+	}
+	return client
+}
+
+// serveMirror runs a mirror until ctx ends, or the terminal is closed.
+func serveMirror(ctx context.Context, env *cli.Env, client *client.Client, m *mirrors.Mirror) error {
+	ctx, stop := untilHangup(ctx)
+	defer stop()
+	go func() {
+		for !m.Filled() {
+			if !pause.For(ctx, 50*time.Millisecond) {
+				return
+			}
+		}
+		agent.NotifyReady()
+	}()
+	return m.Serve(ctx, ownAgent(env, client))
+}
+
+// untilHangup returns a context that ends when the terminal of this process is closed. SIGHUP for another reason changes nothing:
+// by that, programs with templates are told to read them again, which ours do by themselves.
+func untilHangup(ctx context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	hup := make(chan os.Signal, 1)
+	if hadTerminal := hasTerminal(); !signal.Ignored(syscall.SIGHUP) { // else nohup started it
+		signal.Notify(hup, syscall.SIGHUP)
+		go func() {
+			for range hup {
+				if hadTerminal && !hasTerminal() {
+					cancel(mirrors.ErrHangup)
+				}
+			}
+		}()
+	}
+	return ctx, func() { signal.Stop(hup); close(hup); cancel(nil) }
+}
+
+func hasTerminal() bool {
+	f, err := os.OpenFile("/dev/tty", os.O_RDWR|syscall.O_NOCTTY, 0)
+	return err == nil && f.Close() == nil
+}
