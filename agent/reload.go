@@ -10,6 +10,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/internal/host"
 	"syncagent/agent/server/listen"
+	"syncagent/internal/stall"
 	"syncagent/p2p"
 )
 
@@ -83,7 +84,12 @@ func (a *Agent) reload() (*apiv1.ReloadResponse, error) {
 		return nil, api.Errorf(api.CodeBadRequest, "this agent was not started from a file")
 	}
 	var r *apiv1.ReloadResponse
+	// The file may be on a mount that hangs, and nobody waits for the result of SIGHUP.
+	late := time.AfterFunc(stall.Limit, func() {
+		a.alarms.Raise("bad-reload", "", "the old settings stay in force: "+a.currentConfig().File+": "+stall.ErrHangs.Error())
+	})
 	c, err := a.options.Load()
+	late.Stop()
 	if err == nil {
 		r, err = a.apply(c.own())
 	}

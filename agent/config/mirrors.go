@@ -362,28 +362,19 @@ func (m *MirrorConfig) Closed() string {
 // CheckTriggerFiles returns an error that names the files in directories of triggers that cannot be used.
 func (c *Config) CheckTriggerFiles() error { return c.triggerFaults().Err(c.File) }
 
-// TriggerFiles are the triggers of a directory, and what is wrong with others.
-type TriggerFiles struct {
-	Specs []trigger.Spec
-	Err   error
-}
-
-// TriggerFiles reads the directories of triggers, which many mirrors may share.
-func (c *Config) TriggerFiles() map[string]TriggerFiles {
-	read := map[string]TriggerFiles{}
+// TriggerDirs lists the directories of triggers, which many mirrors may share.
+func (c *Config) TriggerDirs() (dirs []string) {
 	for i := range c.Mirrors {
-		dir := c.Mirrors[i].TriggersDir
-		if _, known := read[dir]; dir != "" && !known {
-			specs, err := c.loadTriggers(dir)
-			read[dir] = TriggerFiles{specs, err}
+		if dir := c.Mirrors[i].TriggersDir; dir != "" && !slices.Contains(dirs, dir) {
+			dirs = append(dirs, dir)
 		}
 	}
-	return read
+	return dirs
 }
 
-// loadTriggers reads a directory of triggers, which several mirrors may share. One whose path none of them covers is an error,
+// LoadTriggers reads a directory of triggers, which several mirrors may share. One whose path none of them covers is an error,
 // as it would never run.
-func (c *Config) loadTriggers(dir string) ([]trigger.Spec, error) {
+func (c *Config) LoadTriggers(dir string) ([]trigger.Spec, error) {
 	specs, err := trigger.Load(dir)
 	errs := []error{err}
 	specs = slices.DeleteFunc(specs, func(s trigger.Spec) bool {
@@ -400,15 +391,13 @@ func (c *Config) loadTriggers(dir string) ([]trigger.Spec, error) {
 
 func (c *Config) triggerFaults() Faults {
 	var k check
-	files := c.TriggerFiles()
-	for i := range c.Mirrors {
-		dir := c.Mirrors[i].TriggersDir
-		if err := files[dir].Err; err != nil {
+	for _, dir := range c.TriggerDirs() {
+		if _, err := c.LoadTriggers(dir); err != nil {
+			i := slices.IndexFunc(c.Mirrors, func(m MirrorConfig) bool { return m.TriggersDir == dir }) // one report is enough
 			for fault := range strings.SplitSeq(err.Error(), "\n") {
 				k.add(fmt.Sprintf("mirrors[%d].triggers_dir", i), "%s", fault)
 			}
 		}
-		delete(files, dir) // one report is enough
 	}
 	return k.faults
 }

@@ -24,6 +24,7 @@ import (
 	"syncagent/agent/server/listen"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
+	"syncagent/internal/stall"
 	"syncagent/p2p"
 )
 
@@ -118,14 +119,11 @@ func (d *diagnosis) files() {
 // permissions looks for files that let other users run commands as the agent.
 func (d *diagnosis) permissions() {
 	c := &d.config
-	files := []string{c.File}
-	for _, m := range c.Mirrors {
-		if m.TriggersDir != "" {
-			files = append(files, m.TriggersDir)
-		}
-	}
-	for _, file := range files {
-		if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o022 != 0 {
+	for _, file := range append([]string{c.File}, c.TriggerDirs()...) {
+		info, err := stall.Read(file, func() (fs.FileInfo, error) { return os.Stat(file) })
+		if errors.Is(err, stall.ErrHangs) {
+			d.fail("permissions", "check the mount (findmnt, dmesg)", "%v", err)
+		} else if err == nil && info.Mode().Perm()&0o022 != 0 {
 			d.fail("permissions", "chmod go-w "+shell.Quote(file), "other users can write %s (mode %04o), and so choose what the agent runs", file, info.Mode().Perm())
 		}
 	}

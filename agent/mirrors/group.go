@@ -32,16 +32,18 @@ type groupSettings struct {
 }
 
 // build makes the mirrors of a configuration, and touches nothing. If this host lacks something that one of them needs, only that one
-// stays closed. An invalid trigger file holds up neither the other triggers nor the files.
+// stays closed. An invalid trigger file holds up neither the other triggers nor the files. Nor does a triggers_dir that hangs.
 func (s *Set) build(c *config.Config) (*group, error) {
-	files, hung := c.TriggerFiles(), s.disk.hanging(c)
+	files, hung := s.disk.survey(c)
 	answering := *c
 	answering.Templates = slices.DeleteFunc(slices.Clone(c.Templates), func(t config.TemplateConfig) bool { return hung[t.Destination] })
 	g := &group{settings: groupSettings{c.Mirrors, c.Templates, c.Triggers, map[string][]trigger.Spec{}}}
 	roots, taken := []string{}, c.OwnFiles()
 	for dir, read := range files {
-		taken = append(taken, dir)
-		g.settings.files[dir] = read.Specs
+		if !hung[dir] {
+			taken = append(taken, dir)
+		}
+		g.settings.files[dir] = read.specs
 	}
 	var configured []trigger.Spec
 	for i := range c.Triggers {
@@ -57,8 +59,8 @@ func (s *Set) build(c *config.Config) (*group, error) {
 		mc := &c.Mirrors[i]
 		setup := s.setup(c, round, "mirror", mc.Title())
 		setup.Exclude = answering.RenderedBelow(mc.Dir)
-		setup.Triggers = slices.Concat(overlapping(mc.Prefix, configured), files[mc.TriggersDir].Specs)
-		if err := files[mc.TriggersDir].Err; err != nil {
+		setup.Triggers = slices.Concat(overlapping(mc.Prefix, configured), files[mc.TriggersDir].specs)
+		if err := files[mc.TriggersDir].err; err != nil {
 			setup.Unread = err.Error()
 		}
 		one, err := s.newMirror(mc, setup)

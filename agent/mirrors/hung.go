@@ -3,6 +3,7 @@ package mirrors
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/stall"
+	"syncagent/sync/trigger"
 )
 
 // A call to a mount that hangs cannot be cancelled, so only the goroutine of a mirror may make one. A mirror whose path hangs is left out
@@ -46,39 +48,72 @@ func (p *paths) hangs(path string) bool {
 	}
 	p.mu.Unlock()
 	_, answered := probe.Call(func() (none struct{}) {
-		if p.lookUp != nil {
-			p.lookUp(path)
-		} else {
-			_, _ = filepath.EvalSymlinks(path) // an error is an answer, too
-		}
+		p.touch(path)
 		return none
 	})
 	return !answered
 }
 
-// hanging returns those of the directories and destinations of a configuration that hang.
-func (p *paths) hanging(c *config.Config) map[string]bool {
-	var rest []string
+// touch returns when the file systems on a path have answered.
+func (p *paths) touch(path string) {
+	if p.lookUp != nil {
+		p.lookUp(path)
+	} else {
+		_, _ = filepath.EvalSymlinks(path) // an error is an answer, too
+	}
+}
+
+// triggerFiles are the triggers of a directory, and what is wrong with others.
+type triggerFiles struct {
+	specs []trigger.Spec
+	err   error
+}
+
+// survey reads the directories of triggers, and finds the paths of a configuration that hang.
+func (p *paths) survey(c *config.Config) (files map[string]triggerFiles, hung map[string]bool) {
+	dirs := c.TriggerDirs()
+	read := make([]triggerFiles, len(dirs))
+	inParallel(len(dirs), func(i int) {
+		read[i].specs, read[i].err = stall.Read(dirs[i], func() ([]trigger.Spec, error) {
+			p.touch(dirs[i])
+			return c.LoadTriggers(dirs[i])
+		})
+	})
+	all := slices.Clone(dirs)
 	for i := range c.Mirrors {
-		rest = append(rest, c.Mirrors[i].Dir)
+		all = append(all, c.Mirrors[i].Dir)
 	}
 	for i := range c.Templates {
-		rest = append(rest, c.Templates[i].Destination)
+		all = append(all, c.Templates[i].Destination)
 	}
+	files, hung = map[string]triggerFiles{}, p.hanging(all)
+	for i, dir := range dirs {
+		files[dir] = read[i]
+		if hung[dir] { // nobody can tell whether a link leads from there into a mirror
+			files[dir] = triggerFiles{err: fmt.Errorf("%s: %w", dir, stall.ErrHangs)}
+		}
+	}
+	return files, hung
+}
+
+// inParallel calls look with each number below n.
+func inParallel(n int, look func(i int)) {
+	var all errgroup.Group
+	all.SetLimit(probesAtOnce)
+	for i := range n {
+		all.Go(func() error { look(i); return nil })
+	}
+	_ = all.Wait() // none fails
+}
+
+// hanging returns those of the paths that hang. It changes the slice.
+func (p *paths) hanging(rest []string) map[string]bool {
 	hung := map[string]bool{}
 	// An answer may have come from a cache that has expired while another path took its time. So the last round has to be a quick one.
 	for before := -1; len(hung) > before; {
 		before = len(hung)
-		var probing errgroup.Group
-		probing.SetLimit(probesAtOnce)
 		hangs := make([]bool, len(rest))
-		for i, path := range rest {
-			probing.Go(func() error {
-				hangs[i] = p.hangs(path)
-				return nil
-			})
-		}
-		_ = probing.Wait() // none fails
+		inParallel(len(rest), func(i int) { hangs[i] = p.hangs(rest[i]) })
 		for i, path := range rest {
 			if hangs[i] {
 				hung[path] = true

@@ -2,6 +2,8 @@ package mirrors
 
 import (
 	"context"
+	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -52,6 +54,41 @@ func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
 			if !one.runs() {
 				t.Errorf("the mount answers, but %s is %+v", one.title, one.Status())
 			}
+		}
+	})
+}
+
+func TestFilesDoNotWaitForTriggersOnAHungMount(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		top, c, m, answers := t.TempDir(), config.Default(), config.DefaultMirror(), make(chan struct{})
+		m.Prefix, m.Dir, m.TriggersDir = "/p", filepath.Join(top, "local"), filepath.Join(top, "nfs")
+		c.DataDir, c.Mirrors = filepath.Join(top, "data"), []config.MirrorConfig{m}
+		if err := errors.Join(os.Mkdir(m.TriggersDir, 0o700),
+			os.WriteFile(filepath.Join(m.TriggersDir, "t"), []byte(`{"path": "/p", "command": "true"}`), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		set := &Set{o: Options{Log: quiet()}, waves: &waves{}, config: &c}
+		set.disk.lookUp = func(path string) {
+			if path == m.TriggersDir {
+				<-answers
+			}
+		}
+		var err error
+		set.now, err = set.build(&c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		one, found := set.now.list[0], alarmTexts{}
+		one.addAlarms(found, nil)
+		if !one.runs() || one.triggers.Empty() || !strings.Contains(found[alarmTriggerFiles]["/p"], stall.ErrHangs.Error()) {
+			t.Errorf("it runs: %t, and owes no commands: %t, with the alarms %v", one.runs(), one.triggers.Empty(), found)
+		}
+		close(answers)
+		synctest.Wait()
+		set.Retry()
+		if one := set.last().list[0]; one.triggerErr != "" || len(one.triggers.Status()) != 1 {
+			t.Errorf("the mount answers, but the triggers are %v: %s", one.triggers.Status(), one.triggerErr)
 		}
 	})
 }

@@ -31,6 +31,7 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/configs/usertext"
 	"syncagent/internal/shell"
+	"syncagent/internal/stall"
 )
 
 // Config says where the API listens and who may call it. All but Socket and TLS.Listen can change while it does.
@@ -151,7 +152,7 @@ func (l *Listeners) Close() {
 func (l *Listeners) Check(c Config) error {
 	before := l.config.Load()
 	if c.TLS != before.TLS && c.TLS.Listen != "" {
-		if _, err := readTLS(c.TLS); err != nil {
+		if _, err := CheckTLS(c.TLS); err != nil {
 			return err
 		}
 	}
@@ -256,6 +257,20 @@ func readToken(file string) (string, error) {
 	if file == "" {
 		return "", nil
 	}
+	return unlessHung("api.token_file", file, func() (string, error) { return tokenIn(file) })
+}
+
+// unlessHung is stall.Read with an error that names the setting. Neither a start, nor a reload, nor the check of callers may wait for a
+// mount that hangs.
+func unlessHung[T any](setting, name string, read func() (T, error)) (T, error) {
+	result, err := stall.Read(name, read)
+	if errors.Is(err, stall.ErrHangs) {
+		err = &api.Error{Code: api.CodeBadConfig, Message: fmt.Sprintf("%s: %v", setting, err), Hint: "check the mount (findmnt, dmesg)", Err: err}
+	}
+	return result, err
+}
+
+func tokenIn(file string) (string, error) {
 	bad := func(err error, hint string) (string, error) {
 		return "", &api.Error{Code: api.CodeBadConfig, Message: fmt.Sprintf("api.token_file: %v", err), Hint: hint, Err: err}
 	}

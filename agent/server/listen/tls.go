@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -20,6 +21,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
 	"syncagent/internal/shell"
+	"syncagent/internal/stall"
 )
 
 // TLS says where and with which files the API is served by TLS. Without Listen it is not.
@@ -55,14 +57,26 @@ func (c TLS) states() (states [3]fileState) {
 
 // CheckTLS returns until when the certificate that the API is served with is valid, or why it cannot be served.
 func CheckTLS(c TLS) (validUntil time.Time, err error) {
-	f, err := readTLS(c)
+	f, err := c.load(nil)
 	if err != nil {
 		return time.Time{}, err
 	}
 	return f.cert.Leaf.NotAfter, nil
 }
 
-// readTLS reads the files of c. Its errors are an *api.Error that names the setting.
+// names lists the files.
+func (c TLS) names() string { return strings.TrimSuffix(c.Cert+", "+c.Key+", "+c.ClientCA, ", ") }
+
+// load reads the files, unless they are those in old, which may be nil. Its errors are an *api.Error that names the setting.
+func (c TLS) load(old *tlsFiles) (*tlsFiles, error) {
+	return unlessHung("api.tls", c.names(), func() (*tlsFiles, error) {
+		if old != nil && old.config == c && old.states == c.states() {
+			return old, nil
+		}
+		return readTLS(c)
+	})
+}
+
 func readTLS(c TLS) (*tlsFiles, error) {
 	bad := func(key, hint string, err error) error {
 		return &api.Error{Code: api.CodeBadConfig, Message: fmt.Sprintf("api.tls.%s: %v", key, err), Hint: hint, Err: err}
@@ -102,16 +116,12 @@ type tlsAuth struct {
 	options Options
 	now     func() time.Time
 
-	mu     sync.Mutex
+	mu     sync.Mutex // held while files are read, for which handshakes do not wait
 	wanted TLS
-	files  *tlsFiles // in use; nil: none were valid yet
+	files  atomic.Pointer[tlsFiles] // in use; nil: none were valid yet
 }
 
-func (a *tlsAuth) current() *tlsFiles {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.files
-}
+func (a *tlsAuth) current() *tlsFiles { return a.files.Load() }
 
 // use names the files to use from now on.
 func (a *tlsAuth) use(c TLS) {
@@ -128,18 +138,19 @@ const AlarmTLSFiles = "tls-files"
 func (a *tlsAuth) refresh() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.files != nil && a.files.config == a.wanted && a.files.states == a.wanted.states() {
-		a.options.Alarm(AlarmTLSFiles, "", "")
-		return nil
-	}
-	f, err := readTLS(a.wanted)
+	old := a.current()
+	f, err := a.wanted.load(old)
 	switch {
 	case err == nil:
-		a.files = f
+		a.files.Store(f)
 		a.options.Alarm(AlarmTLSFiles, "", "")
-		a.options.Log.Info("tls files read")
-	case a.files == nil:
+		if f != old {
+			a.options.Log.Info("tls files read")
+		}
+	case old == nil:
 		return err
+	case errors.Is(err, stall.ErrHangs):
+		a.options.Alarm(AlarmTLSFiles, "", "the TLS files that were read last stay in use: "+err.Error())
 	default:
 		a.options.Alarm(AlarmTLSFiles, "", "the new TLS files are invalid; the old ones stay in use: "+err.Error())
 	}
@@ -218,8 +229,13 @@ type Expiry struct {
 func (e Expiry) Soon(now time.Time) bool { return e.At.Sub(now) < expirySoon }
 
 // Expiries says when the certificates of each file have to be replaced: when the first of them ends that is no authority with its
-// next one beside it.
-func (c TLS) Expiries() (list []Expiry) {
+// next one beside it. Files that cannot be read are left out.
+func (c TLS) Expiries() []Expiry {
+	list, _ := stall.Read(c.names(), func() ([]Expiry, error) { return c.expiries(), nil }) // load reports a hang
+	return list
+}
+
+func (c TLS) expiries() (list []Expiry) {
 	for _, file := range []struct{ setting, name, hint string }{
 		{"api.tls.cert", c.Cert, "make the next one (syncagent cert server --renew --dir DIR); the agent takes it without a restart"},
 		{"api.tls.client_ca", c.ClientCA, "make the next authority (syncagent cert ca), and put both into the file until all clients have certificates of it"},

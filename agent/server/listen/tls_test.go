@@ -68,7 +68,8 @@ func TestCertificateEndsWhileConnected(t *testing.T) {
 		t.Fatal(err)
 	}
 	policy := acl.CompileFile(record.NetworkID{}, f)
-	auth := &tlsAuth{options: Options{Policy: func() *acl.Policy { return policy }}, now: func() time.Time { return now }, files: &tlsFiles{}}
+	auth := &tlsAuth{options: Options{Policy: func() *acl.Policy { return policy }}, now: func() time.Time { return now }}
+	auth.files.Store(&tlsFiles{})
 	ours, theirs := net.Pipe()
 	c := &conn{Conn: ours}
 	if err := c.setIdentity(func() (*access.Caller, error) { return auth.identify(&access.Chain{Certs: []*x509.Certificate{cert}}) }); err != nil {
@@ -130,7 +131,8 @@ func TestExpiryIsAnnounced(t *testing.T) {
 // A port that anybody reaches can refuse clients as often as they like without filling the log.
 func TestRefusedClientsDoNotFillTheLog(t *testing.T) {
 	var log bytes.Buffer
-	auth := &tlsAuth{options: Options{Log: slog.New(slog.NewTextHandler(&log, nil)), Policy: func() *acl.Policy { return nil }}, files: &tlsFiles{}, now: time.Now}
+	auth := &tlsAuth{options: Options{Log: slog.New(slog.NewTextHandler(&log, nil)), Policy: func() *acl.Policy { return nil }}, now: time.Now}
+	auth.files.Store(&tlsFiles{})
 	config := auth.config()
 	pipe, _ := net.Pipe()
 	const attempts = 100
