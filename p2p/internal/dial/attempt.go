@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
+	"golang.org/x/time/rate"
 
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/nethost"
@@ -21,6 +22,9 @@ const (
 	maxPlaces  = 8 // IP addresses of a name that one attempt asks
 	deadAfter  = 5 // attempts without success, after which a peer is dialled by TCP, if it can be
 	deadAnyway = 8 // but each so many times by QUIC, too
+
+	leaveBurst = 4 // see mayLeaveQUIC
+	leaveEvery = time.Minute
 )
 
 // try makes one attempt. The peer ID behind an address that names none is looked up each time: addresses move.
@@ -66,25 +70,26 @@ func (d *Dialer) isConnected(id peer.ID) bool {
 	return d.o.Host.Network().Connectedness(id) == network.Connected
 }
 
-// preferTCP closes a new connection by QUIC if TCP would serve better, so that both sides dial again. It does so once in forgetAfter:
-// QUIC may win again, or TCP may carry a handshake and no more.
+// preferTCP closes a new connection by QUIC if TCP would serve better, so that both sides dial again.
 func (d *Dialer) preferTCP(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) {
 	for _, c := range d.o.Host.Network().ConnsToPeer(id) {
-		if !d.o.TCP.BetterByTCP(ctx, d.o.Key, c, addrs) {
-			continue
-		}
-		d.mu.Lock()
-		maps.DeleteFunc(d.leftQUIC, func(_ peer.ID, at time.Time) bool { return time.Since(at) > forgetAfter })
-		_, lately := d.leftQUIC[id]
-		if !lately {
-			d.leftQUIC[id] = time.Now()
-		}
-		d.mu.Unlock()
-		if !lately {
+		if d.o.TCP.BetterByTCP(ctx, d.o.Key, c, addrs) && d.mayLeaveQUIC(id, time.Now()) {
 			d.o.Log.Debug("connection by QUIC closed, TCP passes too", "peer", id)
 			_ = c.Close()
 		}
 	}
+}
+
+// mayLeaveQUIC counts a connection that is closed for the sake of TCP. On a bad line QUIC may win the next attempts, too. But there is a
+// limit, since TCP may carry a handshake and no more.
+func (d *Dialer) mayLeaveQUIC(id peer.ID, now time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.leftQUIC, func(_ peer.ID, l *rate.Limiter) bool { return l.TokensAt(now) >= leaveBurst })
+	if d.leftQUIC[id] == nil {
+		d.leftQUIC[id] = rate.NewLimiter(rate.Every(leaveEvery), leaveBurst)
+	}
+	return d.leftQUIC[id].AllowN(now, 1)
 }
 
 // FindPeer returns the first peer that answers at an address without peer ID, and where. It is this agent only if no other one

@@ -25,6 +25,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
 
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
@@ -69,9 +70,9 @@ type Dialer struct {
 	wake   pause.Signal
 
 	mu       sync.Mutex
-	needed   map[peer.ID]int       // peers that callers wait for, and how many do
-	failures map[peer.ID]string    // why peers could not be reached
-	leftQUIC map[peer.ID]time.Time // see preferTCP
+	needed   map[peer.ID]int           // peers that callers wait for, and how many do
+	failures map[peer.ID]string        // why peers could not be reached
+	leftQUIC map[peer.ID]*rate.Limiter // see mayLeaveQUIC
 }
 
 // New returns a Dialer that does not run yet.
@@ -83,7 +84,7 @@ func New(o Options) (*Dialer, error) {
 	return &Dialer{
 		Lookup: net.DefaultResolver.LookupIP,
 		o:      o, secret: sha256.Sum256(append([]byte("syncagent rank of peers"), raw...)), wake: pause.NewSignal(),
-		needed: map[peer.ID]int{}, failures: map[peer.ID]string{}, leftQUIC: map[peer.ID]time.Time{},
+		needed: map[peer.ID]int{}, failures: map[peer.ID]string{}, leftQUIC: map[peer.ID]*rate.Limiter{},
 	}, nil
 }
 

@@ -128,8 +128,8 @@ func newSwarm(key crypto.PrivKey, gate connmgr.ConnectionGater, resources networ
 const headStart = 2500 * time.Millisecond
 
 // tcpFirst has a peer dialled by QUIC only if TCP does not connect within headStart. A large sync by QUIC takes half as much processor
-// time again on both sides, as each packet passes through the program. On a long line that loses packets it takes three
-// times as long. QUIC connects hosts where only UDP or only small packets pass, and two that can dial but not be dialled.
+// time again on both sides, as each packet passes through the program. On a long line that loses packets it takes seven
+// times as long as TCP with BBR. QUIC connects hosts where only UDP or only small packets pass, and two that can dial but not be dialled.
 func tcpFirst(addrs []ma.Multiaddr) []network.AddrDelay {
 	byTCP, byQUIC := peeraddr.ByTransport(addrs)
 	ranked := swarm.DefaultDialRanker(byTCP)
