@@ -1,9 +1,9 @@
 package stall
 
 import (
+	"errors"
 	"io"
 	"strings"
-	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
