@@ -13,17 +13,18 @@ import (
 // nestingCost is the stack that one level of actions or parentheses takes, in variables.
 const nestingCost = 10
 
-// count adds calls to a parsed template: of step to every loop, of enter and leave to every definition, of returned behind every call
-// of a method, and of shown to everything that is printed. The functions get their names after parsing, so the text cannot call them.
+// count adds to a parsed template: roundMark to every loop, calls of enter and leave to every definition, of returned behind every call
+// of a method, and of shown to all that is printed and may be no text. The functions get their names after parsing, so the text cannot
+// call them.
 func (r *run) count(t *template.Template) {
-	t.Funcs(template.FuncMap{"_step": r.step, "_enter": r.enter, "_leave": r.leave, "_returned": r.returned, "_shown": r.shown})
+	t.Funcs(template.FuncMap{"_enter": r.enter, "_leave": r.leave, "_returned": r.returned, "_shown": r.shown})
 	for _, defined := range t.Templates() {
 		if defined.Tree == nil || r.counted[defined.Tree] {
 			continue
 		}
 		r.counted[defined.Tree] = true
 		var f frame
-		f.list(defined.Root, 0)
+		f.list(defined.Root, 0, false)
 		size := f.variables + f.deepest*nestingCost
 		number := &parse.NumberNode{NodeType: parse.NodeNumber, IsInt: true, Int64: int64(size), Text: strconv.Itoa(size)}
 		defined.Root.Nodes = slices.Concat(action("_enter", number), defined.Root.Nodes, action("_leave", number))
@@ -33,7 +34,8 @@ func (r *run) count(t *template.Template) {
 // frame finds out how much stack a definition needs, while it adds the calls to it.
 type frame struct{ variables, deepest int }
 
-func (f *frame) list(list *parse.ListNode, depth int) {
+// list instruments a list of nodes. InPair says that its dot is a *Pair.
+func (f *frame) list(list *parse.ListNode, depth int, inPair bool) {
 	if list == nil {
 		return
 	}
@@ -42,26 +44,59 @@ func (f *frame) list(list *parse.ListNode, depth int) {
 		case *parse.ActionNode:
 			text := n.Pipe.String() // as its author wrote it
 			f.pipe(n.Pipe, depth)
-			if len(n.Pipe.Decl) == 0 {
+			isText := inPair && slices.Contains(textsOfPair, text)
+			if len(n.Pipe.Decl) == 0 && !isText {
 				n.Pipe.Cmds = append(n.Pipe.Cmds, command(n.Pos, "_shown", literal(n.Pos, text)))
 			}
 		case *parse.TemplateNode:
 			f.pipe(n.Pipe, depth)
 		case *parse.IfNode:
-			f.branch(&n.BranchNode, depth)
+			f.branch(&n.BranchNode, depth, inPair, inPair)
 		case *parse.WithNode:
-			f.branch(&n.BranchNode, depth)
+			f.branch(&n.BranchNode, depth, false, inPair)
 		case *parse.RangeNode:
-			f.branch(&n.BranchNode, depth)
-			n.List.Nodes = slices.Concat(action("_step"), n.List.Nodes)
+			f.branch(&n.BranchNode, depth, listsPairs(n.Pipe), inPair)
+			n.List.Nodes = slices.Insert(n.List.Nodes, 0, parse.Node(&parse.TextNode{NodeType: parse.NodeText, Text: roundMark}))
 		}
 	}
 }
 
-func (f *frame) branch(b *parse.BranchNode, depth int) {
+func (f *frame) branch(b *parse.BranchNode, depth int, bodyInPair, elseInPair bool) {
 	f.pipe(b.Pipe, depth)
-	f.list(b.List, depth+1)
-	f.list(b.ElseList, depth+1)
+	f.list(b.List, depth+1, bodyInPair)
+	f.list(b.ElseList, depth+1, elseInPair)
+}
+
+// A call by reflection takes longer than the rest of a line of a long list. So the usual loop over values has none.
+var (
+	// roundMark is an empty text. The writer of a rendering knows it by its address, and counts a step.
+	roundMark = make([]byte, 0, 1)
+	// pairLists are the functions that return a []*Pair. In confd, ls returns texts, which have no fields to print.
+	pairLists = []string{"ls", "safeLs", "tree", "safeTree"}
+	// textsOfPair need no call of shown: they are never absent, and were measured when they were read.
+	textsOfPair = []string{".Path", ".Key", ".Value"}
+)
+
+func isRoundMark(b []byte) bool { return len(b) == 0 && cap(b) == 1 && &b[:1][0] == &roundMark[:1][0] }
+
+// listsPairs reports whether a pipeline ends with one of pairLists.
+func listsPairs(p *parse.PipeNode) bool {
+	function, ok := p.Cmds[len(p.Cmds)-1].Args[0].(*parse.IdentifierNode)
+	return ok && slices.Contains(pairLists, function.Ident)
+}
+
+// output is the writer of a template that count has instrumented.
+type output struct {
+	capped
+	run *run
+}
+
+func (o *output) Write(b []byte) (int, error) {
+	if isRoundMark(b) {
+		_, err := o.run.step()
+		return 0, err
+	}
+	return o.capped.Write(b)
 }
 
 func (f *frame) pipe(p *parse.PipeNode, depth int) {

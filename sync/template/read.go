@@ -76,7 +76,9 @@ func (r *run) list(key string, texts bool) (prefix string, values []Value, err e
 		if record.Reserved(v.Path) {
 			return nil
 		}
-		r.used.versions[v.Path] = v.Version
+		if len(values) == cap(values) {
+			values = slices.Grow(values, len(values)) // append would grow a long list by a quarter at a time
+		}
 		values = append(values, v)
 		if !texts {
 			v.Mode = 0 // nothing of it can be in the file
@@ -86,6 +88,7 @@ func (r *run) list(key string, texts bool) (prefix string, values []Value, err e
 	if err != nil && !errors.Is(err, errTooLarge) {
 		r.readErr = fmt.Errorf("read %s: %w", prefix, err)
 	}
+	r.used.add(values)
 	slices.SortFunc(values, func(a, b Value) int { return strings.Compare(a.Path, b.Path) })
 	return prefix, values, err
 }
@@ -107,6 +110,18 @@ type Used struct {
 
 func newUsed() Used {
 	return Used{versions: map[string]record.Version{}, prefixes: map[string]struct{}{}, files: map[string]stamp{}}
+}
+
+// add records values that were listed.
+func (u *Used) add(values []Value) {
+	if len(values) > len(u.versions) { // to grow step by step would take longer than to fill it
+		larger := make(map[string]record.Version, len(u.versions)+len(values))
+		maps.Copy(larger, u.versions)
+		u.versions = larger
+	}
+	for _, v := range values {
+		u.versions[v.Path] = v.Version
+	}
 }
 
 // Version returns the version of a path that the rendering used, zero if there was none. It returns false if the rendering does

@@ -5,24 +5,19 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"maps"
 	"path"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/pause"
-	"syncagent/internal/safepath"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
 )
@@ -30,7 +25,6 @@ import (
 const (
 	maxTime   = 30 * time.Second // for one rendering
 	pollEvery = 3 * time.Second  // look at files of this host, and try again what failed
-	maxMemory = 256 << 20        // bytes of Options.Memory: maxValues paths with their versions
 )
 
 // Store is what templates are rendered from: that of an agent, or its API. It is safe for concurrent use.
@@ -72,10 +66,9 @@ type Source struct {
 
 	mu       sync.Mutex
 	last     *rendering
-	composed *rendering                // of earlier values, see Compose
-	known    map[string]record.Version // what the last text was made of; nil: not read yet
-	saved    map[string]record.Version // what Options.Memory has
-	accepted bool                      // it may go, whatever the reason
+	composed *rendering // of earlier values, see Compose
+	memory   memory     // of the last text
+	accepted bool       // it may go, whatever the reason
 }
 
 // Path returns the file that is rendered.
@@ -354,114 +347,4 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 			}
 		}
 	}
-}
-
-// A list that lacks a value reads like one from which it was deleted. So a Source remembers the versions that the last text was
-// made of, also over restarts, and holds the file while the store may only be behind, or may not be read any more.
-
-// errHeld is wrapped when a text would lack a value that nobody deleted.
-var errHeld = errors.New("the file stays as it is")
-
-// checkMissing returns an error that wraps errHeld if a text lacks values that the last one had, though nobody deleted them. Otherwise it
-// remembers those that this one has.
-func (s *Source) checkMissing(ctx context.Context, used *Used) error {
-	s.mu.Lock()
-	if s.known == nil {
-		s.known = remembered(s.o.Memory)
-		s.saved = s.known
-	}
-	if s.accepted {
-		s.known, s.accepted = map[string]record.Version{}, false
-	}
-	known, saved := s.known, s.saved
-	s.mu.Unlock()
-	ask := map[string]record.Version{}
-	for path, v := range known {
-		if now, uses := used.Version(path); uses && v.Compare(now) > 0 {
-			ask[path] = v
-		}
-	}
-	if len(ask) > 0 {
-		absences, err := s.store.Absences(ctx, ask)
-		if err != nil {
-			return fmt.Errorf("ask for what is gone: %w", err)
-		}
-		for path, absence := range absences {
-			switch absence {
-			case mirror.Withdrawn:
-				return fmt.Errorf("%s: the policy no longer lets this host read it, and nobody deleted it: %w", path, errHeld)
-			case mirror.Late:
-				return fmt.Errorf("%s: the store does not know of the version that is in the file: %w until that has caught up", path, errHeld)
-			}
-		}
-	}
-	now := maps.Clone(used.versions)
-	maps.DeleteFunc(now, func(_ string, v record.Version) bool { return v.IsZero() })
-	if !maps.Equal(now, saved) {
-		if err := remember(s.o.Memory, now); err != nil { // the versions in the old file are nearly as good
-			s.o.Log.Warn("cannot record which values the template used", "template", s.o.From, "error", err)
-		} else {
-			saved = now
-		}
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.known, s.saved = now, saved
-	return nil
-}
-
-// Accept lets the file go on without the values for which it is held, and reports whether it is held. It is rendered anew soon.
-func (s *Source) Accept() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.accepted = errors.Is(s.last.err, errHeld)
-	return s.accepted
-}
-
-// MemoryFile returns the name for Options.Memory in a directory that the files of several templates share.
-func MemoryFile(dir, destination string) string {
-	sum := sha256.Sum256([]byte(destination))
-	return filepath.Join(dir, fmt.Sprintf("%s-%x.used", filepath.Base(destination), sum[:6]))
-}
-
-// remembered reads what remember wrote. What cannot be read is forgotten: it matters only if the store was lost, too.
-func remembered(file string) map[string]record.Version {
-	versions, texts := map[string]record.Version{}, map[string]string{}
-	f, err := readFile(file, maxMemory)
-	if err != nil || json.Unmarshal([]byte(f.text), &texts) != nil {
-		return versions
-	}
-	for path, text := range texts {
-		if v, _, err := record.ParseVersion(text); err == nil {
-			versions[path] = v
-		}
-	}
-	return versions
-}
-
-// quoteInJSON escapes a path, which is valid UTF-8 without control characters.
-var quoteInJSON = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
-
-// remember writes versions to a file, if there is one. It does so before each change of the rendered file, so it spares itself the
-// sorting and copying of json.Marshal: for a long list they take half as long as the rendering.
-func remember(file string, versions map[string]record.Version) error {
-	if file == "" {
-		return nil
-	}
-	const usualLine = 128 // bytes
-	b := append(make([]byte, 0, usualLine*len(versions)), '{')
-	for path, v := range versions {
-		for _, part := range [...]string{`"`, quoteInJSON.Replace(path), `":"`, v.String(), `",`} {
-			b = append(b, part...)
-		}
-	}
-	b = append(bytes.TrimSuffix(b, []byte(",")), '}')
-	if err := safepath.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return err
-	}
-	dir, err := safepath.OpenRoot(filepath.Dir(file))
-	if err != nil {
-		return err
-	}
-	return errors.Join(atomicfile.WriteIn(dir, filepath.Base(file), b, 0o600), dir.Close())
 }

@@ -162,7 +162,7 @@ func (r *run) execute() ([]byte, error) {
 	}
 	r.parsed = parsed
 	r.count(parsed)
-	out := &capped{}
+	out := &output{run: r}
 	err = parsed.Execute(out, nil)
 	switch {
 	case r.ctx.Err() != nil:

@@ -1,0 +1,210 @@
+package template
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/atomicfile"
+	"syncagent/internal/safepath"
+	"syncagent/sync/mirror"
+)
+
+// A list that lacks a value reads like one from which it was deleted. So a Source remembers the versions that the last text was
+// made of, also over restarts, and holds the file while the store may only be behind, or may not be read any more.
+//
+// The file of Options.Memory is a series of JSON objects from path to version. The first has all values, and each later one the changes
+// of a rendering, with an empty version for a value that is gone. So a change costs one short append and one sync, however long the list.
+
+const (
+	maxMemory = 256 << 20 // bytes of the file: twice maxValues paths with their versions
+	// minAppended is how many changes may follow the first object, or as many as that has values. Then the file is written anew.
+	minAppended = 100
+)
+
+// memory is what a text was made of, and the state of its file.
+type memory struct {
+	versions map[string]record.Version // never changed; a zero version is no value; nil: the file was not read yet
+	unsaved  bool                      // the file has other versions
+	room     int                       // changes that may be appended; 0 after a start, since a crash may have torn the end
+}
+
+// errHeld is wrapped when a text would lack a value that nobody deleted.
+var errHeld = errors.New("the file stays as it is")
+
+// checkMissing returns an error that wraps errHeld if a text lacks values that the last one had, though nobody deleted them. Otherwise it
+// remembers those that this one has.
+func (s *Source) checkMissing(ctx context.Context, used *Used) error {
+	s.mu.Lock()
+	if s.memory.versions == nil {
+		s.memory.versions = remembered(s.o.Memory)
+	}
+	if s.accepted {
+		s.memory, s.accepted = memory{versions: map[string]record.Version{}, unsaved: true}, false
+	}
+	m := s.memory
+	s.mu.Unlock()
+	changes, ask := changesOf(m.versions, used.versions), map[string]record.Version{}
+	for path := range changes {
+		if now, uses := used.Version(path); uses && m.versions[path].Compare(now) > 0 {
+			ask[path] = m.versions[path]
+		}
+	}
+	if err := s.checkAbsences(ctx, ask); err != nil {
+		return err
+	}
+	m.versions = used.versions
+	if err := m.save(s.o.Memory, changes); err != nil { // the versions in the old file are nearly as good
+		s.o.Log.Warn("cannot record which values the template used", "template", s.o.From, "error", err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.memory = m
+	return nil
+}
+
+// changesOf returns the versions of now that differ from those before, and zero for the paths that it lacks.
+func changesOf(before, now map[string]record.Version) map[string]record.Version {
+	changes, both := map[string]record.Version{}, 0
+	for path, v := range now {
+		old, there := before[path]
+		if there {
+			both++
+		}
+		if old != v {
+			changes[path] = v
+		}
+	}
+	if both == len(before) {
+		return changes
+	}
+	for path, old := range before {
+		if _, there := now[path]; !there && !old.IsZero() {
+			changes[path] = record.Version{}
+		}
+	}
+	return changes
+}
+
+// checkAbsences returns an error that wraps errHeld if one of these versions is not shown, though nobody deleted it.
+func (s *Source) checkAbsences(ctx context.Context, versions map[string]record.Version) error {
+	if len(versions) == 0 {
+		return nil
+	}
+	absences, err := s.store.Absences(ctx, versions)
+	if err != nil {
+		return fmt.Errorf("ask for what is gone: %w", err)
+	}
+	for path, absence := range absences {
+		switch absence {
+		case mirror.Withdrawn:
+			return fmt.Errorf("%s: the policy no longer lets this host read it, and nobody deleted it: %w", path, errHeld)
+		case mirror.Late:
+			return fmt.Errorf("%s: the store does not know of the version that is in the file: %w until that has caught up", path, errHeld)
+		}
+	}
+	return nil
+}
+
+// Accept lets the file go on without the values for which it is held, and reports whether it is held. It is rendered anew soon.
+func (s *Source) Accept() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.accepted = errors.Is(s.last.err, errHeld)
+	return s.accepted
+}
+
+// MemoryFile returns the name for Options.Memory in a directory that the files of several templates share.
+func MemoryFile(dir, destination string) string {
+	sum := sha256.Sum256([]byte(destination))
+	return filepath.Join(dir, fmt.Sprintf("%s-%x.used", filepath.Base(destination), sum[:6]))
+}
+
+// save makes the file, if there is one, have the versions. Changes are those since the last call.
+func (m *memory) save(file string, changes map[string]record.Version) error {
+	if file == "" || len(changes) == 0 && !m.unsaved {
+		return nil
+	}
+	if !m.unsaved && len(changes) <= m.room && rememberChanges(file, changes) == nil { // else the whole file repairs it, or fails too
+		m.room -= len(changes)
+		return nil
+	}
+	err := remember(file, m.versions)
+	m.unsaved, m.room = err != nil, max(len(m.versions), minAppended)
+	return err
+}
+
+// remembered reads the file up to its first flaw. What cannot be read is forgotten: it matters only if the store was lost, too.
+func remembered(file string) map[string]record.Version {
+	versions := map[string]record.Version{}
+	f, err := readFile(file, maxMemory)
+	if err != nil {
+		return versions
+	}
+	for objects := json.NewDecoder(strings.NewReader(f.text)); ; {
+		var texts map[string]string
+		if objects.Decode(&texts) != nil {
+			return versions
+		}
+		for path, text := range texts {
+			delete(versions, path)
+			if v, _, err := record.ParseVersion(text); err == nil {
+				versions[path] = v
+			}
+		}
+	}
+}
+
+// quoteInJSON escapes a path, which is valid UTF-8 without control characters.
+var quoteInJSON = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
+// objectOf returns one object of the file, without the sorting and copying of json.Marshal.
+func objectOf(versions map[string]record.Version) []byte {
+	const usualLine = 128 // bytes
+	b := append(make([]byte, 0, usualLine*len(versions)), '{')
+	for path, v := range versions {
+		text := ""
+		if !v.IsZero() {
+			text = v.String()
+		}
+		for _, part := range [...]string{`"`, quoteInJSON.Replace(path), `":"`, text, `",`} {
+			b = append(b, part...)
+		}
+	}
+	return append(bytes.TrimSuffix(b, []byte(",")), "}\n"...)
+}
+
+// remember writes the file anew.
+func remember(file string, versions map[string]record.Version) error {
+	if err := safepath.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
+	}
+	dir, err := safepath.OpenRoot(filepath.Dir(file))
+	if err != nil {
+		return err
+	}
+	return errors.Join(atomicfile.WriteIn(dir, filepath.Base(file), objectOf(versions), 0o600), dir.Close())
+}
+
+// rememberChanges appends to the file. The directory needs no sync: remember has made the name durable.
+func rememberChanges(file string, changes map[string]record.Version) error {
+	dir, err := safepath.OpenRoot(filepath.Dir(file))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()                                                                          //nolint:errcheck // opened for reading
+	f, err := dir.OpenFile(filepath.Base(file), os.O_WRONLY|os.O_APPEND|syscall.O_NONBLOCK, 0) // a pipe must not block
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(objectOf(changes))
+	return errors.Join(err, f.Sync(), f.Close())
+}
