@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 
 	"golang.org/x/sync/errgroup"
 
@@ -185,7 +186,7 @@ func (d *Dir) Get(ref Ref, buf []byte) ([]byte, error) {
 
 // ReadAt implements Files.
 func (d *Dir) ReadAt(ref Ref, buf []byte, from int64) (int, error) {
-	f, err := os.Open(d.name(ref))
+	f, err := os.OpenFile(d.name(ref), os.O_RDONLY|syscall.O_NONBLOCK, 0) // Go would set and clear that flag: four of eight calls
 	if err != nil {
 		return 0, err
 	}
