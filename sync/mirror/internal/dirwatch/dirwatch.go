@@ -69,6 +69,9 @@ const (
 	pullAtOnce = 10
 )
 
+// pullGather is how long events gather for a mirror that pulls. Else each of its own calls for a new file would wake a thread.
+const pullGather = 20 * time.Millisecond
+
 var pullWatches = make(chan struct{}, maxPullWatches)
 
 // Start starts a watch. If the kernel refuses it, the watch reports no changes, and Unwatched says why.
@@ -91,7 +94,11 @@ func Start(o Options) *Watch {
 		w.missed(err)
 	} else {
 		w.Rescan()
-		w.run.Go(func() { w.inotify.read(w.note, w.overflow) })
+		var gather time.Duration // a mirror that publishes must know at once which files are open
+		if w.pulls {
+			gather = pullGather
+		}
+		w.run.Go(func() { w.inotify.read(gather, w.note, w.overflow) })
 	}
 	return w
 }

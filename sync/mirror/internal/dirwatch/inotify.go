@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -84,8 +85,9 @@ func (w *inotify) end() {
 	}
 }
 
-// read calls fn for every event until the watch is closed, and with lost if the kernel has dropped some.
-func (w *inotify) read(fn func(path string, events uint32), lost func()) {
+// read calls fn for every event until the watch is closed, and with lost if the kernel has dropped some. After a few events it
+// lets more gather for so long.
+func (w *inotify) read(gather time.Duration, fn func(path string, events uint32), lost func()) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := w.f.Read(buf)
@@ -109,6 +111,9 @@ func (w *inotify) read(fn func(path string, events uint32), lost func()) {
 			case known && entry != "":
 				fn(filepath.Join(dir.path, entry), mask)
 			}
+		}
+		if n < len(buf)/2 {
+			time.Sleep(gather)
 		}
 	}
 }

@@ -259,7 +259,7 @@ func (d osDir) SetAttrs(owner, group int, mode fs.FileMode) error {
 
 // self calls fn with the directory as an open file.
 func (d osDir) self(fn func(*os.File) error) error {
-	f, err := d.at().Open(".")
+	f, err := d.at().OpenFile(".", os.O_RDONLY|syscall.O_NONBLOCK, 0) // Go would set and clear the last flag: four calls
 	if err != nil {
 		return err
 	}
