@@ -48,8 +48,11 @@ func (i *Invitation) path() string {
 }
 
 // Invitations returns what the text says about invitations, in the order of its rules. A key without a retired line is none, so
-// that no host can invite others.
+// that no host can invite others. A nil File, as of a host without a policy, has none.
 func (f *File) Invitations() (all []Invitation) {
+	if f == nil {
+		return nil
+	}
 	for _, r := range f.Rules {
 		if r.Op != Write || !strings.HasPrefix(r.Path, invitePrefix) {
 			continue

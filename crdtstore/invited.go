@@ -69,8 +69,7 @@ func (s *Store) keepAlive(ctx context.Context) {
 
 // noteSync ends, also for later runs, the time in which this store believes the date of an admission.
 func (s *Store) noteSync(ctx context.Context) error {
-	p := s.Policy()
-	if p == nil || !s.compactor.Synced() || !s.loop.Unsynced() || len(p.File().Invitations()) == 0 {
+	if !s.compactor.Synced() || !s.loop.Unsynced() || len(s.Policy().File().Invitations()) == 0 {
 		return nil
 	}
 	return s.loop.RunTask(ctx, (*apply.Turn).NoteSync)

@@ -207,6 +207,14 @@ func TestInvitationsNotTaken(t *testing.T) {
 	}
 }
 
+func TestG10_HostWithoutAPolicyAdmitsNobody(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	if err := n.start("a", nil).admit(n.startInvited("host", "invitation")); !errors.Is(err, ErrInvitation) {
+		t.Errorf("got %v, want %v", err, ErrInvitation)
+	}
+}
+
 func TestG10_OnlyAdmissionsAreTakenOfStrangers(t *testing.T) {
 	t.Parallel()
 	n := newTestNet(t, 1)

@@ -53,7 +53,7 @@ func (t *Turn) judgeInvited() error {
 	l := t.loop
 	l.invitedJudged, l.unjudged = t.now, unjudged{}
 	l.storeSleep(t.rows)
-	if t.policy == nil || len(t.policy.File().Invitations()) == 0 {
+	if len(t.policy.File().Invitations()) == 0 {
 		return nil
 	}
 	p, err := l.Judge(l.effective(l.texts), l.texts)
