@@ -19,6 +19,13 @@ func Decide(p *acl.Policy, request *apiv1.ShowRequest) (*apiv1.Decisions, error)
 		return nil, api.Errorf(api.CodeBadRequest, "%d paths, the limit is %d", len(paths), maxPaths)
 	}
 	d := &apiv1.Decisions{}
+	if text := request.GetDraft(); len(text) > 0 {
+		draft, err := acl.Parse(acl.Unsigned(text))
+		if err != nil {
+			return nil, api.Errorf(api.CodeBadPolicy, "%w", err)
+		}
+		p, d.FailedTests = acl.CompileFile(draft.Network, draft), FailedTests(draft)
+	}
 	for _, id := range p.File().Identities {
 		if p.Live(id.Key) {
 			d.Identities = append(d.Identities, &apiv1.LiveIdentity{
@@ -31,13 +38,6 @@ func Decide(p *acl.Policy, request *apiv1.ShowRequest) (*apiv1.Decisions, error)
 			return nil, api.Errorf(api.CodeBadRequest, "a subject needs one path, and got %d", len(paths))
 		}
 		d.Rules = rulesAt(p, who, paths[0])
-	}
-	if text := request.GetDraft(); len(text) > 0 {
-		draft, err := acl.Parse(acl.Unsigned(text))
-		if err != nil {
-			return nil, api.Errorf(api.CodeBadPolicy, "%w", err)
-		}
-		d.FailedTests = FailedTests(draft)
 	}
 	return d, nil
 }

@@ -13,7 +13,7 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// Policy is the policy in force on an agent, with the agent's answers to one request.
+// Policy is the policy in force on an agent, with the agent's answers to one request. If that has a draft, they are about the draft.
 type Policy struct {
 	*acl.Signed
 	All *acl.File // for names and groups: File, with the agent's lines for invited hosts and for what counts of other texts

@@ -87,6 +87,14 @@ func TestDecisionsOfTheAgentWinOverItsText(t *testing.T) {
 	}
 }
 
+func TestDecisionsAboutADraft(t *testing.T) {
+	text := signed(t, 1, "")
+	p, err := Ask(t.Context(), agent(text, acl.Compile(text.Network, text, nil)), &apiv1.ShowRequest{Draft: signed(t, 2, "ci peer\n").Text})
+	if err != nil || !p.Member(ci) {
+		t.Errorf("a member by the draft is none: %v", err)
+	}
+}
+
 func TestWrongRequestIsNotAnsweredByTheCommand(t *testing.T) {
 	text := signed(t, 1, "")
 	for _, request := range []*apiv1.ShowRequest{{Subject: "web"}, {Paths: make([]string, maxPaths+1)}} {

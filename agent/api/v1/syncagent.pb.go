@@ -5146,7 +5146,7 @@ type ShowRequest struct {
 	Paths []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
 	// With one path: list the rules that apply there to this name, key or name in a certificate.
 	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
-	// Run the test lines of this policy text.
+	// Decide by this policy text alone, in place of the policy in force, and run its test lines.
 	Draft         []byte `protobuf:"bytes,3,opt,name=draft,proto3" json:"draft,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5330,7 +5330,7 @@ func (x *ShowResponse) GetTrust() *Trust {
 	return nil
 }
 
-// Decisions are what the agent enforces. Operations are bits: 1 read, 2 write.
+// Decisions are what the agent enforces, or what the draft in the request says. Operations are bits: 1 read, 2 write.
 type Decisions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Those that are neither revoked nor retired, including invited hosts.

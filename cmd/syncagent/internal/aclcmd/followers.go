@@ -65,14 +65,14 @@ func askFollowers(ctx context.Context, env *cli.Env, network *hostcmd.Network) (
 	return sortFollowers(r.GetHosts(), network), err
 }
 
-// membersUnder returns the hosts that an earlier policy admits. A thief's hosts are not among them. Those that a thief has put out are,
+// membersUnder returns the hosts that an earlier policy with these named members admits. A thief's hosts are not among them. Those that a thief has put out are,
 // and nothing is known of them.
-func membersUnder(earlier *acl.Policy, present []*apiv1.Host) (hosts []*apiv1.Host) {
+func membersUnder(earlier *acl.File, members []acl.Identity, present []*apiv1.Host) (hosts []*apiv1.Host) {
 	named, invitations := map[string]string{}, map[string]bool{}
-	for _, key := range earlier.Members() {
-		named[key.String()] = earlier.Alias(key)
+	for _, m := range members {
+		named[m.Key.String()] = m.Alias
 	}
-	for _, i := range earlier.File().Invitations() {
+	for _, i := range earlier.Invitations() {
 		invitations[i.Name] = true
 	}
 	for _, h := range present {
@@ -96,7 +96,11 @@ func checkFollowers(ctx context.Context, env *cli.Env, network *hostcmd.Network,
 	}
 	hosts := r.GetHosts()
 	if earlier != nil {
-		hosts = membersUnder(acl.CompileFile(network.ID, earlier.File), hosts)
+		then, err := env.AskPolicy(ctx, &apiv1.ShowRequest{Draft: earlier.Text})
+		if err != nil {
+			return err
+		}
+		hosts = membersUnder(earlier.File, then.Members(), hosts)
 	}
 	f := sortFollowers(hosts, network)
 	if len(f.unable) == 0 {

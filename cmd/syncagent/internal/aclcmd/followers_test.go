@@ -52,7 +52,7 @@ func TestFollowersAreTheMembersOfTheTextThatIsSigned(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, h := range membersUnder(acl.CompileFile(record.NetworkID{}, file), []*apiv1.Host{
+	for _, h := range membersUnder(file, file.Identities[:2], []*apiv1.Host{
 		{Name: "stays", PeerId: stays.String()}, {Name: "thief", PeerId: record.KeyOf(private(4)).String()},
 		{Name: "guest", Invitations: []string{"invite"}}, {Name: "guest of the thief", Invitations: []string{"other"}},
 	}) {

@@ -2,7 +2,6 @@ package aclcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
@@ -155,107 +153,6 @@ func confirmRevocation(env *cli.Env, p *change, o lossOptions, e *effect, previe
 	return env.WarnAndAsk(o.yes, warnings, hint, "permanently revoke "+o.revokes)
 }
 
-// settle completes the text by what only the agent knows, and returns the effect of the result. Each step can change that of the next:
-// the hosts of a revoked invitation may have kept versions, and without those other values are lost.
-func settle(ctx context.Context, env *cli.Env, p *change, keep bool, options previewOptions) (*effect, error) {
-	e, err := preview(ctx, env, p, options)
-	steps := []func(*cli.Env, *change, *effect) ([]byte, error){expelHosts, dropUnreviewed}
-	if keep {
-		steps = append(steps, keepLost)
-	}
-	for _, step := range steps {
-		if err != nil {
-			break
-		}
-		var text []byte
-		text, err = step(env, p, e)
-		if err == nil && text != nil {
-			p.text = text
-			e, err = preview(ctx, env, p, options)
-		}
-	}
-	return e, err
-}
-
-// expelHosts revokes the hosts of a revoked invitation by their keys, so that they cannot come back in another way.
-func expelHosts(_ *cli.Env, p *change, e *effect) ([]byte, error) {
-	if len(e.expelled) == 0 {
-		return nil, nil
-	}
-	text, _, err := acl.Inherit(p.text, &acl.File{Revoked: e.expelled})
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, host := range e.expelled {
-		names = append(names, p.now.All.AliasOf(host.Key))
-	}
-	p.warn("this also revokes the hosts that came by the invitation", names)
-	return text, nil
-}
-
-// dropUnreviewed removes the keep lines that were written before their author was revoked, as by `admit --replace`. Nobody has
-// reviewed those versions with a break-in in mind.
-func dropUnreviewed(_ *cli.Env, p *change, e *effect) ([]byte, error) {
-	if len(e.kept) == 0 {
-		return nil, nil
-	}
-	revokes := func(f *acl.File, key record.PublicKey) bool {
-		return slices.ContainsFunc(f.Revoked, func(r acl.KeyLine) bool { return r.Key == key })
-	}
-	suspect, reviewed := map[acl.Keep]bool{}, map[acl.Keep]bool{}
-	for _, k := range p.reviewed {
-		reviewed[k] = true
-	}
-	sources := []*acl.File{p.origin, p.file()}
-	for _, fork := range p.forks {
-		sources = append(sources, fork.File)
-	}
-	for _, f := range slices.DeleteFunc(sources, func(f *acl.File) bool { return f == nil }) {
-		for _, k := range f.Keeps {
-			k.Line = 0
-			author, ofRevoked := e.kept[k]
-			switch {
-			case !ofRevoked:
-			case !revokes(f, author):
-				suspect[k] = true
-			case f != p.origin: // an admin may have typed the revoke line and overlooked the others
-				reviewed[k] = true
-			}
-		}
-	}
-	var unreviewed []acl.Keep
-	for k := range suspect {
-		if !reviewed[k] {
-			unreviewed = append(unreviewed, k)
-		}
-	}
-	if len(unreviewed) == 0 {
-		return nil, nil
-	}
-	return acl.RemoveKeeps(p.text, unreviewed)
-}
-
-// keepLost adds keep lines for the values and deletes that would be lost.
-func keepLost(env *cli.Env, p *change, e *effect) ([]byte, error) {
-	count := e.lost.count + e.undeleted.count
-	if count == 0 {
-		return nil, nil
-	}
-	text, err := acl.AddKeeps(p.text, append(e.lost.versions, e.undeleted.versions...))
-	switch {
-	case errors.Is(err, acl.ErrTooManyKeeps):
-		return nil, tooManyKeeps(fmt.Errorf("%w: %d values would be lost", acl.ErrTooManyKeeps, count))
-	case err != nil:
-		return nil, err
-	case e.undeleted.count > 0:
-		env.Note("kept %s and %s", api.Counted(e.lost.count, "value"), api.Counted(e.undeleted.count, "delete"))
-	default:
-		env.Note("kept %s", api.Counted(e.lost.count, "value"))
-	}
-	return text, nil
-}
-
 // returningKeys describes the keys that are out by the text in force, and not by the next one.
 func returningKeys(now, next *acl.File) (lines []string) {
 	if now == nil {
@@ -280,116 +177,4 @@ func returningKeys(now, next *acl.File) (lines []string) {
 		return nil
 	}
 	return []string{cli.Listed("these keys were retired or removed, and would get rights back", lines)}
-}
-
-func (e *effect) undeletedLines() []string {
-	return e.undeleted.lines("this would bring back %s", "deleted value")
-}
-
-func (e *effect) revivedLines() []string {
-	return e.revived.lines("this would bring back %s that the policy in force voids", "version")
-}
-
-func (e *effect) displacingLines() []string {
-	return e.displacing.lines("this would bring back %s that the policy in force voids, in place of the present value or delete", "version")
-}
-
-// stranded describes the values that may end up on no host.
-func (e *effect) stranded() (lines []string) {
-	where := func(s *apiv1.Stranded) string {
-		return pathCount{count: int(s.GetValues()), examples: s.GetPaths()}.where()
-	}
-	if n := int(e.unread.GetValues()); n > 0 {
-		lines = append(lines, fmt.Sprintf("this would lose %s that no remaining reader has%s", api.Counted(n, "live value"), where(e.unread)))
-	}
-	if n := int(e.undelivered.GetValues()); n > 0 {
-		lines = append(lines, fmt.Sprintf("%s may be only on hosts that would lose their rights, because the other readers are away or behind (%s)%s",
-			api.Counted(n, "live value"), strings.Join(e.undelivered.GetReaders(), ", "), where(e.undelivered)))
-	}
-	return lines
-}
-
-// lossLines describes who would lose what, in at most limit lines; 0 means no limit.
-func lossLines(reads []acl.ReadLoss, limit int) (lines []string) {
-	for i, l := range reads {
-		if limit > 0 && i == limit {
-			return append(lines, "more read rights would be lost")
-		}
-		who := strings.Join(l.Who, " and ")
-		if len(l.Who) > 2 {
-			who = fmt.Sprintf("%s and %d others", l.Who[0], len(l.Who)-1)
-		}
-		line := fmt.Sprintf("%s would lose %s of %s", who, api.Counted(l.Paths, "path"), l.Prefix)
-		if l.Prefix == "" {
-			line = who + " would get no more changes: no `peer` rule covers them"
-		}
-		if l.Unseen > 0 {
-			line += fmt.Sprintf("; this agent cannot read %d of them, some of which may be deleted", l.Unseen)
-		}
-		lines = append(lines, line)
-	}
-	return lines
-}
-
-// maxExamples bounds the paths that are named of lost values.
-const maxExamples = 5
-
-// pathCount sums up paths that a policy would change in one way.
-type pathCount struct {
-	count, hidden int // hidden: at paths that this agent may not read
-	older         int // paths that would show an older value instead
-	examples      []string
-	versions      []acl.Keep // at most one more than a policy can keep
-}
-
-func (l *pathCount) add(change *apiv1.PathChange) {
-	l.count++
-	if change.GetThen() != nil {
-		l.older++
-	}
-	if p := change.GetPath(); p == "" {
-		l.hidden++
-	} else if len(l.examples) < maxExamples {
-		l.examples = append(l.examples, p)
-	}
-}
-
-// addVersion is add for a path that would stay as it is if this version were kept.
-func (l *pathCount) addVersion(change *apiv1.PathChange, version string) error {
-	l.add(change)
-	if len(l.versions) > acl.MaxKeeps {
-		return nil
-	}
-	v, _, err := record.ParseVersion(version)
-	l.versions = append(l.versions, acl.Keep{Version: v})
-	return err
-}
-
-// lines returns a line that counts the paths and names some, if there are any.
-func (l pathCount) lines(format, noun string) []string {
-	if l.count == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf(format, api.Counted(l.count, noun)) + l.where()}
-}
-
-// where names some of the paths.
-func (l pathCount) where() (text string) {
-	if len(l.examples) > 0 {
-		slices.Sort(l.examples)
-		text = ": " + strings.Join(l.examples, ", ")
-	}
-	if len(l.examples) > 0 && l.count-l.hidden > len(l.examples) {
-		text += ", ..."
-	}
-	if l.hidden > 0 {
-		text += fmt.Sprintf("; %d at paths that this agent may not read", l.hidden)
-	}
-	return text
-}
-
-func tooManyKeeps(err error) *api.Error {
-	return api.Errorf(api.CodeTooLarge, "%w", err).
-		WithHint("a version without its index keeps the whole write; or write the values again with a trusted identity before\n" +
-			"you change the policy: `syncagent mirror PREFIX DIR --once`, check the files, `syncagent import DIR PREFIX`")
 }

@@ -1,0 +1,120 @@
+package aclcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+)
+
+// settle completes the text by what only the agent knows, and returns the effect of the result. Each step can change that of the next:
+// the hosts of a revoked invitation may have kept versions, and without those other values are lost.
+func settle(ctx context.Context, env *cli.Env, p *change, keep bool, options previewOptions) (*effect, error) {
+	e, err := preview(ctx, env, p, options)
+	steps := []func(*cli.Env, *change, *effect) ([]byte, error){expelHosts, dropUnreviewed}
+	if keep {
+		steps = append(steps, keepLost)
+	}
+	for _, step := range steps {
+		if err != nil {
+			break
+		}
+		var text []byte
+		text, err = step(env, p, e)
+		if err == nil && text != nil {
+			p.text = text
+			e, err = preview(ctx, env, p, options)
+		}
+	}
+	return e, err
+}
+
+// expelHosts revokes the hosts of a revoked invitation by their keys, so that they cannot come back in another way.
+func expelHosts(_ *cli.Env, p *change, e *effect) ([]byte, error) {
+	if len(e.expelled) == 0 {
+		return nil, nil
+	}
+	text, _, err := acl.Inherit(p.text, &acl.File{Revoked: e.expelled})
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, host := range e.expelled {
+		names = append(names, p.now.All.AliasOf(host.Key))
+	}
+	p.warn("this also revokes the hosts that came by the invitation", names)
+	return text, nil
+}
+
+// dropUnreviewed removes the keep lines that were written before their author was revoked, as by `admit --replace`. Nobody has
+// reviewed those versions with a break-in in mind.
+func dropUnreviewed(_ *cli.Env, p *change, e *effect) ([]byte, error) {
+	if len(e.kept) == 0 {
+		return nil, nil
+	}
+	revokes := func(f *acl.File, key record.PublicKey) bool {
+		return slices.ContainsFunc(f.Revoked, func(r acl.KeyLine) bool { return r.Key == key })
+	}
+	suspect, reviewed := map[acl.Keep]bool{}, map[acl.Keep]bool{}
+	for _, k := range p.reviewed {
+		reviewed[k] = true
+	}
+	sources := []*acl.File{p.origin, p.file()}
+	for _, fork := range p.forks {
+		sources = append(sources, fork.File)
+	}
+	for _, f := range slices.DeleteFunc(sources, func(f *acl.File) bool { return f == nil }) {
+		for _, k := range f.Keeps {
+			k.Line = 0
+			author, ofRevoked := e.kept[k]
+			switch {
+			case !ofRevoked:
+			case !revokes(f, author):
+				suspect[k] = true
+			case f != p.origin: // an admin may have typed the revoke line and overlooked the others
+				reviewed[k] = true
+			}
+		}
+	}
+	var unreviewed []acl.Keep
+	for k := range suspect {
+		if !reviewed[k] {
+			unreviewed = append(unreviewed, k)
+		}
+	}
+	if len(unreviewed) == 0 {
+		return nil, nil
+	}
+	return acl.RemoveKeeps(p.text, unreviewed)
+}
+
+// keepLost adds keep lines for the values and deletes that would be lost.
+func keepLost(env *cli.Env, p *change, e *effect) ([]byte, error) {
+	count := e.lost.count + e.undeleted.count
+	if count == 0 {
+		return nil, nil
+	}
+	text, err := acl.AddKeeps(p.text, append(e.lost.versions, e.undeleted.versions...))
+	switch {
+	case errors.Is(err, acl.ErrTooManyKeeps):
+		return nil, tooManyKeeps(fmt.Errorf("%w: %d values would be lost", acl.ErrTooManyKeeps, count))
+	case err != nil:
+		return nil, err
+	case e.undeleted.count > 0:
+		env.Note("kept %s and %s", api.Counted(e.lost.count, "value"), api.Counted(e.undeleted.count, "delete"))
+	default:
+		env.Note("kept %s", api.Counted(e.lost.count, "value"))
+	}
+	return text, nil
+}
+
+func tooManyKeeps(err error) *api.Error {
+	return api.Errorf(api.CodeTooLarge, "%w", err).
+		WithHint("a version without its index keeps the whole write; or write the values again with a trusted identity before\n" +
+			"you change the policy: `syncagent mirror PREFIX DIR --once`, check the files, `syncagent import DIR PREFIX`")
+}
