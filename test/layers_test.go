@@ -36,7 +36,7 @@ var below = map[string][]string{
 	"cmd/syncagent":        {"agent", "agent/alarm", "agent/api", "agent/backup", "agent/certs", "agent/config", "agent/doctor", "agent/keys", "agent/client", "agent/rollout", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "configs", "configs/usertext", "cmd/syncagent", cmdCLI, cmdWriter, "test/process", "agent/mirrors"},
 	cmdCLI:                 {"cmd/syncagent", "agent/api", "agent/client", "agent/config", "agent/keys", "acl", "crdtstore/record", "sync/mirror", "configs/usertext"},
 	cmdWriter:              {"cmd/syncagent", cmdCLI, "agent/api", "agent/client", "agent/keys", "agent/rollout", "crdtstore/record", "sync/mirror", "configs/usertext"},
-	cmdLives:               {"cmd/syncagent", cmdCLI, "agent", "agent/api", "p2p", "test/member", "test/wire"},
+	cmdLives:               {"cmd/syncagent", cmdCLI, "acl", "agent", "agent/api", "p2p", "test/member", "test/wire"},
 	"agent":                {"agent", "agent/agenttest", "agent/alarm", "agent/backup", "agent/config", "agent/doctor", "agent/internal/host", "agent/internal/fleet", "agent/internal/kv", "agent/api", "agent/certs", "agent/client", "agent/keys", "agent/index", "agent/rollout", "agent/server", "agent/server/access", "agent/server/listen", "crdtstore", "p2p", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave", "configs", "configs/usertext", "agent/mirrors", "agent/staging"},
 	"agent/agenttest":      {"agent", "acl", "crdtstore/record"},
 	"agent/api":            {"agent/api", "configs/usertext"},

@@ -22,13 +22,23 @@ type status struct {
 	Digest  string `json:"block_digest"`
 	Blocks  int
 	Missing int `json:"missing_entries"`
-	Alarms  []struct{ Code, Message string }
+	Alarms  []alarm
 }
 
-// look runs a command that only reads, for its JSON. With --socket it does not parse the configuration, which would take a third of the test.
-func (h *host) look(args ...string) result {
-	return h.try(append(args, "-o", "json", "--socket", filepath.Join(h.dir, "agent.sock"))...)
+type alarm struct{ Code, Message string }
+
+func (s status) has(code string) bool {
+	return slices.ContainsFunc(s.Alarms, func(a alarm) bool { return a.Code == code })
 }
+
+// waits reports whether the host has an alarm about a value that it cannot get.
+func (s status) waits() bool { return s.has("entry-lost") || s.has("sync-stalled") }
+
+// socket is the flag with which a command does not parse the configuration. That would take a third of the test.
+func (h *host) socket() string { return "--socket=" + filepath.Join(h.dir, "agent.sock") }
+
+// look runs a command that only reads, for its JSON.
+func (h *host) look(args ...string) result { return h.try(append(args, "-o", "json", h.socket())...) }
 
 func (h *host) status() status { return decode[status](h.t, h.look("status"))[0] }
 
@@ -66,8 +76,9 @@ func (l *life) await(objection func() string) {
 func (l *life) quiet() {
 	l.t.Helper()
 	var shown map[string]string
+	var waiting bool
 	l.await(func() (objection string) {
-		objection = l.unrest()
+		waiting, objection = l.unrest()
 		if objection == "" {
 			shown, objection = l.shown()
 		}
@@ -76,20 +87,22 @@ func (l *life) quiet() {
 		}
 		return objection
 	})
-	l.accept(shown)
+	l.accept(shown, waiting)
 }
 
-// unrest says which running member has not caught up, or has an alarm that the operator does not expect.
-func (l *life) unrest() string {
+// unrest says which running member has not caught up, or has an alarm that the operator does not expect. It also reports whether
+// a member waits for a value.
+func (l *life) unrest() (waiting bool, objection string) {
 	var first status
 	for i, h := range l.live() {
 		s := h.status()
 		if i == 0 {
 			first = s
 		}
-		if s.Policy != first.Policy || s.Digest != first.Digest || s.Missing > 0 && !l.lossAccepted {
-			return h.name + " has not caught up"
+		if s.Policy != first.Policy || s.Digest != first.Digest || s.Missing > 0 && !s.waits() {
+			return false, h.name + " has not caught up"
 		}
+		waiting = waiting || s.waits()
 		warned := false
 		for _, a := range s.Alarms {
 			switch {
@@ -97,14 +110,14 @@ func (l *life) unrest() string {
 				warned = true
 			case l.lossAccepted && (a.Code == "entry-lost" || a.Code == "sync-stalled"): // it waits for members that are away
 			default:
-				return fmt.Sprintf("%s has the alarm %s: %s", h.name, a.Code, a.Message)
+				return false, fmt.Sprintf("%s has the alarm %s: %s", h.name, a.Code, a.Message)
 			}
 		}
 		if l.forked && !warned {
-			return h.name + " has no alarm about the two policies"
+			return false, h.name + " has no alarm about the two policies"
 		}
 	}
-	return ""
+	return waiting, ""
 }
 
 // shown returns what the readers show of each path, empty for no value, unless they differ or a host has what is not meant for it.
@@ -133,7 +146,7 @@ func (l *life) checkMembers() {
 	l.t.Helper()
 	asked := l.anyLive()
 	listed := map[string]string{}
-	for _, id := range decode[identity](l.t, asked.try("hosts", "-o", "json", "--timeout", "1s")) {
+	for _, id := range decode[identity](l.t, asked.look("hosts", "--timeout", "1s")) {
 		listed[id.Key] = id.Name
 	}
 	for _, h := range l.hosts {
@@ -147,7 +160,7 @@ func (l *life) checkMembers() {
 		l.t.Fatalf("%s lists hosts that nobody let in: %v", asked.name, listed)
 	}
 	h, path := pick(l, l.hosts), pick(l, shared)
-	if r := asked.try("acl", "can", h.key, "read", path); (r.code == cli.ExitOK) != (h.member() && meantFor(h, path)) {
+	if r := asked.try("acl", "can", h.key, "read", path, asked.socket()); (r.code == cli.ExitOK) != (h.member() && meantFor(h, path)) {
 		l.t.Fatalf("of %s: %v", h.name, r)
 	}
 	for _, h := range l.where(func(h *host) bool { return h.out && h.running() }) {
@@ -164,5 +177,13 @@ func (l *life) checkOut(h *host) {
 			l.t.Fatalf("%s is out, and got %s: %s", h.name, path, value)
 		}
 	}
-	h.try("put", pick(l, shared), "from outside")
+	h.try("put", pick(l, shared), "from outside", h.socket())
+}
+
+// checkReplaced requires that admin keys can do nothing any more.
+func (l *life) checkReplaced(files []string, victim *host) {
+	l.t.Helper()
+	if r := l.anyLive().try("acl", "retire", victim.key, "--drop", "--admin-key", pick(l, files)); r.code == cli.ExitOK {
+		l.t.Fatalf("a replaced admin key still works: %v", r)
+	}
 }

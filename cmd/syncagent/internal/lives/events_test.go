@@ -16,6 +16,8 @@ import (
 // mostLive is the number of running members from which no more join.
 const mostLive = 5
 
+const day = 24 * time.Hour
+
 // shared are the paths that several hosts write. They are few, so that writes replace each other.
 var shared = []string{"/app/a", "/app/b", "/web/a", "/web/b"}
 
@@ -65,9 +67,9 @@ func (l *life) writeTo(h *host, path string) {
 	w := write{h, fmt.Sprint("write ", l.writes)}
 	if l.dice.IntN(3) == 0 && h.tree()[path] != "" {
 		w.value = ""
-		l.t.Log(h.run("rm", path).line)
+		l.t.Log(h.run("rm", path, h.socket()).line)
 	} else {
-		l.t.Log(h.run("put", path, w.value).line)
+		l.t.Log(h.run("put", path, w.value, h.socket()).line)
 	}
 	l.wrote(path, w)
 }
@@ -109,7 +111,7 @@ func (l *life) invite() bool {
 	group := pick(l, []string{core, web, web})
 	i := slices.IndexFunc(l.invitations, func(i *invitation) bool { return i.group == group && !i.ended })
 	if i < 0 {
-		r := l.sign(l.anyLive(), "acl", "invite", group, "--until", "3650d", "--away", "3650d", "-o", "json")
+		r := l.sign(l.anyLive(), "acl", "invite", group, "--until", "3650d", "--away", fmt.Sprint(awayDays, "d"), "-o", "json")
 		made := decode[struct{ Name, Invitation string }](l.t, r)[1] // after the policy
 		i, l.invitations = len(l.invitations), append(l.invitations, &invitation{name: made.Name, file: l.newFile(made.Invitation), group: group})
 	}
@@ -167,6 +169,9 @@ func (l *life) comeBack() bool {
 	h := pick(l, l.where(func(h *host) bool { return !h.gone && !h.running() }))
 	if h != nil {
 		l.restart(h)
+		if h.overdue && !h.revoked && !h.invitation.ended { // the invitation admits it again
+			h.out, h.overdue = false, false
+		}
 	}
 	return h != nil
 }
@@ -340,16 +345,19 @@ func (l *life) handover() bool {
 // handOver replaces both admin keys, and requires that the old ones can do nothing.
 func (l *life) handOver(at *host, flags ...string) {
 	old := l.admins
-	first, _ := l.newKey(at)
+	l.admins, _ = l.toNewKeys(at, flags...)
+	l.quiet()
+	l.checkReplaced(old, at)
+}
+
+// toNewKeys hands the network to two new keys. No host is too old, so it needs no --cut-off, whoever is away.
+func (l *life) toNewKeys(at *host, flags ...string) (files, ids []string) {
+	first, firstID := l.newKey(at)
 	second, secondID := l.newKey(at)
-	r := at.run(append([]string{"acl", "handover", first, secondID, "--admin-key", old[0], "--admin-key", old[1]}, flags...)...)
+	r := at.run(append([]string{"acl", "handover", first, secondID, "--admin-key", l.admins[0], "--admin-key", l.admins[1]}, flags...)...)
 	l.t.Log(r)
 	l.heard(r.stderr)
-	l.admins = []string{first, second}
-	l.quiet()
-	if r := l.anyLive().try("acl", "retire", at.key, "--drop", "--admin-key", pick(l, old)); r.code == cli.ExitOK {
-		l.t.Fatalf("a replaced admin key still works: %v", r)
-	}
+	return []string{first, second}, []string{firstID, secondID}
 }
 
 // theft has a thief admit a key with the key of an admin. The admins hand the network over, from the last good policy.
@@ -427,14 +435,18 @@ func (l *life) twoAdmins() bool {
 
 // powerCut switches all hosts off for longer than they keep what is void or replaced.
 func (l *life) powerCut() bool {
-	l.t.Log("ten days pass")
+	l.switchOff(10 * day)
+	return true
+}
+
+func (l *life) switchOff(d time.Duration) {
+	l.t.Log("all hosts are off for", d)
 	running := l.where((*host).running)
 	for _, h := range running {
 		h.stop()
 	}
-	time.Sleep(10 * 24 * time.Hour)
+	time.Sleep(d)
 	for _, h := range running {
 		h.start()
 	}
-	return true
 }

@@ -18,6 +18,7 @@ import (
 	"syncagent/agent"
 	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/datacmd"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/statuscmd"
 	"syncagent/cmd/syncagent/internal/valuecmd"
@@ -25,8 +26,13 @@ import (
 	"syncagent/test/wire"
 )
 
-// connections is the scaled-down number of members that an agent dials.
-const connections = 3
+// The limits are scaled down, so that a short life meets them.
+const (
+	connections = 3   // members that an agent dials
+	chains      = 5   // that a peer may open at once
+	awayDays    = 60  // after which an invited host is out
+	policyRoom  = 300 // bytes that a full policy has left: its limit is part of the format, so comments use up the rest
+)
 
 // machine is a folder with a configuration, an address, and the agent that may run there.
 type machine struct {
@@ -50,7 +56,7 @@ func (m *machine) start() {
 	}
 	c, err := agent.LoadConfig(m.config(), overrides)
 	must(m.t, err)
-	c.API.HTTP, c.Store.MinFree = "", 16<<20
+	c.API.HTTP, c.Store.MinFree, c.Limits.PeerOrigins = "", 16<<20, chains
 	socket, ready := wire.NewListener(&net.UnixAddr{}), make(chan struct{})
 	o := agent.Options{Version: "test", API: socket, OnReady: func() { close(ready) }, Network: func(o *p2p.Options) {
 		o.DialTCP, o.ListenTCP, o.Connections = m.network.DialTCP(m.place), m.network.ListenTCP, connections
@@ -129,7 +135,8 @@ func addCommands(env *cli.Env, root *cobra.Command) {
 		aclcmd.Show(env), aclcmd.Can(env), aclcmd.Apply(env), aclcmd.Log(env), aclcmd.Revert(env))
 	id.AddCommand(hostcmd.IDNew(env))
 	root.AddCommand(acl, id, hostcmd.Init(env), hostcmd.Join(env), hostcmd.Token(env), hostcmd.Leave(env),
-		valuecmd.Put(env), valuecmd.Rm(env), valuecmd.Ls(env), statuscmd.Status(env), statuscmd.Hosts(env))
+		valuecmd.Put(env), valuecmd.Rm(env), valuecmd.Ls(env), statuscmd.Status(env), statuscmd.Hosts(env),
+		datacmd.Backup(env), datacmd.RestoreBackup(env))
 }
 
 // decode returns the objects that a command printed with -o json.

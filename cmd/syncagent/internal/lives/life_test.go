@@ -39,6 +39,7 @@ type life struct {
 	dir     string
 	network *wire.Network
 
+	kinds       []event // that can happen
 	deck        []event // that have not had their turn
 	hosts       []*host // all that ever were
 	invitations []*invitation
@@ -51,7 +52,7 @@ type life struct {
 func newLife(t *testing.T, seed uint64) *life {
 	dir, err := os.MkdirTemp("", "life") // the name of a test is too long for a socket
 	must(t, err)
-	l := &life{model: newModel(), t: t, dice: rand.New(rand.NewPCG(seed, 0)), dir: dir, network: wire.New(places, 5*time.Millisecond, seed)}
+	l := &life{model: newModel(), kinds: events, t: t, dice: rand.New(rand.NewPCG(seed, 0)), dir: dir, network: wire.New(places, 5*time.Millisecond, seed)}
 	t.Cleanup(func() {
 		for _, h := range l.hosts {
 			h.stop()
@@ -129,7 +130,7 @@ func (l *life) edited(at *host, from, to string) string {
 // trySign runs a command of one of the admins. The model believes what a successful one prints.
 func (l *life) trySign(at *host, args ...string) result {
 	l.t.Helper()
-	r := at.try(slices.Concat(args, []string{"--admin-key", pick(l, l.admins)})...)
+	r := at.try(slices.Concat(args, []string{"--admin-key", pick(l, l.admins), at.socket()})...)
 	l.t.Log(r)
 	if r.code == cli.ExitOK {
 		l.heard(r.stderr)

@@ -2,7 +2,8 @@
 // in virtual time, through a seeded life: hosts come and go, and admins change the policy and make mistakes.
 //
 // The model (model_test.go) is a map of paths and a list of members. It changes only by writes and by what a command printed, so it
-// does not share the faults of the rules. After each event (events_test.go) the hosts must come to agree with it (check_test.go).
+// does not share the faults of the rules. After each event (events_test.go, disasters_test.go) the hosts must come to agree with it
+// (check_test.go).
 //
 // The seed fixes the events. Keys and the jitter of agents are random, so a life that failed may need some runs to fail again.
 package lives
@@ -13,9 +14,11 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
+	"syncagent/acl"
 	"syncagent/internal/bubble"
 	"syncagent/internal/testseed"
 	"syncagent/p2p"
@@ -52,6 +55,9 @@ func TestLives(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				l := newLife(t, seed)
+				if *steps > len(events) {
+					l.kinds = slices.Concat(events, disasters)
+				}
 				l.goOn(*steps / 10)
 				young := l.weigh()
 				l.goOn(*steps - *steps/10)
@@ -61,6 +67,7 @@ func TestLives(t *testing.T) {
 						t.Errorf("%s: these grow faster than the life", measure)
 					}
 				}
+				l.revokeInFullPolicy()
 			})
 		})
 	}
@@ -70,7 +77,7 @@ func TestLives(t *testing.T) {
 func (l *life) goOn(steps int) {
 	for steps > 0 {
 		if len(l.deck) == 0 {
-			l.deck = slices.Clone(events)
+			l.deck = slices.Clone(l.kinds)
 			l.dice.Shuffle(len(l.deck), func(i, j int) { l.deck[i], l.deck[j] = l.deck[j], l.deck[i] })
 		}
 		e := l.deck[0]
@@ -90,8 +97,8 @@ func (l *life) goOn(steps int) {
 	}
 }
 
-// weigh returns what the past costs, by the name of the measure. It also requires that a new host still fills from one member, and that
-// the admin can still revoke.
+// weigh returns what the past costs, in counts and bytes, by the name of the measure. It also requires that a new host still fills from one
+// member, and that the admin can still revoke.
 func (l *life) weigh() map[string]int {
 	l.t.Log("--- weigh")
 	h := l.newHost(core)
@@ -109,4 +116,18 @@ func (l *life) weigh() map[string]int {
 	l.quiet()
 	l.checkMembers()
 	return cost
+}
+
+// revokeInFullPolicy ends a life. It requires that invited hosts take no room in the policy: lines for two of them would not fit.
+func (l *life) revokeInFullPolicy() {
+	l.t.Log("--- full policy")
+	at := l.anyLive()
+	others := l.where(func(h *host) bool { return h != at && !h.revoked })
+	for _, h := range l.where(func(h *host) bool { return h != at }) { // each would parse the long texts
+		h.stop()
+	}
+	text := at.run("acl", "show").stdout
+	comment := strings.Repeat("#", acl.MaxText-policyRoom-len(acl.Unsigned([]byte(text))))
+	l.sign(at, "acl", "apply", l.edited(at, "@web peer\n", "@web peer\n"+comment+"\n"))
+	l.revokeAt(at, pick(l, others))
 }

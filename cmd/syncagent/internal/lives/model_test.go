@@ -23,7 +23,8 @@ type host struct {
 	invitation       *invitation // by which it came; nil: the policy names it
 
 	gone    bool // its disk is destroyed
-	out     bool // a command has retired or revoked it
+	out     bool // it is retired, revoked or overdue
+	overdue bool // it is out only because it was away for longer than its invitation allows
 	revoked bool
 	outAt   int // the number of writes until it was out
 }
@@ -48,9 +49,10 @@ type model struct {
 	written map[string][]write // by path, the oldest first
 	writes  int
 
-	// An admin may accept that a value is on no host. Readers then wait for it, with an alarm, and a host that was away may still bring it.
+	// A change that the admin has accepted may leave a path with a version that no running host has: its last reader is gone, or it was
+	// replaced before the present readers came. Readers then wait for it, with an alarm, and a host that was away may still bring it.
 	lossAccepted bool
-	lost         map[string]string // by path
+	awaited      map[string]bool // paths that were changed while readers waited
 
 	// What commands have announced since the last quiet phase.
 	named   map[string]bool // paths that may lose their value or get an earlier one
@@ -58,7 +60,7 @@ type model struct {
 }
 
 func newModel() *model {
-	return &model{values: map[string]string{}, written: map[string][]write{}, lost: map[string]string{}, named: map[string]bool{}}
+	return &model{values: map[string]string{}, written: map[string][]write{}, awaited: map[string]bool{}, named: map[string]bool{}}
 }
 
 func (m *model) wrote(path string, w write) {
@@ -66,7 +68,7 @@ func (m *model) wrote(path string, w write) {
 	m.values[path] = w.value
 	m.writes++
 	delete(m.named, path)
-	delete(m.lost, path)
+	delete(m.awaited, path)
 }
 
 // announcement matches a warning about values: their number, and the rest of the line, with some of their paths.
@@ -84,7 +86,7 @@ func (m *model) heard(printed string) {
 			m.named[path] = true
 		}
 		m.counted += count - len(paths)
-		m.lossAccepted = m.lossAccepted || strings.Contains(match[2], "no remaining reader") || strings.Contains(match[2], "may be only on")
+		m.lossAccepted = true
 	}
 }
 
@@ -100,7 +102,7 @@ func (m *model) judge(shown map[string]string) string {
 			return fmt.Sprintf("%s is %q, which no member wrote there", path, value)
 		case value != "" && m.written[path][i].by.revoked:
 			return fmt.Sprintf("%s is %q, although its author is revoked", path, value)
-		case value == m.values[path] || m.named[path] || value != "" && value == m.lost[path]:
+		case value == m.values[path] || m.named[path] || m.awaited[path]:
 		case spare > 0:
 			spare--
 		default:
@@ -110,11 +112,11 @@ func (m *model) judge(shown map[string]string) string {
 	return ""
 }
 
-// accept ends a quiet phase: the announced changes have happened, or never will.
-func (m *model) accept(shown map[string]string) {
+// accept ends a quiet phase: the announced changes have happened, or never will, unless readers wait.
+func (m *model) accept(shown map[string]string, waiting bool) {
 	for path, value := range shown {
-		if m.lossAccepted && value == "" && m.values[path] != "" {
-			m.lost[path] = m.values[path]
+		if waiting && (value != m.values[path] || m.named[path]) {
+			m.awaited[path] = true
 		}
 		m.values[path] = value
 	}
