@@ -96,3 +96,33 @@ func TestFixedAdminsFollowNoHandover(t *testing.T) {
 		t.Errorf("the handover: %v", err)
 	}
 }
+
+// TestG1_PinningOtherKeysLosesNothing: no policy counts until the new key has signed one. That withdraws no right.
+func TestG1_PinningOtherKeysLosesNothing(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	signed := func(key ed25519.PrivateKey, serial uint64) []byte {
+		text := fmt.Appendf(nil, "identity a %s\nidentity b %s\n* peer\n* / rw\n", record.KeyOf(testKey("a")), record.KeyOf(testKey("b")))
+		return acl.Sign(acl.SetHeader(text, n.id, serial), n.id, key)
+	}
+	a, b, next := n.start("a", nil), n.start("b", nil), testKey("next")
+	a.apply(signed(n.admin, 1))
+	b.apply(signed(n.admin, 1))
+	a.put("/a", "own")
+	b.put("/b", "other")
+	a.pull(b)
+	a.stop()
+	n.clock.advance(8 * 24 * time.Hour) // longer than void values are kept
+
+	o := n.options("a")
+	o.kv, o.chunks, o.Admins = a.disk, a.disk.chunks, []record.PublicKey{record.KeyOf(next)}
+	a = n.run("a", o)
+	a.settle()
+	if got := a.tree(); got != "" {
+		t.Errorf("without a policy it shows %q", got)
+	}
+	a.apply(signed(next, 2))
+	if got := a.tree(); got != "/a=own /b=other " {
+		t.Errorf("with the policy of the new key it shows %q", got)
+	}
+}

@@ -21,6 +21,8 @@ const rowsByMost = 4
 // ended, none if they are not known.
 func (l *Loop) judgesOfRows() []*acl.Policy {
 	switch {
+	case l.Policy() == nil: // the rows may hold what no policy allows
+		return nil
 	case !l.counters.Judging():
 		return []*acl.Policy{l.Policy()}
 	case len(l.rowsBy) == 0 || len(l.rowsBy) == rowsByMost:

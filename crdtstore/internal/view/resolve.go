@@ -35,6 +35,8 @@ type Rules struct {
 	Voided  int64 // when the policy in force came into force here, Unix milliseconds
 	// Recalled has the replaced versions that somebody needs, and until when: they are fetched and kept. It may be nil.
 	Recalled map[record.Version]int64
+	// NoPolicy is set while no policy counts, as after other admin keys were pinned. No right was withdrawn, so nothing is dropped.
+	NoPolicy bool
 }
 
 // Due reports whether a version is dated so that it may be shown now.
@@ -65,6 +67,9 @@ type Verdict struct {
 // docs/formats.md explains the words.
 func Resolve(slots []*Slot, r *Rules) Verdict {
 	var out Verdict
+	if r.NoPolicy {
+		return out
+	}
 	var above *Slot // nearest allowed and due slot above the present one
 	authors := make(map[record.PublicKey]bool)
 	older := 0 // kept superseded versions
