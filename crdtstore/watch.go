@@ -92,6 +92,7 @@ type watch struct {
 	fn      func(Event) error
 	number  uint64 // last row that was reported
 	run     uint64 // run that wrote it
+	stated  uint64 // last row whose changes the reported state had; it is after number if its turn was not concluded then
 	resumed bool
 	tags    []record.Tag // of the prefixes; nil: not needed yet
 }
@@ -188,8 +189,18 @@ func (w *watch) present(ctx context.Context, reset bool) error {
 			return err
 		}
 	}
-	w.number, w.run = n.reported, n.runOf(n.reported)
+	w.number, w.run, w.stated = n.reported, n.runOf(n.reported), n.reported
+	if !n.judge { // else the state may be that of the policy before
+		w.stated = n.counters.Feed
+	}
 	return w.fn(Event{Type: EventSynced, Cursor: w.s.cursor(w.number, w.run)})
+}
+
+// inState reports whether an event is of a kind that the present state covers. Policies and the hidden paths of rollouts are not.
+func (w *watch) inState(e Event) bool {
+	return e.Type != EventPolicy && slices.ContainsFunc(w.o.Prefixes, func(p string) bool {
+		return record.Covers(p, e.Item.Path) && !record.HiddenBelow(p, e.Item.Path)
+	})
 }
 
 // next reports the next row of the feed. more is whether there may be another one.
@@ -236,6 +247,9 @@ func (w *watch) read(n *Snapshot) (events []Event, more, lost bool, err error) {
 		events, err = w.events(n, row.Items)
 		if err != nil {
 			return nil, false, false, err
+		}
+		if row.Number == w.stated {
+			events = slices.DeleteFunc(events, w.inState)
 		}
 		w.number, w.run = row.Number, row.Run
 		for i := range events {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -292,4 +293,47 @@ func TestG12_WatchSleepsThroughOtherPaths(t *testing.T) {
 	cursor := w.want(EventPut, "/p/x", "1").Cursor
 	a.put("/p", "2")
 	a.watch(t, cursor, "/p").want(EventPut, "/p", "2")
+}
+
+// A watch that begins while a write is being synced has the write in its state, and does not get it again as a change.
+func TestG12_StateIsNotRepeatedAsAChange(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	s := n.openByHand("a")
+	policy, err := s.checkPolicy(n.openPolicy())
+	if err != nil {
+		t.Fatal(err)
+	}
+	turn := func(r apply.Request, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.loop.Add(r)
+		if err := s.loop.Step(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var got []string
+	w := &watch{s: s, o: WatchOptions{Prefixes: []string{"/"}}, fn: func(e Event) error {
+		if e.Item.Path != "" {
+			got = append(got, e.Item.Path)
+		}
+		return nil
+	}}
+	turn(apply.PolicyTask(policy), nil)
+	turn(s.loop.NewWrite([]Op{{Path: "/gone", Value: []byte("v")}}))
+	s.loop.DB = beforeSync{s.kv, func() error { return w.present(t.Context(), false) }}
+	turn(s.loop.NewWrite([]Op{{Path: "/gone", Delete: true}, {Path: "/amid", Value: []byte("v")}}))
+	s.loop.DB = s.kv
+	turn(s.loop.NewWrite([]Op{{Path: "/later", Value: []byte("v")}}))
+	for more := true; more; {
+		more, err = w.next(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want := []string{"/amid", "/later"}; !slices.Equal(got, want) {
+		t.Errorf("events of %v, want %v", got, want)
+	}
 }
