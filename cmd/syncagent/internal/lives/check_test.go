@@ -152,7 +152,7 @@ func (l *life) checkMembers() {
 	for _, h := range l.hosts {
 		name, is := listed[h.key]
 		delete(listed, h.key)
-		if h.out && is || !h.out && name != h.name {
+		if h.out && is && !l.undecided(h) || !h.out && name != h.name {
 			l.t.Fatalf("%s lists %s as %q; out: %v", asked.name, h.name, name, h.out)
 		}
 	}
@@ -160,13 +160,16 @@ func (l *life) checkMembers() {
 		l.t.Fatalf("%s lists hosts that nobody let in: %v", asked.name, listed)
 	}
 	h, path := pick(l, l.hosts), pick(l, shared)
-	if r := asked.try("acl", "can", h.key, "read", path, asked.socket()); (r.code == cli.ExitOK) != (h.member() && meantFor(h, path)) {
+	if r := asked.try("acl", "can", h.key, "read", path, asked.socket()); (r.code == cli.ExitOK) != (h.member() && meantFor(h, path)) && !l.undecided(h) {
 		l.t.Fatalf("of %s: %v", h.name, r)
 	}
 	for _, h := range l.where(func(h *host) bool { return h.out && h.running() }) {
 		l.checkOut(h)
 	}
 }
+
+// undecided reports whether members may differ on a host.
+func (l *life) undecided(h *host) bool { return l.grace && h.overdue && !h.revoked }
 
 // checkOut requires that a host which still runs got nothing after it was out. It also writes, which the next quiet phase must not show.
 func (l *life) checkOut(h *host) {

@@ -24,6 +24,7 @@ func (l *life) longPowerCut() bool {
 		l.quiet()
 		l.switchOff(31 * time.Minute)
 	}
+	l.grace = false
 	for _, h := range l.where(func(h *host) bool { return h.member() && h.invitation != nil && !h.running() }) {
 		l.t.Log(h.name, "is overdue")
 		h.out, h.overdue, h.outAt = true, true, l.writes

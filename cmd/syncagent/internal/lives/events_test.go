@@ -169,6 +169,7 @@ func (l *life) comeBack() bool {
 	h := pick(l, l.where(func(h *host) bool { return !h.gone && !h.running() }))
 	if h != nil {
 		l.restart(h)
+		l.grace = true
 		if h.overdue && !h.revoked && !h.invitation.ended { // the invitation admits it again
 			h.out, h.overdue = false, false
 		}
@@ -446,6 +447,7 @@ func (l *life) switchOff(d time.Duration) {
 		h.stop()
 	}
 	time.Sleep(d)
+	l.grace = true
 	for _, h := range running {
 		h.start()
 	}

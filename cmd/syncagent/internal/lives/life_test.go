@@ -46,6 +46,7 @@ type life struct {
 	admins      []string // the files of the present keys
 	files       int      // made so far
 	forked      bool     // two admins have changed the policy, and nobody has merged yet
+	grace       bool     // a host may have been off within the last hour, and then still counts overdue hosts as members
 }
 
 // newLife makes a network of one host, with two admins. It ends with the test.
