@@ -362,6 +362,22 @@ func (m *MirrorConfig) Closed() string {
 // CheckTriggerFiles returns an error that names the files in directories of triggers that cannot be used.
 func (c *Config) CheckTriggerFiles() error { return c.triggerFaults().Err(c.File) }
 
+// TriggerFiles are the triggers of a directory, and what is wrong with others.
+type TriggerFiles struct {
+	Specs []trigger.Spec
+	Err   error
+}
+
+// TriggerFiles reads all directories of triggers.
+func (c *Config) TriggerFiles() map[string]TriggerFiles {
+	read := map[string]TriggerFiles{}
+	for _, dir := range c.TriggerDirs() {
+		specs, err := c.LoadTriggers(dir)
+		read[dir] = TriggerFiles{specs, err}
+	}
+	return read
+}
+
 // TriggerDirs lists the directories of triggers, which many mirrors may share.
 func (c *Config) TriggerDirs() (dirs []string) {
 	for i := range c.Mirrors {
@@ -391,8 +407,9 @@ func (c *Config) LoadTriggers(dir string) ([]trigger.Spec, error) {
 
 func (c *Config) triggerFaults() Faults {
 	var k check
+	files := c.TriggerFiles()
 	for _, dir := range c.TriggerDirs() {
-		if _, err := c.LoadTriggers(dir); err != nil {
+		if err := files[dir].Err; err != nil {
 			i := slices.IndexFunc(c.Mirrors, func(m MirrorConfig) bool { return m.TriggersDir == dir }) // one report is enough
 			for fault := range strings.SplitSeq(err.Error(), "\n") {
 				k.add(fmt.Sprintf("mirrors[%d].triggers_dir", i), "%s", fault)
