@@ -59,9 +59,6 @@ func (l *life) rivals() bool {
 	}
 	l.admins = right
 	l.quiet()
-	loser := sides[0][0] // it has the void text, and would warn as soon as a line of that is dropped
-	l.sign(loser, "acl", "apply", l.newFile(loser.run("acl", "show").stdout+"\n"), "--merge")
-	l.quiet()
 	l.checkReplaced(wrong, hosts[0])
 	return true
 }
