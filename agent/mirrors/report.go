@@ -80,6 +80,10 @@ func (one *Mirror) withoutWaves(why string) {
 // outage has made it fail: its own delay of up to 30 s would keep its files old, and each restart of the agent would raise an alarm.
 const reconnectTime = 5 * time.Second
 
+// afterTurn is the pause after a change has got its turn. The agent answers at once for as long as that change is reported, and a mirror
+// that is busy with a probe or a command takes it only later. Without a pause both would spin until then.
+const afterTurn = 20 * time.Millisecond
+
 // Report tells the agent of this host about the mirror, which runs in this process, until ctx ends. So rollouts, waits and the agent's
 // status know of it. It returns an error if the agent does not take reports.
 func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
@@ -154,6 +158,9 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 			return err
 		}
 		one.Decide(change, turnOf(answer.Msg.GetTurn()))
+		if answer.Msg.GetTurn().GetTake() {
+			pause.For(ctx, afterTurn)
+		}
 		for _, q := range answer.Msg.GetQuestions() {
 			r.Answers = append(r.Answers, one.answer(q))
 		}
