@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -137,8 +136,8 @@ func TestG12_FollowGoesOnWithAnotherAgent(t *testing.T) {
 	n := agenttest.Genesis()
 	a, b := newTestAgent(t, n), newTestAgent(t, n)
 	policy := n.Policy(1, map[string]record.PublicKey{"a": a.key, "b": b.key})
+	a.keepAddress()
 	a.start()
-	a.config.Listen = []string{strings.Split(a.addresses()[0], "/p2p/")[0]} // the same after a restart
 	b.config.Bootstrap = a.addresses()
 	b.start()
 	for _, x := range []*testAgent{a, b} {

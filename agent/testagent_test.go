@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testport"
 )
 
 // testAgent is a host of package agenttest with a client. Its methods end the test if they fail.
@@ -82,6 +84,11 @@ func (a *testAgent) start() {
 		return time.Since(start)
 	})
 	a.t.Cleanup(func() { a.stop() })
+}
+
+// keepAddress gives the agent, before its start, an address that is the same after a restart.
+func (a *testAgent) keepAddress() {
+	a.config.Listen = []string{fmt.Sprint("/ip4/127.0.0.1/tcp/", testport.For(a.t))}
 }
 
 // addresses returns where other agents reach it, for their Bootstrap.

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -12,11 +13,13 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"syncagent/agent"
 	"syncagent/agent/server/listen"
+	"syncagent/internal/testport"
 	"syncagent/p2p"
 )
 
@@ -200,12 +203,21 @@ func TestClosedParts(t *testing.T) {
 			return func() { a.replace(next.Cert, next.Key) }
 		}, "api.tls", "is valid from"},
 		"port in use": {func(t *testing.T, a *tlsAgent) func() {
-			l, err := net.Listen("tcp", "127.0.0.1:0")
+			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", testport.For(t)))
 			if err != nil {
 				t.Fatal(err)
 			}
 			a.config.API.TLS.Listen = l.Addr().String()
-			return func() { _ = l.Close() }
+			return func() {
+				_ = l.Close()
+				eventually(t, "the port is free", func() bool { // a command that another test is starting has the socket, too
+					c, err := net.Dial("tcp", a.config.API.TLS.Listen)
+					if err == nil {
+						_ = c.Close()
+					}
+					return errors.Is(err, syscall.ECONNREFUSED)
+				})
+			}
 		}, "api.tls", "api.tls.listen is in use"},
 		"short token": {func(t *testing.T, a *tlsAgent) func() {
 			a.config.API.TokenFile = write(t, filepath.Join(a.dir, "token"), "short\n")

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -22,6 +23,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/inforce"
+	"syncagent/internal/testport"
 )
 
 // find returns the findings of a check as text.
@@ -247,12 +249,13 @@ func TestDoctorReachesNobody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer mute.Close()
 	if err := knock(t.Context(), "udp", mute.LocalAddr().String()); err == nil {
 		t.Error("a port that never answers is reached")
 	}
-	_ = mute.Close()
+	closed := fmt.Sprint("127.0.0.1:", testport.For(t))
 	for _, network := range []string{"udp", "tcp"} {
-		if err := knock(t.Context(), network, mute.LocalAddr().String()); err == nil {
+		if err := knock(t.Context(), network, closed); err == nil {
 			t.Errorf("a closed %s port is reached", network)
 		}
 	}

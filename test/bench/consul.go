@@ -24,10 +24,7 @@ func consulServers(dir string) (*servers, error) {
 		return nil, fmt.Errorf("%w: consul is not installed (conda-forge has it)", errAbsent)
 	}
 	const nodes = 3
-	ports, err := freePorts(3 * nodes)
-	if err != nil {
-		return nil, err
-	}
+	ports := freePorts(3 * nodes)
 	s := &servers{}
 	for i := range nodes {
 		home, own := filepath.Join(dir, fmt.Sprint("consul", i)), ports[3*i:]

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -16,6 +15,8 @@ import (
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"syncagent/internal/testport"
 )
 
 // etcdFigures are etcd's, of the same machine and run, at the same work: puts of 100 bytes that are on disk when they
@@ -45,10 +46,7 @@ func startEtcd(dir string, nodes int) (*etcd, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: etcd is not installed (Debian: etcd-server)", errAbsent)
 	}
-	ports, err := freePorts(2 * nodes)
-	if err != nil {
-		return nil, err
-	}
+	ports := freePorts(2 * nodes)
 	var cluster []string
 	for i := range nodes {
 		cluster = append(cluster, fmt.Sprintf("n%d=http://127.0.0.1:%d", i, ports[2*i]))
@@ -89,18 +87,12 @@ func (e *etcd) stop() error {
 	return nil
 }
 
-// freePorts returns ports that nobody listens on now.
-func freePorts(n int) ([]int, error) {
-	var ports []int
+// freePorts returns ports that stay free for the servers of this measurement.
+func freePorts(n int) (ports []int) {
 	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		defer l.Close() //nolint:errcheck // it only held the port
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
+		ports = append(ports, testport.For(&measured))
 	}
-	return ports, nil
+	return ports
 }
 
 // etcdClient speaks as much of etcd's gRPC API as is measured.

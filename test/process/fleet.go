@@ -3,16 +3,15 @@ package process
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"syncagent/internal/testport"
 )
 
 // Everything is the rule by which every host reads and writes everything.
@@ -89,38 +88,17 @@ func lastLine(out string) string {
 	return out[strings.LastIndexByte(out, '\n')+1:]
 }
 
-// ports counts those that hosts of this run got. They are below those that the system gives: while a host is down, nobody else
-// may take its port.
-var ports atomic.Int32
-
-func init() { ports.Store(10_000 + rand.Int32N(8_000)) }
-
 // loopback returns addresses that only this machine can reach.
 func loopback(t testing.TB) []string {
 	t.Helper()
-	port := freePort(t)
+	port := testport.For(t)
 	return []string{fmt.Sprint("/ip4/127.0.0.1/tcp/", port), fmt.Sprintf("/ip4/127.0.0.1/udp/%d/quic-v1", port)}
 }
 
 // FreeAddress returns HOST:PORT for a server on loopback.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
-	return fmt.Sprint("127.0.0.1:", freePort(t))
-}
-
-func freePort(t testing.TB) int32 {
-	t.Helper()
-	for {
-		port := ports.Add(1)
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-		if err != nil {
-			continue // somebody else's
-		}
-		if err := l.Close(); err != nil {
-			t.Fatal(err)
-		}
-		return port
-	}
+	return fmt.Sprint("127.0.0.1:", testport.For(t))
 }
 
 // StartWith runs all agents, puts these rules in force, and waits until all are connected.
