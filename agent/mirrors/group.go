@@ -157,11 +157,11 @@ func overlapping(prefix string, specs []trigger.Spec) (some []trigger.Spec) {
 // run keeps all files until ctx ends.
 func (g *group) run(ctx context.Context, prepare preparer, disk *paths) error {
 	all, ctx := errgroup.WithContext(ctx)
-	for _, one := range g.list {
-		if !one.runs() {
-			continue
-		}
-		one.triggers.Changing(ctx) // no command of another one starts before its files are in place
+	running := slices.DeleteFunc(slices.Clone(g.list), func(one *Mirror) bool { return !one.runs() })
+	for _, one := range running { // before the first one starts: no command may run before the files of all are in place
+		one.triggers.Changing(ctx)
+	}
+	for _, one := range running {
 		one.prepare = prepare
 		all.Go(func() error { return one.runUnlessHung(ctx, disk) })
 		if one.gate != nil {
