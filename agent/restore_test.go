@@ -2,8 +2,9 @@ package agent_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"os"
-	"strings"
+	"slices"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -28,11 +29,18 @@ func TestHostComesBackAfterRestore(t *testing.T) {
 	}
 	a.start()
 	b.config.Bootstrap = a.addresses()
+	b.keepAddress()
 	b.start()
 	if err := a.put("/early", "x"); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "b has the value", func() bool { v, _ := b.get("/early"); return v == "x" })
+	eventually(t, "a has saved the address of b", func() bool { // a backup takes the addresses from that file
+		var book struct{ Records [][]byte }
+		text, err := os.ReadFile(a.config.Own().PeersFile())
+		return err == nil && json.Unmarshal(text, &book) == nil &&
+			slices.ContainsFunc(book.Records, func(signed []byte) bool { return bytes.Contains(signed, b.key[:]) })
+	})
 	var backup bytes.Buffer
 	stream, err := a.client.Agent.Backup(t.Context(), connect.NewRequest(&apiv1.BackupRequest{}))
 	if err != nil {
@@ -47,7 +55,6 @@ func TestHostComesBackAfterRestore(t *testing.T) {
 	if err := b.put("/late", "x"); err != nil {
 		t.Fatal(err)
 	}
-	b.config.Listen = []string{strings.Split(b.addresses()[0], "/p2p/")[0]} // it keeps its address
 	b.stop()
 	a.stop()
 

@@ -70,10 +70,15 @@ func (a *testAgent) watchFile(name, never string, allowed <-chan struct{}) {
 			case <-a.t.Context().Done(): // the test has failed
 				return
 			case <-time.After(2 * time.Millisecond):
-				if strings.Contains(a.file(name), never) {
-					a.t.Errorf("%s shows the new file, and no step has reached it", a.config.Name)
-					return
+				if !strings.Contains(a.file(name), never) {
+					continue
 				}
+				select {
+				case <-allowed: // it was closed before the file was read
+				default:
+					a.t.Errorf("%s shows the new file, and no step has reached it", a.config.Name)
+				}
+				return
 			}
 		}
 	}()

@@ -71,6 +71,7 @@ func TestTemplatesOfTheConfiguration(t *testing.T) {
 	put("/app/hosts/a", "1")
 	put("/app/limit", "10")
 	eventually(t, "rendered", func() bool { return read("app.conf") == "a=1\nb=2\nlimit=10\n" })
+	eventually(t, "nothing is missing", func() bool { return a.templateStatus("app").GetState() == "ok" }) // or that counts as a refusal below
 	info, err := os.Stat(filepath.Join(dir, "app.conf"))
 	if err != nil || info.Mode().Perm() != 0o640 {
 		t.Errorf("%v, %v", info, err)

@@ -156,7 +156,11 @@ func TestG14_StoppedChangeOutlivesItsHost(t *testing.T) {
 			agents[0].mustPut("/certs/a", "bad secret")
 			first, others := stoppedAtOneHost(t, agents)
 			other := others[0]
-			why := other.status().GetMirrors()[0].GetLastError()
+			why := ""
+			eventually(t, "the reason is complete", func() bool { // the output may come with the next answer
+				why = other.status().GetMirrors()[0].GetLastError()
+				return !share || strings.Contains(why, "bad secret")
+			})
 			if !strings.Contains(why, first.config.Name+" stopped it: ") || !strings.Contains(why, "(step 1 of 2, /certs/a)") ||
 				strings.Contains(why, "bad secret") != share {
 				t.Errorf("%s", why)
@@ -242,6 +246,12 @@ func TestG14_HostsCountThroughRelays(t *testing.T) {
 	for _, a := range agents[1:] {
 		a.start()
 		eventually(t, "the mirror runs again", func() bool { return a.status().GetMirrors()[0].GetState() == "ok" })
+	}
+	for _, a := range agents[1:] { // a host that was not found counts as away for some seconds
+		eventually(t, "all hosts answer", func() bool {
+			r, err := a.client.Fleet.Hosts(t.Context(), connect.NewRequest(&apiv1.HostsRequest{}))
+			return err == nil && !slices.ContainsFunc(r.Msg.GetHosts(), func(h *apiv1.Host) bool { return h.GetReport() == nil })
+		})
 	}
 	agents[0].mustPut("/certs/a", "bad")
 	stoppedAtOneHost(t, agents[1:])

@@ -62,8 +62,9 @@ func TestDoctorWaitsForTheSecondNameServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+	began := time.Now()
 	r := reacher{func(ctx context.Context, _, _ string) ([]net.IP, error) {
-		if end, _ := ctx.Deadline(); time.Until(end) < 6*time.Second {
+		if end, _ := ctx.Deadline(); end.Sub(began) < 6*time.Second {
 			return nil, context.DeadlineExceeded
 		}
 		return []net.IP{net.IPv4(127, 0, 0, 1)}, nil
