@@ -243,6 +243,9 @@ func contains(dir string, b []byte) (found bool, err error) {
 			return err
 		}
 		content, err := os.ReadFile(name)
+		if os.IsNotExist(err) {
+			return nil // the agent runs, and renames its temporary files
+		}
 		found = found || bytes.Contains(content, b)
 		return err
 	})

@@ -124,7 +124,7 @@ func TestNewHostIn1970(t *testing.T) {
 	right, wrong := f.Hosts[0], f.Hosts[1]
 	wrong.Program = program
 	f.StartWith(process.Everything)
-	right.Must("put", "/a", "1", "--wait", "all")
+	right.Must("put", "/a", "1", "--wait", "all", "--timeout", process.Patience.String())
 	process.Eventually(t, func() error { return alarmsAre(wrong, "clock-off") })
 	clock.correct(t, wrong)
 	process.Eventually(t, func() error { return wrong.Shows("/a", "1") })

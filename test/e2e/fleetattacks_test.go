@@ -90,7 +90,13 @@ var fleetAttacks = []struct {
 		second := record.Bundle{Origin: key, Incarnation: 999, Seq: 2, Prev: d, Writes: []*record.Write{w2}}
 		second.Sign(s.mallory.Key, s.network, []record.Digest{d})
 		got := s.publish(record.EncodeBlock([]record.Digest{d}, 3, second.Encode()), e2)
-		return got + "; then " + s.publish(first, e1)
+		before := s.before
+		s.publish(first, e1)
+		for _, path := range []string{e1.Path, e2.Path} { // a may take the mark first
+			process.Eventually(s.t, func() error { return s.a.Shows(path, "x") })
+		}
+		s.before = before
+		return got + "; then " + s.outcome()
 	}},
 	{"many siblings by keys that nobody knows", "nothing, few heads", func(s *attackedFleet) string {
 		var parcels []record.Parcel

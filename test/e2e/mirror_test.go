@@ -152,10 +152,13 @@ func TestG8_G9_MirrorAndTriggerSurviveKills(t *testing.T) {
 			t.Errorf("%s is %q, %v; want %q", path, got, err, want)
 		}
 	}
-	strays, err := filepath.Glob(filepath.Join(dir, ".syncagent*tmp*"))
-	if err != nil || len(strays) > 0 {
-		t.Errorf("kills left %v, %v", strays, err)
-	}
+	process.Eventually(t, func() error { // the trigger may have run before the last kill, and the mirror may still be starting
+		strays, err := filepath.Glob(filepath.Join(dir, ".syncagent*tmp*"))
+		if len(strays) > 0 {
+			return fmt.Errorf("kills left %v", strays)
+		}
+		return err
+	})
 }
 
 // A reader never meets half a file, or one with another mode than the entry's.

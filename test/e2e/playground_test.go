@@ -47,7 +47,9 @@ func TestPlayground(t *testing.T) {
 	if out, err := other.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	process.Eventually(t, func() error { return process.FileIs(filepath.Join(dir, "web3/files/hello"), "world\n") })
+	for _, file := range []string{"web3/files/hello", "web2/files/hello"} {
+		process.Eventually(t, func() error { return process.FileIs(filepath.Join(dir, file), "world\n") })
+	}
 	if err := os.WriteFile(filepath.Join(dir, "web2/files/hello"), []byte("changed"), 0o600); err != nil {
 		t.Fatal(err)
 	}

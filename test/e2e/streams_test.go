@@ -83,7 +83,7 @@ func TestG10_MembersThatStallTheirStreams(t *testing.T) {
 		if err != nil {
 			t.Fatalf("a member is refused: %v", err)
 		}
-		go p.hold(id, 1000)
+		go p.hold(t.Context(), id, 1000)
 	}
 	serves(f, t, "/stalled")
 	b.Kill()
@@ -141,13 +141,11 @@ func (p *rawPeer) stall(n noise, answer func(io.Writer, noise) error, ended chan
 }
 
 // hold opens streams without end and says half of a hello on each.
-func (p *rawPeer) hold(to peer.ID, streams int) {
+func (p *rawPeer) hold(ctx context.Context, to peer.ID, streams int) {
 	for i := range streams {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		s, err := p.NewStream(network.WithNoDial(ctx, "test"), to, protocols[i%len(protocols)])
-		cancel()
 		if err != nil {
-			return // there is no room for more, or no connection any more
+			return // there is no room for more, no connection any more, or the test is over
 		}
 		_ = s.SetWriteDeadline(time.Now().Add(time.Second))
 		_, _ = s.Write([]byte{1, 0, 0})

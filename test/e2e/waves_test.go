@@ -25,6 +25,14 @@ func TestG14_KilledAndCutOffDuringWaves(t *testing.T) {
 			filepath.Join(h.Dir, "files"), filepath.Join(h.Dir, "tried")))
 	}
 	f.StartWith(process.Everything)
+	for _, h := range f.Hosts { // a first fill does not go in waves
+		process.Eventually(t, func() error {
+			if m := h.Status().GetMirrors()[0]; m.GetState() != "ok" {
+				return fmt.Errorf("the mirror of %s: %v", h.Name, m)
+			}
+			return nil
+		})
+	}
 	for round := range rounds {
 		kind := []string{"refused", "value"}[round%2]
 		text := fmt.Sprintf("%s %d\n", kind, round)

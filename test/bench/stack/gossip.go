@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,6 +20,7 @@ func gossip(ctx context.Context, w work) (result, error) {
 	d := newDeliveries(w.hosts, w.count)
 	var nodes []*node
 	var publish []func([]byte) error
+	var reached atomic.Int32 // hosts that have had an empty message
 	for range w.hosts {
 		n, err := newNode(ctx)
 		if err != nil {
@@ -33,10 +35,15 @@ func gossip(ctx context.Context, w work) (result, error) {
 			return result{}, err
 		}
 		go func() {
+			reach := sync.OnceFunc(func() { reached.Add(1) })
 			for {
 				m, err := s.Next(ctx)
 				if err != nil {
 					return
+				}
+				if len(m.Data) == 0 {
+					reach()
+					continue
 				}
 				d.saw(int(binary.BigEndian.Uint32(m.Data)))
 			}
@@ -47,6 +54,11 @@ func gossip(ctx context.Context, w work) (result, error) {
 		return result{}, err
 	}
 	time.Sleep(meshTime)
+	for ; int(reached.Load()) < w.hosts; time.Sleep(50 * time.Millisecond) { // a busy machine needs longer
+		if err := errors.Join(publish[0](nil), ctx.Err()); err != nil {
+			return result{}, fmt.Errorf("gossip's mesh does not form: %w", err)
+		}
+	}
 	return d.measure(w.rate, func(i int) error {
 		message := make([]byte, 100)
 		binary.BigEndian.PutUint32(message, uint32(i))
