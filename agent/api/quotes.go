@@ -12,6 +12,12 @@ const ModeTemplate = "template"
 // ServicesPrefix is where `syncagent services apply` publishes the services of groups.
 const ServicesPrefix = "/syncagent/services"
 
+// The mirror that follows ServicesPrefix is FollowerName in the status and in alarms, or FollowerUnit if another mirror has that name.
+const (
+	FollowerName = "services"
+	FollowerUnit = "syncagent-services"
+)
+
 // WithoutQuotes returns a status with names of paths, and without what can quote values or secrets: commands, what they printed,
 // and why a template cannot be rendered.
 func WithoutQuotes(r *apiv1.StatusResponse) *apiv1.StatusResponse {

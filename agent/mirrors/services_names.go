@@ -41,8 +41,10 @@ func (s *services) rename() {
 // names returns the name of a service and that of its unit, if it has them.
 func (one *service) names() []string {
 	switch {
-	case one.Name == "" && one.Prefix == api.ServicesPrefix:
-		return []string{"syncagent-services"}
+	case one.Prefix == api.ServicesPrefix && one.Name == "":
+		return []string{api.FollowerUnit}
+	case one.Prefix == api.ServicesPrefix && one.Name == api.FollowerName:
+		return []string{one.Name, api.FollowerUnit}
 	case one.Name == "":
 		return nil
 	case one.Mode == api.ModeTemplate:

@@ -43,3 +43,21 @@ func TestServicesHaveDistinctNames(t *testing.T) {
 		}
 	}
 }
+
+func TestServiceMayHaveTheNameOfTheFollower(t *testing.T) {
+	t.Parallel()
+	s, err := newServices(nil, "", quiet())
+	if err != nil {
+		t.Fatal(err)
+	}
+	follower, other := report("/a", "pull"), report("/b", "pull")
+	follower.Mirror.Name, follower.Mirror.Prefix, other.Mirror.Name = "services", api.ServicesPrefix, "services"
+	_, _ = s.take(follower, nil, nil, lastGood{})
+	if list, _ := s.status(); list[0].GetName() != "services" {
+		t.Errorf("alone, the follower is %q", list[0].GetName())
+	}
+	_, _ = s.take(other, nil, nil, lastGood{})
+	if list, _ := s.status(); list[0].GetName() != "syncagent-services" || list[1].GetName() != "syncagent-mirror@services" {
+		t.Errorf("the follower is %q, the other service %q", list[0].GetName(), list[1].GetName())
+	}
+}

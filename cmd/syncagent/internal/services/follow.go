@@ -17,9 +17,6 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// FollowerName is the name of the follower's mirror in the status and in alarms.
-const FollowerName = "services"
-
 const (
 	// hold is short: Make has seen the services work before it begins.
 	hold = 2 * time.Second
@@ -99,7 +96,7 @@ func startFollower(ctx context.Context, env *cli.Env, log *slog.Logger, groups [
 		OnChange: slices.Concat(step, []string{"--make"}), Rollback: true,
 		Timeout: config.Duration(3 * maxStart), Waves: []string{"1", "10%", "all"}, Hold: config.Duration(hold),
 	}
-	setup := mirrors.Setup{StateDir: filepath.Join(StateDir, "journal"), Service: FollowerName, Log: log, Amend: amend}
+	setup := mirrors.Setup{StateDir: filepath.Join(StateDir, "journal"), Service: api.FollowerName, Log: log, Amend: amend}
 	m, err := mirrors.New(&settings, mirrors.Source{Client: client}, setup)
 	if err != nil {
 		return nil, err

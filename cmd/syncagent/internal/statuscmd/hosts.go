@@ -124,7 +124,9 @@ func askHosts(ctx context.Context, env *cli.Env) (hosts []host, err error) {
 // problems returns the lines of the last column. An alarm of the follower, or the lack of an answer, explains the services already.
 func (h host) problems(advice bool) []string {
 	lines := api.HostProblems(h.Host, advice)
-	ofFollower := func(a *apiv1.Alarm) bool { return a.GetSubject() == services.FollowerName }
+	ofFollower := func(a *apiv1.Alarm) bool {
+		return a.GetSubject() == api.FollowerName || a.GetSubject() == api.FollowerUnit
+	}
 	if h.services != "" && h.GetError() == "" && h.GetReport() != nil && !slices.ContainsFunc(h.GetReport().GetAlarms(), ofFollower) {
 		lines = append(lines, h.services)
 	}
