@@ -180,7 +180,9 @@ func (r *running) open() error {
 	if err := r.openNode(); err != nil {
 		return err
 	}
-	r.clock = alarm.Clock{Peers: ownNetwork{r.node}.Peers, Alarms: a.alarms, Ahead: r.store.ClockAhead, Refuse: r.store.RefuseWrites}
+	r.clock = alarm.Clock{
+		Peers: ownNetwork{r.node}.Peers, Alarms: a.alarms, Ahead: r.store.ClockAhead, Refuse: r.store.RefuseWrites, RefuserSkew: r.node.RefuserSkew,
+	}
 	r.syncs = alarm.Replication{Peers: r.node.Peers, Missing: func() int { return r.store.Stats().Missing }, Alarms: a.alarms}
 	var err error
 	r.mirrors, err = mirrors.NewSet(c, mirrors.Options{

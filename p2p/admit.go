@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -50,6 +51,8 @@ type admission struct {
 	n       *Node
 	pending *pending.Hosts
 	resumed pause.Signal // by an operator
+
+	refuserBase atomic.Pointer[time.Time] // as session.clockBase, of the last member that refused this host's invitation
 }
 
 func newAdmission(n *Node) *admission {

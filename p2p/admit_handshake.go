@@ -34,11 +34,13 @@ import (
 //	member    1: it takes no more than the name, as agents of December 2026; 2: it also wants what follows
 //	both      size(u32) policy size(u32) more         more: the block; in the answer, why the block was not taken
 //	member    size(u32) block                         only to a host that is a member for it now, and not from earlier releases
+//	member    size(u32) time(u64)                     instead, if it did not take the block: its agent time in ms; not from earlier releases
 
 const (
 	onlyName, nameAndPolicy = 1, 2
 
-	maxMore = 2 << 10
+	maxMore  = 2 << 10
+	timeSize = 8
 )
 
 // errOlderPeer says that a member has taken the name of this host, and is of a version that takes no more.
@@ -74,13 +76,25 @@ func (ad *admission) handshakeAsMember(ctx context.Context, s sec.SecureConn) er
 		return err
 	}
 	block, err := ad.readPolicy(ctx, s)
-	refusal := ""
 	if len(block) > 0 {
-		if err := ad.n.replica.Admit(ctx, key, block); err != nil {
-			refusal = err.Error()
+		if refusal := ad.n.replica.Admit(ctx, key, block); refusal != nil {
+			return errors.Join(err, ad.writePolicy(s, []byte(refusal.Error())), ad.writeTime(s))
 		}
 	}
-	return errors.Join(err, ad.writePolicy(s, []byte(refusal)), ad.writeProof(ctx, s))
+	return errors.Join(err, ad.writePolicy(s, nil), ad.writeProof(ctx, s))
+}
+
+// writeTime sends agent time to a host that was refused. It has no other way to learn that its clock is wrong.
+func (ad *admission) writeTime(w io.Writer) error {
+	_, err := w.Write(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(nil, timeSize), uint64(ad.n.agentMilli())))
+	return err
+}
+
+// readTime notes the time of a member that has refused this host, if it sends one.
+func (ad *admission) readTime(r io.Reader) {
+	if milli, err := codec.ReadPayload(r, timeSize); err == nil && len(milli) == timeSize {
+		ad.refuserBase.Store(new(peerTime(int64(binary.BigEndian.Uint64(milli))).Add(-uptime())))
+	}
 }
 
 // writeProof sends the first block of this host to a member, if it has one.
@@ -160,6 +174,7 @@ func (ad *admission) handshakeAsStranger(ctx context.Context, s sec.SecureConn) 
 	}
 	refusal, err := ad.readPolicy(ctx, s)
 	if len(refusal) > 0 {
+		ad.readTime(s)
 		return notTakenError(codec.Visible(refusal))
 	}
 	if err != nil {

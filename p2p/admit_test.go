@@ -223,6 +223,9 @@ func TestAdmissionEndsTheAlarmOfAnInvitation(t *testing.T) {
 		}
 	}})
 	eventually(t, raised.Load, "the host says that its invitation is not taken")
+	if host.node.admission.refuserBase.Load() == nil || host.node.RefuserSkew().Abs() > time.Hour {
+		t.Errorf("it has not learned the time of the member: skew %s", host.node.RefuserSkew())
+	}
 	member.setPolicy(both)
 	eventually(t, func() bool { return host.Rights().Member(host.self) }, "it is admitted")
 	eventuallyIn(t, 5*joinRetry, func() bool { return !raised.Load() }, "the alarm ends")

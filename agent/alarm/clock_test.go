@@ -2,11 +2,13 @@ package alarm
 
 import (
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/p2p"
 )
 
 // TestClockOff holds when an agent distrusts its own clock, and when it trusts it again.
@@ -128,6 +130,28 @@ func TestClockDoubt(t *testing.T) {
 		peers = step.peers
 		if got := g.Doubt(); (got != "") != step.doubt {
 			t.Errorf("step %d: %q", i, got)
+		}
+	}
+}
+
+// TestClockOfARefusedHost: a new host has no connected peer, so it goes by the member that refuses its invitation, as long as that does.
+func TestClockOfARefusedHost(t *testing.T) {
+	var skew time.Duration
+	g := Clock{
+		Peers: func() []*apiv1.Peer { return nil }, Alarms: New(slog.New(slog.DiscardHandler)), Refuse: func(string) {},
+		Ahead: func() (time.Duration, string) { return 0, "" }, RefuserSkew: func() time.Duration { return skew },
+	}
+	for _, step := range []struct {
+		refusal string
+		skew    time.Duration
+		want    string
+	}{{"no", -2 * time.Hour, "2h0m0s ahead of"}, {"no", time.Minute, ""}, {"no", time.Hour, "1h0m0s behind"}, {"", time.Hour, ""}} {
+		skew = step.skew
+		g.Alarms.Set(p2p.AlarmInvitation, step.refusal)
+		g.Look(time.Time{})
+		list := slices.DeleteFunc(g.Alarms.List(), func(a Alarm) bool { return a.Code != codeClock })
+		if (len(list) == 1) != (step.want != "") || len(list) == 1 && !strings.Contains(list[0].Message, step.want) {
+			t.Errorf("%+v: alarms %v", step, list)
 		}
 	}
 }

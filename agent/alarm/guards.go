@@ -10,6 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 
 	"syncagent/internal/cause"
+	"syncagent/p2p"
 )
 
 const (
@@ -46,16 +47,19 @@ func clockMessage(skews []time.Duration) string {
 		return "the agent's clock was far from that of most peers, and no connected peer can confirm that it is right again"
 	}
 	sorted := slices.Sorted(slices.Values(skews))
-	middle := sorted[len(sorted)/2]
-	way := "behind"
-	if middle < 0 {
-		way = "ahead of"
-	}
 	whose := "that of the only connected peer"
 	if len(skews) > 1 {
 		whose = fmt.Sprintf("the middle one of %d connected peers", len(skews))
 	}
-	return fmt.Sprintf("the agent's clock is %s %s %s", middle.Abs().Round(time.Second), way, whose)
+	return skewMessage(sorted[len(sorted)/2], whose)
+}
+
+func skewMessage(skew time.Duration, whose string) string {
+	way := "behind"
+	if skew < 0 {
+		way = "ahead of"
+	}
+	return fmt.Sprintf("the agent's clock is %s %s %s", skew.Abs().Round(time.Second), way, whose)
 }
 
 // skewsOf lists the skews that are known.
@@ -80,6 +84,8 @@ type Clock struct {
 	// Ahead is how far agent time is ahead of this host's clock, and why the store refuses writes for it, if it does.
 	Ahead  func() (time.Duration, string)
 	Refuse func(reason string) // empty: accept again
+	// RefuserSkew is asked while members refuse the invitation of this host, see p2p.Node.RefuserSkew.
+	RefuserSkew func() time.Duration
 
 	mu    sync.Mutex
 	off   bool   // most peers disagreed, and none has agreed since
@@ -127,6 +133,8 @@ func (g *Clock) look() {
 	case len(skews) > 0 && g.apart:
 		g.alarm = clockMessage(skews) + "; with so few hosts it is unclear whose clock is wrong, so writes continue: " +
 			"other hosts show a write from the future when its time comes"
+	case len(skews) == 0 && g.isRefused() && g.RefuserSkew().Abs() > ClockLimit:
+		g.alarm = skewMessage(g.RefuserSkew(), "that of a member that refuses the invitation of this host")
 	case ahead > 2*ClockLimit:
 		g.alarm = fmt.Sprintf("this host's clock is %s behind the writes of other hosts; the agent's clock follows them, and writes continue",
 			ahead.Round(time.Second))
@@ -140,6 +148,11 @@ func (g *Clock) look() {
 		why = cause.TimeAhead
 	}
 	g.Alarms.RaiseFor(why, codeClock, "", g.alarm)
+}
+
+// isRefused reports whether members refuse the invitation of this host. It then has no connected peer to compare clocks with.
+func (g *Clock) isRefused() bool {
+	return slices.ContainsFunc(g.Alarms.List(), func(a Alarm) bool { return a.Code == p2p.AlarmInvitation })
 }
 
 // hangsAfter is how long a step of the store may wait for the disk. A slow disk finishes each within some seconds.
