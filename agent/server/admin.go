@@ -99,7 +99,22 @@ func (s *service) ResetClock(ctx context.Context, _ *connect.Request[apiv1.Reset
 }
 
 func (s *service) Reload(ctx context.Context, _ *connect.Request[apiv1.ReloadRequest]) (*connect.Response[apiv1.ReloadResponse], error) {
-	return kv.Respond(s.Options.Reload())
+	// The file may be on a mount that hangs, and a stop of the agent waits for all requests.
+	var (
+		answer *apiv1.ReloadResponse
+		err    error
+		done   = make(chan struct{})
+	)
+	go func() {
+		defer close(done)
+		answer, err = s.Options.Reload()
+	}()
+	select {
+	case <-done:
+		return kv.Respond(answer, err)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // Status describes the agent: in full to callers that may control it, to others without names of paths.
