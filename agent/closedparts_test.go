@@ -188,3 +188,23 @@ func TestReloadNamesWhatGoes(t *testing.T) {
 		t.Errorf("alarms about rules that are gone: %v", list)
 	}
 }
+
+func TestReloadWarnsOfTriggersThatDoNotRun(t *testing.T) {
+	a, dir := newWritingAgent(t, "one"), filepath.Join(t.TempDir(), "triggers")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	a.config.Mirrors[0].TriggersDir = dir
+	a.start()
+	a.agent.Options().Load = func() (agent.Config, error) { return a.config, nil }
+	if err := os.WriteFile(filepath.Join(dir, "bad.json"), []byte("{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r, err := a.client.Agent.Reload(t.Context(), connect.NewRequest(&apiv1.ReloadRequest{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if w := r.Msg.GetWarnings(); len(w) != 1 || !strings.Contains(w[0], dir) {
+		t.Errorf("warnings %q", w)
+	}
+}

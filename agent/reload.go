@@ -36,6 +36,9 @@ func (a *Agent) apply(c *config.Config) (*apiv1.ReloadResponse, error) {
 		if err := running.apply(&next, slices.ContainsFunc(r.Applied, ofMirrors)); err != nil {
 			return nil, err
 		}
+		for _, fault := range running.mirrors.TriggerFaults() {
+			r.Warnings = append(r.Warnings, "triggers_dir: "+fault)
+		}
 	}
 	if a.options.Levels != nil {
 		_ = (*host.Levels)(a.options.Levels).Set(c.Log) // it was checked

@@ -15,6 +15,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -112,6 +113,16 @@ func (s *Set) Replace(c *config.Config) error {
 	}
 	s.schedule(c, next)
 	return nil
+}
+
+// TriggerFaults says why files in the directories of triggers cannot be used by the mirrors that run, or are about to.
+func (s *Set) TriggerFaults() (faults []string) {
+	for _, one := range s.last().list {
+		if one.triggerErr != "" && !slices.Contains(faults, one.triggerErr) {
+			faults = append(faults, one.triggerErr)
+		}
+	}
+	return faults
 }
 
 // Retry replaces the mirrors if the host has got something that they or their triggers lacked.
