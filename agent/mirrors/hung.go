@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/stall"
+	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )
 
@@ -31,8 +32,34 @@ const (
 type paths struct {
 	lookUp func(path string) // for tests; nil: on the disk
 
-	mu     sync.Mutex
-	probes map[string]*stall.Probe[struct{}]
+	mu        sync.Mutex
+	probes    map[string]*stall.Probe[struct{}]
+	abandoned []*Mirror // that were left behind and have not ended
+}
+
+// abandon notes that a mirror is left behind, until it has ended.
+func (p *paths) abandon(one *Mirror, ended <-chan error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.abandoned = append(p.abandoned, one)
+	go func() {
+		<-ended
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.abandoned = slices.DeleteFunc(p.abandoned, func(other *Mirror) bool { return other == one })
+	}()
+}
+
+// awaitsPredecessor reports whether a mirror fails while one that was left behind still has its directory.
+func (one *Mirror) awaitsPredecessor() bool {
+	p := one.paths.Load()
+	if p == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.abandoned, func(old *Mirror) bool { return old != one && old.target == one.target }) &&
+		one.Mirror.Status().State == mirror.StateFailing
 }
 
 // hangs takes two seconds to report that a path hangs, and no time to report that it still does.
@@ -136,6 +163,7 @@ func hangsBelow(dir string, hung map[string]bool) bool {
 
 // runUnlessHung is Run, but does not wait for a mirror that hangs after the end of ctx.
 func (one *Mirror) runUnlessHung(ctx context.Context, disk *paths) error {
+	one.paths.Store(disk)
 	ended := make(chan error, 1)
 	go func() { ended <- one.Run(ctx) }()
 	select {
@@ -151,6 +179,7 @@ func (one *Mirror) runUnlessHung(ctx context.Context, disk *paths) error {
 		}
 		if one.stalled() != "" || disk.hangs(one.Status().Dir) {
 			cmp.Or(one.log, slog.Default()).Warn("the mirror hangs, and is left behind: it ends when its file system answers")
+			disk.abandon(one, ended)
 			return nil
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,7 +14,9 @@ import (
 	"syncagent/agent/alarm"
 	"syncagent/agent/config"
 	"syncagent/internal/bubble"
+	"syncagent/internal/cause"
 	"syncagent/internal/stall"
+	"syncagent/sync/mirror"
 )
 
 func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
@@ -117,4 +120,37 @@ func TestAStopLeavesAHungMirrorBehind(t *testing.T) {
 			time.Sleep(20 * hang) // until the mirror has ended
 		})
 	}
+}
+
+// The successor finds the journal locked. It must not blame another process for that.
+func TestSuccessorOfAHungMirrorIsStalled(t *testing.T) {
+	t.Parallel()
+	const hang = 3 * stall.Limit
+	bubble.Test(t, func(t *testing.T) {
+		settings, setup := config.MirrorConfig{Prefix: "/p", Dir: filepath.Join(t.TempDir(), "d")}, Setup{StateDir: t.TempDir(), Log: quiet(), poll: time.Hour}
+		old, err := New(&settings, slowSource{hang}, setup)
+		next, err2 := New(&settings, slowSource{}, setup)
+		if err := errors.Join(err, err2); err != nil {
+			t.Fatal(err)
+		}
+		disk := paths{lookUp: func(string) {}}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := old.runUnlessHung(ctx, &disk); err != nil {
+			t.Fatal(err)
+		}
+		running, stop := context.WithCancel(t.Context())
+		var ends sync.WaitGroup
+		defer ends.Wait()
+		defer stop()
+		ends.Go(func() { _ = next.runUnlessHung(running, &disk) })
+		time.Sleep(10 * time.Second)
+		if s := next.Status(); s.Cause != cause.Stalled {
+			t.Errorf("while the old one hangs: %+v", s)
+		}
+		time.Sleep(20 * hang)
+		if s := next.Status(); s.State != mirror.StateOK {
+			t.Errorf("after it has ended: %+v", s)
+		}
+	})
 }

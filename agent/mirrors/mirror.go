@@ -41,6 +41,9 @@ type Mirror struct {
 	prepare     preparer  // nil: it has no agent on this host
 	disk        stall.Probe[fileState]
 
+	target string                // its directory, or the file of its template
+	paths  atomic.Pointer[paths] // of the process; nil: it has not been started
+
 	// See Start.
 	opening  stall.Timer // of the mirror for which this one stands in
 	relieved atomic.Bool // that mirror is there, and continues the reports
@@ -94,7 +97,7 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 	}
 	one, o, err := build(tc.AsMirror(file), s, kind)
 	if err == nil {
-		o.File = filepath.Base(file)
+		o.File, one.target = filepath.Base(file), file
 		one.mode, one.rendered, one.template = api.ModeTemplate, tc, template.NewSource(store, source)
 		one.Mirror, err = mirror.New(one.template, o)
 	}
@@ -118,7 +121,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	o.Triggers = trigger.New(commands)
 	one := &Mirror{
 		title: mc.Title(), service: s.Service, mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
-		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend,
+		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Clean(mc.Dir),
 	}
 	o.Await, o.Running = one.await, one.running
 	if s.poll > 0 {
@@ -182,7 +185,7 @@ func (one *Mirror) runs() bool { return !one.paused && !one.hung && one.closed =
 func (one *Mirror) stalled() string {
 	var what string
 	switch {
-	case one.hung, one.opening.Stalled():
+	case one.hung, one.opening.Stalled(), one.awaitsPredecessor():
 		return "it cannot start: a file system that it needs does not answer"
 	case one.Stalled():
 		what = "its directory, its journal or its check does not answer"
