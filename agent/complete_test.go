@@ -2,6 +2,7 @@ package agent_test
 
 import (
 	"errors"
+	"strconv"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -13,6 +14,31 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 )
+
+// Commands of 9989bf7 send the parts of an import without a header.
+func TestLargeBatchIsCompleteOnlyIfItSaysSo(t *testing.T) {
+	t.Parallel()
+	c := startAgent(t, nil).client.Client()
+	for _, batch := range []struct{ paths, size int }{{257, 1}, {9, record.MaxInlineValue}} {
+		ops := make([]*apiv1.Op, batch.paths)
+		for i := range ops {
+			ops[i] = &apiv1.Op{Op: &apiv1.Op_Put{Put: &apiv1.PutRequest{Path: "/p/" + strconv.Itoa(i), Value: make([]byte, batch.size)}}}
+		}
+		unsaid, err := c.KV.Batch(t.Context(), connect.NewRequest(&apiv1.BatchRequest{Ops: ops}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		last, err := c.WritePart(t.Context(), ops, nil, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for hlc, want := range map[string]bool{unsaid.Msg.GetHlc(): false, last.GetHlc(): true} {
+			if h, err := record.ParseHLC(hlc); err != nil || h.Complete() != want {
+				t.Errorf("%d paths of %d bytes: complete is %t, want %t (%v)", batch.paths, batch.size, h.Complete(), want, err)
+			}
+		}
+	}
+}
 
 // A mirror learns whether a write is complete from its first path alone, whoever signed it.
 func TestMirrorsLearnWhichWritesAreComplete(t *testing.T) {

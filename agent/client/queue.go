@@ -78,11 +78,11 @@ func sendAs(ctx context.Context, c *Client, r *apiv1.BatchRequest, complete bool
 	var err error
 	switch ops := r.GetOps(); {
 	case len(ops) == 1 && ops[0].GetPut() != nil:
-		w, err = c.KV.Put(ctx, writeRequest(ops[0].GetPut(), complete, false))
+		w, err = c.KV.Put(ctx, writeRequest(ops[0].GetPut(), complete))
 	case len(ops) == 1 && ops[0].GetDelete() != nil:
-		w, err = c.KV.Delete(ctx, writeRequest(ops[0].GetDelete(), complete, false))
+		w, err = c.KV.Delete(ctx, writeRequest(ops[0].GetDelete(), complete))
 	default:
-		w, err = c.KV.Batch(ctx, writeRequest(r, complete, true))
+		w, err = c.KV.Batch(ctx, writeRequest(r, complete))
 	}
 	if err != nil {
 		return nil, err
@@ -90,12 +90,10 @@ func sendAs(ctx context.Context, c *Client, r *apiv1.BatchRequest, complete bool
 	return w.Msg, nil
 }
 
-// writeRequest returns a request that says whether its write is complete, unless the agent takes it for that anyway.
-func writeRequest[T any](message *T, complete, unsaid bool) *connect.Request[T] {
+// writeRequest returns a request that says whether its write is complete.
+func writeRequest[T any](message *T, complete bool) *connect.Request[T] {
 	r := connect.NewRequest(message)
-	if complete != unsaid {
-		r.Header().Set(api.CompleteHeader, strconv.FormatBool(complete))
-	}
+	r.Header().Set(api.CompleteHeader, strconv.FormatBool(complete))
 	return r
 }
 

@@ -40,8 +40,24 @@ func (s *Service) Batch(ctx context.Context, r *connect.Request[apiv1.BatchReque
 	if err != nil {
 		return nil, err
 	}
-	ops[0].Complete = api.Complete(r.Header().Get(api.CompleteHeader), true)
+	ops[0].Complete = api.Complete(r.Header().Get(api.CompleteHeader), !mayBePart(ops))
 	return Respond(s.write(ctx, ops))
+}
+
+// Commands of earlier releases cut a large import or removal into batches, and cannot say that more will follow. Those batches are
+// above one of these limits.
+const (
+	maxWholePaths = 256
+	maxWholeBytes = 2 << 20
+)
+
+// mayBePart reports whether a batch is large enough to be such a part.
+func mayBePart(ops []crdtstore.Op) bool {
+	size := 0
+	for i := range ops {
+		size += len(ops[i].Value)
+	}
+	return len(ops) > maxWholePaths || size > maxWholeBytes
 }
 
 func (s *Service) write(ctx context.Context, ops []crdtstore.Op) (*apiv1.WriteResponse, error) {

@@ -148,8 +148,8 @@ type KVClient interface {
 	Count(context.Context, *connect.Request[v1.CountRequest]) (*connect.Response[v1.CountResponse], error)
 	// Delete removes one path.
 	Delete(context.Context, *connect.Request[v1.DeleteRequest]) (*connect.Response[v1.WriteResponse], error)
-	// Batch makes all its changes as one atomic write, or none of them. The default debounce of mirrors does not delay it,
-	// unless the header Syncagent-Complete is false. With true, that holds for Put and Delete, too.
+	// Batch makes all its changes as one atomic write, or none of them. The default debounce of mirrors does not delay one of up to
+	// 256 paths and 2 MiB. The header Syncagent-Complete, true or false, decides that, also for Put and Delete.
 	Batch(context.Context, *connect.Request[v1.BatchRequest]) (*connect.Response[v1.WriteResponse], error)
 	// Watch streams the present state, then EVENT_TYPE_SYNCED, then every change, until the caller leaves. With a
 	// cursor it streams what happened since, or EVENT_TYPE_RESET and the present state if the cursor is of no use.
@@ -400,8 +400,8 @@ type KVHandler interface {
 	Count(context.Context, *connect.Request[v1.CountRequest]) (*connect.Response[v1.CountResponse], error)
 	// Delete removes one path.
 	Delete(context.Context, *connect.Request[v1.DeleteRequest]) (*connect.Response[v1.WriteResponse], error)
-	// Batch makes all its changes as one atomic write, or none of them. The default debounce of mirrors does not delay it,
-	// unless the header Syncagent-Complete is false. With true, that holds for Put and Delete, too.
+	// Batch makes all its changes as one atomic write, or none of them. The default debounce of mirrors does not delay one of up to
+	// 256 paths and 2 MiB. The header Syncagent-Complete, true or false, decides that, also for Put and Delete.
 	Batch(context.Context, *connect.Request[v1.BatchRequest]) (*connect.Response[v1.WriteResponse], error)
 	// Watch streams the present state, then EVENT_TYPE_SYNCED, then every change, until the caller leaves. With a
 	// cursor it streams what happened since, or EVENT_TYPE_RESET and the present state if the cursor is of no use.
