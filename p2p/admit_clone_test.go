@@ -19,6 +19,7 @@ import (
 // TestCopiedHostStaysAlone: a copy of a host that runs connects to nobody and says why, until the original is gone and an operator
 // resumes it.
 func TestCopiedHostStaysAlone(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "peers")
 	a, b := pair(t, nil)
 	b.stop()
@@ -62,6 +63,7 @@ func TestCopiedHostStaysAlone(t *testing.T) {
 
 // TestBusyOriginalIsAskedAgain holds that one lost answer does not make a copy connect beside its original.
 func TestBusyOriginalIsAskedAgain(t *testing.T) {
+	t.Parallel()
 	a, _ := pair(t, nil)
 	_, addr, err := manet.DialArgs(a.node.host.Addrs()[0])
 	if err != nil {

@@ -25,6 +25,7 @@ import (
 
 // TestWaiting: a host that is no member is known to a member by name, key and address, until it is admitted.
 func TestWaiting(t *testing.T) {
+	t.Parallel()
 	ka, kb := testKey(t), testKey(t)
 	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka)}}
 	a := start(t, "a", newFake(ka, policy), Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
@@ -92,50 +93,53 @@ func TestG10_NamesOfStrangers(t *testing.T) {
 // TestMemberThatSaysLittleToStrangers: agents of December 2026 take a name, answer it by 1, and close. A member that answers nothing holds up
 // a stranger for a limited time.
 func TestMemberThatSaysLittleToStrangers(t *testing.T) {
-	b := start(t, "web2", newFake(testKey(t), &fakePolicy{}), Options{})
-	eventually(t, b.node.isRunning, "it runs")
-	at, said := memberThatAnswers(t, "\x01")
-	if err := b.node.admission.handshakeWith(t.Context(), "", at); !errors.Is(err, errOlderPeer) {
-		t.Errorf("after the name: %v", err)
-	}
-	if got := <-said; got != "\x04web2" {
-		t.Errorf("it says %q", got)
-	}
-	at, _ = memberThatAnswers(t, "")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	if err := b.node.admission.handshakeWith(ctx, "", at); !os.IsTimeout(err) {
-		t.Errorf("without an answer: %v", err)
-	}
+	virtual(t, func(t *testing.T) {
+		b := start(t, "web2", newFake(testKey(t), &fakePolicy{}), Options{})
+		eventually(t, b.node.isRunning, "it runs")
+		at, said := memberThatAnswers(t, "\x01")
+		if err := b.node.admission.handshakeWith(t.Context(), "", at); !errors.Is(err, errOlderPeer) {
+			t.Errorf("after the name: %v", err)
+		}
+		if got := <-said; got != "\x04web2" {
+			t.Errorf("it says %q", got)
+		}
+		at, _ = memberThatAnswers(t, "")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := b.node.admission.handshakeWith(ctx, "", at); !os.IsTimeout(err) {
+			t.Errorf("without an answer: %v", err)
+		}
+	})
 }
 
 // TestSomeMembersLearnTheNameOfAHostThatWaits: in a large network there are many members, and perhaps many hosts that wait.
 func TestSomeMembersLearnTheNameOfAHostThatWaits(t *testing.T) {
-	t.Parallel()
-	keys, policy := testMembers(t, joinHandshakes+2)
-	var addrs []string
-	var members []*agent
-	for _, key := range keys {
-		m := start(t, "member", newFake(key, policy), Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
-		eventually(t, m.node.isRunning, "it runs")
-		members, addrs = append(members, m), append(addrs, m.node.Addrs()...)
-	}
-	start(t, "web2", newFake(testKey(t), nil), Options{Bootstrap: addrs})
-	named := func() (n int) {
-		for _, m := range members {
-			for _, w := range m.node.Waiting() {
-				if w.Name == "web2" {
-					n++
+	virtual(t, func(t *testing.T) {
+		keys, policy := testMembers(t, joinHandshakes+2)
+		var addrs []string
+		var members []*agent
+		for _, key := range keys {
+			m := start(t, "member", newFake(key, policy), Options{})
+			eventually(t, m.node.isRunning, "it runs")
+			members, addrs = append(members, m), append(addrs, m.node.Addrs()...)
+		}
+		start(t, "web2", newFake(testKey(t), nil), Options{Bootstrap: addrs})
+		named := func() (n int) {
+			for _, m := range members {
+				for _, w := range m.node.Waiting() {
+					if w.Name == "web2" {
+						n++
+					}
 				}
 			}
+			return n
 		}
-		return n
-	}
-	eventually(t, func() bool { return named() >= joinHandshakes }, "they have the name")
-	time.Sleep(time.Second) // nothing must happen, so there is no condition to wait for
-	if n := named(); n > joinHandshakes {
-		t.Errorf("%d members have the name", n)
-	}
+		eventually(t, func() bool { return named() >= joinHandshakes }, "they have the name")
+		time.Sleep(time.Second) // nothing must happen, so there is no condition to wait for
+		if n := named(); n > joinHandshakes {
+			t.Errorf("%d members have the name", n)
+		}
+	})
 }
 
 // memberThatAnswers returns the address of a member that answers one stranger by these bytes, and what that says until it closes.
@@ -149,11 +153,7 @@ func memberThatAnswers(t *testing.T, answer string) (at ma.Multiaddr, said <-cha
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
+	l, _ := listener(t)
 	all := make(chan string, 1)
 	go func() {
 		defer close(all)

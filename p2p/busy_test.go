@@ -2,7 +2,6 @@ package p2p
 
 import (
 	"io"
-	"net"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -22,15 +21,8 @@ const busyFor = 6 * time.Second
 // and the first answer on each comes after busyFor.
 func busy(t *testing.T, h *agent) ma.Multiaddr {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("busy hosts take seconds")
-	}
 	to := hostPortOf(t, h)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
+	l, tcp := listener(t)
 	go func() {
 		for {
 			from, err := l.Accept()
@@ -39,7 +31,7 @@ func busy(t *testing.T, h *agent) ma.Multiaddr {
 			}
 			time.AfterFunc(busyFor, func() {
 				defer from.Close() //nolint:errcheck // one side ended
-				c, err := net.Dial("tcp", to)
+				c, err := tcp.DialContext(t.Context(), "tcp", to)
 				if err != nil {
 					return
 				}
@@ -61,40 +53,41 @@ func busy(t *testing.T, h *agent) ma.Multiaddr {
 
 // TestBusyHostIsReached: a handshake that takes long is not thrown away and begun again, which would make a busy host busier.
 func TestBusyHostIsReached(t *testing.T) {
-	t.Parallel()
-	ka, kb := testKey(t), testKey(t)
-	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}
-	b := start(t, "b", newFake(kb, policy), Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
-	at := busy(t, b).String()
-	for name, address := range map[string]string{"with its ID": at + "/p2p/" + b.self.String(), "without": at} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			a := start(t, "a", newFake(ka, policy), Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Bootstrap: []string{address}})
-			eventually(t, func() bool { return connectedPeers(a) == 1 }, "they connect")
+	for _, withID := range []bool{true, false} {
+		virtual(t, func(t *testing.T) {
+			keys, policy := testMembers(t, 2)
+			b := start(t, "b", newFake(keys[1], policy), Options{})
+			address := busy(t, b).String()
+			if withID {
+				address += "/p2p/" + b.self.String()
+			}
+			a := start(t, "a", newFake(keys[0], policy), Options{Bootstrap: []string{address}})
+			eventually(t, func() bool { return connectedPeers(a) == 1 }, "they connect at %s", address)
 		})
 	}
 }
 
 // TestCopyFindsABusyOriginal: the copy of a host waits for an answer as long as something takes its connections.
 func TestCopyFindsABusyOriginal(t *testing.T) {
-	t.Parallel()
-	key := testKey(t)
-	original := start(t, "original", newFake(key, &fakePolicy{Number: 1}), Options{})
-	file := filepath.Join(t.TempDir(), "peers")
-	known, err := addrbook.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := known.SignOwn(libraryKey(key), original.self.PeerID(), []ma.Multiaddr{busy(t, original)}, nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := known.Save(); err != nil {
-		t.Fatal(err)
-	}
-	var copied atomic.Bool
-	alarm := func(code, message string) { copied.Store(copied.Load() || code == AlarmCopied && message != "") }
-	start(t, "copy", newFake(key, &fakePolicy{Number: 1}), Options{PeersFile: file, Alarm: alarm})
-	eventuallyIn(t, time.Minute, copied.Load, "the copy says so")
+	virtual(t, func(t *testing.T) {
+		key := testKey(t)
+		original := start(t, "original", newFake(key, &fakePolicy{Number: 1}), Options{})
+		file := filepath.Join(t.TempDir(), "peers")
+		known, err := addrbook.Open(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := known.SignOwn(libraryKey(key), original.self.PeerID(), []ma.Multiaddr{busy(t, original)}, nil); err != nil {
+			t.Fatal(err)
+		}
+		if err := known.Save(); err != nil {
+			t.Fatal(err)
+		}
+		var copied atomic.Bool
+		alarm := func(code, message string) { copied.Store(copied.Load() || code == AlarmCopied && message != "") }
+		start(t, "copy", newFake(key, &fakePolicy{Number: 1}), Options{PeersFile: file, Alarm: alarm})
+		eventuallyIn(t, time.Minute, copied.Load, "the copy says so")
+	})
 }
 
 // TestLogSaysThatAPeerIsBack: a connection to a peer that has hung up before is logged once it greets. Else "peer disconnected"

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
-	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -32,21 +31,19 @@ import (
 )
 
 func TestRedialAfterRestart(t *testing.T) {
-	ka, kb := testKey(t), testKey(t)
-	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}
-	a := start(t, "a", newFake(ka, policy), Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}}) // QUIC tells late that nobody is there
-	b := start(t, "b", newFake(kb, policy), Options{Bootstrap: a.node.Addrs()})
-	eventually(t, func() bool { return connectedPeers(a) == 1 && connectedPeers(b) == 1 }, "a and b connect")
-	listen := slices.Clone(a.node.Addrs())
-	for i, s := range listen {
-		listen[i] = strings.Split(s, "/p2p/")[0]
-	}
-	a.stop()
-	eventually(t, func() bool { return connectedPeers(b) == 0 }, "b sees that a is gone")
-	b.publish([]byte("v"), "/meanwhile")
-	eventually(t, func() bool { return b.node.Peers()[0].DialError != "" }, "b tries in vain")
-	a = start(t, "a", a.fakeReplica, Options{Listen: listen})
-	eventually(t, equal(a, b), "b dials a again")
+	virtual(t, func(t *testing.T) {
+		ka, kb := testKey(t), testKey(t)
+		policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}
+		a := start(t, "a", newFake(ka, policy), Options{})
+		b := start(t, "b", newFake(kb, policy), Options{Bootstrap: a.node.Addrs()})
+		eventually(t, func() bool { return connectedPeers(a) == 1 && connectedPeers(b) == 1 }, "a and b connect")
+		a.stop()
+		eventually(t, func() bool { return connectedPeers(b) == 0 }, "b sees that a is gone")
+		b.publish([]byte("v"), "/meanwhile")
+		eventually(t, func() bool { return b.node.Peers()[0].DialError != "" }, "b tries in vain")
+		a = start(t, "a", a.fakeReplica, a.o)
+		eventually(t, equal(a, b), "b dials a again")
+	})
 }
 
 func TestKnownPeersAreRemembered(t *testing.T) {
@@ -63,22 +60,24 @@ func TestKnownPeersAreRemembered(t *testing.T) {
 
 // TestKnownPeersAreSavedAtOnce: agents that are killed soon after they met need no bootstrap peer.
 func TestKnownPeersAreSavedAtOnce(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "peers.json")
-	saved := func(id peer.ID) bool {
-		book, err := addrbook.Open(file)
-		if err != nil {
-			return false
+	virtual(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "peers.json")
+		saved := func(id peer.ID) bool {
+			book, err := addrbook.Open(file)
+			if err != nil {
+				return false
+			}
+			_, ok := book.Get(id)
+			return ok
 		}
-		_, ok := book.Get(id)
-		return ok
-	}
-	ka, kb := testKey(t), testKey(t)
-	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}
-	a := start(t, "a", newFake(ka, policy), Options{PeersFile: file})
-	eventually(t, func() bool { return saved(a.self.PeerID()) }, "a saves what it knows, and would again after ten seconds")
-	b := start(t, "b", newFake(kb, policy), Options{Bootstrap: a.node.Addrs()})
-	eventually(t, func() bool { _, ok := a.node.book.Get(b.self.PeerID()); return ok }, "a learns b's address")
-	eventuallyIn(t, 5*time.Second, func() bool { return saved(b.self.PeerID()) }, "a saves it")
+		ka, kb := testKey(t), testKey(t)
+		policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}
+		a := start(t, "a", newFake(ka, policy), Options{PeersFile: file})
+		eventually(t, func() bool { return saved(a.self.PeerID()) }, "a saves what it knows, and would again after ten seconds")
+		b := start(t, "b", newFake(kb, policy), Options{Bootstrap: a.node.Addrs()})
+		eventually(t, func() bool { _, ok := a.node.book.Get(b.self.PeerID()); return ok }, "a learns b's address")
+		eventuallyIn(t, 5*time.Second, func() bool { return saved(b.self.PeerID()) }, "a saves it")
+	})
 }
 
 func TestAddressesTravel(t *testing.T) {
@@ -123,6 +122,7 @@ func TestNewAddressesAreTold(t *testing.T) {
 
 // TestSilentTCPAddressesLeaveRoomForQUIC holds that a host with many IP addresses is reached at once where only UDP passes.
 func TestSilentTCPAddressesLeaveRoomForQUIC(t *testing.T) {
+	t.Parallel()
 	ka, kb := testKey(t), testKey(t)
 	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}
 	a := start(t, "a", newFake(ka, policy), Options{Listen: []string{"/ip4/127.0.0.1/udp/0/quic-v1"}})
@@ -216,74 +216,41 @@ func TestDialCauseIsPlain(t *testing.T) {
 	}
 }
 
-// silent returns an address that takes no connections and refuses none, like that of a host that is off.
-func silent(t *testing.T) ma.Multiaddr {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
-	raw, err := l.(*net.TCPListener).SyscallConn() //nolint:forcetypeassert // it is one of TCP
-	if err != nil {
-		t.Fatal(err)
-	}
-	var listenErr error
-	err = errors.Join(raw.Control(func(fd uintptr) { listenErr = unix.Listen(int(fd), 0) }), listenErr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for { // nobody accepts them: the queue gets full
-		c, err := net.DialTimeout("tcp", l.Addr().String(), 500*time.Millisecond)
-		if err != nil {
-			break
-		}
-		t.Cleanup(func() { _ = c.Close() })
-	}
-	a, err := manet.FromNetAddr(l.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return a
-}
-
 // TestDeadMembersHoldUpNoLiveOne: most members are off, and each attempt at one of them takes as long as it may. Two that are
 // up find each other.
 func TestDeadMembersHoldUpNoLiveOne(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("attempts at dead hosts take seconds")
-	}
-	dead := silent(t)
-	ka, kb := testKey(t), testKey(t)
-	policy := &fakePolicy{Number: 1}
-	keys := make([]ed25519.PrivateKey, 40)
-	for i := range keys {
-		keys[i] = testKey(t)
-		policy.Keys = append(policy.Keys, record.KeyOf(keys[i]))
-	}
-	policy.Keys = append(policy.Keys, record.KeyOf(ka), record.KeyOf(kb)) // after the dead ones
-	b := start(t, "b", newFake(kb, policy), Options{})
-	file := filepath.Join(t.TempDir(), "peers.json")
-	book, err := addrbook.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	know := func(key ed25519.PrivateKey, addrs []ma.Multiaddr) {
-		t.Helper()
-		if _, err := book.SignOwn(libraryKey(key), record.KeyOf(key).PeerID(), addrs, nil); err != nil {
+	virtual(t, func(t *testing.T) {
+		dead := ma.StringCast("/ip4/192.0.2.1/tcp/7424") // it takes no connections and refuses none
+		ka, kb := testKey(t), testKey(t)
+		policy := &fakePolicy{Number: 1}
+		keys := make([]ed25519.PrivateKey, 40)
+		for i := range keys {
+			keys[i] = testKey(t)
+			policy.Keys = append(policy.Keys, record.KeyOf(keys[i]))
+		}
+		policy.Keys = append(policy.Keys, record.KeyOf(ka), record.KeyOf(kb)) // after the dead ones
+		b := start(t, "b", newFake(kb, policy), Options{})
+		file := filepath.Join(t.TempDir(), "peers.json")
+		book, err := addrbook.Open(file)
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	know(kb, b.node.addrs.own())
-	for _, key := range keys {
-		know(key, []ma.Multiaddr{dead})
-	}
-	if err := book.Save(); err != nil {
-		t.Fatal(err)
-	}
-	a := start(t, "a", newFake(ka, policy), Options{PeersFile: file, Connections: 4})
-	eventually(t, func() bool { return connectedPeers(a) == 1 }, "the two that are up find each other")
+		know := func(key ed25519.PrivateKey, addrs []ma.Multiaddr) {
+			t.Helper()
+			if _, err := book.SignOwn(libraryKey(key), record.KeyOf(key).PeerID(), addrs, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		know(kb, b.node.addrs.own())
+		for _, key := range keys {
+			know(key, []ma.Multiaddr{dead})
+		}
+		if err := book.Save(); err != nil {
+			t.Fatal(err)
+		}
+		a := start(t, "a", newFake(ka, policy), Options{PeersFile: file, Connections: 4})
+		eventually(t, func() bool { return connectedPeers(a) == 1 }, "the two that are up find each other")
+	})
 }
 
 // TestUnspecifiedBootstrapAddressIsThisHost: libp2p dials no such address, so it is given the one that answered.
@@ -291,7 +258,7 @@ func TestUnspecifiedBootstrapAddressIsThisHost(t *testing.T) {
 	keys, policy := testMembers(t, 2)
 	a := start(t, "a", newFake(keys[0], policy), Options{})
 	b := start(t, "b", newFake(keys[1], policy), Options{Bootstrap: []string{strings.Replace(hostPortOf(t, a), "127.0.0.1", "0.0.0.0", 1)}})
-	eventuallyIn(t, 20*time.Second, func() bool { return connectedPeers(b) == 1 }, "b connects")
+	eventually(t, func() bool { return connectedPeers(b) == 1 }, "b connects")
 }
 
 // TestAddressesSignedByAClockAheadAreReplaced: a host once signed its addresses with a clock that was ahead, and has lost its book.

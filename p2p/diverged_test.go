@@ -39,51 +39,53 @@ func (l *alarmList) raised() bool {
 // TestDivergenceIsReported: both sides raise the alarm if blocks or values differ and nothing explains it. It ends when they are
 // equal again. Normal work raises none.
 func TestDivergenceIsReported(t *testing.T) {
-	ka, kb := testKey(t), testKey(t)
-	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}
-	ra, rb := newFake(ka, policy), newFake(kb, policy)
-	var la, lb alarmList
-	a := start(t, "a", ra, Options{Alarm: la.set})
-	b := start(t, "b", rb, Options{Alarm: lb.set, Bootstrap: a.node.Addrs()})
-	for i := range 20 { // no alarm in the normal course
-		a.publish([]byte("v"), fmt.Sprintf("/a/%d", i))
-		b.put([]byte("v"), fmt.Sprintf("/b/%d", i))
-	}
-	eventually(t, equal(a, b), "equal")
-	if la.all+lb.all > 0 {
-		t.Fatalf("alarms though the replicas agree: %v %v", la.now, lb.now)
-	}
-	set := func(change func()) {
-		rb.mu.Lock()
-		defer rb.mu.Unlock()
-		change()
-	}
-	hurry := func(h, to *agent) { // not to wait for the next round
-		if s := h.node.session(to.self.PeerID()); s != nil {
-			s.mu.Lock()
-			s.sendShown, s.syncRetry.after = true, time.Time{}
-			if !s.differsSince.IsZero() {
-				s.differsSince = s.differsSince.Add(-divergedAfter)
+	virtual(t, func(t *testing.T) {
+		ka, kb := testKey(t), testKey(t)
+		policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb)}}
+		ra, rb := newFake(ka, policy), newFake(kb, policy)
+		var la, lb alarmList
+		a := start(t, "a", ra, Options{Alarm: la.set})
+		b := start(t, "b", rb, Options{Alarm: lb.set, Bootstrap: a.node.Addrs()})
+		for i := range 20 { // no alarm in the normal course
+			a.publish([]byte("v"), fmt.Sprintf("/a/%d", i))
+			b.put([]byte("v"), fmt.Sprintf("/b/%d", i))
+		}
+		eventually(t, equal(a, b), "equal")
+		if la.all+lb.all > 0 {
+			t.Fatalf("alarms though the replicas agree: %v %v", la.now, lb.now)
+		}
+		set := func(change func()) {
+			rb.mu.Lock()
+			defer rb.mu.Unlock()
+			change()
+		}
+		hurry := func(h, to *agent) { // not to wait for the next round
+			if s := h.node.session(to.self.PeerID()); s != nil {
+				s.mu.Lock()
+				s.sendShown, s.syncRetry.after = true, time.Time{}
+				if !s.differsSince.IsZero() {
+					s.differsSince = s.differsSince.Add(-divergedAfter)
+				}
+				s.mu.Unlock()
+				s.hintSignal.Notify()
 			}
-			s.mu.Unlock()
-			s.hintSignal.Notify()
 		}
-	}
-	both := func(raised bool) func() bool {
-		return func() bool {
-			hurry(a, b)
-			hurry(b, a)
-			return la.raised() == raised && lb.raised() == raised
+		both := func(raised bool) func() bool {
+			return func() bool {
+				hurry(a, b)
+				hurry(b, a)
+				return la.raised() == raised && lb.raised() == raised
+			}
 		}
-	}
-	set(func() { rb.rot = 1 })
-	eventually(t, both(true), "other blocks raise the alarm on both sides")
-	set(func() { rb.rot = 0 })
-	eventually(t, both(false), "the alarm ends")
-	set(func() { rb.shows = 1 })
-	eventually(t, both(true), "other values raise the alarm on both sides")
-	set(func() { rb.shows = 0 })
-	eventually(t, both(false), "the alarm ends")
+		set(func() { rb.rot = 1 })
+		eventually(t, both(true), "other blocks raise the alarm on both sides")
+		set(func() { rb.rot = 0 })
+		eventually(t, both(false), "the alarm ends")
+		set(func() { rb.shows = 1 })
+		eventually(t, both(true), "other values raise the alarm on both sides")
+		set(func() { rb.shows = 0 })
+		eventually(t, both(false), "the alarm ends")
+	})
 }
 
 // TestValuesOfOtherRightsAreNotCompared: a member with other read rights, another policy or other blocks has not diverged.

@@ -81,27 +81,25 @@ func TestG10_WrongChunkIsRefused(t *testing.T) {
 // TestG10_UnknownFramesAreNoAnswer: a member that answers wants with frames of unknown type is given up like a silent one. Otherwise
 // chunkPeers such members would stop all fetches of chunks.
 func TestG10_UnknownFramesAreNoAnswer(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("a stalled peer is given up after 5 s")
-	}
-	keys, policy := testMembers(t, 2)
-	a := start(t, "a", newFake(keys[0], policy), Options{})
-	x := &scripted{host: rawPeer(t, keys[1]), answer: func(*codec.Conn, byte) error { return nil }}
-	startScripted(t, a, x)
-	givenUp := make(chan struct{}, 1)
-	x.host.SetStreamHandler(protoEntry, func(s network.Stream) {
-		f := codec.NewConn(s, nil)
-		err := f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork}).Encode())
-		for err == nil {
-			time.Sleep(limits.Stall / 10)
-			err = f.Write(99)
-		}
-		pause.Wake(givenUp)
+	virtual(t, func(t *testing.T) {
+		keys, policy := testMembers(t, 2)
+		a := start(t, "a", newFake(keys[0], policy), Options{})
+		x := &scripted{host: rawPeer(t, keys[1]), answer: func(*codec.Conn, byte) error { return nil }}
+		startScripted(t, a, x)
+		givenUp := make(chan struct{}, 1)
+		x.host.SetStreamHandler(protoEntry, func(s network.Stream) {
+			f := codec.NewConn(s, nil)
+			err := f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork}).Encode())
+			for err == nil {
+				time.Sleep(limits.Stall / 10)
+				err = f.Write(99)
+			}
+			pause.Wake(givenUp)
+		})
+		a.fakeChunks.mu.Lock()
+		a.lacks = []record.ChunkWant{{PathKey: record.Tag{1}, Version: record.Version{HLC: 1}, Chunk: record.ID{1}}}
+		a.fakeChunks.mu.Unlock()
+		a.node.WantsChanged()
+		eventuallyIn(t, 6*limits.Stall, func() bool { return len(givenUp) > 0 }, "x is given up")
 	})
-	a.fakeChunks.mu.Lock()
-	a.lacks = []record.ChunkWant{{PathKey: record.Tag{1}, Version: record.Version{HLC: 1}, Chunk: record.ID{1}}}
-	a.fakeChunks.mu.Unlock()
-	a.node.WantsChanged()
-	eventuallyIn(t, 6*limits.Stall, func() bool { return len(givenUp) > 0 }, "x is given up")
 }

@@ -16,11 +16,14 @@ import (
 )
 
 func TestStrangerIsRefused(t *testing.T) {
+	t.Parallel()
 	var log lines
 	ka, kx := testKey(t), testKey(t)
 	ra := newFake(ka, &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka)}})
 	a := start(t, "a", ra, Options{Log: log.logger()})
-	for _, addr := range a.node.Addrs() {
+	want := "acl admit 'identity NAME " + record.KeyOf(kx).String()
+	eventually(t, a.node.gate.admits, "a runs")
+	for i, addr := range a.node.Addrs() {
 		x := rawPeer(t, kx)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		info := addrInfo(t, addr)
@@ -38,13 +41,12 @@ func TestStrangerIsRefused(t *testing.T) {
 			}
 		}
 		cancel()
+		if i == 0 && log.has(want) { // by the next attempt joinTime may be over
+			t.Error("a host is to be admitted that may have an invitation")
+		}
 	}
 	if n := connectedPeers(a); n != 0 {
 		t.Errorf("%d peers connected, want none", n)
-	}
-	want := "acl admit 'identity NAME " + record.KeyOf(kx).String()
-	if log.has(want) {
-		t.Error("a host is to be admitted that may have an invitation")
 	}
 	eventually(t, func() bool {
 		_ = rawPeer(t, kx).Connect(t.Context(), addrInfo(t, a.node.Addrs()[0]))
@@ -53,6 +55,7 @@ func TestStrangerIsRefused(t *testing.T) {
 }
 
 func TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly(t *testing.T) {
+	t.Parallel()
 	ka, kb, kc := testKey(t), testKey(t), testKey(t)
 	// a pins b, but b is no member by the policy of a. c is one, so that a has a member to publish to.
 	policy := &fakePolicy{Number: 3, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kc)}}

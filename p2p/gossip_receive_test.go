@@ -141,6 +141,7 @@ func TestForgedBlocksAreNotForwarded(t *testing.T) {
 
 // TestRemovedMemberHearsNoGossip: it does not even get what is written right after the policy that removes it.
 func TestRemovedMemberHearsNoGossip(t *testing.T) {
+	t.Parallel()
 	kx := testKey(t)
 	a, c := pair(t, func(p *fakePolicy, _, _ record.PublicKey) { p.Keys = append(p.Keys, record.KeyOf(kx)) })
 	x := rawPeer(t, kx)

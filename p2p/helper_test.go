@@ -32,12 +32,14 @@ import (
 	"syncagent/p2p/internal/nethost"
 )
 
-// TestMain lets all parallel tests run at a time, however few cores there are: they are those that wait for timeouts.
+// TestMain lets all parallel tests run at a time, however few cores there are: they are those that wait for timeouts. It makes
+// what all nodes share outside of the bubbles of virtual time.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if err := flag.Set("test.parallel", "8"); err != nil {
 		panic(err)
 	}
+	codec.Prepare()
 	m.Run()
 }
 
@@ -77,7 +79,7 @@ type agent struct {
 	stop func()
 }
 
-// start runs a node, on loopback unless o has addresses to listen on.
+// start runs a node, on a new machine unless o is of an earlier run in virtual time.
 func start(t testing.TB, name string, r *fakeReplica, o Options) *agent {
 	t.Helper()
 	o.Key, o.Network, o.Name, o.Version = r.key, testNetwork, name, "test"
@@ -85,8 +87,12 @@ func start(t testing.TB, name string, r *fakeReplica, o Options) *agent {
 		o.Log = testLogger(t, name)
 	}
 	o.Progress = r.progress
-	if o.Listen == nil {
-		o.Listen = []string{"/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/udp/0/quic-v1"}
+	if o.DialTCP == nil {
+		tcp, addrs := machine(t)
+		o.DialTCP, o.ListenTCP = tcp.Dial, tcp.Listen
+		if o.Listen == nil {
+			o.Listen = addrs
+		}
 	}
 	n, err := New(o)
 	if err != nil {
@@ -217,12 +223,21 @@ func (l *lines) logger() *slog.Logger {
 // rawPeer returns a libp2p host that is no agent and keeps none of our rules.
 func rawPeer(t *testing.T, key ed25519.PrivateKey) host.Host {
 	t.Helper()
-	h, err := nethost.New(libraryKey(key), nil, "raw", nil, nethost.TCP{}, nil, func(context.Context, sec.SecureConn) error { return nil })
+	tcp, _ := machine(t)
+	h, err := nethost.New(libraryKey(key), nil, "raw", nil, tcp, nil, func(context.Context, sec.SecureConn) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { h.Close() })
+	ignoreStreams(h)
 	return h
+}
+
+// ignoreStreams has a host take the streams of agents, and say nothing on them. If it refused them, an agent would hang up within two seconds.
+func ignoreStreams(h host.Host) {
+	for _, proto := range []protocol.ID{protoSync, protoEntry, protoPolicy} {
+		h.SetStreamHandler(proto, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
+	}
 }
 
 func addrInfo(t *testing.T, addr string) peer.AddrInfo {
@@ -315,9 +330,6 @@ func meet(t *testing.T, x host.Host, a *agent) {
 // joinRaw connects a raw peer to an agent and joins the topic.
 func joinRaw(t *testing.T, a *agent, x host.Host) *pubsub.Topic {
 	t.Helper()
-	for _, proto := range []protocol.ID{protoSync, protoEntry, protoPolicy} {
-		x.SetStreamHandler(proto, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
-	}
 	meet(t, x, a)
 	ps, err := pubsub.NewGossipSub(t.Context(), x, pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign), pubsub.WithFloodPublish(true))
 	if err != nil {

@@ -32,16 +32,15 @@ type line struct {
 func lineTo(t *testing.T, h *agent) *line {
 	t.Helper()
 	to := hostPortOf(t, h)
-	listener := must(net.Listen("tcp", "127.0.0.1:0"))
-	t.Cleanup(func() { _ = listener.Close() })
-	l := &line{addr: must(manet.FromNetAddr(listener.Addr())).String() + "/p2p/" + h.self.String()}
+	entry, tcp := listener(t)
+	l := &line{addr: must(manet.FromNetAddr(entry.Addr())).String() + "/p2p/" + h.self.String()}
 	go func() {
 		for {
-			near, err := listener.Accept()
+			near, err := entry.Accept()
 			if err != nil {
 				return
 			}
-			far, err := net.Dial("tcp", to)
+			far, err := tcp.DialContext(t.Context(), "tcp", to)
 			if err != nil {
 				_ = near.Close()
 				continue
@@ -69,11 +68,11 @@ func (l *line) carry(to, from net.Conn, pause *atomic.Int64) {
 	}
 }
 
-// overLine starts two members. Only b can dial, over the line.
+// overLine starts two members in virtual time. Only b can dial, over the line.
 func overLine(t *testing.T) (a, b *agent, l *line) {
 	t.Helper()
 	keys, policy := testMembers(t, 2)
-	a = start(t, "a", newFake(keys[0], policy), Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+	a = start(t, "a", newFake(keys[0], policy), Options{})
 	l = lineTo(t, a)
 	b = start(t, "b", newFake(keys[1], policy), Options{Listen: []string{}, Bootstrap: []string{l.addr}})
 	eventually(t, func() bool {
@@ -85,35 +84,37 @@ func overLine(t *testing.T) (a, b *agent, l *line) {
 
 // TestSlowTCPIsNotDead: no stream of the connection gets a byte for ten seconds, because yamux hands over whole pieces.
 func TestSlowTCPIsNotDead(t *testing.T) {
-	t.Parallel()
-	a, b, l := overLine(t)
-	here, there := b.node.session(a.self.PeerID()), a.node.session(b.self.PeerID())
-	l.pause.Store(int64(time.Second / 3))
-	value := make([]byte, 40_000)
-	_, _ = rand.Read(value)
-	a.put(value, "/large")
-	eventually(t, func() bool { return equal(a, b)() || b.node.session(a.self.PeerID()) != here }, "the value comes")
-	if b.node.session(a.self.PeerID()) != here || a.node.session(b.self.PeerID()) != there {
-		t.Error("the connection was closed")
-	}
-	if failed := count(t, b.node.stats.syncs.WithLabelValues("failed")); failed > 0 {
-		t.Errorf("%d syncs failed", failed)
-	}
+	virtual(t, func(t *testing.T) {
+		a, b, l := overLine(t)
+		here, there := b.node.session(a.self.PeerID()), a.node.session(b.self.PeerID())
+		l.pause.Store(int64(time.Second / 3))
+		value := make([]byte, 40_000)
+		_, _ = rand.Read(value)
+		a.put(value, "/large")
+		eventually(t, func() bool { return equal(a, b)() || b.node.session(a.self.PeerID()) != here }, "the value comes")
+		if b.node.session(a.self.PeerID()) != here || a.node.session(b.self.PeerID()) != there {
+			t.Error("the connection was closed")
+		}
+		if failed := count(t, b.node.stats.syncs.WithLabelValues("failed")); failed > 0 {
+			t.Errorf("%d syncs failed", failed)
+		}
+	})
 }
 
 func TestEchoNeedsLargePackets(t *testing.T) {
-	t.Parallel()
-	a, b, l := overLine(t)
-	if err := b.node.Echo(t.Context(), a.self); err != nil {
-		t.Error(err)
-	}
-	if err := b.node.Echo(t.Context(), record.KeyOf(testKey(t))); !errors.Is(err, ErrNotConnected) {
-		t.Errorf("with a host that is not connected: %v", err)
-	}
-	l.narrow.Store(true)
-	if err := b.node.Echo(t.Context(), a.self); err == nil || errors.Is(err, ErrLineBusy) {
-		t.Errorf("on a path that drops large packets: %v", err)
-	}
+	virtual(t, func(t *testing.T) {
+		a, b, l := overLine(t)
+		if err := b.node.Echo(t.Context(), a.self); err != nil {
+			t.Error(err)
+		}
+		if err := b.node.Echo(t.Context(), record.KeyOf(testKey(t))); !errors.Is(err, ErrNotConnected) {
+			t.Errorf("with a host that is not connected: %v", err)
+		}
+		l.narrow.Store(true)
+		if err := b.node.Echo(t.Context(), a.self); err == nil || errors.Is(err, ErrLineBusy) {
+			t.Errorf("on a path that drops large packets: %v", err)
+		}
+	})
 }
 
 // TestPathThatDropsLargePacketsIsLeftToQUIC: a connection by TCP would carry nothing there.
@@ -160,6 +161,7 @@ func TestLookupHasItsOwnTime(t *testing.T) {
 	defer n.Close()
 	n.replica = newFake(keys[1], policy)
 	n.gate.opened.Store(true)
+	ignoreStreams(n.host)
 	n.dialer.Lookup = func(ctx context.Context, _, name string) ([]net.IP, error) {
 		if name == "never.test" {
 			<-ctx.Done()
@@ -229,6 +231,7 @@ func TestLongLineIsLeftToTCP(t *testing.T) {
 	defer b.Close()
 	b.replica = newFake(keys[1], policy)
 	b.gate.opened.Store(true)
+	ignoreStreams(b.host)
 	eventually(t, a.node.gate.admits, "a runs")
 	byTCP, byQUIC := peeraddr.ByTransport(a.node.addrs.own())
 	far, id := []ma.Multiaddr{farByUDP(t, byQUIC[0])}, a.self.PeerID()

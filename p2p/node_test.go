@@ -51,6 +51,7 @@ func TestPortInUse(t *testing.T) {
 }
 
 func TestPartitionByPauseHeals(t *testing.T) {
+	t.Parallel()
 	hs := cluster(t, 3)
 	hs[2].node.Pause()
 	eventually(t, func() bool {

@@ -17,6 +17,7 @@ import (
 // TestFollow: a peer reports a version when it has it and not before, to more callers than there are streams, too. A version that
 // is stuck ends the waiting, and so does the end of the context.
 func TestFollow(t *testing.T) {
+	t.Parallel()
 	hs := cluster(t, 3)
 	a, peers := hs[0], []record.PublicKey{hs[1].self, hs[2].self}
 	next := record.Version{HLC: record.HLC(a.blockCount() + 1)} // held as soon as there is one block more

@@ -17,14 +17,14 @@ import (
 	"syncagent/p2p/limits"
 )
 
-// chain starts members each of which is connected only to the one before and the one after it: nobody can dial the addresses that
+// chain starts members in virtual time, each of which is connected only to the one before and the one after it: nobody can dial the addresses that
 // they announce.
 func chain(t *testing.T, n int) []*agent {
 	t.Helper()
 	keys, policy := testMembers(t, n)
 	var hs []*agent
 	for i, k := range keys {
-		o := Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Announce: []string{"/ip4/127.0.0.1/tcp/1"}}
+		o := Options{Announce: []string{"/ip4/127.0.0.1/tcp/1"}}
 		name := fmt.Sprintf("n%d", i)
 		o.Report = func(asker record.PublicKey) []byte { return []byte(name + " for " + asker.String()) }
 		o.Listing = func(_ record.PublicKey, fn func(progress.PathVersion) error) (int64, error) {
@@ -44,64 +44,69 @@ func chain(t *testing.T, n int) []*agent {
 // TestQuestionsOverOthers: a member answers every question of one that it is not connected to, over one relay and over several,
 // and knows who asks.
 func TestQuestionsOverOthers(t *testing.T) {
-	hs := chain(t, 5)
-	a, ctx := hs[0], t.Context()
-	for _, b := range hs[1:] {
-		// On a busy machine a relay may be too slow for a search; then the member is away for a moment.
-		eventually(t, func() bool { _, err := a.node.Report(ctx, b.self); return err == nil }, "%s is found", b.name)
-		if got, err := a.node.Report(ctx, b.self); err != nil || string(got) != b.name+" for "+a.self.String() {
-			t.Errorf("report of %s: %q, %v", b.name, got, err)
+	virtual(t, func(t *testing.T) {
+		hs := chain(t, 5)
+		a, ctx := hs[0], t.Context()
+		for _, b := range hs[1:] {
+			eventually(t, func() bool { _, err := a.node.Report(ctx, b.self); return err == nil }, "%s is found", b.name)
+			if got, err := a.node.Report(ctx, b.self); err != nil || string(got) != b.name+" for "+a.self.String() {
+				t.Errorf("report of %s: %q, %v", b.name, got, err)
+			}
+			p, err := a.node.Follow(ctx, b.self, []progress.PathVersion{{Path: "/x", Version: record.Version{HLC: 1}}}, progress.StageTriggered)
+			if err != nil || !p.Done(progress.StageTriggered) {
+				t.Errorf("progress of %s: %+v, %v", b.name, p, err)
+			}
+			c, err := a.node.Compare(ctx, b.self, func(bool, int) {})
+			if err != nil || c.Here != 2 || len(c.Paths) != 2 || c.Paths[1].Path != "/only/"+b.name {
+				t.Errorf("comparison with %s: %+v, %v", b.name, c, err)
+			}
 		}
-		p, err := a.node.Follow(ctx, b.self, []progress.PathVersion{{Path: "/x", Version: record.Version{HLC: 1}}}, progress.StageTriggered)
-		if err != nil || !p.Done(progress.StageTriggered) {
-			t.Errorf("progress of %s: %+v, %v", b.name, p, err)
+		if n := connectedPeers(a); n != 1 {
+			t.Errorf("now it has %d connections", n)
 		}
-		c, err := a.node.Compare(ctx, b.self, func(bool, int) {})
-		if err != nil || c.Here != 2 || len(c.Paths) != 2 || c.Paths[1].Path != "/only/"+b.name {
-			t.Errorf("comparison with %s: %+v, %v", b.name, c, err)
+		i := slices.IndexFunc(a.node.Peers(), func(p PeerStatus) bool { return p.Peer == hs[2].self })
+		if p := a.node.Peers()[i]; p.Version != "test" || p.Connected {
+			t.Errorf("%+v", p)
 		}
-	}
-	if n := connectedPeers(a); n != 1 {
-		t.Errorf("now it has %d connections", n)
-	}
-	i := slices.IndexFunc(a.node.Peers(), func(p PeerStatus) bool { return p.Peer == hs[2].self })
-	if p := a.node.Peers()[i]; p.Version != "test" || p.Connected {
-		t.Errorf("%+v", p)
-	}
+	})
 }
 
 // TestAwayIsAway: a member that is off cannot be reached over others either, and one that comes back can.
 func TestAwayIsAway(t *testing.T) {
-	hs := chain(t, 3)
-	hs[2].stop()
-	eventually(t, func() bool { return connectedPeers(hs[1]) == 1 }, "its neighbour notices")
-	if got, err := hs[0].node.Report(t.Context(), hs[2].self); !errors.Is(err, ErrNotConnected) {
-		t.Errorf("%q, %v", got, err)
-	}
-	start(t, "again", hs[2].fakeReplica, hs[2].o)
-	eventually(t, func() bool { _, err := hs[0].node.Report(t.Context(), hs[2].self); return err == nil }, "it answers again")
+	virtual(t, func(t *testing.T) {
+		hs := chain(t, 3)
+		hs[2].stop()
+		eventually(t, func() bool { return connectedPeers(hs[1]) == 1 }, "its neighbour notices")
+		if got, err := hs[0].node.Report(t.Context(), hs[2].self); !errors.Is(err, ErrNotConnected) {
+			t.Errorf("%q, %v", got, err)
+		}
+		start(t, "again", hs[2].fakeReplica, hs[2].o)
+		eventually(t, func() bool { _, err := hs[0].node.Report(t.Context(), hs[2].self); return err == nil }, "it answers again")
+	})
 }
 
 // TestRelayedMembersOnlyAsk: over another member nobody can replicate, and a host that is no member any more gets no answer.
 func TestRelayedMembersOnlyAsk(t *testing.T) {
-	hs := chain(t, 3)
-	a, c := hs[0], hs[2]
-	var s *session
-	eventually(t, func() (found bool) { s, _ = a.node.querier.reach(t.Context(), c.self); return s != nil }, "it is found")
-	for _, kind := range []byte{codec.FramePull, codec.FrameAsk, codec.FrameHeads, codec.FramePeers, codec.FrameDigest, codec.FrameRelayed} {
-		if _, err := a.node.querier.ask(t.Context(), s, protoSync, kind, nil); !errors.Is(err, codec.ErrRefused) {
-			t.Errorf("frame %d: %v", kind, err)
+	virtual(t, func(t *testing.T) {
+		hs := chain(t, 3)
+		a, c := hs[0], hs[2]
+		var s *session
+		eventually(t, func() (found bool) { s, _ = a.node.querier.reach(t.Context(), c.self); return s != nil }, "it is found")
+		for _, kind := range []byte{codec.FramePull, codec.FrameAsk, codec.FrameHeads, codec.FramePeers, codec.FrameDigest, codec.FrameRelayed} {
+			if _, err := a.node.querier.ask(t.Context(), s, protoSync, kind, nil); !errors.Is(err, codec.ErrRefused) {
+				t.Errorf("frame %d: %v", kind, err)
+			}
 		}
-	}
-	without := *c.policy
-	without.Keys, without.Number = without.Keys[1:], 2
-	c.node.Pause() // so that the relay does not learn of it
-	c.setPolicy(&without)
-	c.node.Resume()
-	eventually(t, func() bool { return connectedPeers(c) == 1 }, "it is connected again")
-	if got, err := a.node.Report(t.Context(), c.self); err == nil {
-		t.Errorf("a host without membership was told %q", got)
-	}
+		without := *c.policy
+		without.Keys, without.Number = without.Keys[1:], 2
+		c.node.Pause() // so that the relay does not learn of it
+		c.setPolicy(&without)
+		c.node.Resume()
+		eventually(t, func() bool { return connectedPeers(c) == 1 }, "it is connected again")
+		if got, err := a.node.Report(t.Context(), c.self); err == nil {
+			t.Errorf("a host without membership was told %q", got)
+		}
+	})
 }
 
 // TestAskerIsNotBannedForTheMemberThatItAsks: a relay charges an invalid hello to the member that sent it.

@@ -1,7 +1,6 @@
 package p2p
 
 import (
-	"io"
 	"maps"
 	"sync"
 	"testing"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
@@ -29,9 +27,6 @@ type scripted struct {
 func startScripted(t *testing.T, to *agent, x *scripted) {
 	t.Helper()
 	x.clear()
-	for _, proto := range []protocol.ID{protoEntry, protoPolicy} {
-		x.host.SetStreamHandler(proto, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
-	}
 	x.host.SetStreamHandler(protoSync, func(s network.Stream) {
 		f := codec.NewConn(s, nil)
 		for {

@@ -115,35 +115,33 @@ func TestLongGapIsClosedFromBelow(t *testing.T) {
 }
 
 func TestStalledPeerIsPassedBy(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("a stalled peer is given up after 5 s")
-	}
-	ka, kb, kc := testKey(t), testKey(t), testKey(t)
-	policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb), record.KeyOf(kc)}}
-	ra := newFake(ka, policy)
-	for i := range 100 {
-		ra.put([]byte("v"), fmt.Sprintf("/x/%d", i))
-	}
-	b := start(t, "b", newFake(kb, policy), Options{})
-	// c says that it has other blocks, and never answers a pull.
-	c := rawPeer(t, kc)
-	pulled := make(chan struct{}, 16)
-	c.SetStreamHandler(protoSync, func(s network.Stream) {
-		f := codec.NewConn(s, nil)
-		err := errors.Join(f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork}).Encode()), f.Write(codec.FrameDigest, codec.DigestNote{Digest: [32]byte{1}}.Encode()))
-		for err == nil {
-			var kind byte
-			kind, _, err = f.Read(time.Minute)
-			if kind == codec.FramePull {
-				pulled <- struct{}{}
-			}
+	virtual(t, func(t *testing.T) {
+		ka, kb, kc := testKey(t), testKey(t), testKey(t)
+		policy := &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kb), record.KeyOf(kc)}}
+		ra := newFake(ka, policy)
+		for i := range 100 {
+			ra.put([]byte("v"), fmt.Sprintf("/x/%d", i))
 		}
+		b := start(t, "b", newFake(kb, policy), Options{})
+		// c says that it has other blocks, and never answers a pull.
+		c := rawPeer(t, kc)
+		pulled := make(chan struct{}, 16)
+		c.SetStreamHandler(protoSync, func(s network.Stream) {
+			f := codec.NewConn(s, nil)
+			err := errors.Join(f.Write(codec.FrameHello, (&codec.Hello{Network: testNetwork}).Encode()), f.Write(codec.FrameDigest, codec.DigestNote{Digest: [32]byte{1}}.Encode()))
+			for err == nil {
+				var kind byte
+				kind, _, err = f.Read(time.Minute)
+				if kind == codec.FramePull {
+					pulled <- struct{}{}
+				}
+			}
+		})
+		meet(t, c, b)
+		<-pulled
+		a := start(t, "a", ra, Options{Bootstrap: b.node.Addrs()})
+		eventuallyIn(t, 30*time.Second, equal(a, b), "b gets the blocks from a")
 	})
-	meet(t, c, b)
-	<-pulled
-	a := start(t, "a", ra, Options{Bootstrap: b.node.Addrs()})
-	eventuallyIn(t, 30*time.Second, equal(a, b), "b gets the blocks from a")
 }
 
 func TestSlowReplicaHoldsTheSenderBack(t *testing.T) {

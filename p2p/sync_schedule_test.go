@@ -18,20 +18,18 @@ import (
 )
 
 func TestIdlePairIsCheap(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("it counts the bytes of 12 s")
-	}
-	a, b := pair(t, nil)
-	a.publish([]byte("v"), "/x")
-	eventually(t, func() bool { return a.node.Peers()[0].Equal && b.node.Peers()[0].Equal }, "equal")
-	began := a.node.received.Load() + b.node.received.Load()
-	time.Sleep(12 * time.Second)
-	perSecond := (a.node.received.Load() + b.node.received.Load() - began) / 12
-	t.Logf("%d bytes/s", perSecond)
-	if perSecond > 100 {
-		t.Errorf("idle traffic %d bytes/s, want under 100", perSecond)
-	}
+	virtual(t, func(t *testing.T) {
+		a, b := pair(t, nil)
+		a.publish([]byte("v"), "/x")
+		eventually(t, func() bool { return a.node.Peers()[0].Equal && b.node.Peers()[0].Equal }, "equal")
+		began := a.node.received.Load() + b.node.received.Load()
+		time.Sleep(12 * time.Second)
+		perSecond := (a.node.received.Load() + b.node.received.Load() - began) / 12
+		t.Logf("%d bytes/s", perSecond)
+		if perSecond > 100 {
+			t.Errorf("idle traffic %d bytes/s, want under 100", perSecond)
+		}
+	})
 }
 
 // TestEqualDigestsAreAllThatIsSaid: two members with the same blocks exchange their digests, under 200 bytes, and nothing else.
@@ -99,43 +97,44 @@ func TestEqualDigestsAreAllThatIsSaid(t *testing.T) {
 // TestG11_SlowMemberHoldsUpNobody: a new host has begun to sync with a member behind a slow line. What another one has comes
 // before the slow one is done, and in the end all of it is there.
 func TestG11_SlowMemberHoldsUpNobody(t *testing.T) {
-	t.Parallel()
-	keys := []ed25519.PrivateKey{testKey(t), testKey(t), testKey(t)}
-	policy := &fakePolicy{Number: 1}
-	for _, k := range keys {
-		policy.Keys = append(policy.Keys, record.KeyOf(k))
-	}
-	slow, fast := newFake(keys[0], policy), newFake(keys[1], policy)
-	slow.line = syncSlice / 5
-	const blocks = 20
-	value := bytes.Repeat([]byte("v"), 1500)
-	for i := range blocks {
-		var paths []string // a frame for each block
-		for j := range 170 {
-			paths = append(paths, fmt.Sprintf("/slow/%d/%d", i, j))
+	virtual(t, func(t *testing.T) {
+		keys := []ed25519.PrivateKey{testKey(t), testKey(t), testKey(t)}
+		policy := &fakePolicy{Number: 1}
+		for _, k := range keys {
+			policy.Keys = append(policy.Keys, record.KeyOf(k))
 		}
-		slow.put(value, paths...)
-	}
-	fast.put([]byte("v"), "/fast")
-	s := start(t, "slow", slow, Options{})
-	late := start(t, "late", newFake(keys[2], policy), Options{Bootstrap: s.node.Addrs()})
-	from := func(origin *fakeReplica) (n int) {
-		late.mu.Lock()
-		defer late.mu.Unlock()
-		for c, held := range late.chains {
-			if c.origin == origin.self {
-				n += len(held)
+		slow, fast := newFake(keys[0], policy), newFake(keys[1], policy)
+		slow.line = syncSlice / 5
+		const blocks = 20
+		value := bytes.Repeat([]byte("v"), 1500)
+		for i := range blocks {
+			var paths []string // a frame for each block
+			for j := range 170 {
+				paths = append(paths, fmt.Sprintf("/slow/%d/%d", i, j))
 			}
+			slow.put(value, paths...)
 		}
-		return n
-	}
-	eventually(t, func() bool { return from(slow) > 0 }, "the sync with the slow one has begun")
-	start(t, "fast", fast, Options{Bootstrap: late.node.Addrs()})
-	eventually(t, func() bool { return from(fast) > 0 }, "the block of the fast one")
-	if n := from(slow); n == blocks {
-		t.Errorf("the fast one had to wait for all %d blocks of the slow one", n)
-	}
-	eventually(t, func() bool { return from(slow) == blocks }, "all blocks of the slow one")
+		fast.put([]byte("v"), "/fast")
+		s := start(t, "slow", slow, Options{})
+		late := start(t, "late", newFake(keys[2], policy), Options{Bootstrap: s.node.Addrs()})
+		from := func(origin *fakeReplica) (n int) {
+			late.mu.Lock()
+			defer late.mu.Unlock()
+			for c, held := range late.chains {
+				if c.origin == origin.self {
+					n += len(held)
+				}
+			}
+			return n
+		}
+		eventually(t, func() bool { return from(slow) > 0 }, "the sync with the slow one has begun")
+		start(t, "fast", fast, Options{Bootstrap: late.node.Addrs()})
+		eventually(t, func() bool { return from(fast) > 0 }, "the block of the fast one")
+		if n := from(slow); n == blocks {
+			t.Errorf("the fast one had to wait for all %d blocks of the slow one", n)
+		}
+		eventually(t, func() bool { return from(slow) == blocks }, "all blocks of the slow one")
+	})
 }
 
 // TestWriteCostsTheSameInALargeNetwork: however many members there are, a change is hinted to some of them.

@@ -64,7 +64,7 @@ var below = map[string][]string{
 	"crdtstore/chunks":     {"crdtstore/disk", "crdtstore/record"},
 	"crdtstore/record":     {"crdtstore/record"},
 	"crdtstore/fault":      {},
-	"p2p":                  {"p2p", "p2p/limits", "crdtstore/record", "crdtstore/fault", "p2p/internal/codec", "p2p/internal/addrbook", "p2p/internal/nethost", "p2p/internal/dedup", "p2p/internal/dial", "p2p/internal/flow", "p2p/internal/mailbox", "p2p/internal/pending"},
+	"p2p":                  {"p2p", "p2p/limits", "crdtstore/record", "crdtstore/fault", "p2p/internal/codec", "p2p/internal/addrbook", "p2p/internal/nethost", "p2p/internal/dedup", "p2p/internal/dial", "p2p/internal/flow", "p2p/internal/mailbox", "p2p/internal/pending", "test/wire"},
 	"p2p/limits":           {},
 	"sync/mirror":          {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault", "sync/mirror/internal/layout", "sync/mirror/internal/filter", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "sync/mirror/internal/rootdir", "sync/mirror/internal/statedir", "sync/mirror/internal/displaced", "sync/mirror/internal/step", "sync/mirror/internal/desired", "sync/mirror/internal/twins", "sync/mirror/internal/mounts", "sync/mirror/internal/dirwatch", "sync/mirror/internal/sandbox", "sync/mirror/internal/inbox", "sync/mirror/internal/check"},
 	"sync/pause":           {},
