@@ -112,8 +112,8 @@ func TestOneRunForTriggersThatRunAlone(t *testing.T) {
 	other := one
 	other.Name = "b"
 	b := newBench(t, quick, one, other)
+	b.r.Notify(1, changes("/p/a")) // first: one of them could begin before the other one is told
 	b.start()
-	b.r.Notify(1, changes("/p/a"))
 	b.eventually("both", func() bool { return len(b.dones()) == len("a:1 b:1") })
 	if got := b.output(); got != "x\n" {
 		t.Errorf("it ran more than once: %q", got)

@@ -80,11 +80,11 @@ func TestCommandRunsOnceWhenAllMirrorsAreComplete(t *testing.T) {
 
 // A command that reads which mirror it runs for runs for each, also if a script does so.
 func TestCommandThatAsksForItsMirrorRunsForEach(t *testing.T) {
-	t.Parallel()
 	script := filepath.Join(t.TempDir(), "copy")
 	if err := os.WriteFile(script, []byte("#!/bin/sh\necho $SYNCAGENT_DIR >> $1\n"), 0o700); err != nil { //nolint:gosec // it is run
 		t.Fatal(err)
 	}
+	t.Parallel() // only now: the child of another test could inherit the open script, which then cannot be run
 	for _, command := range []string{"echo $SYNCAGENT_DIR >> OUT", script + " OUT", "sh " + script + " OUT"} {
 		r, out := inRound(t, Spec{Command: command}, Spec{Command: command})
 		for _, one := range r {

@@ -137,12 +137,10 @@ func TestChangesAreCoalescedAndRunsDoNotOverlap(t *testing.T) {
 	b.start()
 	const n = 60
 	for i := range n {
+		before := b.r.Status()[0].Runs
 		b.r.Notify(uint64(i+1), []Change{{Path: fmt.Sprintf("/p/%02d", i)}})
-		if i%10 == 0 {
-			at := b.r.Status()[0].Runs
-			if i > 0 {
-				b.eventually("another run", func() bool { return b.r.Status()[0].Runs > at })
-			}
+		if i%10 == 0 && i > 0 {
+			b.eventually("another run", func() bool { return b.r.Status()[0].Runs > before })
 		}
 	}
 	b.eventually("all seen", func() bool { return strings.HasSuffix(b.dones(), fmt.Sprint(":", n)) })
@@ -263,7 +261,7 @@ func TestCommandsThatDoNotReadOrLeaveChildrenSucceed(t *testing.T) {
 	for i := range 5000 { // more than a pipe holds
 		many = append(many, Change{Path: fmt.Sprintf("/p/%0100d", i), Write: fmt.Sprintf("%085d", i)})
 	}
-	b := newBench(t, quick, Spec{Path: "/", Command: `exec true`}, Spec{Path: "/", Command: `sleep 20 & echo $! > OUT`})
+	b := newBench(t, quick, Spec{Path: "/", Command: `exec true`}, Spec{Path: "/", Command: `sleep 300 & echo $! > OUT`})
 	b.r.Notify(1, many)
 	if err := b.r.RunPending(context.Background(), b.seen); err != nil {
 		t.Fatal(err)

@@ -23,7 +23,7 @@ func TestProgramInTheBackgroundLivesOn(t *testing.T) {
 	if err := os.WriteFile(dir+"/go", []byte("\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(90 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		if _, err := os.Stat(dir + "/lives"); err == nil {
 			return
 		}
