@@ -51,7 +51,8 @@ type Mirror struct {
 
 	awaitsValue bool        // see AwaitValue
 	endReports  func()      // of Serve
-	superseded  atomic.Bool // it has stopped, and only reports
+	superseded  atomic.Bool // it has stopped, and only reports until it is relieved
+	predecessor *Mirror     // see TakeOver
 }
 
 // Setup is what a mirror needs besides its settings.

@@ -62,11 +62,14 @@ func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 
 // AwaitValue says, before Serve, that the prefix may turn out to be a single value, for which another mirror will take over. Until it
 // has files, this one counts as a mirror of that value that is not there yet. If Serve ends with ErrSuperseded, the reports go on until
-// end is called: a write that waits for mirrors would find none in between.
+// the agent knows the other mirror (see TakeOver) or end is called: a write that waits for mirrors would find none in between.
 func (one *Mirror) AwaitValue() (end func()) {
 	one.awaitsValue, one.endReports = true, func() {}
 	return func() { one.endReports() }
 }
+
+// TakeOver says, before Serve, that this mirror takes the place of one that has ended with ErrSuperseded. That may be nil.
+func (one *Mirror) TakeOver(from *Mirror) { one.predecessor = from }
 
 // withoutWaves lets changes go live at once from now on, and says so if the mirror has waves.
 func (one *Mirror) withoutWaves(why string) {
@@ -137,6 +140,9 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		switch e := kv.ErrorOf(err); {
 		case e == nil:
 			accepted, warned = true, false
+			if one.predecessor != nil {
+				one.predecessor.relieved.Store(true) // if its report were cut short, the agent would take it for gone
+			}
 		case ctx.Err() != nil:
 			continue
 		case e.Code == api.CodeUnreachable, e.Code == api.CodeStopping:
@@ -171,7 +177,7 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 			}
 		}
 	}
-	if endedOnPurpose(ctx) {
+	if endedOnPurpose(ctx) || one.superseded.Load() {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
 		r.Ended = true

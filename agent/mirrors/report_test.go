@@ -101,3 +101,46 @@ func TestG14_ServiceKeepsItsWavesWhileReportsAreRefused(t *testing.T) {
 		}
 	})
 }
+
+// A write that waits for mirrors finds one at every moment, however long the mirror of a single value takes to start.
+func TestSupersededMirrorReportsUntilTheAgentKnowsTheNextOne(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		services, err := newServices(nil, "", quiet())
+		if err != nil {
+			t.Fatal(err)
+		}
+		agent := &client.Client{Mirrors: agentSocket{set: &Set{services: services}}}
+		var serving sync.WaitGroup
+		t.Cleanup(serving.Wait)
+		newMirror := func() *Mirror {
+			m, err := mirror.New(&restartingAgent{}, mirror.Options{Prefix: "/p", Dir: t.TempDir(), StateDir: t.TempDir(), Log: quiet()})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return &Mirror{Mirror: m, mode: string(mirror.ModePull), log: quiet()}
+		}
+		requireOnly := func(one *Mirror) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			services.mu.Lock()
+			defer services.mu.Unlock()
+			for _, known := range services.list {
+				if known.status.GetDir() != one.Status().Dir || !known.gone.IsZero() {
+					t.Errorf("the agent knows %v", known.status)
+				}
+			}
+			if len(services.list) != 1 {
+				t.Errorf("the agent knows %d mirrors", len(services.list))
+			}
+		}
+		empty, next := newMirror(), newMirror()
+		defer empty.AwaitValue()()
+		ctx, stop := context.WithCancelCause(t.Context())
+		time.AfterFunc(time.Second, func() { stop(ErrSuperseded) })
+		_ = empty.Serve(ctx, agent)
+		requireOnly(empty)
+		next.TakeOver(empty)
+		serving.Go(func() { _ = next.Serve(t.Context(), agent) })
+		requireOnly(next)
+	})
+}

@@ -22,8 +22,8 @@ import (
 // startWait is how long a service manager waits for the files of a mirror. A host must start although its agent has none yet.
 const startWait = 20 * time.Second
 
-// followPrefix keeps a directory, or the file of a single value, until ctx ends.
-func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, prefix, dir string, f mirrorOptions) error {
+// followPrefix keeps a directory, or the file of a single value, until ctx ends. Before is the mirror that it replaces, or nil.
+func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, prefix, dir string, f mirrorOptions, before *mirrors.Mirror) error {
 	defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
 	set, s, err := mirrorSettings(env, prefix, dir, f)
 	if err != nil {
@@ -43,6 +43,7 @@ func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, pref
 	if err != nil {
 		return err
 	}
+	m.TakeOver(before)
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
 	serving, stop := context.WithCancelCause(ctx)
@@ -60,8 +61,7 @@ func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, pref
 	if err := serveMirror(serving, env, client, m); err != nil || !errors.Is(context.Cause(serving), mirrors.ErrSuperseded) {
 		return err
 	}
-	defer time.AfterFunc(handOver, endReports).Stop()
-	return followPrefix(ctx, env, client, prefix, dir, f)
+	return followPrefix(ctx, env, client, prefix, dir, f, m)
 }
 
 // followTemplate keeps the file of a template until ctx ends.

@@ -124,7 +124,7 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 		mirrors.ForFiles(client)
 	}
 	if !f.once && !f.dryRun && f.service == "" {
-		return followPrefix(ctx, env, client, prefix, dir, f)
+		return followPrefix(ctx, env, client, prefix, dir, f, nil)
 	}
 	if f.service != "" {
 		return startMirrorService(ctx, env, client, prefix, dir, f)

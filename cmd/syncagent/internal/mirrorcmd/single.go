@@ -91,7 +91,4 @@ func awaitSingle(ctx context.Context, client *client.Client, m *mirrors.Mirror) 
 	return false
 }
 
-const (
-	singlePoll = 200 * time.Millisecond
-	handOver   = time.Second // for the mirror of the value to report to the agent, before the empty one stops doing so
-)
+const singlePoll = 200 * time.Millisecond
