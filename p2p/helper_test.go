@@ -319,9 +319,10 @@ func sneakStream(t *testing.T, from, to *agent, proto protocol.ID) (*codec.Conn,
 	return f, s
 }
 
-// meet connects a raw peer to an agent. One that has just begun to run may still refuse it, which the peer learns later.
+// meet connects a raw peer to an agent. It first waits until that runs: after a refusal, libp2p dials no more for five seconds.
 func meet(t *testing.T, x host.Host, a *agent) {
 	t.Helper()
+	eventually(t, a.node.gate.admits, "%s runs", a.name)
 	eventually(t, func() bool {
 		return x.Connect(t.Context(), addrInfo(t, a.node.Addrs()[0])) == nil && a.node.session(x.ID()) != nil
 	}, "x connects")

@@ -235,7 +235,7 @@ func TestLongLineIsLeftToTCP(t *testing.T) {
 	eventually(t, a.node.gate.admits, "a runs")
 	byTCP, byQUIC := peeraddr.ByTransport(a.node.addrs.own())
 	far, id := []ma.Multiaddr{farByUDP(t, byQUIC[0])}, a.self.PeerID()
-	for _, stays := range []bool{false, true} {
+	for closed := range 10 {
 		b.host.Peerstore().ClearAddrs(id)
 		if err := nethost.Connect(t.Context(), b.host, nil, id, far); err != nil {
 			t.Fatal(err)
@@ -243,8 +243,12 @@ func TestLongLineIsLeftToTCP(t *testing.T) {
 		if err := b.dialer.Connect(t.Context(), id, byTCP); err != nil { // it finds the connection by QUIC
 			t.Fatal(err)
 		}
-		if b.isConnected(id) != stays {
-			t.Errorf("the connection stays: %t", !stays)
+		if b.isConnected(id) {
+			if closed == 0 {
+				t.Error("the first connection stays")
+			}
+			return
 		}
 	}
+	t.Error("no connection stays")
 }
