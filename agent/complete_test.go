@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"bytes"
 	"errors"
 	"strconv"
 	"testing"
@@ -50,6 +51,7 @@ func TestMirrorsLearnWhichWritesAreComplete(t *testing.T) {
 	}
 	one := []*apiv1.Op{{Op: &apiv1.Op_Put{Put: &apiv1.PutRequest{Path: "/p/a"}}}}
 	two := []*apiv1.Op{one[0], {Op: &apiv1.Op_Put{Put: &apiv1.PutRequest{Path: "/other"}}}}
+	large := make([]byte, record.MaxInlineValue+1)
 	source := mirrors.Source{Client: a.client.Client()}
 	var last record.Version
 	for signer, c := range map[string]*client.Client{"agent": source.Client, "client": source.Client.WithKey(key, "")} {
@@ -62,6 +64,8 @@ func TestMirrorsLearnWhichWritesAreComplete(t *testing.T) {
 			{"write of two paths", func() error { _, err := c.Write(ctx, two, nil); return err }, true},
 			{"part", func() error { _, err := c.WritePart(ctx, two, nil, false); return err }, false},
 			{"last part", func() error { _, err := c.WritePart(ctx, one, nil, true); return err }, true},
+			{"large value", func() error { _, err := c.Write(ctx, one, bytes.NewReader(large)); return err }, false},
+			{"large last part", func() error { _, err := c.WritePart(ctx, one, bytes.NewReader(large), true); return err }, true},
 			{"delete", func() error { _, err := c.Delete(ctx, "/p/a"); return err }, false},
 			{"batch of one path", func() error { _, err := c.Batch(ctx, client.Put("/p/a", nil)); return err }, true},
 			{"call of Batch", func() error {

@@ -16,8 +16,8 @@ const UnknownField = "the request has a field that this agent does not know"
 // show. That differs from what it shows otherwise while a rollout has reached the host.
 const FilesHeader = "Syncagent-Files"
 
-// CompleteHeader says, with true or false, whether the write of a Put, Delete or Batch is complete: no other write belongs with it, so the
-// default debounce does not delay commands. Without it only a small Batch is. It is no field because older agents would refuse that.
+// CompleteHeader says, with true or false, whether the write of a Put, Upload, Delete or Batch is complete: no other write belongs with it, so
+// the default debounce does not delay commands. Without it only a small Batch is. It is no field because older agents would refuse that.
 const CompleteHeader = "Syncagent-Complete"
 
 // Complete returns what the value of a CompleteHeader says, or unsaid if that is neither true nor false.

@@ -128,7 +128,7 @@ func (s signing) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreRe
 		return nil, err
 	}
 	defer value.Close() //nolint:errcheck // read only
-	w, err := s.upload(ctx, &apiv1.PutRequest{Path: r.Msg.GetPath(), Mode: e.Mode, IfVersion: r.Msg.GetIfVersion()}, value, true)
+	w, err := s.upload(ctx, &apiv1.PutRequest{Path: r.Msg.GetPath(), Mode: e.Mode, IfVersion: r.Msg.GetIfVersion()}, value, true, false)
 	if err != nil {
 		return nil, err
 	}
@@ -137,10 +137,10 @@ func (s signing) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreRe
 
 // upload writes one path with what r returns, of any size. Narrow keeps the path's mode if the new one would let more users read it.
 // When somebody else writes the path meanwhile, a large value is sent again if r is an io.Seeker that can return to where it is.
-func (s signing) upload(ctx context.Context, put *apiv1.PutRequest, r io.Reader, narrow bool) (*apiv1.WriteResponse, error) {
+func (s signing) upload(ctx context.Context, put *apiv1.PutRequest, r io.Reader, narrow, complete bool) (*apiv1.WriteResponse, error) {
 	s, ok := s.loaded()
 	if !ok {
-		return (&Client{KV: s.KVClient}).Upload(ctx, put, r)
+		return (&Client{KV: s.KVClient}).upload(ctx, put, r, complete)
 	}
 	drafts, err := draftsOf([]*apiv1.Op{{Op: &apiv1.Op_Put{Put: put}}}, time.Now())
 	if err != nil {
@@ -152,7 +152,7 @@ func (s signing) upload(ctx context.Context, put *apiv1.PutRequest, r io.Reader,
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	drafts[0].narrow = narrow || put.GetNarrow()
+	drafts[0].narrow, drafts[0].complete = narrow || put.GetNarrow(), complete
 	if n <= wire.MaxInlineValue {
 		drafts[0].Value = first.Bytes()
 		return s.relay(ctx, drafts)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"strconv"
 	"strings"
 	"time"
 
@@ -157,22 +158,21 @@ func (c *Client) Batch(ctx context.Context, ops ...Op) (version string, err erro
 // Write makes one atomic write of messages of the API, which Put, Delete and Batch make of Go values. Content is nil, or the value of
 // the only op, of any size: if it fails, nothing is written.
 func (c *Client) Write(ctx context.Context, ops []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error) {
-	if content == nil {
-		return c.queue.write(ctx, c, &apiv1.BatchRequest{Ops: ops})
-	}
-	if len(ops) != 1 || ops[0].GetPut() == nil {
-		return nil, api.Errorf(api.CodeBadRequest, "content is for a single put")
-	}
-	return c.Upload(ctx, ops[0].GetPut(), content)
+	return c.WritePart(ctx, ops, content, len(ops) > 1)
 }
 
 // WritePart is Write for one of the writes of a change, such as an import. The last one is complete: the default debounce does not delay
-// the commands of mirrors after it. Write takes several operations for complete, but not a single one, and no write with content.
+// the commands of mirrors after it. Write takes several operations for complete, but not a single one.
 func (c *Client) WritePart(ctx context.Context, ops []*apiv1.Op, content io.Reader, last bool) (*apiv1.WriteResponse, error) {
-	if content != nil || last == (len(ops) > 1) {
-		return c.Write(ctx, ops, content)
+	switch {
+	case content == nil && last == (len(ops) > 1):
+		return c.queue.write(ctx, c, &apiv1.BatchRequest{Ops: ops})
+	case content == nil:
+		return sendAs(ctx, c, &apiv1.BatchRequest{Ops: ops}, last) // a shared request has no place to say it
+	case len(ops) != 1 || ops[0].GetPut() == nil:
+		return nil, api.Errorf(api.CodeBadRequest, "content is for a single put")
 	}
-	return sendAs(ctx, c, &apiv1.BatchRequest{Ops: ops}, last) // a shared request has no place to say it
+	return c.upload(ctx, ops[0].GetPut(), content, last)
 }
 
 // write is WritePart for Go values. It waits for other agents if an option says so.
@@ -229,12 +229,18 @@ func (c *Client) written(ctx context.Context, w *apiv1.WriteResponse, ops ...Op)
 
 // Upload writes one path with what r returns, of any size. Put has no value.
 func (c *Client) Upload(ctx context.Context, put *apiv1.PutRequest, r io.Reader) (*apiv1.WriteResponse, error) {
+	return c.upload(ctx, put, r, false)
+}
+
+// upload is Upload for a write that is complete, or is not: see api.CompleteHeader.
+func (c *Client) upload(ctx context.Context, put *apiv1.PutRequest, r io.Reader, complete bool) (*apiv1.WriteResponse, error) {
 	if own, ok := c.KV.(signing); ok {
-		return own.upload(ctx, put, r, false)
+		return own.upload(ctx, put, r, false, complete)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // an upload that failed here leaves nothing there
 	stream := c.KV.Upload(ctx)
+	stream.RequestHeader().Set(api.CompleteHeader, strconv.FormatBool(complete))
 	err := stream.Send(&apiv1.UploadRequest{Put: put})
 	if err == nil {
 		err = eachChunk(r, func(chunk []byte) error { return stream.Send(&apiv1.UploadRequest{Data: chunk}) })

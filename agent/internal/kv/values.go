@@ -98,6 +98,7 @@ func (s *Service) Upload(ctx context.Context, stream *connect.ClientStream[apiv1
 	case in.signed != nil:
 		return nil, BadRequest("the first message brought no permit")
 	}
+	op.Complete = api.Complete(stream.RequestHeader().Get(api.CompleteHeader), false)
 	return Respond(s.write(ctx, []crdtstore.Op{op}))
 }
 

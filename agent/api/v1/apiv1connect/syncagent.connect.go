@@ -149,7 +149,7 @@ type KVClient interface {
 	// Delete removes one path.
 	Delete(context.Context, *connect.Request[v1.DeleteRequest]) (*connect.Response[v1.WriteResponse], error)
 	// Batch makes all its changes as one atomic write, or none of them. The default debounce of mirrors does not delay one of up to
-	// 256 paths and 2 MiB. The header Syncagent-Complete, true or false, decides that, also for Put and Delete.
+	// 256 paths and 2 MiB. The header Syncagent-Complete, true or false, decides that, also for Put, Upload and Delete.
 	Batch(context.Context, *connect.Request[v1.BatchRequest]) (*connect.Response[v1.WriteResponse], error)
 	// Watch streams the present state, then EVENT_TYPE_SYNCED, then every change, until the caller leaves. With a
 	// cursor it streams what happened since, or EVENT_TYPE_RESET and the present state if the cursor is of no use.
@@ -401,7 +401,7 @@ type KVHandler interface {
 	// Delete removes one path.
 	Delete(context.Context, *connect.Request[v1.DeleteRequest]) (*connect.Response[v1.WriteResponse], error)
 	// Batch makes all its changes as one atomic write, or none of them. The default debounce of mirrors does not delay one of up to
-	// 256 paths and 2 MiB. The header Syncagent-Complete, true or false, decides that, also for Put and Delete.
+	// 256 paths and 2 MiB. The header Syncagent-Complete, true or false, decides that, also for Put, Upload and Delete.
 	Batch(context.Context, *connect.Request[v1.BatchRequest]) (*connect.Response[v1.WriteResponse], error)
 	// Watch streams the present state, then EVENT_TYPE_SYNCED, then every change, until the caller leaves. With a
 	// cursor it streams what happened since, or EVENT_TYPE_RESET and the present state if the cursor is of no use.

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -51,6 +50,7 @@ type Importer struct {
 
 	waits   map[string]incoming   // small values that were not compared yet, by path: of two for one path the later counts
 	bytes   int                   // of their content
+	pending *largePut             // a large file that differs, and is written before the next change; may be nil
 	rest    map[[16]byte]struct{} // for --delete: hashes of the paths that the store had at the start, and the input did not have so far
 	empty   bool                  // the input had no values so far
 	tools   map[string]bool       // whether the store has something below a name as tools give it to their own files
@@ -95,6 +95,7 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	}
 	i.bar = i.writer.NewProgress("importing", "files")
 	defer i.bar.End()
+	defer i.dropPending()
 	if i.bar != nil && !i.stream { // counting reads all directories
 		i.bar.Set(0, in.Count())
 	}
@@ -110,6 +111,9 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	}
 	if err == nil && i.Delete {
 		err = i.deleteRest(ctx)
+	}
+	if err == nil {
+		err = i.sendPending(ctx, true)
 	}
 	if err != nil {
 		return err
@@ -258,6 +262,9 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 			i.report.Unchanged++
 			continue
 		}
+		if err := i.sendPending(ctx, false); err != nil {
+			return err
+		}
 		i.report.Written++
 		i.modes.add(path, v.Value, old.mode, next.mode)
 		if err := i.writer.Change(ctx, "put", path, len(v.content), PutOps(put)[0]); err != nil {
@@ -267,88 +274,6 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 	i.bytes = 0
 	clear(i.waits)
 	return nil
-}
-
-// putLarge writes a file over 256 KiB by itself, after the files before it. A file over the agent's limit is left out. If the store may
-// have the same content, the file is compared first. A stream can be read only once: it is compared while it is sent, and the upload is
-// cancelled at its end.
-func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, value io.Reader) error {
-	if i.writer.hold {
-		return api.Errorf(api.CodeTooLarge, "%s: files of a rollout have at most %d bytes", v.Name, record.MaxInlineValue).
-			WithHint("`syncagent put` writes larger ones, for all hosts at once")
-	}
-	if err := i.compareBatch(ctx); err != nil {
-		return err
-	}
-	have, err := i.ask(ctx, []string{path})
-	if err != nil {
-		return err
-	}
-	old, put, content := have[path], &apiv1.PutRequest{Path: path}, value
-	file, again := value.(io.Seeker)
-	next := after(put, v, old, old.sum)
-	if next == old && old != (shown{}) {
-		content = &unlessSame{Reader: value, sum: old.sum}
-		if again || i.DryRun {
-			_, err = io.Copy(io.Discard, content)
-			content = value
-		}
-		if err == nil && again {
-			_, err = file.Seek(0, io.SeekStart)
-		}
-		if err != nil && !errors.Is(err, errUnchanged) {
-			return i.unreadable(path, v, err)
-		}
-	}
-	if err == nil {
-		i.writer.Announce("put", path)
-		if !i.DryRun {
-			err = i.writer.putLarge(ctx, put, content)
-		}
-	}
-	switch {
-	case err == nil:
-		i.report.Written++
-		i.modes.add(path, v, old.mode, next.mode)
-	case errors.Is(err, errUnchanged):
-		i.report.Unchanged++
-		return nil
-	case api.CodeOf(err) == api.CodeTooLarge:
-		return i.skip(path, v.Name, api.ErrorOf(err))
-	}
-	return err
-}
-
-var errUnchanged = errors.New("the store shows it already")
-
-// unlessSame reads a large value, and returns errUnchanged at its end if the store has the same value. The store identifies a large
-// value by the hash of its chunk list, which is sum.
-type unlessSame struct {
-	io.Reader
-	sum  [sha256.Size]byte
-	list record.ChunkList
-	rest []byte // unread part of a chunk
-}
-
-func (u *unlessSame) Read(p []byte) (int, error) {
-	if len(u.rest) == 0 {
-		var err error
-		u.rest, err = record.ReadChunk(u.Reader)
-		if err != nil {
-			return 0, err
-		}
-		if len(u.rest) == 0 {
-			if sha256.Sum256(u.list.Encode()) == u.sum {
-				return 0, errUnchanged
-			}
-			return 0, io.EOF
-		}
-		u.list.Size += uint64(len(u.rest))
-		u.list.Chunks = append(u.list.Chunks, record.ChunkID(u.rest))
-	}
-	n := copy(p, u.rest)
-	u.rest = u.rest[n:]
-	return n, nil
 }
 
 // link imports a file of an archive whose content came before under another name. The store has it by now.
@@ -405,11 +330,18 @@ func (i *Importer) below(ctx context.Context, fn func(path string)) error {
 func (i *Importer) deleteRest(ctx context.Context) error {
 	var gone []string
 	err := i.below(ctx, func(path string) {
-		left := slices.ContainsFunc(i.skipped, func(s string) bool { return record.Covers(s, path) })
-		if _, rest := i.rest[hashOf(path)]; rest && !left {
+		if _, rest := i.rest[hashOf(path)]; rest {
 			gone = append(gone, path)
 		}
 	})
+	left := func(path string) bool {
+		return slices.ContainsFunc(i.skipped, func(s string) bool { return record.Covers(s, path) })
+	}
+	gone = slices.DeleteFunc(gone, left)
+	if err == nil && len(gone) > 0 {
+		err = i.sendPending(ctx, false)
+		gone = slices.DeleteFunc(gone, left) // the agent may have refused it
+	}
 	if err != nil {
 		return err
 	}

@@ -171,12 +171,12 @@ func (w *Writer) Add(ctx context.Context, path string, size int, op *apiv1.Op) e
 	return nil
 }
 
-// putLarge writes a value over 256 KiB, after the collected changes.
-func (w *Writer) putLarge(ctx context.Context, put *apiv1.PutRequest, content io.Reader) error {
+// putLarge writes a value over 256 KiB, after the collected changes. Last says that no change follows.
+func (w *Writer) putLarge(ctx context.Context, put *apiv1.PutRequest, content io.Reader, last bool) error {
 	if err := w.Flush(ctx); err != nil {
 		return err
 	}
-	_, err := w.send(ctx, PutOps(put), content, false)
+	_, err := w.send(ctx, PutOps(put), content, last)
 	return err
 }
 

@@ -1,0 +1,152 @@
+package writer
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"io"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/crdtstore/record"
+)
+
+// putLarge writes a file over 256 KiB by itself, after the files before it. A file over the agent's limit is left out. If the store may
+// have the same content, the file is compared first. A stream can be read only once: it is compared while it is sent, and the upload is
+// cancelled at its end. A file of a directory stays pending until the next change or the end of the import, since its write has to say
+// whether it is the last one.
+func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, value io.Reader) error {
+	if i.writer.hold {
+		return api.Errorf(api.CodeTooLarge, "%s: files of a rollout have at most %d bytes", v.Name, record.MaxInlineValue).
+			WithHint("`syncagent put` writes larger ones, for all hosts at once")
+	}
+	if err := i.compareBatch(ctx); err != nil {
+		return err
+	}
+	have, err := i.ask(ctx, []string{path})
+	if err != nil {
+		return err
+	}
+	old, put, content := have[path], &apiv1.PutRequest{Path: path}, value
+	file, again := value.(io.Seeker)
+	next := after(put, v, old, old.sum)
+	if next == old && old != (shown{}) {
+		content = &unlessSame{Reader: value, sum: old.sum}
+		if again || i.DryRun {
+			_, err = io.Copy(io.Discard, content)
+			content = value
+		}
+		if err == nil && again {
+			_, err = file.Seek(0, io.SeekStart)
+		}
+		if err != nil && !errors.Is(err, errUnchanged) {
+			return i.unreadable(path, v, err)
+		}
+	}
+	if errors.Is(err, errUnchanged) {
+		i.report.Unchanged++
+		return nil
+	}
+	if err := i.sendPending(ctx, false); err != nil {
+		return err
+	}
+	l := &largePut{put: put, value: v, oldMode: old.mode, mode: next.mode}
+	l.file = duplicate(content)
+	if l.file == nil {
+		return i.sendLarge(ctx, l, content, false)
+	}
+	i.pending = l
+	return nil
+}
+
+// largePut is the write of a value over 256 KiB.
+type largePut struct {
+	put           *apiv1.PutRequest
+	value         *convert.Value
+	oldMode, mode uint32
+	file          *os.File // its content, while it is pending
+}
+
+// duplicate returns a file that stays open after the input has closed content. It returns nil if content is no file, or on an error.
+func duplicate(content io.Reader) *os.File {
+	f, ok := content.(*os.File)
+	if !ok {
+		return nil
+	}
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return nil
+	}
+	return os.NewFile(uintptr(fd), f.Name())
+}
+
+// sendPending writes the pending file, if there is one. Last says that no change follows.
+func (i *Importer) sendPending(ctx context.Context, last bool) error {
+	if i.pending == nil {
+		return nil
+	}
+	defer i.dropPending()
+	return i.sendLarge(ctx, i.pending, i.pending.file, last)
+}
+
+func (i *Importer) dropPending() {
+	if i.pending != nil {
+		_ = i.pending.file.Close() // it was only read
+		i.pending = nil
+	}
+}
+
+func (i *Importer) sendLarge(ctx context.Context, l *largePut, content io.Reader, last bool) (err error) {
+	path := l.put.GetPath()
+	i.writer.Announce("put", path)
+	if !i.DryRun {
+		err = i.writer.putLarge(ctx, l.put, content, last)
+	}
+	switch {
+	case err == nil:
+		i.report.Written++
+		i.modes.add(path, l.value, l.oldMode, l.mode)
+	case errors.Is(err, errUnchanged):
+		i.report.Unchanged++
+		return nil
+	case api.CodeOf(err) == api.CodeTooLarge:
+		return i.skip(path, l.value.Name, api.ErrorOf(err))
+	}
+	return err
+}
+
+var errUnchanged = errors.New("the store shows it already")
+
+// unlessSame reads a large value, and returns errUnchanged at its end if the store has the same value. The store identifies a large
+// value by the hash of its chunk list, which is sum.
+type unlessSame struct {
+	io.Reader
+	sum  [sha256.Size]byte
+	list record.ChunkList
+	rest []byte // unread part of a chunk
+}
+
+func (u *unlessSame) Read(p []byte) (int, error) {
+	if len(u.rest) == 0 {
+		var err error
+		u.rest, err = record.ReadChunk(u.Reader)
+		if err != nil {
+			return 0, err
+		}
+		if len(u.rest) == 0 {
+			if sha256.Sum256(u.list.Encode()) == u.sum {
+				return 0, errUnchanged
+			}
+			return 0, io.EOF
+		}
+		u.list.Size += uint64(len(u.rest))
+		u.list.Chunks = append(u.list.Chunks, record.ChunkID(u.rest))
+	}
+	n := copy(p, u.rest)
+	u.rest = u.rest[n:]
+	return n, nil
+}
