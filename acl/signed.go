@@ -183,6 +183,19 @@ func (s *Signed) SignedBy(network record.NetworkID, admins []record.PublicKey) (
 	return record.PublicKey{}, false
 }
 
+// Contemporaries returns the texts that counted beside this one when its keys were the admins, whoever is trusted now.
+func (s *Signed) Contemporaries(texts []*Signed) []*Signed {
+	var keys []record.PublicKey
+	for _, sig := range s.Signatures {
+		keys = append(keys, sig.Admin)
+	}
+	if chain := Handovers(s.Text); len(chain) > 0 { // the keys that it replaced have signed it too
+		keys = chain[len(chain)-1].To
+	}
+	admins := Pin(s.Network, keys)
+	return slices.DeleteFunc(slices.Clone(texts), func(text *Signed) bool { return !admins.Signed(text) })
+}
+
 // Effective returns the text that is in force: of the highest serial, and among those of the highest hash. It returns nil
 // for no texts. All of them must have passed SignedBy.
 func Effective(texts []*Signed) *Signed {

@@ -29,6 +29,9 @@ type PathChange struct {
 	Displaces bool
 }
 
+// Assume makes the snapshot judge by p. It is for previews while no policy counts: the rows are still those of the last one.
+func (n *Snapshot) Assume(p *acl.Policy) { n.policy, n.judge = p, true }
+
 // Preview calls fn for every path that would show something else here, or lose its value, if next were in force. It
 // returns the number of live paths for acl.ReadLosses, including paths that this agent may not read. It reads all
 // slots, which takes seconds for a million. It ends with ctx, or with an error of fn.

@@ -56,6 +56,13 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 		return err
 	}
 	defer v.snap.Close()
+	if v.now == nil {
+		v.now, err = s.lastPolicy()
+		if err != nil {
+			return err
+		}
+		v.snap.Assume(v.now)
+	}
 	live, err := v.snap.Preview(ctx, v.next, v.sendChange)
 	if err != nil {
 		return err
@@ -87,6 +94,29 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 		v.out.message.Live = append(v.out.message.Live, livePaths(prefix, live[prefix]))
 	}
 	return v.out.flush()
+}
+
+// lastPolicy returns the policy that counted until other admin keys were pinned, or nil if there never was one. The first text of the
+// new keys loses what it does not allow of that one's values.
+func (s *service) lastPolicy() (*acl.Policy, error) {
+	var texts []*acl.Signed
+	var latest *acl.Signed // not the highest: a thief who was replaced earlier may have used up the serials
+	var taken time.Time
+	for _, stored := range s.Store.PolicyLog() {
+		text, err := acl.ParseSigned(stored)
+		if err != nil { // the store parsed it before it kept it
+			continue
+		}
+		texts = append(texts, text)
+		if t := s.Store.PolicyTaken(text.Hash); latest == nil || t.After(taken) {
+			latest, taken = text, t
+		}
+	}
+	if latest == nil {
+		return nil, nil
+	}
+	texts = latest.Contemporaries(texts)
+	return s.Store.Judge(cmp.Or(acl.Effective(texts), latest), texts)
 }
 
 // textsAfterHandover returns the texts that would count under these admins. Without any, they are those that count now.

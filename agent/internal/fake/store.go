@@ -395,6 +395,8 @@ func (f *Store) RelayIf(_ context.Context, w *record.Write, _ [][]byte, _ []crdt
 	return record.Version{HLC: w.HLC, Write: w.ID()}, nil
 }
 
+func (s *snapshot) Assume(*acl.Policy) {}
+
 func (s *snapshot) Preview(_ context.Context, next *acl.Policy, fn func(crdtstore.PathChange) error) (map[string]acl.Live, error) {
 	return map[string]acl.Live{"/b": {Paths: 2, Unseen: 1}, "/a": {Paths: 3}}, s.List("/", false, func(i crdtstore.Item) error {
 		if next.MayReadPath(i.Author, i.Path) {

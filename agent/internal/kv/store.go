@@ -63,6 +63,7 @@ type Snapshot interface {
 	Outcome(path string, v record.Version, reads bool) (crdtstore.Outcome, error)
 	Holds(k record.Tag, v record.Version) (bool, error)
 	Shown(path string) (v record.Version, visible bool, err error)
+	Assume(p *acl.Policy)
 	Preview(ctx context.Context, next *acl.Policy, fn func(crdtstore.PathChange) error) (map[string]acl.Live, error)
 	Stranded(ctx context.Context, next *acl.Policy, fn func(crdtstore.StrandedValue) error) error
 	KeptOfRevoked(ctx context.Context, next *acl.Policy) (map[acl.Keep]record.PublicKey, error)

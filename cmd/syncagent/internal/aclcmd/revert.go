@@ -119,15 +119,7 @@ func inheritSince(ctx context.Context, env *cli.Env, text []byte, earlier, inFor
 // resume prepares the first text of keys that were pinned by hand. If it is the last one of the removed keys, the admin accepts the policy
 // as it was, so the lines that counted beside it survive, as in a handover. An earlier text says that later ones may be a thief's.
 func (p *change) resume(chosen *acl.Signed) {
-	var keys []record.PublicKey
-	for _, s := range chosen.Signatures {
-		keys = append(keys, s.Admin)
-	}
-	if chain := acl.Handovers(chosen.Text); len(chain) > 0 { // the keys that it replaced have signed it too
-		keys = chain[len(chain)-1].To
-	}
-	removed := acl.Pin(p.network, keys)
-	texts := slices.DeleteFunc(slices.Clone(p.untrusted), func(text *acl.Signed) bool { return !removed.Signed(text) })
+	texts := chosen.Contemporaries(p.untrusted)
 	if last := acl.Effective(texts); last != nil && last.Hash == chosen.Hash {
 		p.others, p.forks = texts, acl.Forks(last, texts)
 	}

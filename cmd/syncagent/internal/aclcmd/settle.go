@@ -45,7 +45,11 @@ func expelHosts(_ *cli.Env, p *change, e *effect) ([]byte, error) {
 	}
 	var names []string
 	for _, host := range e.expelled {
-		names = append(names, p.now.All.AliasOf(host.Key))
+		name := host.Key.String()
+		if p.now != nil {
+			name = p.now.All.AliasOf(host.Key)
+		}
+		names = append(names, name)
 	}
 	p.warn("this also revokes the hosts that came by the invitation", names)
 	return text, nil
