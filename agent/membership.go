@@ -58,7 +58,12 @@ func (r *running) takeFirstPolicy(ctx context.Context) {
 	case err != nil:
 		alarms.Raise(alarm.CodeBadPolicy, "", fmt.Sprintf("%s: %v", r.config.PolicyFile(), err))
 	}
-	if r.store.Policy() == nil {
+	switch {
+	case r.store.Policy() != nil:
+	case len(r.store.PolicyLog()) > 0:
+		alarms.Raise(alarm.CodeNoPolicy, "", "no key in admins has signed a policy of this host: nothing can be read or written; "+
+			"correct admins, or sign one with a new key on one host: syncagent acl log, then syncagent acl revert SERIAL --admin-key FILE")
+	default:
 		message := "no policy yet: nothing can be read or written, and peers are not connected"
 		if len(r.config.Bootstrap) == 0 {
 			message += "; bootstrap names no agent to get it from (syncagent join TOKEN --peer HOST:PORT)"
