@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -218,6 +219,11 @@ func findKey(p *cli.Policy, word string) (record.PublicKey, error) {
 		return key, cli.Usagef("%v", err).WithHint("`syncagent hosts` lists the hosts; you can also use a peer ID")
 	}
 	return key, nil
+}
+
+// isInvitation reports whether a key is that of an invitation.
+func isInvitation(p *cli.Policy, key record.PublicKey) bool {
+	return slices.ContainsFunc(p.File.Invitations(), func(i acl.Invitation) bool { return i.Key == key })
 }
 
 // textToEdit returns the text in force for a change of one host. A host that came by an invitation has lines of its own in it, so that it

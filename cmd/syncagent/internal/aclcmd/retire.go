@@ -2,7 +2,6 @@ package aclcmd
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -54,7 +53,7 @@ func runRetire(ctx context.Context, env *cli.Env, args []string, o retireOptions
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(p.now.File.Invitations(), func(i acl.Invitation) bool { return i.Key == key }) {
+		if isInvitation(p.now, key) {
 			until = until.Add(acl.InvitationGrace)
 		}
 		if p.now.Member(key) && disconnectedKeys(ctx, env)(key) {

@@ -90,7 +90,7 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 				WithHint("remove it from admins: `syncagent acl handover` with the keys that stay")
 		}
 		p.reviewed = keeps
-		ofClient = !p.now.Member(key) && p.now.File.AliasOf(key) == p.now.All.AliasOf(key)
+		ofClient = p.now.File.AliasOf(key) != "" && !p.now.Member(key) && !isInvitation(p.now, key)
 		return revokeText(ctx, env, p, text, key, keeps)
 	})
 	if err != nil {
