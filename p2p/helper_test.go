@@ -40,6 +40,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	codec.Prepare()
+	SetLibraryLog(slog.DiscardHandler) // an error for each connection in memory would bury the failures
 	m.Run()
 }
 

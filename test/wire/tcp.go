@@ -117,10 +117,6 @@ type conn struct {
 func (c conn) LocalAddr() net.Addr  { return c.local }
 func (c conn) RemoteAddr() net.Addr { return c.remote }
 
-// Without these, libp2p logs an error for each connection.
-func (conn) SetKeepAlive(bool) error                { return nil }
-func (conn) SetKeepAlivePeriod(time.Duration) error { return nil }
-
 // Listener is a net.Listener in memory.
 type Listener struct {
 	addr   net.Addr
