@@ -55,9 +55,9 @@ func TestOutcome(t *testing.T) {
 	if got := b.get("/x/kept"); got != "-" {
 		t.Fatalf("b kept %q without a right to it", got)
 	}
-	want("the right is back, the entries are not", true, map[string]Outcome{"/x/kept": OutcomePending, "/x/replaced": OutcomePending, "/x/deleted": OutcomePending})
+	want("the right is back, the values are not", true, map[string]Outcome{"/x/kept": OutcomePending, "/x/replaced": OutcomePending, "/x/deleted": OutcomeReplaced})
 	versions["/x/kept"], versions["/x/deleted"] = record.Version{}, record.Version{}
-	want("of any version", true, map[string]Outcome{"/x/kept": OutcomePending, "/x/deleted": OutcomePending})
+	want("of any version", true, map[string]Outcome{"/x/kept": OutcomePending, "/x/deleted": OutcomeReplaced})
 	b.fetch(a)
 	want("the entries are back", true, map[string]Outcome{"/x/replaced": OutcomeReplaced, "/x/deleted": OutcomeReplaced})
 	apply("b / read", fmt.Sprintf("revoke %s", record.KeyOf(testKey("a"))))

@@ -220,3 +220,35 @@ func TestPolicyThatIsNotKeptChangesNothing(t *testing.T) {
 
 // policiesKept is how many policy texts an agent keeps beside the one in force.
 const policiesKept = 10
+
+// TestDeleteOutlastsAWithdrawnRight: a host keeps what it wrote, so it must also keep the delete of that. Its author may be gone.
+func TestDeleteOutlastsAWithdrawnRight(t *testing.T) {
+	t.Parallel()
+	for name, paths := range map[string]int{"in a row": 1, "in a segment": 400} {
+		t.Run(name, func(t *testing.T) {
+			n := newTestNet(t, 1)
+			a, b := n.start("a", nil), n.start("b", nil)
+			a.apply(n.policy(hosts, "* peer", "* / rw"))
+			var puts, deletes []Op
+			for i := range paths {
+				path := fmt.Sprintf("/x/%0200d", i)
+				puts, deletes = append(puts, Op{Path: path, Value: []byte("old")}), append(deletes, Op{Path: path, Delete: true})
+			}
+			write := func(by, to *node, ops []Op) {
+				if _, err := by.Write(t.Context(), ops); err != nil {
+					t.Fatal(err)
+				}
+				to.pull(by)
+			}
+			write(a, b, puts)
+			write(b, a, deletes)
+			a.apply(n.policy(hosts, "* peer", "* / write", "b / read"))
+			a.settle()
+			a.apply(n.policy(hosts, "* peer", "* / rw"))
+			a.settle()
+			if got := a.tree(); got != "" {
+				t.Errorf("deleted values are back: %.40q", got)
+			}
+		})
+	}
+}

@@ -75,7 +75,7 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 	older := 0 // kept superseded versions
 	for _, s := range slots {
 		reads := r.Reads(s)
-		if s.Has() && !reads && !s.Own {
+		if s.Has() && !reads && !s.Own && !s.isTombstone() {
 			out.Drops = append(out.Drops, s) // the right to read was withdrawn
 			continue
 		}
@@ -100,8 +100,8 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 		}
 		switch {
 		case out.Shown == nil && !reads:
-			// Kept only for others (own), or not to be read here.
-			if s.Own && s.Has() && above != nil {
+			// Kept only for others (own) or as a tombstone, or not to be read here.
+			if s.Has() && above != nil {
 				out.retire(s, above, r, authors, &older)
 			}
 		case out.Shown == nil && r.Holds(s) && r.Ready(s.Version.Write):

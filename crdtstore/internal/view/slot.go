@@ -91,6 +91,12 @@ func (s *Slot) Visible(ms int64) bool {
 	return s.State != Stub && s.Kind != record.KindDelete && (s.Expires == 0 || int64(s.Expires) > ms)
 }
 
+// isTombstone reports whether a delete or a stub is held. It has no value, so an agent keeps it without the right to read it: if that
+// right returns, no other host may be left to say that the older versions are over.
+func (s *Slot) isTombstone() bool {
+	return s.State == Stub || s.State != Lost && s.Known && s.Kind == record.KindDelete
+}
+
 // Describe notes what the entry says. A stub has no value, and so no chunks.
 func (s *Slot) Describe(e *record.Entry) {
 	s.Known, s.Path, s.Kind, s.Mode, s.Expires = true, e.Path, e.Kind, e.Mode, e.Expires
