@@ -111,13 +111,14 @@ func TestStrandedValues(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		next    string
-		readers []int // for each stranded value
+		holders []int // for each stranded value
 	}{
 		"nothing changes":                      {before, nil},
 		"a typo":                               {"* peer\nb /x write\nc /y read", []int{0}},
 		"the last reader leaves":               {before + retired("c"), []int{0}},
 		"the author leaves":                    {before + retired("b"), []int{1}},
-		"another reader, and the author stays": {"* peer\nb /x write\na /x read", nil},
+		"another reader, and the author stays": {"* peer\nb /x write\na /x read", []int{1}},
+		"one more reader":                      {before + "\na /x read", nil},
 		"another reader, and the author goes":  {"* peer\nb /x write\na /x read" + retired("b"), []int{0}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -135,13 +136,13 @@ func TestStrandedValues(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer snap.Close()
-			var readers []int
+			var holders []int
 			err = snap.Stranded(t.Context(), acl.CompileFile(n.id, next), func(v StrandedValue) error {
-				readers = append(readers, len(v.Readers))
+				holders = append(holders, len(v.Holders))
 				return nil
 			})
-			if err != nil || !slices.Equal(readers, c.readers) {
-				t.Errorf("readers %v, want %v; %v", readers, c.readers, err)
+			if err != nil || !slices.Equal(holders, c.holders) {
+				t.Errorf("holders %v, want %v; %v", holders, c.holders, err)
 			}
 		})
 	}

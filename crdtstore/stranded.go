@@ -14,9 +14,10 @@ import (
 // unless it wrote it, and a host that has left hands nothing over.
 type StrandedValue struct {
 	Path string // empty: this agent may not read it, or holds nothing of it
-	// Readers are the members that may read it under both policies: it is safe if one of them has it. If there are none, it is lost.
-	// Values with the same rules share this slice.
-	Readers []record.PublicKey
+	// Holders are the members that would keep it: its author, and those that may read it under both policies. It is safe if one of them
+	// has it. If there are none, or nobody could read it any more, this is empty and the value is lost.
+	// Values with the same rules and author share this slice.
+	Holders []record.PublicKey
 }
 
 // Stranded calls fn for every live value whose last reader would go if next were in force, and for those that this agent does not keep
@@ -33,18 +34,17 @@ func (n *Snapshot) Stranded(ctx context.Context, next *acl.Policy, fn func(Stran
 		}
 		r := readers.at(s.Tags)
 		heldHere := s.Holds() && next.Member(n.s.self) && (s.Own || next.MayRead(n.s.self, s.Tags))
-		keeperStays := heldHere || next.Member(s.Author)
-		authorLeaves := n.policy.Member(s.Author) && !next.Member(s.Author)
-		var stranded bool
-		if len(r.stay) == 0 {
-			stranded = r.lose && (!r.come || !keeperStays) || authorLeaves && !heldHere
-		} else {
-			stranded = !keeperStays && (authorLeaves || r.lose)
-		}
-		if !stranded || !n.mayBeValue(s) {
+		authorStays := next.Member(s.Author)
+		unread := r.lose && len(r.stay) == 0 && !r.come
+		holderGoes := r.lose || n.policy.Member(s.Author) && !authorStays
+		if stranded := unread || holderGoes && !heldHere; !stranded || !n.mayBeValue(s) {
 			return failed
 		}
-		return fn(StrandedValue{Path: n.nameOf(slots, rules), Readers: r.stay})
+		holders := r.stay
+		if authorStays && !unread {
+			holders = r.stayWith(s.Author)
+		}
+		return fn(StrandedValue{Path: n.nameOf(slots, rules), Holders: holders})
 	})
 }
 
@@ -53,6 +53,19 @@ type readerChange struct {
 	stay []record.PublicKey
 	lose bool // a reader would be none any more
 	come bool // there would be a new one
+
+	byAuthor map[record.PublicKey][]record.PublicKey // the results of stayWith
+}
+
+// stayWith returns the readers that stay, and an author. That it is a member does not prove that it still exists.
+func (r *readerChange) stayWith(author record.PublicKey) []record.PublicKey {
+	if r.byAuthor[author] == nil {
+		r.byAuthor[author] = r.stay
+		if !slices.Contains(r.stay, author) {
+			r.byAuthor[author] = append(slices.Clone(r.stay), author)
+		}
+	}
+	return r.byAuthor[author]
 }
 
 // readersByRule works out the readers once for all paths that have the same rules.
@@ -70,7 +83,7 @@ func (c *readersByRule) at(tags []record.Tag) *readerChange {
 	if r := c.known[rule]; r != nil {
 		return r
 	}
-	r := &readerChange{}
+	r := &readerChange{byAuthor: map[record.PublicKey][]record.PublicKey{}}
 	for _, k := range c.before {
 		if !c.now.MayRead(k, tags) {
 			continue

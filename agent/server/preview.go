@@ -203,12 +203,12 @@ type unconfirmed struct {
 
 // findStranded reports the values that may end up on no member. Without ask it leaves out those that other hosts may have.
 func (v *preview) findStranded(ctx context.Context, ask bool) error {
-	unread, open := &apiv1.Stranded{}, map[*record.PublicKey]*unconfirmed{} // values with the same rules share their list of readers
+	unread, open := &apiv1.Stranded{}, map[*record.PublicKey]*unconfirmed{} // many values share their list of holders
 	err := v.snap.Stranded(ctx, v.next, func(value crdtstore.StrandedValue) error {
 		count := unread
-		if len(value.Readers) > 0 {
-			list := &value.Readers[0]
-			open[list] = cmp.Or(open[list], &unconfirmed{readers: value.Readers})
+		if len(value.Holders) > 0 {
+			list := &value.Holders[0]
+			open[list] = cmp.Or(open[list], &unconfirmed{readers: value.Holders})
 			count = &open[list].Stranded
 		}
 		count.Values++
