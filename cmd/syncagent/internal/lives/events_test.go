@@ -286,7 +286,7 @@ func (l *life) endInvitation() bool {
 	case l.spare(guests...):
 		printed := l.sign(l.anyLive(guests...), "acl", "revoke", i.name).stderr
 		for _, h := range guests {
-			if h.member() || strings.Contains(printed, h.name) {
+			if h.member() || strings.Contains(printed, "\n  "+h.name+"\n") { // listed among its hosts, not in a retired line
 				l.putOut(h)
 				h.revoked = true
 			}
