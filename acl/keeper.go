@@ -3,6 +3,7 @@ package acl
 import (
 	"bytes"
 	"cmp"
+	"slices"
 
 	"syncagent/crdtstore/record"
 )
@@ -19,7 +20,7 @@ func Descending(a, b *Signed) int {
 
 // Keeper decides which texts an agent keeps, so that their number does not grow with the age of a network:
 //   - The latest ones.
-//   - The last text of each fork, until it is merged.
+//   - The last text of each fork, until it is merged, and the text from which it forked. That tells which side changed a line.
 //   - For each admin key its latest text, and every text with a revocation that no later text of this key has. So the texts of a
 //     stolen key displace nothing that counts after that key is removed.
 //   - The latest text that proves the handovers. Without it, the next start would trust the replaced keys again.
@@ -30,11 +31,12 @@ type Keeper struct {
 	Admins  []record.PublicKey // nil: every good signature counts
 	Proves  func(*Signed) bool // may be nil
 
-	proven  bool
-	seen    int
-	first   *Signed
-	forks   []*Signed
-	revoked map[record.PublicKey]map[record.PublicKey]bool // by admin, in the texts so far
+	proven   bool
+	seen     int
+	first    *Signed
+	forks    []*Signed
+	rootless []*Signed                                      // forks whose last common ancestor with first has not come yet
+	revoked  map[record.PublicKey]map[record.PublicKey]bool // by admin, in the texts so far
 }
 
 // Keeps reports whether the next text is kept.
@@ -45,7 +47,11 @@ func (k *Keeper) Keeps(s *Signed) bool {
 	k.seen++
 	keep := k.seen <= recentTexts
 	if len(k.forks) < maxForks && isFork(s, k.first, k.forks) {
-		k.forks, keep = append(k.forks, s), true
+		k.forks, k.rootless, keep = append(k.forks, s), append(k.rootless, s), true
+	}
+	forkedHere := func(fork *Signed) bool { return fork.Descends(s) }
+	if k.first.Descends(s) && slices.ContainsFunc(k.rootless, forkedHere) {
+		k.rootless, keep = slices.DeleteFunc(k.rootless, forkedHere), true
 	}
 	if !k.proven && k.Proves != nil && k.Proves(s) {
 		k.proven, keep = true, true

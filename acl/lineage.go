@@ -124,9 +124,22 @@ func Forks(inForce *Signed, texts []*Signed) (forks []*Signed) {
 
 // VoidForks returns the forks among the texts of keys that are no longer trusted, if they have lasting lines that the text in force
 // lacks. An admin may have signed them during a partition, or a thief, so they do not count until an admin repeats them.
-func VoidForks(inForce *Signed, untrusted []*Signed) []*Signed {
+func VoidForks(inForce *Signed, trusted, untrusted []*Signed) []*Signed {
 	mergeable := slices.DeleteFunc(slices.Clone(untrusted), func(s *Signed) bool { return inForce == nil || s.Serial > inForce.Serial+MaxLead })
-	return slices.DeleteFunc(Forks(inForce, mergeable), func(s *Signed) bool { return len(inForce.File.Lacks(s.File).Describe()) == 0 })
+	texts := slices.Concat(trusted, untrusted)
+	return slices.DeleteFunc(Forks(inForce, mergeable), func(s *Signed) bool { return len(inForce.LacksOfFork(s, texts).Describe()) == 0 })
+}
+
+// LacksOfFork returns the lasting lines of a fork that s lacks. It leaves out the kept versions of their last common ancestor among
+// the texts: an admin has removed those on the way to s, as a revocation of their author does.
+func (s *Signed) LacksOfFork(fork *Signed, texts []*Signed) Lasting {
+	lacked := s.File.Lacks(fork.File)
+	common := slices.DeleteFunc(slices.Clone(texts), func(t *Signed) bool { return !s.Descends(t) || !fork.Descends(t) })
+	if len(common) > 0 {
+		inherited := slices.MinFunc(common, Descending).File.keepSet()
+		lacked.Keeps = slices.DeleteFunc(lacked.Keeps, func(k Keep) bool { return inherited[k] })
+	}
+	return lacked
 }
 
 // isFork reports whether a text is the last of a fork. Higher holds those of the forks above it.

@@ -85,6 +85,42 @@ func TestHandoverReportsTheRevocationsThatItVoids(t *testing.T) {
 	}
 }
 
+// TestVoidTextLosesNoKeepThatItInherited: the text in force had that line too, until an admin removed it, as `acl revoke` does.
+func TestVoidTextLosesNoKeepThatItInherited(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	a, second, third := n.start("a", nil), testKey("second"), testKey("third")
+	sign := func(key ed25519.PrivateKey, parent *acl.Signed, branch, line string, chain ...acl.Handover) *acl.Signed {
+		text := fmt.Appendf(nil, "identity a %s\n* peer\n%s\n", record.KeyOf(testKey("a")), line)
+		text = acl.SetLineage(acl.SetHeader(text, n.id, parent.Serial+1), acl.NextLineage(parent, parent.Serial+1, branch, nil, nil))
+		signed, err := acl.ParseSigned(acl.Sign(acl.WithHandovers(text, chain), n.id, key))
+		if err != nil {
+			t.Fatal(err)
+		}
+		a.apply(signed.Encode())
+		return signed
+	}
+	keep, first := "keep "+record.Version{HLC: 1}.String(), n.handOver(t, n.admin, second)
+	base := sign(n.admin, &acl.Signed{Serial: 1, File: &acl.File{}}, "here", keep)
+	sign(n.admin, base, "there", keep)
+	last := sign(second, base, "here", keep, first)
+	for range 12 { // more than an agent keeps for their age
+		last = sign(second, last, "here", "", first)
+	}
+	if a.alarmed("revocation-lost") {
+		t.Error("an alarm after the line was removed")
+	}
+	next, err := a.Admins().HandOver([]record.PublicKey{record.KeyOf(third)}, time.Unix(2e9, 0), second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sign(third, last, "here", "", first, next)
+	a.stop()
+	if n.start("a", a.disk).alarmed("revocation-lost") {
+		t.Error("an alarm after the next handover")
+	}
+}
+
 func TestFixedAdminsFollowNoHandover(t *testing.T) {
 	t.Parallel()
 	n := newTestNet(t, 1)

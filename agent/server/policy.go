@@ -66,7 +66,7 @@ func (s *service) voidForks(in *acl.Signed, trusted []*acl.Signed) []*acl.Signed
 			untrusted = append(untrusted, text)
 		}
 	}
-	return acl.VoidForks(in, untrusted)
+	return acl.VoidForks(in, trusted, untrusted)
 }
 
 // policyInForce returns the policy in force, its text, and all texts that count. The first two are nil without a policy.

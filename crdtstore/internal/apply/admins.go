@@ -3,7 +3,7 @@ package apply
 import (
 	"errors"
 	"fmt"
-	"time"
+	"slices"
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
@@ -70,8 +70,8 @@ func (l *Loop) reportLostRevocations(in *acl.Signed) {
 		return
 	}
 	alarm := ""
-	for _, fork := range acl.VoidForks(in, l.voidTexts) {
-		if lost := lostLines(in.File, fork.File, l.Clock.Time()); lost != "" {
+	for _, fork := range acl.VoidForks(in, l.texts, l.voidTexts) {
+		if lost := l.lostLines(in, fork); lost != "" {
 			alarm = fmt.Sprintf("serial %d with hash %x, whose admin key was replaced, had %s", fork.Serial, fork.Hash[:6], lost)
 			break
 		}
@@ -83,11 +83,11 @@ func (l *Loop) reportLostRevocations(in *acl.Signed) {
 }
 
 // lostLines says what a void text did that the one in force does not. It is empty if there is nothing.
-func lostLines(in, void *acl.File, now time.Time) string {
-	if keys := in.Readmits(void, now); len(keys) > 0 {
+func (l *Loop) lostLines(in, void *acl.Signed) string {
+	if keys := in.File.Readmits(void.File, l.Clock.Time()); len(keys) > 0 {
 		return "revoked or retired " + acl.JoinKeys(keys[:min(len(keys), maxNamedKeys)], ", ")
 	}
-	if len(in.Lacks(void).Keeps) > 0 {
+	if len(in.LacksOfFork(void, slices.Concat(l.texts, l.voidTexts)).Keeps) > 0 {
 		return "kept versions that are void now"
 	}
 	return ""

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"syncagent/agent/api"
@@ -110,8 +109,6 @@ func (l *life) unrest() (waiting bool, objection string) {
 			case a.Code == "policy-twins" && l.forked:
 				warned = true
 			case l.lossAccepted && (a.Code == "entry-lost" || a.Code == "sync-stalled"): // it waits for members that are away
-			case a.Code == "revocation-lost" && strings.Contains(a.Message, "kept versions"):
-				// An agent cannot tell a keep line that a later revocation has removed from one that only the void text had.
 			default:
 				return false, fmt.Sprintf("%s has the alarm %s: %s", h.name, a.Code, a.Message)
 			}
