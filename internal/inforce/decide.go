@@ -12,6 +12,10 @@ import (
 // maxPaths bounds the paths of a request: the answer has a number for each path and identity.
 const maxPaths = 1024
 
+// spareChecks is how many checks a draft may take beyond twice those of the policy in force. Nobody has signed a draft, and an identity
+// without any right may send one: a megabyte of identities and tests would take a minute.
+const spareChecks = 1 << 20
+
 // Decide answers a request by a policy, which must not be nil.
 func Decide(p *acl.Policy, request *apiv1.ShowRequest) (*apiv1.Decisions, error) {
 	paths := request.GetPaths()
@@ -23,6 +27,10 @@ func Decide(p *acl.Policy, request *apiv1.ShowRequest) (*apiv1.Decisions, error)
 		draft, err := acl.Parse(acl.Unsigned(text))
 		if err != nil {
 			return nil, api.Errorf(api.CodeBadPolicy, "%w", err)
+		}
+		if need, limit := checks(draft, request), 2*checks(p.File(), request)+spareChecks; need > limit {
+			return nil, api.Errorf(api.CodeTooLarge, "the draft takes %d checks of an identity, the limit is %d", need, limit).
+				WithHint("`syncagent acl check FILE` tests a policy of any size")
 		}
 		p, d.FailedTests = acl.CompileFile(draft.Network, draft), FailedTests(draft)
 	}
@@ -40,6 +48,15 @@ func Decide(p *acl.Policy, request *apiv1.ShowRequest) (*apiv1.Decisions, error)
 		d.Rules = rulesAt(p, who, paths[0])
 	}
 	return d, nil
+}
+
+// checks returns how often the answer to a request looks at an identity of a text, at most.
+func checks(text *acl.File, request *apiv1.ShowRequest) int64 {
+	each := len(text.Tests) + len(request.GetPaths())
+	if request.GetSubject() != "" {
+		each += len(text.Rules)
+	}
+	return int64(each) * int64(len(text.Identities))
 }
 
 func rightsAt(p *acl.Policy, key record.PublicKey, paths []string) (rights []uint32) {

@@ -5,6 +5,8 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -101,6 +103,21 @@ func TestWrongRequestIsNotAnsweredByTheCommand(t *testing.T) {
 		if _, err := Ask(t.Context(), agent(text, acl.Compile(text.Network, text, nil)), request); api.CodeOf(err) != api.CodeBadRequest {
 			t.Errorf("got %v", err)
 		}
+	}
+}
+
+func TestDraftCostsLittleMoreThanThePolicyInForce(t *testing.T) {
+	var more strings.Builder
+	for i := range 1100 {
+		fmt.Fprintf(&more, "identity h%d %s\ntest allow * /a read\n", i, record.KeyOf(private(strconv.Itoa(i))))
+	}
+	small, large := signed(t, 1, ""), signed(t, 2, more.String())
+	request := &apiv1.ShowRequest{Draft: large.Text}
+	if _, err := Decide(acl.CompileFile(small.Network, small.File), request); api.CodeOf(err) != api.CodeTooLarge {
+		t.Errorf("beside a small policy: %v", err)
+	}
+	if _, err := Decide(acl.CompileFile(large.Network, large.File), request); err != nil {
+		t.Errorf("beside a policy of its size: %v", err)
 	}
 }
 
