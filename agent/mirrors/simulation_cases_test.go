@@ -10,7 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
 )
 
 // The tests here put the hosts of the simulation into situations that its seeds do not draw.
@@ -223,18 +227,52 @@ func TestG14_UnrelatedWritesTakeABadFileToOneMoreHostAtMost(t *testing.T) {
 	}, hostKind{rollback: true}, hostKind{template: true, probe: true, service: true})
 }
 
-// Each host is gone before its probe has a result.
+// killWhenBad ends a host as soon as it has run something bad: before its probe has a result.
+func (w *world) killWhenBad(h *simHost, end func(*simHost)) {
+	for limit := time.Now().Add(simSettle); time.Now().Before(limit); time.Sleep(time.Second / 2) {
+		if strings.Contains(fmt.Sprint(h.saw("ran")), "bad") {
+			end(h)
+			break
+		}
+	}
+	time.Sleep(simSettle / 4)
+}
+
+// killInTurn follows a change that kills hosts with writes of one unrelated file, and then repairs it.
+func (w *world) killInTurn(end func(*simHost)) {
+	w.boot(w.hosts[3])
+	w.bootAllButLast()
+	w.write(map[string]string{"site": "bad"})
+	w.killWhenBad(w.hosts[0], end)
+	for n, h := range w.hosts[1:] {
+		w.write(map[string]string{"extra": fmt.Sprint(n)})
+		w.killWhenBad(h, end)
+	}
+	w.wantBadOn(2)
+	w.settle(map[string]string{"site": "better"})
+	w.wantCurrent(w.hosts[2:]...)
+}
+
 func TestG14_ChangeThatKillsHostsReachesTwo(t *testing.T) {
+	withHosts(t, func(w *world) { w.killInTurn((*simHost).switchOff) }, hostKind{probe: true})
+}
+
+func TestG14_ChangeThatKillsTheMirrorsProcessReachesTwo(t *testing.T) {
+	withHosts(t, func(w *world) { w.killInTurn(func(h *simHost) { h.stopService() }) }, hostKind{probe: true, service: true})
+}
+
+func TestG14_VanishedHostCountsAfterAWriteThatAllHostsMissed(t *testing.T) {
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
-		for n, name := range []string{"site", "extra", "other"} {
-			w.write(map[string]string{name: "bad"})
-			for end := time.Now().Add(simSettle); time.Now().Before(end) && !strings.Contains(fmt.Sprint(w.hosts[n].saw("ran")), "bad"); {
-				time.Sleep(time.Second / 2)
-			}
-			w.hosts[n].switchOff()
-			time.Sleep(simSettle / 4)
-		}
+		w.write(map[string]string{"site": "bad"})
+		w.killWhenBad(w.hosts[0], (*simHost).switchOff)
+		w.hosts[1].switchOff()
+		w.hosts[2].switchOff()
+		w.write(map[string]string{"extra": "1"})
+		w.hosts[1].start()
+		w.hosts[2].start()
+		w.killWhenBad(w.hosts[1], (*simHost).switchOff)
+		w.settle(map[string]string{"other": "1"})
 		w.wantBadOn(2)
 	}, hostKind{probe: true})
 }
@@ -303,6 +341,35 @@ func TestG14_ChangeThatTakesAServiceDownForGoodReachesTwoHosts(t *testing.T) {
 		w.settle(map[string]string{"site": "better"})
 		w.wantCurrent(w.hosts[2])
 	}, hostKind{probe: true}, hostKind{rollback: true, service: true})
+}
+
+// Hosts whose service is down keep retrying, so the next write may find either of them in the middle of that.
+func TestG14_LostHostThatRetriesStaysLost(t *testing.T) {
+	t.Parallel()
+	memory, steps := openWaveMemory(filepath.Join(t.TempDir(), "waves.json"), quiet()), wave.Steps{"1", "all"}
+	first, second, now := wave.ID{1}, wave.ID{2}, time.Now()
+	gate := &waveGate{waves: &waves{memory: memory}, dir: "/d", turn: wave.NewTurn(steps, time.Second, wave.ID{3})}
+	look := func(change []mirror.Planned, a, b wave.Answer) wave.Verdict {
+		now = now.Add(30 * time.Second)
+		if !slices.Equal(gate.before, change) {
+			gate.begin(nameOfChange(change), change)
+		}
+		v := gate.turn.Look(now, nameOfChange(change), []wave.ID{first, second}, func([]wave.ID) map[wave.ID]wave.Answer {
+			return map[wave.ID]wave.Answer{first: a, second: b}
+		})
+		memory.waits("/d", nameOfChange(change), change, v.Obstacle)
+		return v
+	}
+	change := []mirror.Planned{{Path: "/a", Version: record.Version{HLC: 1}}, {Path: "/b", Version: record.Version{HLC: 2}}, {Path: "/c", Version: record.Version{HLC: 3}}}
+	down, apart := wave.Answer{Kind: wave.Refused, Fault: "down", Grounds: progress.GroundsUnclear}, wave.Answer{Kind: wave.Apart}
+	look(change[:1], down, down)
+	look(change[:1], down, down)
+	look(change[:2], apart, apart)
+	look(change[:2], apart, apart)
+	look(change[:2], wave.Answer{Kind: wave.Tries}, apart)
+	if v := look(change, apart, apart); !v.Held {
+		t.Errorf("%+v", v)
+	}
 }
 
 func TestG14_NewHostHoldsWhileNobodySaysWhatItRuns(t *testing.T) {

@@ -310,11 +310,11 @@ func (w *waves) cannotAsk() string {
 
 // begin tells the turn how a change relates to the one before it, or to the one before a restart.
 func (g *waveGate) begin(change string, awaited []mirror.Planned) {
-	versions := versionsOf(awaited)
-	if slices.ContainsFunc(g.before, func(p mirror.Planned) bool { return versions[p.Path] != p.Version }) {
+	o, stands := g.memory.obstacle(g.dir, change, versionsOf(awaited))
+	if !stands {
 		g.turn.Replaced()
 	}
-	g.turn.Recall(g.memory.obstacle(g.dir, change, versions))
+	g.turn.Recall(o)
 	g.before = awaited
 	g.outputs.Clear()
 }

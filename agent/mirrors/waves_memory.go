@@ -46,7 +46,10 @@ type gateMemory struct {
 
 	Change   string        `json:"change,omitempty"` // that waits
 	Obstacle wave.Obstacle `json:"obstacle,omitzero"`
-	Refused  savedChange   `json:"refused,omitempty"` // the first part of that change that was stopped
+	// The part of that change that the obstacle is trying. Once a host has refused it or is lost with it, it is Stopped, and later
+	// writes are not added.
+	Suspect savedChange `json:"suspect,omitempty"`
+	Stopped bool        `json:"stopped,omitempty"`
 
 	Tried     savedChange `json:"tried,omitempty"`     // what the gate has let through since the mirror last worked
 	Announced savedChange `json:"announced,omitempty"` // what the members were told that it has stopped
@@ -126,7 +129,7 @@ func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int) {
 		for _, path := range newest[min(len(newest), maxTaken):] {
 			delete(g.Taken, path)
 		}
-		g.Hosts, g.Change, g.Obstacle, g.Refused = hosts, "", wave.Obstacle{}, nil
+		g.Hosts, g.Change, g.Obstacle, g.Suspect, g.Stopped = hosts, "", wave.Obstacle{}, nil, false
 		tried := savedChangeOf(change[:min(len(change), wavesPaths)])
 		if g.FailsAt != "" && g.Tried != nil && len(g.Tried)+len(tried) <= wavesPaths { // without a rollback, the earlier files are still live
 			maps.Copy(g.Tried, tried)
@@ -150,38 +153,39 @@ func (m *waveMemory) waits(dir, change string, awaited []mirror.Planned, o wave.
 	o.Silent = 0 // a host that starts again gives the obstacle its full time
 	m.update(dir, func(g *gateMemory) bool {
 		changed := g.Obstacle != o || g.Change != change && o != wave.Obstacle{}
-		stopped := o.Refused || o.Replaces != wave.ID{}
+		lost := o.Lost || o.Replaces != wave.ID{}
 		switch {
-		case g.Refused.stands(versionsOf(awaited)): // the fault may be in that part, whatever was refused since
-		case stopped && len(awaited) <= maxTaken: // every write counts as the repair of a change that is too large to remember
-			g.Refused = savedChangeOf(awaited)
+		case (g.Stopped || lost) && g.Suspect.stands(versionsOf(awaited)): // the fault may be in that part, whatever was refused since
+			g.Stopped = true
+		case (o.Refused || lost || o.Exposed) && len(awaited) <= maxTaken: // every write counts as the repair of a change that is too large to remember
+			g.Suspect, g.Stopped = savedChangeOf(awaited), o.Refused || lost
 		default:
-			g.Refused = nil
+			g.Suspect, g.Stopped = nil, false
 		}
 		g.Change, g.Obstacle = change, o
 		return changed
 	})
 }
 
-// obstacle returns what waits has recorded, if it was for this change, or names a host that refused an earlier one or was lost with it.
-func (m *waveMemory) obstacle(dir, change string, versions map[string]record.Version) (o wave.Obstacle) {
+// obstacle returns what waits has recorded, if it was for this change, or names a host that refused an earlier one or may be lost with
+// it. Stands says that the change contains all versions that are under suspicion.
+func (m *waveMemory) obstacle(dir, change string, versions map[string]record.Version) (o wave.Obstacle, stands bool) {
 	m.update(dir, func(g *gateMemory) bool {
-		stands := g.Refused.stands(versions)
+		o, stands = g.Obstacle, g.Suspect.stands(versions)
 		switch {
 		case g.Change == change:
-			o = g.Obstacle
-		case g.Obstacle.Refused, g.Obstacle.Earlier:
-			o = g.Obstacle
-			o.Earlier, o.Refused = true, stands
+			o.Exposed = false
+		case o.Refused, o.Earlier:
+			o.Earlier, o.Refused = true, stands && g.Stopped
 			if !stands {
-				o.Replaces = wave.ID{}
+				o.Replaces, o.Lost, o.Exposed = wave.ID{}, false, false
 			}
-		case stands && g.Obstacle.Replaces != wave.ID{}:
-			o = g.Obstacle
+		case !stands:
+			o = wave.Obstacle{}
 		}
 		return false
 	})
-	return o
+	return o, stands
 }
 
 // overruled records that somebody has forced a change on the mirror. That it runs says nothing about it.

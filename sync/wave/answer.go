@@ -54,6 +54,10 @@ type Obstacle struct {
 	Earlier bool // it refused an earlier change, and is to try this one; with Refused, all of that change is in this one
 
 	Replaces ID // a host that the change may have taken down before; zero: none
+
+	// These are only saved, and not passed on.
+	Lost    bool // the change may have taken Host down, too
+	Exposed bool // it may be running the change, so it is lost if it cannot try a later one that only adds to it
 }
 
 // blames reports whether the host has refused this change or an earlier one.

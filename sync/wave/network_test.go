@@ -251,7 +251,9 @@ func (n *network) step(i int) {
 			h.up, h.back = true, 0
 			n.start(h)
 			if h.looked == h.has && h.done != h.has {
-				h.turn.Recall(h.verdict.Obstacle)
+				saved := h.verdict.Obstacle
+				saved.Exposed = false
+				h.turn.Recall(saved)
 			}
 			if h.kind == Tries {
 				h.end = n.now + h.slow

@@ -12,7 +12,17 @@ import (
 //
 // A host may be in that state because of the change. So may a host that vanishes with it, or whose command fails with the old files
 // too. Such a host is lost. One lost host is replaced; two hold the change, which would otherwise take down one host after the other.
-// They stay lost for writes that only add to the change. The count starts again when a write replaces a file of it.
+// They stay lost for writes that only add to the change, or replace what was added. The count starts again when a write replaces a file
+// of the change that the first one was lost with.
+
+// recall takes in the obstacle that this host has saved.
+func (t *Turn) recall(now time.Time, o Obstacle) {
+	if o.Lost || o.Exposed {
+		h := t.host(o.Host)
+		h.lost, h.exposed = h.lost || o.Lost, o.Exposed
+	}
+	t.hear(now, o)
+}
 
 // hear takes in what another host, or this one before a restart, knew of an obstacle. A host's own word weighs more.
 func (t *Turn) hear(now time.Time, o Obstacle) {
@@ -52,7 +62,7 @@ func (t *Turn) leavesItHere(h *host) bool {
 }
 
 // obstacleOf returns what others should know of the host that a change waits for, which may be nothing.
-func (t *Turn) obstacleOf(now time.Time, h *host) (o Obstacle) {
+func (t *Turn) obstacleOf(now time.Time, h *host, step int) (o Obstacle) {
 	if h.refusal.Refused || !h.away {
 		o = h.refusal
 	}
@@ -60,6 +70,7 @@ func (t *Turn) obstacleOf(now time.Time, h *host) (o Obstacle) {
 		return Obstacle{}
 	}
 	o.Host, o.Silent, o.Replaces = h.id, min(now.Sub(h.seen), giveUpAfter), ID{}
+	o.Lost, o.Exposed = h.lost, h.away || step == 1 && h.answer.Kind == Tries || h.exposed && h.at.IsZero()
 	if i := slices.IndexFunc(t.order, func(other *host) bool { return other != h && other.lost }); i >= 0 {
 		o.Replaces = t.order[i].id
 	}

@@ -55,6 +55,7 @@ type about struct {
 	at      time.Time // last answer; zero: none yet
 	told    bool      // another host waits for it, so it may have the change
 	lost    bool      // another host has taken its place; it is lost for as long as it is unable to try the change
+	exposed bool      // see Obstacle.Exposed, of the change before; until it takes part in this one
 	passive bool      // it left its turn unused
 	refusal Obstacle  // it refused the change, and has not been well since
 	blamed  time.Time // when that became known here
@@ -94,11 +95,12 @@ func (t *Turn) See(now time.Time, connected []ID) {
 // Idle says that nothing waits.
 func (t *Turn) Idle() { t.change = "" }
 
-// Replaced says that the next change replaces a version of the one that waits, and does not only add to it. So a host that vanished
-// with the old one does not count as lost.
+// Replaced says that the next change replaces a version that may be at fault, and does not only add to it. So a host that vanished
+// with the old one is not waited for.
 func (t *Turn) Replaced() { t.replaced = true }
 
 // Recall gives the next Look the obstacle that its change had before a restart, or that an earlier change had: see Obstacle.Earlier.
+// Obstacle.Exposed is for an earlier change only.
 func (t *Turn) Recall(o Obstacle) { t.recalled = o }
 
 // Look decides about a change, which is any text that names exactly the versions. Ask returns what hosts say; those that do not
@@ -108,7 +110,7 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 		t.begin(now, change)
 	}
 	t.See(now, connected)
-	t.hear(now, t.recalled)
+	t.recall(now, t.recalled)
 	t.replaced, t.recalled = false, Obstacle{}
 
 	w := walk{t, now, ask}
@@ -124,7 +126,7 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 	}
 	if h := t.hosts[v.Who]; h != nil {
 		h.passive = h.passive || !v.Held && now.Sub(t.unused) >= idle
-		v.Obstacle = t.obstacleOf(now, h)
+		v.Obstacle = t.obstacleOf(now, h, v.Step)
 	}
 	t.last = v
 	return v
@@ -133,7 +135,6 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 // begin starts over with another change.
 func (t *Turn) begin(now time.Time, change string) {
 	obstacle := t.hosts[t.last.Who]
-	var vanished *host // with a change that this one adds to
 	switch {
 	case t.change == "":
 		t.since, t.lately, t.order = now, now.Add(-before), nil
@@ -144,11 +145,9 @@ func (t *Turn) begin(now time.Time, change string) {
 		if obstacle != nil {
 			obstacle.suspect = true
 		}
-	case obstacle != nil && obstacle.away && !t.last.Obstacle.blames():
-		vanished = obstacle
 	}
 	for _, h := range t.hosts {
-		h.about, h.suspect = about{lost: h == vanished}, h.suspect && t.change != ""
+		h.about, h.suspect = about{}, h.suspect && t.change != ""
 	}
 	t.change, t.last, t.refusers = change, Verdict{}, nil
 }
@@ -163,6 +162,7 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 		h.first, h.passive = now, false
 	}
 	h.answer, h.at, h.seen, h.apart, h.suspect = a, now, now, a.Kind == Apart, false
+	h.exposed = h.exposed && h.apart
 	switch a.Kind {
 	case Refused:
 		t.noteRefusal(now, h, Obstacle{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path, Grounds: a.Grounds})
@@ -185,7 +185,7 @@ func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 	switch {
 	case h.refusal.Refused, t.prefers(now, h):
 		return t.refuser(now, h, s)
-	case h.lost && (h.away || h.apart || h.at.IsZero()):
+	case h.lost && (h.away || h.apart || h.at.IsZero()), h.exposed && (h.away || h.apart):
 		s.lost = true
 	case h.apart, h.suspect && now.Sub(t.since) >= muteRepair:
 		return s, false
