@@ -43,7 +43,7 @@ func (p *paths) abandon(one *Mirror, ended <-chan error) {
 	defer p.mu.Unlock()
 	p.abandoned = append(p.abandoned, one)
 	go func() {
-		<-ended
+		<-ended //nolint:errcheck // its group has ended, and its successor meets the same fault
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.abandoned = slices.DeleteFunc(p.abandoned, func(other *Mirror) bool { return other == one })

@@ -53,7 +53,7 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 	}
 	defer snap.Close()
 	mayRead := func(prefix string) bool { return asker == o.Self || rights.MayReadPath(asker, prefix) }
-	behind := sync.OnceValue(func() time.Duration { return o.behind(asker) }) // it lists all peers
+	behind := sync.OnceValues(func() (time.Duration, bool) { return o.behind(asker) }) // it lists all peers
 	for i, placed := range list {
 		if record.Reserved(placed.Path) {
 			continue
@@ -89,7 +89,7 @@ func (o Responder) forWriter(snap kv.Snapshot, rights *acl.Policy, asker record.
 
 // one returns how far the agent is with one path, and what holds it up on the way to want.
 func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progress.Stage, mayRead func(prefix string) bool,
-	behind func() time.Duration,
+	behind func() (time.Duration, bool),
 ) (r progress.Reached, fault string, err error) {
 	shown, visible, err := snap.Shown(placed.Path)
 	if err != nil {
@@ -97,7 +97,7 @@ func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progr
 	}
 	r.Shown = shown
 	if !visible && shown == placed.Version && o.expiredEarly(snap, placed, behind) {
-		return r, "its clock is ahead, so the value has expired there", nil
+		return r, "the value has expired there already: check its clock", nil
 	}
 	stored, err := snap.Holds(o.Network.PathKey(placed.Path), placed.Version)
 	if err != nil || !stored {
@@ -115,22 +115,30 @@ func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progr
 }
 
 // expiredEarly reports whether a version that shows nothing here is a value that has not expired by the asker's clock. Store and mirrors
-// are done with it, as with a delete, although this host lacks what the asker waits for.
-func (o Responder) expiredEarly(snap kv.Snapshot, placed progress.PathVersion, behind func() time.Duration) bool {
+// are done with it, as with a delete, although this host lacks what the asker waits for. If the asker's clock is not known, as through a
+// relay, no expired value is confirmed.
+func (o Responder) expiredEarly(snap kv.Snapshot, placed progress.PathVersion, behind func() (time.Duration, bool)) bool {
 	const noise = time.Second // of a measured skew
 	item, err := snap.Version(placed.Path, placed.Version)
-	return err == nil && !item.Expires.IsZero() && behind() > noise && item.Expires.After(o.Now().Add(-behind()))
+	if err != nil || item.Expires.IsZero() {
+		return false
+	}
+	by, known := behind()
+	return !known || by > noise && item.Expires.After(o.Now().Add(-by))
 }
 
-// behind returns how far the clock of a host is behind this one's, or zero if that is unknown.
-func (o Responder) behind(host record.PublicKey) time.Duration {
+// behind returns how far the clock of a host is behind this one's.
+func (o Responder) behind(host record.PublicKey) (by time.Duration, known bool) {
+	if host == o.Self {
+		return 0, true
+	}
 	id := host.String()
 	for _, p := range o.Peers.Peers() {
 		if p.GetPeerId() == id {
-			return -time.Duration(p.GetClockSkewMs() * float64(time.Millisecond))
+			return -time.Duration(p.GetClockSkewMs() * float64(time.Millisecond)), p.ClockSkewMs != nil
 		}
 	}
-	return 0
+	return 0, false
 }
 
 // Listing calls fn for each path that this agent shows and the reader may read, and returns the number of the other paths.

@@ -11,13 +11,16 @@ import (
 	"syncagent/internal/progress"
 )
 
-// skewedNetwork has one peer, web2.
+// skewedNetwork has one peer, web2, or none if behind is zero.
 type skewedNetwork struct {
 	fake.Network
 	behind time.Duration
 }
 
 func (n *skewedNetwork) Peers() []*apiv1.Peer {
+	if n.behind == 0 {
+		return nil
+	}
 	return []*apiv1.Peer{{PeerId: fake.SamplePeers["web2"], Connected: true, ClockSkewMs: new(float64(-n.behind.Milliseconds()))}}
 }
 
@@ -36,6 +39,8 @@ func TestHostDoesNotConfirmAValueThatOnlyItsClockHasExpired(t *testing.T) {
 		{"expired here only", now.Add(-time.Hour), 2 * time.Hour, false},
 		{"expired on both", now.Add(-3 * time.Hour), 2 * time.Hour, true},
 		{"equal clocks", now.Add(-time.Millisecond), 5 * time.Millisecond, true},
+		{"asked through a relay", now.Add(-time.Hour), 0, false},
+		{"deleted, asked through a relay", time.Time{}, 0, true},
 		{"deleted", time.Time{}, 2 * time.Hour, true},
 	} {
 		s := newHost(t, &skewedNetwork{behind: c.behind})
