@@ -173,7 +173,6 @@ func (s *Set) Run(ctx context.Context) error {
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return s.runGroups(ctx) })
 	all.Go(func() error { s.waves.run(ctx); return nil })
-	s.dropReplaced()
 	for _, look := range []struct {
 		every time.Duration
 		do    func()
@@ -208,7 +207,8 @@ func (s *Set) runGroups(ctx context.Context) error {
 	return nil
 }
 
-// dropReplaced removes replaced files after a month. A mirror that is no longer configured cannot remove its own.
+// dropReplaced removes replaced files after a month. A mirror that is no longer configured cannot remove its own. It does not
+// run at the start, when a mirror may still need an old backup to finish its trial.
 func (s *Set) dropReplaced() {
 	if err := mirror.DropReplaced(s.stateDir); err != nil {
 		s.o.Log.Warn("files that mirrors have kept for a month cannot be removed", "error", err)

@@ -277,6 +277,22 @@ func TestG14_VanishedHostCountsAfterAWriteThatAllHostsMissed(t *testing.T) {
 	}, hostKind{probe: true})
 }
 
+// Files have real times here, so the backup is decades old when the host returns.
+func TestG14_TrialThatWasInterruptedLongAgoIsRolledBack(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.boot(w.hosts[0]) // alone, so that its mirror starts well after its agent
+		time.Sleep(simSettle / 4)
+		w.must(os.WriteFile(filepath.Join(w.hosts[0].top, "frail"), nil, 0o600))
+		w.write(map[string]string{"site": "bad"})
+		w.killWhenBad(w.hosts[0], (*simHost).switchOff)
+		w.hosts[0].start()
+		time.Sleep(simSettle)
+		if h := w.hosts[0]; !strings.Contains(h.String(), "rolled back") {
+			w.t.Error(h)
+		}
+	}, hostKind{probe: true}, hostKind{template: true, probe: true})
+}
+
 // The repair is a file that the refused change did not have.
 func TestG14_AddedFileRepairsWhileTheFirstHostIsOff(t *testing.T) {
 	withHosts(t, func(w *world) {

@@ -148,7 +148,7 @@ func (k *keeper) isReplaced(f savedFile) bool {
 
 // findReplaced sets Status.Replaced to the newest directory of replaced files, after those are removed whose time is over.
 func (m *Mirror) findReplaced() {
-	if err := statedir.DropExpired(m.disk, m.o.StateDir); err != nil {
+	if err := statedir.DropExpired(m.disk, m.o.StateDir, false); err != nil {
 		m.o.Log.Warn("replaced files that were kept for a month cannot be removed", "dir", m.o.Dir, "error", err)
 	}
 	newest := m.state().NewestReplaced()
@@ -156,4 +156,4 @@ func (m *Mirror) findReplaced() {
 }
 
 // DropReplaced removes what mirrors have kept for a month in a state directory, also those that are not configured any more.
-func DropReplaced(stateDir string) error { return statedir.DropExpired(fsys.OS{}, stateDir) }
+func DropReplaced(stateDir string) error { return statedir.DropExpired(fsys.OS{}, stateDir, true) }
