@@ -69,7 +69,7 @@ chaos: ## SEEDS (10000) simulated histories, partitions in virtual time, ROUNDS 
 	$(GO) test ./cmd/syncagent/internal/lives -timeout 0 -lives=5 -lives.steps=200
 	$(GO) test ./sync/mirror -timeout 0 -run '^Test(G8|Model)' -v -mirror.every=1 -mirror.images=200 -mirror.long=10m -mirror.rounds=20
 	$(GO) test ./acl ./agent/index ./sync/template ./sync/mirror/... -count=1
-	$(GO) test ./agent/mirrors -timeout 0 -run '^TestG14_SimulatedHosts$$' -hosts.seeds=200
+	$(GO) test ./agent/mirrors -timeout 0 -run '^TestG14_Simulated' -hosts.seeds=200
 	$(GO) test ./test/e2e -timeout 0 -run ThreeHostsEdit -v -both=2m
 	$(GO) test ./test/e2e -timeout 0 -run AlertsInPrometheus -v -prometheus
 	$(GO) test ./test/chaos -timeout 0 -v -rounds=$(ROUNDS)

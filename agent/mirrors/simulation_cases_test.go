@@ -293,6 +293,18 @@ func TestG14_TrialThatWasInterruptedLongAgoIsRolledBack(t *testing.T) {
 	}, hostKind{probe: true}, hostKind{template: true, probe: true})
 }
 
+// The service is down when the next write is tried, but not for a reason that has nothing to do with the change.
+func TestG14_WriteDuringATrialDoesNotExcuseTheChange(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.bootAllButLast()
+		w.must(os.WriteFile(filepath.Join(w.hosts[0].top, "frail"), nil, 0o600))
+		w.write(map[string]string{"site": "bad"})
+		w.killWhenBad(w.hosts[0], func(*simHost) { w.write(map[string]string{"extra": "1"}) })
+		time.Sleep(simSettle / 8)
+		w.wantBadOn(1)
+	}, hostKind{probe: true})
+}
+
 // The repair is a file that the refused change did not have.
 func TestG14_AddedFileRepairsWhileTheFirstHostIsOff(t *testing.T) {
 	withHosts(t, func(w *world) {
@@ -378,12 +390,23 @@ func TestG14_LostHostThatRetriesStaysLost(t *testing.T) {
 	}
 	change := []mirror.Planned{{Path: "/a", Version: record.Version{HLC: 1}}, {Path: "/b", Version: record.Version{HLC: 2}}, {Path: "/c", Version: record.Version{HLC: 3}}}
 	down, apart := wave.Answer{Kind: wave.Refused, Fault: "down", Grounds: progress.GroundsUnclear}, wave.Answer{Kind: wave.Apart}
+	tries := wave.Answer{Kind: wave.Tries}
 	look(change[:1], down, down)
 	look(change[:1], down, down)
 	look(change[:2], apart, apart)
 	look(change[:2], apart, apart)
-	look(change[:2], wave.Answer{Kind: wave.Tries}, apart)
+	look(change[:2], tries, apart)
 	if v := look(change, apart, apart); !v.Held {
+		t.Errorf("%+v", v)
+	}
+
+	// After a repair, the next write interrupts the second host. It then finds that its service was down before that write.
+	change = slices.Clone(change)
+	change[0].Version.HLC = 4
+	look(change[:1], down, wave.Answer{})
+	look(change[:1], down, tries)
+	look(change[:2], apart, tries)
+	if v := look(change[:2], apart, apart); !v.Held {
 		t.Errorf("%+v", v)
 	}
 }

@@ -70,7 +70,7 @@ func (t *Turn) obstacleOf(now time.Time, h *host, step int) (o Obstacle) {
 		return Obstacle{}
 	}
 	o.Host, o.Silent, o.Replaces = h.id, min(now.Sub(h.seen), giveUpAfter), ID{}
-	o.Lost, o.Exposed = h.lost, h.away || step == 1 && h.answer.Kind == Tries || h.exposed && h.at.IsZero()
+	o.Lost, o.Exposed = h.lost, h.away || step == 1 && (h.answer.Kind == Tries || h.exposed)
 	if i := slices.IndexFunc(t.order, func(other *host) bool { return other != h && other.lost }); i >= 0 {
 		o.Replaces = t.order[i].id
 	}

@@ -55,7 +55,7 @@ type about struct {
 	at      time.Time // last answer; zero: none yet
 	told    bool      // another host waits for it, so it may have the change
 	lost    bool      // another host has taken its place; it is lost for as long as it is unable to try the change
-	exposed bool      // see Obstacle.Exposed, of the change before; until it takes part in this one
+	exposed bool      // see Obstacle.Exposed, of the change before
 	passive bool      // it left its turn unused
 	refusal Obstacle  // it refused the change, and has not been well since
 	blamed  time.Time // when that became known here
@@ -162,12 +162,11 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 		h.first, h.passive = now, false
 	}
 	h.answer, h.at, h.seen, h.apart, h.suspect = a, now, now, a.Kind == Apart, false
-	h.exposed = h.exposed && h.apart
 	switch a.Kind {
 	case Refused:
 		t.noteRefusal(now, h, Obstacle{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path, Grounds: a.Grounds})
 	case Well:
-		h.refusal, h.lost = Obstacle{}, false
+		h.refusal, h.lost, h.exposed = Obstacle{}, false, false
 	}
 }
 
@@ -185,7 +184,7 @@ func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 	switch {
 	case h.refusal.Refused, t.prefers(now, h):
 		return t.refuser(now, h, s)
-	case h.lost && (h.away || h.apart || h.at.IsZero()), h.exposed && (h.away || h.apart):
+	case h.lost && (h.away || h.apart || h.at.IsZero()), h.exposed && (h.apart || h.away && h.at.IsZero()):
 		s.lost = true
 	case h.apart, h.suspect && now.Sub(t.since) >= muteRepair:
 		return s, false

@@ -81,8 +81,13 @@ func (s *Stepper) refusalOf(st step) string {
 func (s *Stepper) NoteHealth(down func() bool) {
 	r, again := s.recordedRefusal(s.step)
 	judged := s.Waves && s.step.whole && !s.step.forced && !s.fills
-	s.step.wasDown = judged && (!again || r.Grounds == progress.GroundsBefore) && down()
+	s.step.wasDown = judged && !s.interrupted && (!again || r.Grounds == progress.GroundsBefore) && down()
+	s.interrupted = s.interrupted && !s.step.whole
 }
+
+// NoteInterrupted says that the step under way goes back without a verdict. It may have taken the service down, so the next step
+// must not count as the victim of an earlier failure.
+func (s *Stepper) NoteInterrupted() { s.interrupted = !s.step.wasDown }
 
 // NewRefusal returns a refusal of the step that is under way. After a crash that is the state which the directory has.
 func (s *Stepper) NewRefusal(why string, grounds progress.Grounds) journal.Refusal {

@@ -90,6 +90,8 @@ type Stepper struct {
 
 	fills     bool // the next step is the first fill, and waits for no turn
 	mayGoBack bool // the journal has a last good state, which is tried if the source's is refused
+	// interrupted says that a trial ended without a verdict, and the service was not known to be down before it
+	interrupted bool
 
 	causes     map[string]Cause // of the last plan, by path
 	confirmed  layout.Set       // removals that an operator agreed to before this pass
