@@ -38,7 +38,7 @@ func Revoke(env *cli.Env) *cobra.Command {
 everything it ever wrote becomes void on every agent: paths fall back to what others
 wrote before. For a host that was only wiped, use ` + "`syncagent acl retire`" + `, which keeps what the
 host wrote. Versions that the policy kept before, as after ` + "`admit --replace`" + `, are voided too.
-Revoking an invitation also revokes its hosts.
+Revoking an invitation also revokes its hosts, except those that you admitted or retired by name.
 
 The command first lists what would be lost. On a terminal it then asks for confirmation;
 in a script it revokes at once.
