@@ -14,13 +14,9 @@ import (
 )
 
 // While a bad site is in the store, hosts go off and return, and unrelated files are written. The site reaches two hosts at most, and
-// its repair reaches all. One that takes services down for good may reach a third, as G14 says. The flags are those of
-// TestG14_SimulatedHosts.
+// its repair reaches all. The flags are those of TestG14_SimulatedHosts.
 func TestG14_SimulatedChurn(t *testing.T) {
 	t.Parallel()
-	if *simSeeds == 1 && *simSeed == 1 {
-		t.Skip("runs with -hosts.seed or -hosts.seeds")
-	}
 	for seed := *simSeed; seed < *simSeed+*simSeeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
@@ -65,7 +61,7 @@ func churn(t *testing.T, seed uint64) {
 		pause := time.Duration(dice.Int64N(int64(simSettle / 2)))
 		time.Sleep(pause)
 		t.Log("after", pause, "it has reached", len(reached()))
-		if n := len(reached()); n > 3 || n > 2 && !frail {
+		if len(reached()) > 2 {
 			t.Fatal(strings.ReplaceAll(fmt.Sprint(reached()), "] h", "]\nh"))
 		}
 	}
