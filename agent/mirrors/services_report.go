@@ -103,7 +103,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting, refused []mirror.
 	one.good, one.grounds = good, groundsOf(r.GetGrounds())
 	if one.gate != nil {
 		m.WavesMs = one.gate.duration().Milliseconds()
-		one.gate.note(m, one.triggers, refused)
+		one.gate.note(m, one.triggers, refused, one.grounds)
 	}
 	s.forget(m.GetDir()) // it is back
 	s.rename()

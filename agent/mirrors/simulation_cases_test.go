@@ -305,6 +305,29 @@ func TestG14_WriteDuringATrialDoesNotExcuseTheChange(t *testing.T) {
 	}, hostKind{probe: true})
 }
 
+// The other hosts are off while the first two fall ill, so only these two can say what happened.
+func TestG14_HostsThatAChangeTookDownSaySoAfterAWriteAndARestart(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.boot(w.hosts[3])
+		w.bootAllButLast()
+		w.hosts[2].switchOff()
+		w.hosts[3].switchOff()
+		for _, h := range w.hosts[:2] {
+			w.must(os.WriteFile(filepath.Join(h.top, "frail"), nil, 0o600))
+		}
+		for _, values := range []map[string]string{{"site": "bad"}, {"extra": "1"}, {"extra": "2"}} {
+			w.write(values)
+			time.Sleep(simSettle * 3 / 4)
+		}
+		w.restartAll()
+		w.hosts[2].start()
+		time.Sleep(simSettle)
+		w.wantBadOn(2)
+		w.settle(map[string]string{"site": "better"})
+		w.wantCurrent(w.hosts[2])
+	}, hostKind{probe: true})
+}
+
 // The repair is a file that the refused change did not have.
 func TestG14_AddedFileRepairsWhileTheFirstHostIsOff(t *testing.T) {
 	withHosts(t, func(w *world) {

@@ -103,6 +103,7 @@ type waveGate struct {
 
 	triggerFails bool // in its last run
 	hasRefused   bool // a check or trial has refused a change, and the mirror has not worked since
+	wasDown      bool // its service was down before the last change that it tried
 }
 
 // decision is the result of a look.
@@ -126,7 +127,7 @@ func (g *waveGate) hold() time.Duration { return cmp.Or(g.Hold, defaultHold) }
 func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	for ctx.Err() == nil {
 		change := one.Waiting()
-		g.note(mirrorStatus(one.title, one.mode, one.Status()), triggerStatus(one.triggers), one.Refused())
+		g.note(mirrorStatus(one.title, one.mode, one.Status()), triggerStatus(one.triggers), one.Refused(), one.Grounds())
 		d, looked := g.decide(one.valuesOf(change))
 		one.Decide(change, d.Turn)
 		var again <-chan time.Time
@@ -285,10 +286,11 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
 	}
 	if v.Take {
-		if g.failsAlready() {
+		fails, wasDown := g.failsAlready()
+		if fails {
 			g.memory.update(g.dir, (*gateMemory).fails)
 		}
-		g.memory.took(g.dir, awaited, v.Hosts)
+		g.memory.took(g.dir, awaited, v.Hosts, wasDown)
 		return decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
 	}
 	g.memory.waits(g.dir, change, awaited, v.Obstacle)

@@ -240,6 +240,7 @@ type evidence struct {
 	proves   map[string]bool // paths that a mirror tries with all those tests
 	refusal  wave.Answer
 	refuser  *witness
+	harm     string // the fault of a mirror whose service may be down because of an earlier part of the change
 	obstacle wave.Obstacle
 	well     time.Time // since when all that are well have been
 	hosts    int
@@ -280,6 +281,8 @@ func (e *evidence) weigh(witnesses []witness) (wave.Answer, *witness) {
 		a.Kind = wave.Tries
 	case e.seen[well]:
 		a.Kind, a.For, a.Hosts = wave.Well, max(e.now.Sub(e.well), time.Millisecond), e.hosts
+	case e.harm != "":
+		a.Fault, a.Grounds = e.harm, progress.GroundsUnclear
 	}
 	a.Partial = len(e.proves) < len(e.change)
 	return a, e.refuser
@@ -323,7 +326,14 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 		}
 	}
 	causeDeleted := e.stored[memory.FailsAt].deleted
-	if oldestRefused >= 0 && (w.grounds == progress.GroundsBefore || memory.failedBefore(e.change[oldestRefused].Version, e.change, causeDeleted)) {
+	switch {
+	case oldestRefused < 0:
+	case memory.failedBefore(e.change[oldestRefused].Version, e.change, causeDeleted):
+		return false
+	case w.grounds == progress.GroundsBefore:
+		if memory.Harmful.stands(versionsOf(e.change)) {
+			e.harm = faults[oldestRefused]
+		}
 		return false
 	}
 	for i := range e.change {
@@ -398,11 +408,11 @@ func (g *waveGate) state() (map[string]record.Version, decision) {
 
 // note takes in how the mirror is, and the values that it has refused. It forgets an earlier
 // failure once everything works.
-func (g *waveGate) note(status *apiv1.Mirror, triggers []*apiv1.Trigger, refused []mirror.Planned) {
+func (g *waveGate) note(status *apiv1.Mirror, triggers []*apiv1.Trigger, refused []mirror.Planned, grounds progress.Grounds) {
 	open := slices.ContainsFunc(triggers, func(t *apiv1.Trigger) bool { return t.GetPending() || t.GetLastExit() != 0 })
 	works := status.GetState() == string(mirror.StateOK) && !open
 	g.mu.Lock()
-	g.triggerFails = failing(triggers)
+	g.triggerFails, g.wasDown = failing(triggers), grounds == progress.GroundsBefore
 	refuses := len(refused) > 0 && status.GetState() != string(mirror.StateHeld) // a first fill that is held looks like a refusal
 	g.hasRefused = !works && (g.hasRefused || refuses && !g.triggerFails)
 	stopped := (refuses || g.triggerFails) && status.GetState() != string(mirror.StateSyncing)
@@ -411,13 +421,13 @@ func (g *waveGate) note(status *apiv1.Mirror, triggers []*apiv1.Trigger, refused
 		g.announce(stopped)
 	}
 	if works {
-		g.memory.update(g.dir, (*gateMemory).recovered)
+		g.memory.update(g.dir, (*gateMemory).works)
 	}
 }
 
-// failsAlready reports whether the mirror's commands have failed before the change that waits.
-func (g *waveGate) failsAlready() bool {
+// failsAlready reports whether the mirror's commands have failed before the change that waits, and waveGate.wasDown.
+func (g *waveGate) failsAlready() (fails, wasDown bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.triggerFails || g.hasRefused
+	return g.triggerFails || g.hasRefused, g.wasDown
 }

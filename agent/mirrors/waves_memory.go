@@ -51,6 +51,11 @@ type gateMemory struct {
 	Suspect savedChange `json:"suspect,omitempty"`
 	Stopped bool        `json:"stopped,omitempty"`
 
+	// Risked is the change that the gate let through last, or the stopped one that it only adds to. It becomes Harmful at the next
+	// change, unless the service was down before it. Both end when the mirror works.
+	Risked  savedChange `json:"risked,omitempty"`
+	Harmful savedChange `json:"harmful,omitempty"`
+
 	Tried     savedChange `json:"tried,omitempty"`     // what the gate has let through since the mirror last worked
 	Announced savedChange `json:"announced,omitempty"` // what the members were told that it has stopped
 	Stops     []stop      `json:"stops,omitempty"`     // only under the name ofOthers
@@ -116,9 +121,10 @@ func (m *waveMemory) update(dir string, fn func(*gateMemory) (changed bool)) {
 	}
 }
 
-// took records that a change goes live, whose newest version is first.
-func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int) {
+// took records that a change goes live, whose newest version is first. WasDown: the service was down before the change before it.
+func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int, wasDown bool) {
 	m.update(dir, func(g *gateMemory) bool {
+		g.risk(change[:min(len(change), wavesPaths)], versionsOf(change), wasDown)
 		if g.Taken == nil {
 			g.Taken = map[string]*takenVersion{}
 		}
@@ -138,6 +144,21 @@ func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int) {
 		}
 		return true
 	})
+}
+
+// risk keeps track of the change that may have taken the service down. Other hosts can miss a short trial, and at the next one the
+// mirror only finds that its service is down already.
+func (g *gateMemory) risk(newest []mirror.Planned, all map[string]record.Version, wasDown bool) {
+	if !slices.ContainsFunc(newest, func(p mirror.Planned) bool { return g.version(p.Path) != p.Version }) {
+		return // it was let through before
+	}
+	if !wasDown && !g.Harmful.stands(all) {
+		g.Harmful = g.Risked
+	}
+	g.Risked = savedChangeOf(newest)
+	if g.Stopped && g.Suspect.stands(all) {
+		g.Risked = g.Suspect
+	}
 }
 
 // version returns the last version of a path that the gate let through; zero if none.
@@ -194,6 +215,13 @@ func (m *waveMemory) overruled(dir string) {
 		g.Taken = nil
 		return true
 	})
+}
+
+// works notes that the mirror has all its files, and that all its commands have succeeded.
+func (g *gateMemory) works() (changed bool) {
+	changed = g.Risked != nil || g.Harmful != nil
+	g.Risked, g.Harmful = nil, nil
+	return g.recovered() || changed
 }
 
 // recovered notes that the mirror works, and reports whether it was known to fail.

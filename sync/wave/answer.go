@@ -31,9 +31,9 @@ type Answer struct {
 	// Partial: it tries only a part of the change, or with fewer commands. Its refusal counts, and its success does not.
 	Partial bool
 
-	Fault   string           // Refused: why
+	Fault   string           // Refused, or Apart with Grounds: why
 	Path    string           // Refused: the file at fault
-	Grounds progress.Grounds // Refused
+	Grounds progress.Grounds // Refused. Apart with GroundsUnclear: it is lost, for it fails since it tried a part of the change
 
 	For   time.Duration // Well: since how long at least; 0: the asking host measures it
 	Hosts int           // Well: Verdict.Hosts of when it took the change

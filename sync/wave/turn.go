@@ -3,6 +3,8 @@ package wave
 import (
 	"maps"
 	"time"
+
+	"syncagent/internal/progress"
 )
 
 const (
@@ -165,6 +167,8 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 	switch a.Kind {
 	case Refused:
 		t.noteRefusal(now, h, Obstacle{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path, Grounds: a.Grounds})
+	case Apart:
+		h.lost = h.lost || a.Grounds == progress.GroundsUnclear
 	case Well:
 		h.refusal, h.lost, h.exposed = Obstacle{}, false, false
 	}
@@ -185,7 +189,7 @@ func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 	case h.refusal.Refused, t.prefers(now, h):
 		return t.refuser(now, h, s)
 	case h.lost && (h.away || h.apart || h.at.IsZero()), h.exposed && (h.apart || h.away && h.at.IsZero()):
-		s.lost = true
+		s.lost, s.fault = true, h.answer.Fault
 	case h.apart, h.suspect && now.Sub(t.since) >= muteRepair:
 		return s, false
 	case h.away:

@@ -86,8 +86,15 @@ func (s *Stepper) NoteHealth(down func() bool) {
 }
 
 // NoteInterrupted says that the step under way goes back without a verdict. It may have taken the service down, so the next step
-// must not count as the victim of an earlier failure.
-func (s *Stepper) NoteInterrupted() { s.interrupted = !s.step.wasDown }
+// must not count as the victim of an earlier failure. If the service was down before, the journal keeps these grounds, with no state
+// that they refuse. It writes n in the same line.
+func (s *Stepper) NoteInterrupted(n journal.Record) error {
+	s.interrupted = !s.step.wasDown
+	if all := s.Journal.Summary().Refusals; s.step.wasDown && all.Whole.State == "" {
+		all.Whole.Grounds, n.Refused = progress.GroundsBefore, &all
+	}
+	return s.Journal.Append(n)
+}
 
 // NewRefusal returns a refusal of the step that is under way. After a crash that is the state which the directory has.
 func (s *Stepper) NewRefusal(why string, grounds progress.Grounds) journal.Refusal {
