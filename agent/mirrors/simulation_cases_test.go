@@ -293,6 +293,30 @@ func TestG14_TrialThatWasInterruptedLongAgoIsRolledBack(t *testing.T) {
 	}, hostKind{probe: true}, hostKind{template: true, probe: true})
 }
 
+// A change that is tried again keeps its turn, so after the start the mirror finds the bad file in place.
+func TestG14_BadFileWhoseBackupIsLostDoesNotPass(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.bootAllButLast()
+		h := w.hosts[0]
+		w.must(os.WriteFile(filepath.Join(h.top, "frail"), nil, 0o600))
+		w.write(map[string]string{"site": "bad"})
+		for limit := time.Now().Add(simSettle); !strings.Contains(h.String(), "rolled back") || h.state() != w.state(); time.Sleep(time.Second / 2) {
+			if time.Now().After(limit) {
+				w.t.Fatal("it does not try again:", h)
+			}
+		}
+		h.switchOff()
+		backups, _ := filepath.Glob(filepath.Join(h.top, "data", "mirrors", "*-prev"))
+		if len(backups) != 1 {
+			w.t.Fatal(backups)
+		}
+		w.must(os.RemoveAll(backups[0]))
+		h.start()
+		time.Sleep(simSettle)
+		w.wantBadOn(1)
+	}, hostKind{probe: true}, hostKind{template: true, probe: true})
+}
+
 // The service is down when the next write is tried, but not for a reason that has nothing to do with the change.
 func TestG14_WriteDuringATrialDoesNotExcuseTheChange(t *testing.T) {
 	withHosts(t, func(w *world) {

@@ -440,13 +440,17 @@ func (s *session) setModTime(i plan.Item) {
 	}
 }
 
-// inPlace reports whether the file on disk is what was just staged.
+// inPlace reports whether the file on disk is what was just staged, and needs no trial. A file of the mirror that has its next content
+// already does need one: a rollback whose backup was lost may have left it there.
 func (s *session) inPlace(i plan.Item, b plan.Base) bool {
 	if err := s.observe(&i); err != nil || i.OnDisk.Kind != plan.Regular || i.OnDisk.Size != b.Size || !i.OnDisk.AttrsOK {
 		return false
 	}
 	if i.HasBase && i.OnDisk.SameAsBase {
 		return i.Base.Hash == b.Hash
+	}
+	if i.HasBase && !i.Base.Adopted() && s.m.o.Mode == ModePull && s.rollback.onTrial() {
+		return false
 	}
 	i.Base, i.HasBase = b, true
 	err := s.observe(&i)
