@@ -16,7 +16,8 @@ race ?=
 
 # Tests and the demo use Go's plain settings, so that they share the build cache with `go build` and `go test`. The race detector needs
 # cgo; the programs that tests build keep the setting of the environment. `make lint` runs vet, which would look at every library here.
-gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(race) -exec 'env CGO_ENABLED=$(CGO_ENABLED)') -vet=off -shuffle=on -parallel=6 $(TESTFLAGS)
+# Without the detector, tests wait more than they compute, so four packages run at once.
+gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(race) -exec 'env CGO_ENABLED=$(CGO_ENABLED)',-p 4) -vet=off -shuffle=on -parallel=6 $(TESTFLAGS)
 
 # The program for hosts is static, and the same commit gives the same bytes.
 gobuild = CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -buildid= -X main.version=$(version)'
