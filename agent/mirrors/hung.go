@@ -133,7 +133,7 @@ func inParallel(n int, look func(i int)) {
 	_ = all.Wait() // none fails
 }
 
-// hanging returns those of the paths that hang. It changes the slice.
+// hanging returns the paths that hang. It overwrites its argument.
 func (p *paths) hanging(rest []string) map[string]bool {
 	hung := map[string]bool{}
 	// An answer may have come from a cache that has expired while another path took its time. So the last round has to be a quick one.

@@ -47,7 +47,7 @@ func (s *services) addAlarms(found, before alarmTexts, now time.Time) {
 	}
 }
 
-// status returns that of all services, in the order of their directories.
+// status returns the status of each service, ordered by directory.
 func (s *services) status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
