@@ -24,6 +24,7 @@ type question struct {
 	shown    record.Version // by the store
 	visible  bool           // false: that is a delete
 	rollouts bool           // asks only the mirrors whose files take the steps of rollouts
+	plan     record.Version // that removes the path, which has no version of its own then
 }
 
 // Progress implements fleet.Mirrors.
@@ -31,7 +32,7 @@ func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visibl
 	if _, _, staged := record.CutRollout(placed.Path); staged {
 		return s.rolloutProgress(placed)
 	}
-	return s.progress(question{placed, shown, visible, false})
+	return s.progress(question{PathVersion: placed, shown: shown, visible: visible})
 }
 
 // progress returns how far the last of all mirrors is that hold a path.
@@ -104,8 +105,9 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (s mirror.P
 		changed = trigger.Change{Path: one.template.Path(), Write: text.WriteString()}
 		s, _ = one.Progress(changed.Path)
 		s.Missing = s.Missing || s.Version != text || text.IsZero()
+		behind := visible && used.Compare(v) < 0 || v.IsZero() && !used.IsZero() // without a version, a rollout removes the value
 		switch {
-		case !s.FaultOf.IsZero() && (s.FaultOf != text || visible && used.Compare(v) < 0): // of an earlier text
+		case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
 			s.Fault = ""
 		case s.Fault != "" && !strings.HasPrefix(s.Fault, mirror.HeldBack): // it may name values that the asking host may not read
 			s.Fault = "its file is not up to date; syncagent status there says why"
@@ -130,7 +132,7 @@ func stageOf(title string, s mirror.Progress, failed string, q question) fleet.M
 	there = there && !s.Missing && !(q.visible && s.Version.Compare(q.shown) > 0) // it still has what a rollout has taken back
 	current := q.shown.Compare(q.Version) >= 0
 	switch {
-	case s.Fault != "" && !there && (s.FaultOf.IsZero() || s.FaultOf.Compare(q.Version) >= 0):
+	case s.Fault != "" && !there && (s.FaultOf.IsZero() || s.FaultOf.Compare(cmp.Or(q.Version, q.plan)) >= 0):
 		return at(progress.StageNone, fmt.Sprintf("mirror %s: %s", title, s.Fault))
 	case !there || !current || s.Trial:
 		return at(progress.StageNone, "")
@@ -167,11 +169,12 @@ func (s *Set) rolloutProgress(placed progress.PathVersion) fleet.MirrorProgress 
 		return fleet.MirrorProgress{Mirrored: true, Stage: progress.StageStored, Fault: "it took this change back when the policy did not allow it; begin another rollout"}
 	}
 	if target, ok := rollout.Target(placed.Path); ok {
-		return s.progress(question{progress.PathVersion{Path: target, Version: placed.Version}, record.Version{HLC: math.MaxUint64}, true, true})
+		placed.Path = target
+		return s.progress(question{PathVersion: placed, shown: record.Version{HLC: math.MaxUint64}, visible: true, rollouts: true})
 	}
 	all := fleet.MirrorProgress{}
 	for _, path := range s.removedBy(placed.Path) {
-		all = slowest(all, s.progress(question{PathVersion: progress.PathVersion{Path: path}, rollouts: true}))
+		all = slowest(all, s.progress(question{PathVersion: progress.PathVersion{Path: path}, rollouts: true, plan: placed.Version}))
 	}
 	return all
 }
