@@ -105,7 +105,10 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (s mirror.P
 		changed = trigger.Change{Path: one.template.Path(), Write: text.WriteString()}
 		s, _ = one.Progress(changed.Path)
 		s.Missing = s.Missing || s.Version != text || text.IsZero()
-		behind := visible && used.Compare(v) < 0 || v.IsZero() && !used.IsZero() // without a version, a rollout removes the value
+		behind := used.Compare(v) < 0
+		if !visible || v.IsZero() { // a delete, or without a version the removal by a rollout
+			behind = !used.IsZero() && (behind || v.IsZero())
+		}
 		switch {
 		case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
 			s.Fault = ""

@@ -120,11 +120,15 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 		}
 		change := one.Waiting()
 		r.Waiting = waitingValues(one.valuesOf(change))
-		r.Refused, r.Behind, r.BehindKnown, r.Grounds = nil, nil, false, 0
+		r.Refused, r.Behind, r.BehindKnown, r.Grounds, r.TryResult = nil, nil, false, 0, 0
+		try := one.LastTry()
 		if r.Tests != 0 { // the agent knows revision 1
 			good := one.lastGood()
 			r.Refused, r.Behind, r.BehindKnown = waitingValues(one.valuesOf(one.Refused())), waitingValues(good.behind), good.known
-			r.Grounds = uint32(one.Grounds())
+			r.Grounds = uint32(try.Grounds)
+		}
+		if revision >= 3 {
+			r.TryResult = uint32(try.Result)
 		}
 		api.RepairText(r)
 		answer, err := c.Mirrors.ReportMirror(ctx, connect.NewRequest(r))
@@ -206,7 +210,7 @@ func (one *Mirror) answer(q *apiv1.MirrorQuestion) *apiv1.MirrorAnswer {
 	if q.GetAwaited() {
 		one.hurry(q.GetPath(), v)
 	}
-	p, failed, mirrored := one.file(q.GetPath(), v, true)
+	p, failed, mirrored := one.file(q.GetPath(), v, !q.GetDeleted())
 	if !mirrored {
 		a.LeftOut = true
 		return a

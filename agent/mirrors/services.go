@@ -71,7 +71,7 @@ type service struct {
 	gate      *waveGate                        // nil: its changes do not wait for other hosts
 	waiting   []mirror.Planned                 // for them, or refused
 	good      lastGood
-	grounds   progress.Grounds // of the refusal
+	lastTry   progress.LastTry
 }
 
 // newServices reads the file. After an error none are known. All count as gone until they report.

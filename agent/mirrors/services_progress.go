@@ -3,6 +3,7 @@ package mirrors
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"syncagent/agent/api"
@@ -46,7 +47,7 @@ func (s *services) witnesses(of []progress.PathVersion) (all []witness) {
 		if one.gate == nil {
 			continue
 		}
-		w := witness{gate: one.gate, status: one.status, triggers: one.triggers, good: one.good, grounds: one.grounds}
+		w := witness{gate: one.gate, status: one.status, triggers: one.triggers, good: one.good, lastTry: one.lastTry}
 		for _, p := range of {
 			f, a := fileState{Progress: mirror.Progress{Missing: true}, mirrored: one.takes(p.Path)}, one.answers[p.Path]
 			if one.gone.IsZero() && a.GetVersion() == p.Version.String() {
@@ -63,11 +64,12 @@ func (s *services) witnesses(of []progress.PathVersion) (all []witness) {
 // answered when it is asked again.
 func (s *services) ask(list []progress.PathVersion, awaited bool) {
 	since, asked := time.Now(), false
+	deleted := sync.OnceValue(func() map[string]bool { return s.waves.deletes(list) })
 	s.mu.Lock()
 	for _, one := range s.list {
 		for _, p := range list {
 			if one.gone.IsZero() && one.mayShow(p.Path) && len(one.questions) < maxQuestions {
-				one.questions[p.Path] = &apiv1.MirrorQuestion{Path: p.Path, Version: p.Version.String(), Awaited: awaited}
+				one.questions[p.Path] = &apiv1.MirrorQuestion{Path: p.Path, Version: p.Version.String(), Awaited: awaited, Deleted: one.Mode == api.ModeTemplate && deleted()[p.Path]}
 				asked = true
 				pause.Wake(one.wake)
 			}

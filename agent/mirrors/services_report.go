@@ -3,6 +3,7 @@ package mirrors
 import (
 	"context"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
 	"time"
@@ -11,12 +12,13 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 )
 
 const (
 	reportHeld     = time.Second // how long a report waits for questions
-	reportRevision = 2           // see apiv1.ReportMirrorResponse
+	reportRevision = 3           // see apiv1.ReportMirrorResponse
 )
 
 // report takes what a mirror says, and returns what to ask it.
@@ -100,10 +102,10 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting, refused []mirror.
 	}
 	one.serviceInfo = serviceInfo{m.GetName(), m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses(), settings}
 	one.status, one.triggers, one.seen, one.gone, one.waiting = m, r.GetTriggers(), time.Now(), time.Time{}, slices.Concat(waiting, refused)
-	one.good, one.grounds = good, groundsOf(r.GetGrounds())
+	one.good, one.lastTry = good, progress.LastTry{Result: progress.Result(min(r.GetTryResult(), math.MaxUint8)), Grounds: groundsOf(r.GetGrounds())}
 	if one.gate != nil {
 		m.WavesMs = one.gate.duration().Milliseconds()
-		one.gate.note(m, one.triggers, refused, one.grounds)
+		one.gate.note(m, one.triggers, refused, one.lastTry)
 	}
 	s.forget(m.GetDir()) // it is back
 	s.rename()

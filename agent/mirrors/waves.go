@@ -100,10 +100,7 @@ type waveGate struct {
 	queued  map[string]record.Version // the same by path; empty once it may go live
 	last    decision                  // about that change
 	looked  chan struct{}             // closed when the look that runs has ended; nil: none runs
-
-	triggerFails bool // in its last run
-	hasRefused   bool // a check or trial has refused a change, and the mirror has not worked since
-	wasDown      bool // its service was down before the last change that it tried
+	health  health
 }
 
 // decision is the result of a look.
@@ -127,7 +124,7 @@ func (g *waveGate) hold() time.Duration { return cmp.Or(g.Hold, defaultHold) }
 func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	for ctx.Err() == nil {
 		change := one.Waiting()
-		g.note(mirrorStatus(one.title, one.mode, one.Status()), triggerStatus(one.triggers), one.Refused(), one.Grounds())
+		g.note(mirrorStatus(one.title, one.mode, one.Status()), triggerStatus(one.triggers), one.Refused(), one.LastTry())
 		d, looked := g.decide(one.valuesOf(change))
 		one.Decide(change, d.Turn)
 		var again <-chan time.Time
@@ -286,11 +283,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
 	}
 	if v.Take {
-		fails, wasDown := g.failsAlready()
-		if fails {
-			g.memory.update(g.dir, (*gateMemory).fails)
-		}
-		g.memory.took(g.dir, awaited, v.Hosts, wasDown)
+		g.memory.took(g.dir, awaited, v.Hosts, g.lastHealth())
 		return decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
 	}
 	g.memory.waits(g.dir, change, awaited, v.Obstacle)

@@ -53,9 +53,9 @@ type witness struct {
 	gate     *waveGate
 	status   *apiv1.Mirror
 	triggers []*apiv1.Trigger
-	files    []fileState      // for each path of the question
-	good     lastGood         // for a question without paths
-	grounds  progress.Grounds // if it has refused its change
+	files    []fileState // for each path of the question
+	good     lastGood    // for a question without paths
+	lastTry  progress.LastTry
 }
 
 // fileState is how far a mirror is with a path: the results of Mirror.file.
@@ -75,7 +75,7 @@ func (s *Set) witnesses(steps []string, of []progress.PathVersion) []witness {
 // allWitnesses returns all mirrors that have waves.
 func (s *Set) allWitnesses(of []progress.PathVersion) []witness {
 	s.services.ask(of, false)
-	all := s.services.witnesses(of)
+	all, deleted := s.services.witnesses(of), s.waves.deletes(of)
 	for _, one := range s.current().list {
 		if one.gate == nil {
 			continue
@@ -85,10 +85,10 @@ func (s *Set) allWitnesses(of []progress.PathVersion) []witness {
 			w.good = one.lastGood()
 		}
 		for _, p := range of {
-			state, failed, mirrored := one.file(p.Path, p.Version, true)
+			state, failed, mirrored := one.file(p.Path, p.Version, !deleted[p.Path])
 			w.files = append(w.files, fileState{state, failed, mirrored})
 		}
-		w.grounds = one.Grounds() // last, so that it is not older than a fault
+		w.lastTry = one.LastTry() // last, so that it is not older than a fault
 		all = append(all, w)
 	}
 	return all
@@ -194,6 +194,19 @@ func (w *waves) stored(paths []string) (map[string]storedState, error) {
 	return states, nil
 }
 
+// deletes returns the paths whose version is a delete that the store shows. A template cannot tell that from a value that has yet to come.
+func (w *waves) deletes(of []progress.PathVersion) map[string]bool {
+	deleted, paths := map[string]bool{}, make([]string, len(of))
+	for i, p := range of {
+		paths[i] = p.Path
+	}
+	stored, _ := w.stored(paths) // it fails only when the agent stops
+	for _, p := range of {
+		deleted[p.Path] = stored[p.Path] == storedState{p.Version, true}
+	}
+	return deleted
+}
+
 // outcome is what one mirror has made of one version.
 type outcome uint8
 
@@ -208,10 +221,11 @@ const (
 
 // outcomeOf returns what became of a version that does not wait at the gate of a mirror that runs. Taken: the gate let it through. A
 // file that has the version in any other way proves nothing, unless its command fails: it was edited here, was in the first fill, was
-// confirmed, or came under an earlier release.
-func outcomeOf(f fileState, v record.Version, deleted, taken bool) (o outcome, fault string) {
+// confirmed, or came under an earlier release. Nor does a file that the mirror could not write.
+func outcomeOf(f fileState, v record.Version, deleted, taken bool, try progress.Result) (o outcome, fault string) {
 	there := !f.Missing && (f.Version == v || deleted && f.Version.IsZero())
 	stuck := !there && f.Fault != "" && (f.FaultOf.IsZero() || f.FaultOf.Compare(v) >= 0)
+	failed := stuck && !strings.HasPrefix(f.Fault, mirror.HeldBack) // else a later change of the same file waits
 	switch {
 	case there && f.failed != "":
 		return refused, f.failed
@@ -219,7 +233,9 @@ func outcomeOf(f fileState, v record.Version, deleted, taken bool) (o outcome, f
 		return untested, ""
 	case !taken:
 		return behind, ""
-	case stuck && !strings.HasPrefix(f.Fault, mirror.HeldBack): // else a later change of the same file waits
+	case failed && try == progress.ResultPassed: // no command has seen it: the disk may be full
+		return untested, ""
+	case failed && try != progress.ResultOpen:
 		return refused, f.Fault
 	case f.failed != "":
 		return refused, f.failed
@@ -241,6 +257,7 @@ type evidence struct {
 	refusal  wave.Answer
 	refuser  *witness
 	harm     string // the fault of a mirror whose service may be down because of an earlier part of the change
+	wasDown  bool   // the service of a mirror was down before any part of it
 	obstacle wave.Obstacle
 	well     time.Time // since when all that are well have been
 	hosts    int
@@ -283,6 +300,8 @@ func (e *evidence) weigh(witnesses []witness) (wave.Answer, *witness) {
 		a.Kind, a.For, a.Hosts = wave.Well, max(e.now.Sub(e.well), time.Millisecond), e.hosts
 	case e.harm != "":
 		a.Fault, a.Grounds = e.harm, progress.GroundsUnclear
+	case e.wasDown:
+		a.Grounds = progress.GroundsBefore
 	}
 	a.Partial = len(e.proves) < len(e.change)
 	return a, e.refuser
@@ -296,8 +315,8 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 		e.seen[behind] = e.seen[behind] || w.runs() && e.stored[o.Path].version != waiting[o.Path]
 		return false
 	}
-	if o.Refused && len(waiting) > len(e.change) && len(e.change) < wavesPaths {
-		o = wave.Obstacle{} // the refusal is of more than the asking mirror waits for: a delete may have repaired that
+	if len(waiting) > len(e.change) && len(e.change) < wavesPaths {
+		o = wave.Obstacle{} // it is about more than the asking mirror waits for: a delete may have repaired that
 	}
 	outcomes, faults := make([]outcome, len(e.change)), make([]string, len(e.change))
 	oldestRefused, outdone := -1, false // outdone: a part of the change came after the mirror had stopped
@@ -315,7 +334,7 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 		case waiting[p.Path] == p.Version:
 			outcomes[i] = queued
 		default:
-			outcomes[i], faults[i] = outcomeOf(w.files[i], p.Version, e.stored[p.Path].deleted, taken)
+			outcomes[i], faults[i] = outcomeOf(w.files[i], p.Version, e.stored[p.Path].deleted, taken, w.lastTry.Result)
 		}
 		switch {
 		case outcomes[i] != refused:
@@ -325,16 +344,19 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 			oldestRefused = i
 		}
 	}
-	causeDeleted := e.stored[memory.FailsAt].deleted
+	causeDeleted, grounds := e.stored[memory.FailsAt].deleted, w.lastTry.Grounds
 	switch {
 	case oldestRefused < 0:
+	case grounds.WasDown() && !memory.Harmful.stands(versionsOf(e.change)):
+		e.wasDown = true
+		return false
 	case memory.failedBefore(e.change[oldestRefused].Version, e.change, causeDeleted):
 		return false
-	case w.grounds == progress.GroundsBefore:
-		if memory.Harmful.stands(versionsOf(e.change)) {
-			e.harm = faults[oldestRefused]
-		}
+	case grounds == progress.GroundsBefore:
+		e.harm = faults[oldestRefused]
 		return false
+	case grounds == progress.GroundsCutShort: // this is the first verdict on the part that took the service down
+		grounds = progress.GroundsRan
 	}
 	for i := range e.change {
 		e.add(w, i, outcomes[i], memory)
@@ -347,7 +369,7 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 		return len(outcomes) > 0 && outcomes[0] == well && memory.wellWith(e.change[0].Version)
 	}
 	p := e.change[oldestRefused]
-	e.refuser, e.refusal = w, wave.Answer{Kind: wave.Refused, Fault: faults[oldestRefused], Path: p.Path, Grounds: w.grounds}
+	e.refuser, e.refusal = w, wave.Answer{Kind: wave.Refused, Fault: faults[oldestRefused], Path: p.Path, Grounds: grounds}
 	if memory.FailsAt != "" && (!causeDeleted || memory.FailsAt == p.Path) {
 		return false
 	}
@@ -404,30 +426,4 @@ func (g *waveGate) state() (map[string]record.Version, decision) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.queued, g.last
-}
-
-// note takes in how the mirror is, and the values that it has refused. It forgets an earlier
-// failure once everything works.
-func (g *waveGate) note(status *apiv1.Mirror, triggers []*apiv1.Trigger, refused []mirror.Planned, grounds progress.Grounds) {
-	open := slices.ContainsFunc(triggers, func(t *apiv1.Trigger) bool { return t.GetPending() || t.GetLastExit() != 0 })
-	works := status.GetState() == string(mirror.StateOK) && !open
-	g.mu.Lock()
-	g.triggerFails, g.wasDown = failing(triggers), grounds == progress.GroundsBefore
-	refuses := len(refused) > 0 && status.GetState() != string(mirror.StateHeld) // a first fill that is held looks like a refusal
-	g.hasRefused = !works && (g.hasRefused || refuses && !g.triggerFails)
-	stopped := (refuses || g.triggerFails) && status.GetState() != string(mirror.StateSyncing)
-	g.mu.Unlock()
-	if works || stopped {
-		g.announce(stopped)
-	}
-	if works {
-		g.memory.update(g.dir, (*gateMemory).works)
-	}
-}
-
-// failsAlready reports whether the mirror's commands have failed before the change that waits, and waveGate.wasDown.
-func (g *waveGate) failsAlready() (fails, wasDown bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.triggerFails || g.hasRefused, g.wasDown
 }

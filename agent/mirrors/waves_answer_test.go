@@ -7,6 +7,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )
@@ -30,7 +31,7 @@ func newAsked(t *testing.T) *asked {
 		a.stored[p.Path] = storedState{version: p.Version}
 		a.files = append(a.files, fileState{Progress: mirror.Progress{Version: p.Version}, mirrored: true})
 	}
-	a.memory.took("/d", change, 7, false)
+	a.memory.took("/d", change, 7, health{})
 	return a
 }
 
@@ -88,7 +89,7 @@ func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
 		{"its command failed", func(a *asked) { a.files[0].failed = "exit 1" }, wave.Answer{Kind: wave.Refused, Fault: "exit 1", Path: "/p/new"}},
 		{"it refused an earlier version that nobody runs", func(a *asked) { a.refuse(); a.failedAt(at(5)) }, refusal},
 		{"it fails with what the others run", func(a *asked) { a.refuse(); a.failedAt(at(1)) }, apart},
-		{"it failed, and has recovered", func(a *asked) { a.failedAt(at(1)); a.gate.note(a.status, nil, nil, 0); a.refuse() }, refusal},
+		{"it failed, and has recovered", func(a *asked) { a.failedAt(at(1)); a.gate.note(a.status, nil, nil, progress.LastTry{}); a.refuse() }, refusal},
 		{"its service stopped with the change", func(a *asked) { a.status.State = stateGone }, wave.Answer{Kind: wave.Tries}},
 		{"its service stopped before", func(a *asked) { a.status.State = stateGone; a.memory.overruled("/d") }, apart},
 		{"it holds the change", func(a *asked) { a.wait(stop) }, wave.Answer{Kind: wave.Waits, Queued: true, Obstacle: stop}},

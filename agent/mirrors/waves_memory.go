@@ -21,8 +21,6 @@ import (
 const (
 	maxTaken   = 4 * wavesPaths      // versions that are remembered for a mirror; of older ones it says that it has not tried them
 	memoryKept = 90 * 24 * time.Hour // after its last change: a mirror may have been removed
-
-	sinceFirstFill = "/" // as FailsAt: the mirror failed before its gate had let anything through
 )
 
 // waveMemory is what the gates of a host must know after a restart. Each change is on disk before the method returns. If the file is
@@ -37,12 +35,10 @@ type waveMemory struct {
 
 type gateMemory struct {
 	Changed time.Time `json:"changed"`
+	blame
 
 	Taken map[string]*takenVersion `json:"taken,omitempty"` // by path: the last version that the gate let through
 	Hosts int                      `json:"hosts,omitempty"` // that took part then
-	// The mirror has refused this version, and has not been well since. Empty: it is not known to fail.
-	FailsAt      string `json:"fails_at,omitempty"`
-	FailsVersion string `json:"fails_version,omitempty"`
 
 	Change   string        `json:"change,omitempty"` // that waits
 	Obstacle wave.Obstacle `json:"obstacle,omitzero"`
@@ -50,11 +46,6 @@ type gateMemory struct {
 	// writes are not added.
 	Suspect savedChange `json:"suspect,omitempty"`
 	Stopped bool        `json:"stopped,omitempty"`
-
-	// Risked is the change that the gate let through last, or the stopped one that it only adds to. It becomes Harmful at the next
-	// change, unless the service was down before it. Both end when the mirror works.
-	Risked  savedChange `json:"risked,omitempty"`
-	Harmful savedChange `json:"harmful,omitempty"`
 
 	Tried     savedChange `json:"tried,omitempty"`     // what the gate has let through since the mirror last worked
 	Announced savedChange `json:"announced,omitempty"` // what the members were told that it has stopped
@@ -121,22 +112,26 @@ func (m *waveMemory) update(dir string, fn func(*gateMemory) (changed bool)) {
 	}
 }
 
-// took records that a change goes live, whose newest version is first. WasDown: the service was down before the change before it.
-func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int, wasDown bool) {
+// took records that a change goes live, whose newest version is first. Before is how the mirror was until then.
+func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int, before health) {
 	m.update(dir, func(g *gateMemory) bool {
-		g.risk(change[:min(len(change), wavesPaths)], versionsOf(change), wasDown)
+		newest := change[:min(len(change), wavesPaths)]
+		if slices.ContainsFunc(newest, func(p mirror.Planned) bool { return g.version(p.Path) != p.Version }) { // else it was let through before
+			g.conclude(before)
+			g.risk(newest, versionsOf(change), before.lastTry.Grounds.WasDown())
+		}
 		if g.Taken == nil {
 			g.Taken = map[string]*takenVersion{}
 		}
 		for _, p := range change[:min(len(change), maxTaken)] {
 			g.Taken[p.Path] = &takenVersion{Version: p.Version.String()}
 		}
-		newest := slices.SortedFunc(maps.Keys(g.Taken), func(a, b string) int { return g.version(b).Compare(g.version(a)) })
-		for _, path := range newest[min(len(newest), maxTaken):] {
+		byAge := slices.SortedFunc(maps.Keys(g.Taken), func(a, b string) int { return g.version(b).Compare(g.version(a)) })
+		for _, path := range byAge[min(len(byAge), maxTaken):] {
 			delete(g.Taken, path)
 		}
 		g.Hosts, g.Change, g.Obstacle, g.Suspect, g.Stopped = hosts, "", wave.Obstacle{}, nil, false
-		tried := savedChangeOf(change[:min(len(change), wavesPaths)])
+		tried := savedChangeOf(newest)
 		if g.FailsAt != "" && g.Tried != nil && len(g.Tried)+len(tried) <= wavesPaths { // without a rollback, the earlier files are still live
 			maps.Copy(g.Tried, tried)
 		} else {
@@ -144,21 +139,6 @@ func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int, wasDow
 		}
 		return true
 	})
-}
-
-// risk keeps track of the change that may have taken the service down. Other hosts can miss a short trial, and at the next one the
-// mirror only finds that its service is down already.
-func (g *gateMemory) risk(newest []mirror.Planned, all map[string]record.Version, wasDown bool) {
-	if !slices.ContainsFunc(newest, func(p mirror.Planned) bool { return g.version(p.Path) != p.Version }) {
-		return // it was let through before
-	}
-	if !wasDown && !g.Harmful.stands(all) {
-		g.Harmful = g.Risked
-	}
-	g.Risked = savedChangeOf(newest)
-	if g.Stopped && g.Suspect.stands(all) {
-		g.Risked = g.Suspect
-	}
 }
 
 // version returns the last version of a path that the gate let through; zero if none.
@@ -215,59 +195,4 @@ func (m *waveMemory) overruled(dir string) {
 		g.Taken = nil
 		return true
 	})
-}
-
-// works notes that the mirror has all its files, and that all its commands have succeeded.
-func (g *gateMemory) works() (changed bool) {
-	changed = g.Risked != nil || g.Harmful != nil
-	g.Risked, g.Harmful = nil, nil
-	return g.recovered() || changed
-}
-
-// recovered notes that the mirror works, and reports whether it was known to fail.
-func (g *gateMemory) recovered() bool {
-	failed := g.FailsAt != ""
-	g.FailsAt, g.FailsVersion = "", ""
-	return failed
-}
-
-// wellWith notes that the mirror runs a version well, and reports whether that ends an earlier failure.
-func (g *gateMemory) wellWith(v record.Version) bool {
-	since, _, _ := record.ParseVersion(g.FailsVersion) // empty is none
-	return v.Compare(since) >= 0 && g.recovered()
-}
-
-// fails notes that the mirror fails with the files that it has, unless it is known since when.
-func (g *gateMemory) fails() (changed bool) {
-	if g.FailsAt != "" {
-		return false
-	}
-	path, since := sinceFirstFill, record.Version{HLC: 1}
-	for p := range g.Taken {
-		if v := g.version(p); v.Compare(since) > 0 {
-			path, since = p, v
-		}
-	}
-	g.FailsAt, g.FailsVersion = path, since.String()
-	return true
-}
-
-// failedBefore reports whether the mirror was already failing with files that the asking host runs. Then its refusal of a version
-// says nothing about that version. Deleted says that the store has no value at FailsAt any more.
-func (g *gateMemory) failedBefore(refused record.Version, change []mirror.Planned, deleted bool) bool {
-	since, _, err := record.ParseVersion(g.FailsVersion)
-	if err != nil || since.HLC >= refused.HLC {
-		return false
-	}
-	ranLater := func(p mirror.Planned) bool { return p.Had.Compare(since) >= 0 }
-	i := slices.IndexFunc(change, func(p mirror.Planned) bool { return p.Path == g.FailsAt })
-	switch {
-	case g.FailsAt == sinceFirstFill:
-		return true
-	case i >= 0:
-		return ranLater(change[i])
-	case deleted: // the asking host may never have had that file
-		return slices.ContainsFunc(change, ranLater)
-	}
-	return len(change) < wavesPaths // else the path may wait there, too
 }

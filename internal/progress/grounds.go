@@ -9,4 +9,27 @@ const (
 	GroundsCheck                  // the check refused it, so no service has loaded it
 	GroundsUnclear                // the command fails with the old files too, and nothing tells whether it did before the change
 	GroundsBefore                 // the service was down before the change came, and still is
+	// GroundsCutShort is GroundsBefore for a service that has been down since a trial that ended without a verdict. It stays on its host.
+	GroundsCutShort
+)
+
+// WasDown reports whether the service was down before the change.
+func (g Grounds) WasDown() bool { return g == GroundsBefore || g == GroundsCutShort }
+
+// LastTry is what the journal of a mirror says about the last change that it tried in waves. It changes only when the mirror tries
+// something, so it does not matter at which moment before the next try it is read.
+type LastTry struct {
+	Result  Result
+	Grounds Grounds // of the refusal, or of the one that an open try would end with
+}
+
+// Result is how a try has ended. Its numbers are in the reports of services.
+type Result byte
+
+// The results.
+const (
+	ResultUnknown Result = iota // the mirror has not started, or is of an earlier release
+	ResultPassed                // no check, rollback or probe has refused anything
+	ResultOpen                  // it is under way, or was cut short
+	ResultRefused
 )

@@ -62,7 +62,7 @@ func (rb *rollback) overtaken() bool {
 func (rb *rollback) yield(trial []journal.Undo) error {
 	rb.ran = false
 	rb.s.outdated++
-	if err := rb.s.stepper.NoteInterrupted(rb.goesBack(trial)); err != nil {
+	if err := rb.s.j.Append(rb.goesBack(trial)); err != nil {
 		return err
 	}
 	return rb.takeBack(trial)

@@ -231,7 +231,7 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 	switch {
 	case !refusal.Retry:
 		refusal.Grounds = progress.GroundsRan
-	case rb.failure != "" && len(s.m.o.Probe) == 0 && refusal.Grounds != progress.GroundsBefore:
+	case rb.failure != "" && len(s.m.o.Probe) == 0 && !refusal.Grounds.WasDown():
 		refusal.Grounds = progress.GroundsUnclear
 	}
 	s.m.lastOutput = check.NewOutput(refusal.Why, r.Output)

@@ -107,7 +107,9 @@ func (d *directory) Apply(ctx context.Context, p plan.Plan) error {
 	if len(p.Changes()) > 0 && s.stepper.Waves { // without waves the change has just come, and follow has said so
 		s.m.o.Triggers.Changing(ctx)
 	}
-	s.stepper.NoteHealth(func() bool { return s.rollback.isDown(ctx) })
+	if err := s.stepper.NoteAttempt(func() bool { return s.rollback.isDown(ctx) }); err != nil {
+		return err
+	}
 	if err := d.saveDisplaced(ctx, p.Write); err != nil {
 		return err
 	}

@@ -36,15 +36,15 @@ func (m *Mirror) Refused() []Planned {
 	return nil
 }
 
-// Grounds returns what the refusal of that change rests on.
-func (m *Mirror) Grounds() (none progress.Grounds) {
+// LastTry returns what has become of the last change that had its turn.
+func (m *Mirror) LastTry() (none progress.LastTry) {
 	m.mu.Lock()
 	j := m.journal
 	m.mu.Unlock()
 	if j == nil {
 		return none
 	}
-	return j.Summary().Refusals.Whole.Grounds
+	return j.Summary().Refusals.LastTry()
 }
 
 func planned(files map[string]step.Planned) (list []Planned) {

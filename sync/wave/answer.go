@@ -33,7 +33,7 @@ type Answer struct {
 
 	Fault   string           // Refused, or Apart with Grounds: why
 	Path    string           // Refused: the file at fault
-	Grounds progress.Grounds // Refused. Apart with GroundsUnclear: it is lost, for it fails since it tried a part of the change
+	Grounds progress.Grounds // Refused. Apart: its service is down, since it tried a part of the change (GroundsUnclear) or before that
 
 	For   time.Duration // Well: since how long at least; 0: the asking host measures it
 	Hosts int           // Well: Verdict.Hosts of when it took the change
@@ -41,6 +41,10 @@ type Answer struct {
 	Queued   bool     // Waits: it has the change, and will take it when its turn comes
 	Obstacle Obstacle // Waits: Verdict.Obstacle there
 }
+
+// absolves reports whether the service of the host was down before any part of the change came. Then an earlier refusal was about other
+// files, such as one that has been deleted since.
+func (a Answer) absolves() bool { return a.Kind == Apart && a.Grounds == progress.GroundsBefore }
 
 // Obstacle is the host that keeps a change waiting. It is passed on to hosts that cannot reach that one, and is saved across a
 // restart. The zero value is none.

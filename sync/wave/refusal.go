@@ -39,7 +39,7 @@ func (t *Turn) hear(now time.Time, o Obstacle) {
 			h.seen = seen
 		}
 	}
-	known := h.answer.Kind == Well || h.answer.Kind == Refused || o.Earlier && h.refusal.Refused
+	known := h.answer.Kind == Well || h.answer.Kind == Refused || h.answer.absolves() || o.Earlier && h.refusal.Refused
 	if o.blames() && !known {
 		t.noteRefusal(now, h, o)
 	}

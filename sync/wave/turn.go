@@ -139,7 +139,10 @@ func (t *Turn) begin(now time.Time, change string) {
 	obstacle := t.hosts[t.last.Who]
 	switch {
 	case t.change == "":
-		t.since, t.lately, t.order = now, now.Add(-before), nil
+		t.since, t.order = now, nil
+		if now.Sub(t.lately) > before { // else a repair has just passed the hosts that were off
+			t.lately = now.Add(-before)
+		}
 		maps.DeleteFunc(t.hosts, func(_ ID, h *host) bool { return !h.member && h.seen.Before(t.lately) })
 	case t.last.Held && t.last.Obstacle.Refused, t.replaced && (t.last.Held || obstacle != nil && obstacle.away):
 		// A repair waits for no host that is off. The others may not have it yet, so it settles again.
@@ -147,6 +150,8 @@ func (t *Turn) begin(now time.Time, change string) {
 		if obstacle != nil {
 			obstacle.suspect = true
 		}
+	case t.replaced: // it may be a repair, although the last verdict did not rest on the fault
+		t.lately = now.Add(-time.Nanosecond)
 	}
 	for _, h := range t.hosts {
 		h.about, h.suspect = about{}, h.suspect && t.change != ""
@@ -164,12 +169,14 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 		h.first, h.passive = now, false
 	}
 	h.answer, h.at, h.seen, h.apart, h.suspect = a, now, now, a.Kind == Apart, false
-	switch a.Kind {
-	case Refused:
+	switch {
+	case a.Kind == Refused:
 		t.noteRefusal(now, h, Obstacle{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path, Grounds: a.Grounds})
-	case Apart:
+	case a.absolves():
+		h.refusal, h.exposed = Obstacle{}, false
+	case a.Kind == Apart:
 		h.lost = h.lost || a.Grounds == progress.GroundsUnclear
-	case Well:
+	case a.Kind == Well:
 		h.refusal, h.lost, h.exposed = Obstacle{}, false, false
 	}
 }

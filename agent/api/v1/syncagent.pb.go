@@ -7984,8 +7984,10 @@ type ReportMirrorRequest struct {
 	// Revision 1, with waves: the values whose last good version, in had, is not the one in the store. It counts if behind_known is set.
 	Behind      []*WaitingValue `protobuf:"bytes,17,rep,name=behind,proto3" json:"behind,omitempty"`
 	BehindKnown bool            `protobuf:"varint,18,opt,name=behind_known,json=behindKnown,proto3" json:"behind_known,omitempty"`
-	// Revision 1: what the refusal of the values in refused rests on, as progress.Grounds.
-	Grounds       uint32 `protobuf:"varint,23,opt,name=grounds,proto3" json:"grounds,omitempty"`
+	// Revision 1: what the refusal of the last change rests on, as progress.Grounds.
+	Grounds uint32 `protobuf:"varint,23,opt,name=grounds,proto3" json:"grounds,omitempty"`
+	// Revision 3: how the try of that change has ended, as progress.Result.
+	TryResult     uint32 `protobuf:"varint,24,opt,name=try_result,json=tryResult,proto3" json:"try_result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8149,6 +8151,13 @@ func (x *ReportMirrorRequest) GetBehindKnown() bool {
 func (x *ReportMirrorRequest) GetGrounds() uint32 {
 	if x != nil {
 		return x.Grounds
+	}
+	return 0
+}
+
+func (x *ReportMirrorRequest) GetTryResult() uint32 {
+	if x != nil {
+		return x.TryResult
 	}
 	return 0
 }
@@ -8583,7 +8592,9 @@ type MirrorQuestion struct {
 	Path    string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	Version string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	// Somebody waits for the commands after this version, so the default debounce does not delay them.
-	Awaited       bool `protobuf:"varint,3,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	Awaited bool `protobuf:"varint,3,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	// The version is a delete.
+	Deleted       bool `protobuf:"varint,4,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8635,6 +8646,13 @@ func (x *MirrorQuestion) GetVersion() string {
 func (x *MirrorQuestion) GetAwaited() bool {
 	if x != nil {
 		return x.Awaited
+	}
+	return false
+}
+
+func (x *MirrorQuestion) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
 	}
 	return false
 }
@@ -9716,7 +9734,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x05 \x01(\tR\x04path\x12\x18\n" +
 	"\agrounds\x18\x06 \x01(\rR\agrounds\x12\x18\n" +
 	"\aearlier\x18\a \x01(\bR\aearlier\x12\x1a\n" +
-	"\breplaces\x18\b \x01(\fR\breplaces\"\xce\x05\n" +
+	"\breplaces\x18\b \x01(\fR\breplaces\"\xed\x05\n" +
 	"\x13ReportMirrorRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06mirror\x18\x02 \x01(\v2\x14.syncagent.v1.MirrorR\x06mirror\x121\n" +
@@ -9737,7 +9755,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aprepare\x18\x10 \x01(\v2\x1f.syncagent.v1.MirrorPreparationR\aprepare\x122\n" +
 	"\x06behind\x18\x11 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12!\n" +
 	"\fbehind_known\x18\x12 \x01(\bR\vbehindKnown\x12\x18\n" +
-	"\agrounds\x18\x17 \x01(\rR\agrounds\"'\n" +
+	"\agrounds\x18\x17 \x01(\rR\agrounds\x12\x1d\n" +
+	"\n" +
+	"try_result\x18\x18 \x01(\rR\ttryResult\"'\n" +
 	"\x11MirrorPreparation\x12\x12\n" +
 	"\x04fill\x18\x01 \x03(\tR\x04fill\"N\n" +
 	"\fWaitingValue\x12\x12\n" +
@@ -9771,11 +9791,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"start_anew\x18\x04 \x01(\v2!.syncagent.v1.ResetMirrorResponseR\tstartAnew\x12-\n" +
 	"\x05error\x18\x05 \x01(\v2\x17.syncagent.v1.ErrorInfoR\x05error\x12\x18\n" +
-	"\achanges\x18\x06 \x01(\x03R\achanges\"X\n" +
+	"\achanges\x18\x06 \x01(\x03R\achanges\"r\n" +
 	"\x0eMirrorQuestion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
-	"\aawaited\x18\x03 \x01(\bR\aawaited\"\x9c\x02\n" +
+	"\aawaited\x18\x03 \x01(\bR\aawaited\x12\x18\n" +
+	"\adeleted\x18\x04 \x01(\bR\adeleted\"\x9c\x02\n" +
 	"\fMirrorAnswer\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x19\n" +

@@ -20,14 +20,34 @@ type Refusal struct {
 	Grounds progress.Grounds `json:"grounds,omitempty"`
 }
 
-// Refusals are the last refusals of the source's state, and of a step on top of the last good state.
+// Attempt is the last change that was tried in waves. It is recorded before its files move, since it may take the service down.
+type Attempt struct {
+	Change string           `json:"change"`         // as in Refusal
+	Down   progress.Grounds `json:"down,omitempty"` // why the service did not work before it; zero: it did
+	Last   bool             `json:"last,omitempty"` // no other step has been on trial since
+}
+
+// Refusals are the last refusals of the source's state, and of a step on top of the last good state. All of it ends when the directory
+// reaches the state of the source.
 type Refusals struct {
-	Whole Refusal `json:"whole,omitzero"`
-	Part  Refusal `json:"part,omitzero"`
+	Whole   Refusal `json:"whole,omitzero"`
+	Part    Refusal `json:"part,omitzero"`
+	Attempt Attempt `json:"attempt,omitzero"`
 }
 
 // Any reports whether there is a refusal.
-func (r Refusals) Any() bool { return r != Refusals{} }
+func (r Refusals) Any() bool { return r.Whole != Refusal{} || r.Part != Refusal{} }
+
+// LastTry returns what has become of the attempt.
+func (r Refusals) LastTry() progress.LastTry {
+	switch {
+	case r.Attempt.Change != "" && r.Attempt.Change != r.Whole.Change:
+		return progress.LastTry{Result: progress.ResultOpen, Grounds: r.Attempt.Down}
+	case r.Whole != Refusal{}:
+		return progress.LastTry{Result: progress.ResultRefused, Grounds: r.Whole.Grounds}
+	}
+	return progress.LastTry{Result: progress.ResultPassed}
+}
 
 // Blind says that a check could not see the change that it judged. The zero value means that it could.
 type Blind struct {
@@ -159,7 +179,7 @@ func parseGood(files []goodFile) (map[string]Good, error) {
 
 // writeDuties is the part of writeLines for this file. It comes last.
 func (l *state) writeDuties(add func(Record)) {
-	if l.Refusals.Any() {
+	if l.Refusals != (Refusals{}) {
 		add(Record{Refused: &l.Refusals})
 	}
 	if l.Blind != (Blind{}) {

@@ -76,30 +76,43 @@ func (s *Stepper) refusalOf(st step) string {
 	return r.Why
 }
 
-// NoteHealth finds out, before the step under way, whether the service is down already. Then a refusal says nothing about the change,
-// and must not stop other hosts. That does not hold for a step that is tried again: its first try may have taken the service down.
-func (s *Stepper) NoteHealth(down func() bool) {
-	r, again := s.recordedRefusal(s.step)
-	judged := s.Waves && s.step.whole && !s.step.forced && !s.fills
-	s.step.wasDown = judged && !s.interrupted && (!again || r.Grounds == progress.GroundsBefore) && down()
-	s.interrupted = s.interrupted && !s.step.whole
+// NoteAttempt records the step under way before it is tried in waves, and whether the service is down already. Then a refusal says
+// nothing about the change, and must not stop other hosts.
+func (s *Stepper) NoteAttempt(isDown func() bool) error {
+	if !s.Waves || s.step.forced {
+		return nil
+	}
+	before := s.Journal.Summary().Refusals
+	all := before
+	if s.step.change == "" || s.fills {
+		all.Attempt.Last = false
+	} else {
+		all.Attempt = journal.Attempt{Change: s.step.change, Down: downBefore(s.step.change, before, isDown), Last: true}
+	}
+	if all == before {
+		return nil
+	}
+	return s.Journal.Append(journal.Record{Refused: &all})
 }
 
-// NoteInterrupted says that the step under way goes back without a verdict. It may have taken the service down, so the next step
-// must not count as the victim of an earlier failure. If the service was down before, the journal keeps these grounds, with no state
-// that they refuse. It writes n in the same line.
-func (s *Stepper) NoteInterrupted(n journal.Record) error {
-	s.interrupted = !s.step.wasDown
-	if all := s.Journal.Summary().Refusals; s.step.wasDown && all.Whole.State == "" {
-		all.Whole.Grounds, n.Refused = progress.GroundsBefore, &all
+// downBefore returns Attempt.Down for a change. If it has found the service working once, that stays: it may have taken it down.
+func downBefore(change string, r journal.Refusals, isDown func() bool) (none progress.Grounds) {
+	last := r.Attempt
+	switch {
+	case last.Change == change && !last.Down.WasDown(), !isDown():
+		return none
+	case last.Change == change:
+		return last.Down
+	case r.LastTry().Result == progress.ResultOpen && last.Down != progress.GroundsBefore:
+		return progress.GroundsCutShort
 	}
-	return s.Journal.Append(n)
+	return progress.GroundsBefore
 }
 
 // NewRefusal returns a refusal of the step that is under way. After a crash that is the state which the directory has.
 func (s *Stepper) NewRefusal(why string, grounds progress.Grounds) journal.Refusal {
-	if s.step.wasDown {
-		grounds = progress.GroundsBefore
+	if a := s.Journal.Summary().Refusals.Attempt; a.Change == s.step.change && a.Down.WasDown() {
+		grounds = a.Down
 	}
 	return journal.Refusal{State: s.digestState(s.step.items), Change: s.step.change, Why: why, Retry: true, Grounds: grounds}
 }
@@ -123,7 +136,7 @@ func (s *Stepper) Refuse(r journal.Refusal, n journal.Record) error {
 
 // clearRefusals forgets what was refused.
 func (s *Stepper) clearRefusals() error {
-	if !s.Journal.Summary().Refusals.Any() {
+	if s.Journal.Summary().Refusals == (journal.Refusals{}) {
 		return nil
 	}
 	return s.Journal.Append(journal.Record{Refused: &journal.Refusals{}})

@@ -90,8 +90,6 @@ type Stepper struct {
 
 	fills     bool // the next step is the first fill, and waits for no turn
 	mayGoBack bool // the journal has a last good state, which is tried if the source's is refused
-	// interrupted says that a trial ended without a verdict, and the service was not known to be down before it
-	interrupted bool
 
 	causes     map[string]Cause // of the last plan, by path
 	confirmed  layout.Set       // removals that an operator agreed to before this pass
@@ -100,8 +98,14 @@ type Stepper struct {
 	refusedNow map[string]bool // digests of the states that were refused in this pass
 }
 
-// New returns a Stepper whose first pass is a retry.
-func New(o Options) *Stepper { return &Stepper{Options: o, Retry: true, refusedNow: map[string]bool{}} }
+// New returns a Stepper whose first pass is a retry. A step that was on trial when the last session ended is still under way.
+func New(o Options) *Stepper {
+	s := &Stepper{Options: o, Retry: true, refusedNow: map[string]bool{}}
+	if now := o.Journal.Summary(); len(now.Undo) > 0 && now.Refusals.Attempt.Last {
+		s.step = step{whole: true, change: now.Refusals.Attempt.Change}
+	}
+	return s
+}
 
 // BeginPass starts a pass, with the removals that an operator has agreed to.
 func (s *Stepper) BeginPass(confirmed layout.Set) {
@@ -165,8 +169,6 @@ type step struct {
 	forced bool   // no command can refuse it
 	whole  bool   // it ends at the state of the source
 	change string // digest of the change in it
-
-	wasDown bool // see NoteHealth
 }
 
 // attempts is what one pass has tried so far. It tries each kind of step once.
