@@ -3,8 +3,6 @@ package mirrors
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -33,7 +31,7 @@ func churn(t *testing.T, seed uint64) {
 	for _, h := range w.hosts {
 		w.boot(h)
 		if frail {
-			w.must(os.WriteFile(filepath.Join(h.top, "frail"), nil, 0o600))
+			w.makeFrail(h)
 		}
 	}
 	time.Sleep(simSettle / 2)
