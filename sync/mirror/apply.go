@@ -441,9 +441,9 @@ func (s *session) setModTime(i plan.Item) {
 }
 
 // inPlace reports whether the file on disk is what was just staged, and needs no trial. A file of the mirror that has its next content
-// already does need one: a rollback whose backup was lost may have left it there.
+// already does need one: a rollback has left it there, or somebody has edited it.
 func (s *session) inPlace(i plan.Item, b plan.Base) bool {
-	if err := s.observe(&i); err != nil || i.OnDisk.Kind != plan.Regular || i.OnDisk.Size != b.Size || !i.OnDisk.AttrsOK {
+	if err := s.observe(&i); err != nil || i.Base.Left != nil || i.OnDisk.Kind != plan.Regular || i.OnDisk.Size != b.Size || !i.OnDisk.AttrsOK {
 		return false
 	}
 	if i.HasBase && i.OnDisk.SameAsBase {

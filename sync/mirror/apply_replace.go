@@ -35,6 +35,9 @@ func (s *session) putInPlace(f staged) error {
 
 // removeFile removes a file that is not wanted any more.
 func (s *session) removeFile(i plan.Item) error {
+	if i.OnDisk.Kind == plan.Absent || i.OnDisk.Kind == plan.Directory {
+		return nil // it is gone already, and only its trial was missing
+	}
 	if s.m.o.Mode != ModeBoth {
 		return s.tree.Remove(i.Path)
 	}

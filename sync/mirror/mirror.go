@@ -59,6 +59,7 @@
 //	mounts     file systems that come and go below the root
 //	step       chooses what of a plan is carried out: all of it, or what applies on top of the last good state
 //	desired    what the source shows
+//	backup     the files before a change on trial
 //	displaced  files of others that a rollout replaces
 //	dirwatch   reports local changes
 //	inbox      collects the changes of the source during a pass

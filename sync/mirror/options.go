@@ -182,6 +182,9 @@ func (o *Options) canHoldBack() bool { return len(o.Waves) > 0 || o.canRefuse() 
 // canRefuse reports whether a command judges changes.
 func (o *Options) canRefuse() bool { return len(o.Check)+len(o.Trial)+len(o.Probe) > 0 }
 
+// keepsEdits reports whether local changes count.
+func (o *Options) keepsEdits() bool { return o.Mode != ModePull || o.Drift != DriftRestore }
+
 // rollsBack reports whether a change may be taken back when its files are in place.
 func (o *Options) rollsBack() bool {
 	return len(o.Trial)+len(o.Probe) > 0 || o.CheckInPlace && len(o.Check) > 0

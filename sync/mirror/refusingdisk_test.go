@@ -66,6 +66,13 @@ func (f refusingFolder) Link(name string, to fsys.Dir, as string) error {
 	return f.Dir.Link(name, in.Dir, as)
 }
 
+func (f refusingFolder) Remove(name string) error {
+	if err := f.disk.refuses("remove", filepath.Join(f.path, name)); err != nil {
+		return err
+	}
+	return f.Dir.Remove(name)
+}
+
 // refuseTo returns a disk on which one operation fails at one path.
 func refuseTo(op, path string, err error) refusingDisk {
 	return refusingDisk{refuses: func(o, at string) error {

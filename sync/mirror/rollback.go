@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"time"
 
 	"syncagent/crdtstore/fault"
 	"syncagent/internal/progress"
+	"syncagent/sync/mirror/internal/backup"
 	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -23,12 +23,13 @@ import (
 // are, and when they are to be rolled back. Options.Trial decides only about a change that is live as a whole. If a crash came
 // before that, or during a rollback, the change is rolled back without a trial, and the next pass applies it again.
 
-// The backup is beside the journal, so that no command finds old files below the mirror's directory.
+// After a rollback every path has its version of before, also if its file could not be put back: see plan.Base.Left. So the change
+// is still to be made there, and no part of it counts as good.
 
 // rollback runs Options.Trial after a change, and restores the previous files if it fails.
 type rollback struct {
 	s      *session
-	backup *tree.Tree // the previous files, while their directory is open
+	edited []plan.Item // as of the last plan, see plan.Plan.Edited
 
 	failure   string // why the run that is owed failed; empty: none is owed, or none has run
 	ran       bool   // the command has run in this pass, for the files as they are
@@ -62,34 +63,8 @@ func visiblePaths(p plan.Plan, files []staged) (paths []string) {
 	return paths
 }
 
-// openBackup opens the directory with the previous files, which are restored if the trial fails. A trial that an earlier release
-// left behind has it in the root.
-func (rb *rollback) openBackup() error {
-	s := rb.s
-	dir, err := tree.OpenDir(s.root.Dir, layout.PrevDir)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = s.m.state().With(func(state fsys.Dir) error {
-			dir, err = state.OpenDir(s.m.state().Name(layout.PrevDir))
-			return err
-		})
-	}
-	if errors.Is(err, fs.ErrNotExist) { // somebody took it away: what is at the paths stays
-		dir, err = nil, nil
-	}
-	rb.backup = tree.New(dir, -1, -1, map[string]plan.Fingerprint{})
-	return err
-}
-
 // clearBackup removes the previous files.
-func (rb *rollback) clearBackup() error {
-	s := rb.s
-	return errors.Join(s.top.ClearDir(layout.PrevDir), s.m.state().With(func(state fsys.Dir) error {
-		if _, err := state.Lstat(s.m.state().Name(layout.PrevDir)); errors.Is(err, fs.ErrNotExist) {
-			return nil // to remove it would be an error on a read-only disk
-		}
-		return state.RemoveAll(s.m.state().Name(layout.PrevDir))
-	}))
-}
+func (rb *rollback) clearBackup() error { return backup.Clear(rb.s.top, rb.s.m.state()) }
 
 // backUp saves every file that the change replaces or removes, and records in the journal that the change is on trial. A path
 // whose file cannot be saved fails.
@@ -98,19 +73,15 @@ func (rb *rollback) backUp(p plan.Plan, files []staged) error {
 	if !rb.onTrial() {
 		return nil
 	}
-	if err := rb.clearBackup(); err != nil {
-		return err
-	}
-	dir, err := s.m.state().Make(s.m.state().Name(layout.PrevDir))
+	saved, err := backup.Make(s.top, s.m.state())
 	if err != nil {
 		return err
 	}
-	rb.backup = tree.New(dir, -1, -1, map[string]plan.Fingerprint{})
-	defer rb.backup.Close()
+	defer saved.Close()
 	paths := visiblePaths(p, files)
 	trial, failed := s.j.Undos(paths), false
 	for n, path := range paths {
-		trial[n].Saved, err = rb.backUpFile(path)
+		trial[n].Saved, err = saved.Save(s.tree, path)
 		if err == nil {
 			continue
 		}
@@ -122,23 +93,11 @@ func (rb *rollback) backUp(p plan.Plan, files []staged) error {
 	if len(trial) == 0 || failed {
 		return nil
 	}
-	if err := rb.backup.Sync(); err != nil {
+	if err := saved.Sync(); err != nil {
 		return err
 	}
 	fault.Point("mirror.old-kept")
 	return s.j.Append(journal.Record{Undo: trial})
-}
-
-// backUpFile saves the entry at the path; false if there is none, or a directory.
-func (rb *rollback) backUpFile(path string) (bool, error) {
-	info, err := rb.s.tree.Lstat(path)
-	if errors.Is(err, fs.ErrNotExist) || tree.IsObstacle(err) || err == nil && info.IsDir() {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	return true, rb.s.tree.Save(path, rb.backup, path)
 }
 
 // resume finishes what was on trial when the process ended. If somebody has changed these files since, the commands would judge
@@ -148,9 +107,9 @@ func (rb *rollback) resume(ctx context.Context) error {
 	edited := func(t journal.Undo) bool {
 		i := plan.Item{Path: t.Path}
 		i.Base, i.HasBase = s.j.Base(t.Path)
-		return s.observe(&i) == nil && i.HasBase && !i.OnDisk.SameAsBase
+		return s.observe(&i) == nil && !i.OnDisk.SameAsBase && (i.HasBase || i.OnDisk.Kind == plan.Regular)
 	}
-	if now.UndoLive && s.m.o.Mode == ModePull && s.m.o.Drift == DriftRestore && slices.ContainsFunc(now.Undo, edited) {
+	if now.UndoLive && !s.m.o.keepsEdits() && slices.ContainsFunc(now.Undo, edited) {
 		if err := s.j.Append(rb.goesBack(now.Undo)); err != nil {
 			return err
 		}
@@ -203,19 +162,47 @@ func (rb *rollback) conclude(ctx context.Context) error {
 		return err
 	}
 	rb.failure = ""
-	return rb.clearBackup()
+	return errors.Join(rb.acceptEdits(), rb.clearBackup())
 }
+
+// acceptEdits ends the rollback of files that were edited, since a trial has passed with them.
+func (rb *rollback) acceptEdits() error {
+	if len(rb.edited) == 0 {
+		return nil
+	}
+	var files []staged
+	var o journal.Outcome
+	for _, i := range rb.edited {
+		if i.HasBase {
+			files = append(files, inPlaceAs(i.Path, i.Base))
+		} else {
+			o.Gone = append(o.Gone, journal.Gone{Path: i.Path})
+		}
+	}
+	rb.s.outdated++ // the next pass looks at them again, as they are failing
+	return rb.s.recordOutcome(journal.Record{Staged: fileRecords(files)}, o, files)
+}
+
+// rolledBack begins the reason for a refusal by a trial.
+const rolledBack = "it was rolled back: "
 
 // reject rolls back the change whose trial has failed, and runs the command for the old files. If it succeeds with them, the change
 // is at fault, and stays refused. Otherwise a service may not be up yet, and the change is tried again.
 func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.Result, byProbe bool) error {
 	s, paths := rb.s, undoPaths(trial)
-	refusal := s.stepper.NewRefusal(fmt.Sprintf("it was rolled back: %v", r.Err), progress.GroundsRan)
+	refusal := s.stepper.NewRefusal(fmt.Sprintf("%s%v", rolledBack, r.Err), progress.GroundsRan)
 	if err := s.stepper.Refuse(refusal, rb.goesBack(trial)); err != nil {
 		return err
 	}
 	if err := rb.takeBack(trial); err != nil {
 		return err
+	}
+	if left := s.j.Left(slices.Values(paths)); len(left) > 0 {
+		// A failure with these files would not excuse the change. It is judged again once they are back, but never on top of an edit.
+		s.m.o.Log.Error("a change failed, and some files are not back", "dir", s.m.o.Dir, "paths", len(left), "first", left[0])
+		refusal.Retry, rb.ran = !s.m.o.keepsEdits(), false
+		s.m.lastOutput = check.NewOutput(refusal.Why, r.Output)
+		return s.stepper.Refuse(refusal, journal.Record{})
 	}
 	s.m.o.Log.Error("a change was rolled back", "dir", s.m.o.Dir, "paths", len(trial))
 	if err := rb.runOwed(ctx); err != nil {
@@ -279,16 +266,30 @@ func (rb *rollback) undo(trial []journal.Undo) (err error) {
 // may have been done.
 func (rb *rollback) rollBack(trial []journal.Undo) error {
 	s := rb.s
-	if err := rb.openBackup(); err != nil {
+	saved, err := backup.Open(s.top, s.m.state())
+	if err != nil {
 		return err
 	}
-	defer rb.backup.Close()
+	defer saved.Close()
 	left, idle := layout.Set{}, layout.Set{}
+	to := backup.Target{
+		Tree: s.tree, Journal: s.j, KeepsEdits: s.m.o.keepsEdits(), Remove: s.removeFile,
+		Put: func(i plan.Item, temp string) error { return s.putInPlace(staged{item: i, temp: temp}) },
+	}
+	restore := func(t journal.Undo) error {
+		err := saved.Restore(t, to)
+		if err == nil || fsys.AffectsAll(err) {
+			return err
+		}
+		left[t.Path] = true // one path that cannot be put back does not keep the others
+		s.m.o.Log.Warn("a path stays as it is while its change goes back", "dir", s.m.o.Dir, "path", t.Path, "reason", err)
+		return nil
+	}
 	for _, t := range trial { // first, since directories may be where files were
 		if t.Saved {
 			continue
 		}
-		if err := rb.restoreFile(t, left); err != nil {
+		if err := restore(t); err != nil {
 			return err
 		}
 		for d := layout.Parent(t.Path); d != "." && s.j.MadeDir(d); d = layout.Parent(d) {
@@ -319,7 +320,7 @@ func (rb *rollback) rollBack(trial []journal.Undo) error {
 		if !t.Saved {
 			continue
 		}
-		if err := rb.restoreFile(t, left); err != nil {
+		if err := restore(t); err != nil {
 			return err
 		}
 	}
@@ -327,17 +328,13 @@ func (rb *rollback) rollBack(trial []journal.Undo) error {
 		return err
 	}
 	fault.Point("mirror.rolled-back")
-	var back []journal.Undo
-	for _, t := range trial {
-		if left[t.Path] {
-			continue
+	back := slices.Clone(trial)
+	for n, t := range back {
+		if !t.Saved && to.KeepsEdits && t.Old != nil && t.Old.Left == nil { // somebody had removed the file, and that counts
+			back[n].Old = nil
 		}
-		if !t.Saved { // there was nothing, whatever the mirror knew
-			t.Old = nil
-		}
-		back = append(back, t)
 	}
-	files, gone, err := asBefore(back)
+	files, gone, err := rb.asBefore(back, left)
 	if err != nil {
 		return err
 	}
@@ -345,18 +342,18 @@ func (rb *rollback) rollBack(trial []journal.Undo) error {
 	return s.recordOutcome(journal.Record{Decided: true, Staged: fileRecords(files)}, o, files)
 }
 
-// asBefore returns what the mirror knew of paths before a change that went back: its files, and what was not its own.
-func asBefore(trial []journal.Undo) (files []staged, gone []journal.Gone, err error) {
+// asBefore returns the outcome of a rollback: the bases before the change, and the paths that had none. Left are those that are not back.
+func (rb *rollback) asBefore(trial []journal.Undo, left layout.Set) (files []staged, gone []journal.Gone, err error) {
 	for _, t := range trial {
-		if t.Old == nil {
-			gone = append(gone, journal.Gone{Path: t.Path})
-			continue
-		}
-		b, err := t.Old.Base()
-		if err != nil {
+		b, based, err := rb.s.j.BaseAfter(t, left[t.Path])
+		switch {
+		case err != nil:
 			return nil, nil, err
+		case based:
+			files = append(files, inPlaceAs(t.Path, b))
+		default:
+			gone = append(gone, journal.Gone{Path: t.Path})
 		}
-		files = append(files, inPlaceAs(t.Path, b))
 	}
 	return files, gone, nil
 }
@@ -373,49 +370,4 @@ func (rb *rollback) makeOldDirs(kept []string) error {
 		}
 	}
 	return rb.s.tree.Sync() // a file must not move into a directory that a power cut takes away
-}
-
-// restoreFile makes one path what it was before the change. It adds to left what cannot be put back and, if edits count in this
-// mirror, what somebody edited since.
-func (rb *rollback) restoreFile(t journal.Undo, left layout.Set) error {
-	s := rb.s
-	i, old, kept := plan.Item{Path: t.Path}, plan.Item{Path: t.Path}, plan.Item{Path: t.Path}
-	i.Base, i.HasBase = s.j.Base(t.Path)
-	if t.Old != nil {
-		b, err := t.Old.Base()
-		if err != nil {
-			return err
-		}
-		old.Base, old.HasBase, kept.Base, kept.HasBase = b, true, b, true
-	}
-	err := errors.Join(s.tree.Observe(&i), s.tree.Observe(&old), rb.backup.Observe(&kept))
-	there := i.OnDisk.Kind != plan.Absent
-	edited := there && !(i.HasBase && i.OnDisk.SameAsBase) && (s.m.o.Mode == ModeBoth || s.m.o.Drift != DriftRestore)
-	switch {
-	case err != nil:
-	case t.Saved && (kept.SameFileAs(&i) || old.OnDisk.SameAsBase && !kept.OnDisk.SameAsBase && !i.OnDisk.SameAsBase): // it was never replaced, or put back before a crash
-		s.tree.MarkUnsynced(layout.Parent(t.Path))
-	case edited:
-		err = tree.ErrChanged
-	case !t.Saved && !there:
-	case !t.Saved:
-		err = s.removeFile(i)
-	case i.OnDisk.Kind == plan.Directory:
-		err = tree.ErrDirInWay
-	default:
-		temp := layout.Join(layout.Parent(t.Path), layout.TempName())
-		err = rb.backup.Save(t.Path, s.tree, temp)
-		if err == nil {
-			err = s.putInPlace(staged{item: i, temp: temp})
-		}
-		if err != nil {
-			_ = s.tree.Discard(temp) // the sweep will find it
-		}
-	}
-	if err != nil && !fsys.AffectsAll(err) { // one path that cannot be put back does not keep the others
-		left[t.Path] = true
-		s.m.o.Log.Warn("a path stays as it is while its change goes back", "dir", s.m.o.Dir, "path", t.Path, "reason", err)
-		return nil
-	}
-	return err
 }

@@ -309,6 +309,10 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 			s.drifted[i.Path] = driftReason(s.m.o.Mode, i)
 		}
 	}
+	s.rollback.edited = p.Edited
+	for _, i := range p.Edited {
+		s.setFailing(i.Path, "it was edited here while its change was on trial: put the value again")
+	}
 	if s.stepper.Guarded { // these files are gone already, whatever becomes of the change
 		if err := s.removeFiles(nil, p.Forget); err != nil {
 			return err
@@ -381,7 +385,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 			}
 		}
 	}, plan.Rules{
-		Direction: s.m.o.Mode.direction(), PreserveMode: s.m.o.PreserveMode, RestoreDrift: s.m.o.Drift == DriftRestore,
+		Direction: s.m.o.Mode.direction(), PreserveMode: s.m.o.PreserveMode, RestoreDrift: s.m.o.Drift == DriftRestore, Guarded: s.stepper.Guarded,
 		Owned: s.j.FileCount(), MaxDelete: s.m.o.MaxDelete, Confirmed: confirmed, OwnedBefore: s.before, BeingWritten: s.publisher.beingWritten,
 	})
 	p.Unmanaged, s.publisher.missing = none, missing

@@ -19,6 +19,8 @@ import (
 
 // fakeSource is a store in memory. Its cursors are numbers of writes.
 type fakeSource struct {
+	keepsDeleted bool // Fetch has the past versions of deleted paths, too
+
 	mu      sync.Mutex
 	files   map[string]fakeFile
 	log     []Change // all changes, in order
@@ -182,8 +184,8 @@ func (s *fakeSource) Fetch(ctx context.Context, versions map[string]record.Versi
 	var found []fakeFile
 	for _, p := range paths {
 		f, ok := s.files[p]
-		if old, kept := s.past[versions[p]]; kept && ok { // what was deleted is gone
-			f = old
+		if old, kept := s.past[versions[p]]; kept && (ok || s.keepsDeleted) {
+			f, ok = old, true
 		}
 		if ok {
 			found = append(found, f)

@@ -29,6 +29,9 @@ func (s *session) result() error {
 	if len(s.emptied) > 0 {
 		err = fmt.Errorf("%w, which are all files of the mirror", err)
 	}
+	if left := s.j.Left(maps.Keys(s.failing)); len(left) > 0 {
+		err = errors.Join(err, fmt.Errorf("mirror %s: after a rollback %d files are not back, first %s", s.m.o.Dir, len(left), s.desired.Absolute(left[0])))
+	}
 	for _, left := range []struct {
 		kind    error
 		reasons map[string]string
@@ -56,6 +59,11 @@ func (s *session) reasons() map[string]string {
 func (s *session) fileReasons() map[string]string {
 	reasons := make(map[string]string, len(s.failing)+len(s.desired.Refused)+len(s.desired.Shadowed))
 	maps.Copy(reasons, s.failing)
+	if len(s.j.Left(maps.Keys(s.failing))) > 0 {
+		for p, why := range reasons {
+			reasons[p] = strings.Replace(why, rolledBack, "it failed, and its rollback is incomplete: ", 1)
+		}
+	}
 	maps.Copy(reasons, s.desired.Refused)
 	maps.Copy(reasons, s.taken)
 	for p := range s.desired.Shadowed {
@@ -305,8 +313,8 @@ func (m *Mirror) marked() bool {
 // inPlace reports whether a file has the size that the mirror wrote. The periodic check reads the content, too.
 func (m *Mirror) inPlace(j *journal.Journal, rel string) bool {
 	b, based := j.Base(rel)
-	if !based || m.o.Mode != ModePull || m.o.Drift != DriftRestore { // elsewhere local changes count
-		return true
+	if !based || b.Left != nil || m.o.keepsEdits() {
+		return b.Left == nil
 	}
 	info, err := m.disk.Lstat(filepath.Join(m.o.Dir, j.Summary().Generation, rel))
 	return err == nil && info.Mode().IsRegular() && info.Size() == b.Size

@@ -248,12 +248,22 @@ func (g *generations) linkTo(target, name string) error {
 
 // rollBackSwap makes the generation before the one on trial live again.
 func (g *generations) rollBackSwap(trial []journal.Undo) error {
-	files, gone, err := asBefore(trial)
+	before := g.s.j.Summary().PrevGeneration
+	if err := g.restoreGeneration(before); err != nil {
+		return err
+	}
+	dir, err := openGeneration(g.s.root.Dir, before)
 	if err != nil {
 		return err
 	}
-	before := g.s.j.Summary().PrevGeneration
-	if err := g.restoreGeneration(before); err != nil {
+	old, left := tree.New(dir, -1, -1, nil), layout.Set{}
+	defer old.Close()
+	for _, t := range trial {
+		_, err := old.Lstat(t.Path)
+		left[t.Path] = t.Old != nil && err != nil && (dir == nil || !g.s.m.o.keepsEdits())
+	}
+	files, gone, err := g.s.rollback.asBefore(trial, left)
+	if err != nil {
 		return err
 	}
 	return g.show(journal.Record{Decided: true, Swap: &journal.Swap{Dir: before}}, files, journal.Outcome{Gone: gone})

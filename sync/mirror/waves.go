@@ -98,7 +98,7 @@ func (m *Mirror) LastGood() (versions map[string]record.Version, known bool) {
 		return step.ParseValues(g.MadeOf).Shown(), g.MadeOf != ""
 	}
 	versions = map[string]record.Version{}
-	for _, p := range m.gate.Pending().Files {
+	for _, p := range m.gate.Unproven() {
 		versions[p.Path] = p.Had
 	}
 	for path, g := range good {

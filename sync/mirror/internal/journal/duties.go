@@ -1,10 +1,13 @@
 package journal
 
 import (
+	"iter"
 	"maps"
+	"slices"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
+	"syncagent/sync/mirror/internal/plan"
 )
 
 // This file has the part of the state that decides what a mirror does next, so that a restart changes no decision: what commands
@@ -113,9 +116,36 @@ func (j *Journal) LastGood() map[string]Good {
 	defer j.mu.Unlock()
 	good := maps.Clone(j.state.good)
 	if j.state.Fill == Filled {
-		maps.DeleteFunc(good, func(path string, g Good) bool { return j.state.base[path].Version == g.Version })
+		maps.DeleteFunc(good, func(path string, g Good) bool {
+			b := j.state.base[path]
+			return b.Version == g.Version && b.Left == nil
+		})
 	}
 	return good
+}
+
+// BaseAfter returns the base of a path after its rollback; false if it has none. Left says that its file is not back.
+func (j *Journal) BaseAfter(t Undo, left bool) (b plan.Base, based bool, err error) {
+	if t.Old != nil {
+		b, err = t.Old.Base()
+	}
+	now, written := j.Base(t.Path)
+	if !left || t.Old == nil && !written {
+		return b, t.Old != nil, err
+	}
+	if written {
+		b.Hash, b.Size, b.Mode, b.Forced = now.Hash, now.Size, now.Mode, now.Forced
+	}
+	b.Left = new(now.Written())
+	return b, true, err
+}
+
+// Left returns those of the paths that a rollback could not put back, sorted.
+func (j *Journal) Left(paths iter.Seq[string]) []string {
+	return slices.DeleteFunc(slices.Sorted(paths), func(path string) bool {
+		b, _ := j.Base(path)
+		return b.Left == nil
+	})
 }
 
 // changing keeps the last good version of a path whose base is about to change. A fill has no state before it.
@@ -127,7 +157,7 @@ func (l *state) changing(path string) {
 
 // promote makes the base of a path its last good version, unless a command has yet to succeed with it.
 func (l *state) promote(path string) {
-	if l.Fill != Filled || len(l.Undo) > 0 {
+	if l.Fill != Filled || len(l.Undo) > 0 || l.base[path].Left != nil {
 		return
 	}
 	for _, paths := range l.due {

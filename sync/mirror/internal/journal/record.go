@@ -65,6 +65,7 @@ type File struct {
 	Forced  *[3]uint32 `json:"forced,omitempty"`  // mode, owner and group, if the file system did not keep the desired ones
 	Expires int64      `json:"expires,omitempty"` // Unix milliseconds
 	MadeOf  string     `json:"made_of,omitempty"` // the values in the text of a template
+	Left    *string    `json:"left,omitempty"`    // see plan.Base
 }
 
 // Undo says how to roll back one path of a change.
@@ -121,6 +122,9 @@ func NewFile(path, temp string, b plan.Base) File {
 	if !b.Expires.IsZero() {
 		f.Expires = b.Expires.UnixMilli()
 	}
+	if b.Left != nil {
+		f.Left = new(b.Left.String())
+	}
 	if b.Forced.Valid {
 		f.Forced = &[3]uint32{uint32(b.Forced.Mode), b.Forced.UID, b.Forced.GID}
 	}
@@ -149,6 +153,13 @@ func (f File) Base() (b plan.Base, err error) {
 	b.Size, b.Mode, b.MadeOf = f.Size, fs.FileMode(f.Mode), f.MadeOf
 	if f.Expires != 0 {
 		b.Expires = time.UnixMilli(f.Expires)
+	}
+	if f.Left != nil {
+		left, _, err := record.ParseVersion(*f.Left)
+		if err != nil {
+			return b, err
+		}
+		b.Left = &left
 	}
 	if f.Forced != nil {
 		b.Forced = plan.Attrs{Valid: true, Mode: fs.FileMode(f.Forced[0]), UID: f.Forced[1], GID: f.Forced[2]}

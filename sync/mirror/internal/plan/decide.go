@@ -32,6 +32,25 @@ func (i *Item) decideAdopted(a action) action {
 	return retain
 }
 
+// editedAfterRollback reports whether a file that a rollback has left is an edit that counts.
+func (r *Rules) editedAfterRollback(i Item) bool {
+	return i.Base.Left != nil && (r.Direction == Push || i.Edited() && (r.Direction == Both || !r.RestoreDrift))
+}
+
+// asEdit returns such an item with the base that the edit was made on.
+func (i Item) asEdit() Item {
+	i.Base.Version, i.Base.Left = *i.Base.Left, nil
+	if i.Base.Version.IsZero() {
+		i.Base, i.HasBase, i.OnDisk.SameAsBase = Base{}, false, false
+	}
+	return i
+}
+
+// needsTrial reports whether a path to forget is a removal all the same. Its file is gone, but no command has judged that.
+func (r *Rules) needsTrial(i Item) bool {
+	return r.Guarded && r.Direction == Pull && r.RestoreDrift && i.OnDisk.Kind == Absent && i.Absence == Gone && !i.Base.Adopted()
+}
+
 func (r *Rules) decide(i Item) action {
 	switch {
 	case i.Ignored && i.HasBase:
@@ -53,6 +72,12 @@ func (r *Rules) decideByDirection(i Item) action {
 		return decidePush(i, r.RestoreDrift, r.PreserveMode)
 	case Both:
 		a = decideBoth(i, r.PreserveMode)
+	}
+	if i.Base.Left != nil { // whatever comes next has to be put in place
+		a = remove
+		if i.HasDesired {
+			a = write
+		}
 	}
 	if r.Confirmed[i.Path] {
 		return a

@@ -34,7 +34,15 @@ type Attrs struct {
 }
 
 // Adopted reports whether the mirror found the file in its directory after it had lost its journal.
-func (b *Base) Adopted() bool { return b.Version.IsZero() }
+func (b *Base) Adopted() bool { return b.Version.IsZero() && b.Left == nil }
+
+// Written returns the version that the mirror last put at the path; zero: none.
+func (b *Base) Written() record.Version {
+	if b.Left != nil {
+		return *b.Left
+	}
+	return b.Version
+}
 
 // Hash is the SHA-256 of a file's content.
 type Hash [sha256.Size]byte
@@ -49,6 +57,10 @@ type Base struct {
 	MadeOf  string      // as in Desired
 	Held    bool        // the removal waits for a confirmation
 	Forced  Attrs       // what the file system gave the file, if it did not keep the desired attributes
+
+	// Left is the version that a rollback could not take away; zero for a removal. Hash and the attributes describe its file. Version,
+	// Expires and MadeOf stay those of before the change, with a zero Version for no file. Nil: the path is as Version says.
+	Left *record.Version
 }
 
 // Absence says why the source does not show the version that a file has.
@@ -114,6 +126,9 @@ func (i *Item) Unchanged() bool {
 func (i *Item) Drifted() bool {
 	return i.HasBase && i.Base.Version == i.Desired.Version && !(i.OnDisk.Kind == Regular && i.OnDisk.SameAsBase)
 }
+
+// Edited reports whether the path has something that the mirror did not put there.
+func (i *Item) Edited() bool { return i.OnDisk.Kind != Absent && !(i.HasBase && i.OnDisk.SameAsBase) }
 
 // localChange reports whether the file changed on this host since its base.
 func (i *Item) localChange(preserve bool) bool {

@@ -49,6 +49,7 @@ type Plan struct {
 	// Paths that stay as they are.
 	Drifted   []Item // changed on one side, and the settings keep that
 	Foreign   []Item // to lose their base: ignored, or adopted although the source never had them
+	Edited    []Item // edited while their change was on trial, which then went back
 	InSync    []string
 	Unmanaged []string // neither desired nor written by the mirror; the caller fills this list
 }
@@ -78,6 +79,7 @@ const (
 type Rules struct {
 	Direction    Direction
 	RestoreDrift bool            // changes on the following side are undone
+	Guarded      bool            // a change can wait or be refused
 	PreserveMode bool            // any mode that a user chose is published, not only a stricter one
 	Owned        int             // number of files with a base; Make adds the new ones
 	OwnedBefore  int             // Owned when the current series of removals began, if that was more
@@ -95,7 +97,15 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 		await: &p.SourceBehind, release: &p.Foreign, retain: &p.NotDeleted,
 	}
 	for i := range items {
+		edited := r.editedAfterRollback(i)
+		if edited {
+			i = i.asEdit()
+		}
 		a := r.decide(i)
+		if edited && (a == nothing || a == keep) {
+			p.Edited = append(p.Edited, i)
+			continue
+		}
 		switch a {
 		case remove, drop, await, retain:
 		default:
@@ -129,6 +139,14 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 		removals, last = r.splitConfirmed(removals)
 		p.Emptied = append(p.Emptied, last...)
 	}
+	emptied := len(p.Forget) >= r.Owned && r.MaxDelete < 1
+	p.Forget = slices.DeleteFunc(p.Forget, func(i Item) bool {
+		tried := r.needsTrial(i) && !i.Base.Held && !emptied // to remove files by hand ends their hold
+		if tried {
+			removals = append(removals, i)
+		}
+		return tried
+	})
 	p.sortRemovals(removals)
 	return p
 }

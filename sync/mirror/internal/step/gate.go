@@ -52,6 +52,7 @@ type Gate struct {
 	open    bool
 	pending Pending
 	cleared map[string]Planned // the last change that was let through
+	asked   map[string]Planned // see Unproven
 }
 
 // NewGate returns a Gate that wakes decided after each decision.
@@ -64,6 +65,13 @@ func (g *Gate) Pending() Pending {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.pending
+}
+
+// Unproven returns the change that has not succeeded: it is pending, or commands judge it at this moment. Nobody may change the map.
+func (g *Gate) Unproven() map[string]Planned {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.asked
 }
 
 // Open lets every change through from now on.
@@ -105,6 +113,7 @@ func (g *Gate) ask(files map[string]Planned, refused bool, own Turn) (Turn, Pend
 			next = Pending{Files: files, Refused: true}
 		}
 	}
+	g.asked = files
 	g.set(next)
 	return t, next
 }
@@ -122,6 +131,7 @@ func (g *Gate) hasCleared(files map[string]Planned) bool {
 func (g *Gate) clear() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.asked = nil
 	g.set(Pending{})
 }
 

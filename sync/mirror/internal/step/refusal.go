@@ -35,8 +35,8 @@ func (s *Stepper) digestState(items []plan.Item) string {
 		}
 	}
 	s.Journal.EachBase(func(path string, b plan.Base) {
-		if !next[path] {
-			d.toggle(path, b.Version)
+		if v := b.Written(); !next[path] && (b.Left == nil || !v.IsZero()) {
+			d.toggle(path, v)
 		}
 	})
 	return hex.EncodeToString(d[:])

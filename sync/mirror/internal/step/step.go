@@ -248,7 +248,7 @@ func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err
 	for _, i := range items {
 		in := partOf(s.causes[i.Path], i.Base.Version, nextVersion(i))
 		switch {
-		case i.HasBase && i.Base.Version == nextVersion(i) && i.HasDesired, in == partDuty:
+		case i.HasBase && i.Base.Version == nextVersion(i) && (i.HasDesired || i.Base.Left != nil), in == partDuty:
 			all.duties = append(all.duties, i)
 		case in == partExempt, s.confirmed[i.Path]:
 			all.exempt = append(all.exempt, i)
@@ -278,10 +278,10 @@ func nextVersion(i plan.Item) record.Version {
 	return i.Desired.Version
 }
 
-// isLost reports whether the file of an item is gone or changed, and the mirror has to bring it back.
+// isLost reports whether the file of an item is gone or changed, or a rollback has left it, and the mirror has to bring it back.
 func (s *Stepper) isLost(i plan.Item) bool {
 	intact := i.OnDisk.Kind == plan.Regular && i.OnDisk.SameAsBase
-	return i.HasBase && !i.Base.Adopted() && !intact && s.Direction == plan.Pull && s.RestoreDrift
+	return i.Base.Left != nil || i.HasBase && !i.Base.Adopted() && !intact && s.Direction == plan.Pull && s.RestoreDrift
 }
 
 // keepLastGood returns the duties for paths whose next version may not go live. A file whose version expired or was revoked goes,
@@ -291,6 +291,9 @@ func (s *Stepper) keepLastGood(ctx context.Context, items []plan.Item) (duties [
 	lost := map[string]record.Version{}
 	for _, i := range items {
 		switch {
+		case i.Base.Left != nil && (i.Base.Version.IsZero() || s.causes[i.Path].void()): // the last good state has no file there
+			i.HasDesired = false
+			duties = append(duties, i)
 		case s.causes[i.Path].void() && i.OnDisk.Kind == plan.Regular && (i.OnDisk.SameAsBase || s.Direction == plan.Pull):
 			void = append(void, i)
 		case s.isLost(i):
