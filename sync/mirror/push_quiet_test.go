@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/journal"
 )
 
 // A file that is missing for a moment, while its editor saves it, is never deleted in the source.
@@ -135,7 +136,7 @@ func TestWatchKnowsOpenFiles(t *testing.T) {
 	b.write("old", "x")
 	b.write("logs/skipped", "x")
 	b.opt.Exclude = []string{"*.log", "logs"}
-	s := b.mirror().newSession(nil, true)
+	s := b.mirror().newSession(journal.Empty(), true)
 	s.watchLocal()
 	defer s.local.Close()
 	is := func(rel string, open bool) {
