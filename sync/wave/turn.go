@@ -33,6 +33,7 @@ type Turn struct {
 	change string    // what waits; empty: nothing
 	since  time.Time // something has waited from then on without a break
 	lately time.Time // a host that was seen after this may have the change
+	looked time.Time // the last Look
 	last   Verdict
 	unused time.Time // since when the same host has left its turn unused
 }
@@ -94,8 +95,12 @@ func (t *Turn) See(now time.Time, connected []ID) {
 	}
 }
 
-// Idle says that nothing waits.
-func (t *Turn) Idle() { t.change = "" }
+// Idle says that nothing waits. The last change has been taken or withdrawn, so the next one waits for no host that is off by now.
+func (t *Turn) Idle() {
+	if t.change != "" {
+		t.change, t.lately = "", t.looked
+	}
+}
 
 // Replaced says that the next change replaces a version that may be at fault, and does not only add to it. So a host that vanished
 // with the old one is not waited for.
@@ -130,7 +135,7 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 		h.passive = h.passive || !v.Held && now.Sub(t.unused) >= idle
 		v.Obstacle = t.obstacleOf(now, h, v.Step)
 	}
-	t.last = v
+	t.last, t.looked = v, now
 	return v
 }
 
@@ -140,7 +145,7 @@ func (t *Turn) begin(now time.Time, change string) {
 	switch {
 	case t.change == "":
 		t.since, t.order = now, nil
-		if now.Sub(t.lately) > before { // else a repair has just passed the hosts that were off
+		if now.Sub(t.lately) > before {
 			t.lately = now.Add(-before)
 		}
 		maps.DeleteFunc(t.hosts, func(_ ID, h *host) bool { return !h.member && h.seen.Before(t.lately) })
