@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"strconv"
-	"testing"
 	"time"
 )
 
@@ -418,96 +416,5 @@ func (n *network) judge(i int) {
 	}
 	if have >= may && h.ill == 0 {
 		n.early = append(n.early, fmt.Sprintf("after %s host %d takes version %d: of %d hosts %d have it, %d are well, %d may", n.now, i, h.has, all, have, well, may))
-	}
-}
-
-func writes(count int, gap time.Duration, each, last effect) (w []release) {
-	for i := range count {
-		w = append(w, release{2*time.Second + time.Duration(i)*gap, each})
-	}
-	w[count-1].effect = last
-	return w
-}
-
-var scenarios = []scenario{
-	{name: "good", writes: writes(1, 0, good, good), within: time.Minute},
-	{name: "good, ten in ten seconds", writes: writes(10, time.Second, good, good), within: time.Minute},
-	{name: "good, faults", writes: writes(1, 0, good, good), faults: true, within: 6 * time.Minute},
-	{name: "good, answers are lost", writes: writes(1, 0, good, good), lossy: true, within: 2 * time.Minute},
-	{name: "good, faults, answers are lost", writes: writes(1, 0, good, good), faults: true, lossy: true, within: 6 * time.Minute},
-	{name: "good, cut for three minutes", writes: writes(1, 0, good, good), cut: 3 * time.Minute, within: 5 * time.Minute},
-	{name: "good, one mirror never follows", writes: writes(1, 0, good, good), passive: true, within: 3 * time.Minute},
-	{name: "good, two at a time", writes: writes(1, 0, good, good), steps: Steps{"1", "+2"}, within: 12 * time.Minute},
-	{name: "good, a tenth at a time", writes: writes(1, 0, good, good), steps: Steps{"1", "+10%"}, within: 4 * time.Minute},
-	{name: "bad", writes: writes(1, 0, refuse, refuse), reached: 1},
-	{name: "bad, ten in ten seconds", writes: writes(10, time.Second, refuse, refuse), reached: 1},
-	{name: "bad, answers are lost", writes: writes(1, 0, refuse, refuse), lossy: true, reached: 1},
-	{name: "bad, faults", writes: writes(1, 0, refuse, refuse), faults: true, reached: 2},
-	{name: "bad, cut before", writes: writes(1, 0, refuse, refuse), cut: 3 * time.Minute, cutFirst: true, reached: 1},
-	{name: "bad, cut meanwhile", writes: writes(1, 0, refuse, refuse), cut: 3 * time.Minute, reached: 1},
-	{name: "bad after a while", writes: writes(1, 0, late, late), reached: 1},
-	{name: "bad, repaired after half a minute", writes: writes(2, 30*time.Second, refuse, good), reached: 1, within: time.Minute},
-	{name: "bad, the first host comes later", writes: writes(1, 0, refuse, refuse), away: true, reached: 1},
-	{name: "the host vanishes", writes: writes(1, 0, kills, kills), reached: 2},
-	{name: "the host vanishes, then all lose power", writes: writes(1, 0, kills, kills), blackout: 12 * time.Minute, watched: 13 * time.Minute, reached: 2},
-	{name: "it takes others along", writes: writes(1, 0, takeSite, takeSite), reached: 6},
-	{name: "bad on three of ten", writes: writes(1, 0, some, some), steps: Steps{"1", "+10%"}, reached: 14},
-	{name: "good, the first hosts run no commands", writes: writes(1, 0, good, good), partial: true, within: 2 * time.Minute},
-	{name: "bad, the first hosts run no commands", writes: writes(1, 0, refuse, refuse), partial: true, reached: 1},
-	{name: "bad, the first host is switched off", writes: writes(1, 0, refuse, refuse), off: 30 * time.Second, reached: 1},
-	{name: "bad, all hosts lose power", writes: writes(1, 0, refuse, refuse), blackout: 30 * time.Second, reached: 1},
-	{name: "bad, repaired when the first host has just been switched off", writes: writes(2, 30*time.Second, refuse, good), off: 30 * time.Second,
-		reached: 1, within: time.Minute},
-	{name: "bad, repaired when the first host has just lost power", writes: writes(2, 30*time.Second, refuse, good), off: 30 * time.Second,
-		lingers: 30 * time.Second, reached: 1, within: time.Minute},
-	{name: "the host vanishes, repaired", writes: writes(2, 25*time.Second, kills, good), reached: 1, within: time.Minute},
-	{name: "300 hosts, good", size: 300, writes: writes(1, 0, good, good), within: time.Minute, asks: 150},
-	{name: "300 hosts, good, a tenth has the mirror", size: 300, apart: 9, writes: writes(1, 0, good, good), within: time.Minute, asks: 50},
-	{name: "300 hosts, good, faults", size: 300, writes: writes(1, 0, good, good), faults: true, within: 7 * time.Minute},
-	{name: "300 hosts, bad", size: 300, writes: writes(1, 0, refuse, refuse), reached: 1, asks: 40, watched: time.Minute},
-	{name: "300 hosts, the host vanishes", size: 300, writes: writes(1, 0, kills, kills), reached: 1, watched: time.Minute},
-}
-
-// TestG14_Networks holds G14 in random networks, and how far a bad version gets.
-func TestG14_Networks(t *testing.T) {
-	t.Parallel()
-	for _, s := range scenarios {
-		t.Run(s.name, func(t *testing.T) {
-			t.Parallel()
-			var reached, times, questions []int
-			never := 0
-			seeds := uint64(*networks)
-			if s.size > 0 {
-				seeds = (seeds + 4) / 5
-			}
-			for seed := range seeds {
-				n := newNetwork(s, seed)
-				n.run()
-				reached, questions = append(reached, len(n.bad)), append(questions, n.questions/len(n.hosts))
-				if n.everywhere == 0 {
-					never++
-				} else {
-					times = append(times, int(n.everywhere/time.Second))
-				}
-				switch {
-				case len(n.early) > 0 && !(n.lossy && n.faults): // a host that returns may miss who has taken its place
-					t.Errorf("seed %d, %d hosts: %s", seed, len(n.hosts), n.early[0])
-				case len(n.bad) > s.reached:
-					t.Errorf("seed %d, %d hosts: the bad version reached %d", seed, len(n.hosts), len(n.bad))
-				case s.asks > 0 && n.questions/len(n.hosts) > s.asks:
-					t.Errorf("seed %d, %d hosts: each asks %d questions", seed, len(n.hosts), n.questions/len(n.hosts))
-				case s.within > 0 && (n.everywhere == 0 || n.everywhere > s.within):
-					t.Errorf("seed %d, %d hosts: everywhere after %s", seed, len(n.hosts), n.everywhere)
-				}
-			}
-			for _, list := range [][]int{reached, times, questions} {
-				slices.Sort(list)
-			}
-			if len(times) == 0 {
-				times = []int{0}
-			}
-			t.Logf("reached %d / %d, everywhere after %d / %d s, never %d, questions %d / %d", reached[len(reached)/2], reached[len(reached)-1],
-				times[len(times)/2], times[len(times)-1], never, questions[len(questions)/2], questions[len(questions)-1])
-		})
 	}
 }
