@@ -74,6 +74,7 @@ chaos: ## SEEDS (10000) simulated histories, partitions in virtual time, ROUNDS 
 	$(GO) test ./test/e2e -timeout 0 -run ThreeHostsEdit -v -both=2m
 	$(GO) test ./test/e2e -timeout 0 -run AlertsInPrometheus -v -prometheus
 	$(GO) test ./test/chaos -timeout 0 -v -rounds=$(ROUNDS)
+	$(MAKE) hosts TESTFLAGS='-run WavesFromABuildHost -long'
 
 faults: ## tests of the tests: planted faults must be found, dying at any named step must be survived
 	$(GO) test -timeout 20m -tags faults -run Failpoints -v ./crdtstore
