@@ -1,6 +1,8 @@
 package agent_test
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -66,5 +68,19 @@ func TestRolloutDeletesAFileThatWasRefused(t *testing.T) {
 		for _, a := range agents {
 			eventually(t, "the repair is there", func() bool { return files(a) == "a=new" })
 		}
+	})
+}
+
+func TestG13_TakingBackLeavesARefusedChangeOut(t *testing.T) {
+	refusingFleets(t, func(t *testing.T, agents []*testAgent, files func(*testAgent) string) {
+		d, during := agents[0].steps(), ""
+		d.Probe = func(context.Context, []string) error {
+			during = files(agents[1])
+			return errors.New("exit status 1")
+		}
+		if err := d.Take(t.Context(), agents[0].begin("web1,all", repairOfBoth...)); !errors.Is(err, rollout.ErrTakenBack) || during != "a=new" {
+			t.Fatalf("the rollout ended with %v after web1 had %q", err, during)
+		}
+		eventually(t, "web1 has its old files", func() bool { return files(agents[1]) == "a=old b=old" && agents[1].refuses() })
 	})
 }

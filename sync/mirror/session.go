@@ -82,7 +82,7 @@ func (f *findings) forget(path string) {
 }
 
 // errStartAgain ends a session whose assumptions no longer hold. Run starts the next one without reporting a failure.
-var errStartAgain = errors.New("the mirror has to start again")
+var errStartAgain = step.ErrStartAgain
 
 // open lists the source, locks the root and finishes what a crash interrupted.
 func (m *Mirror) open(ctx context.Context, j *journal.Journal, once bool) (s *session, cursor string, err error) {

@@ -36,10 +36,11 @@ type fakeSource struct {
 	history   map[string][]string // all values that a path ever had
 	filling   bool                // it does not know all that others wrote
 	past      map[record.Version]fakeFile
-	causes    map[string]Absence  // what Absences says about paths, whatever the version
-	hidden    map[string]fakeFile // paths that may not be read at present
-	blind     bool                // no path may be read
-	largest   int64               // bytes of a value; 0: any
+	causes    map[string]Absence         // what Absences says about paths, whatever the version
+	rolledOut map[record.Version]Absence // what it says about the versions of a rollout
+	hidden    map[string]fakeFile        // paths that may not be read at present
+	blind     bool                       // no path may be read
+	largest   int64                      // bytes of a value; 0: any
 }
 
 type fakeFile struct {
@@ -252,6 +253,8 @@ func (s *fakeSource) Absences(_ context.Context, versions map[string]record.Vers
 	for path, v := range versions {
 		_, hidden := s.hidden[path]
 		switch {
+		case s.rolledOut[v] != Gone:
+			absences[path] = s.rolledOut[v]
 		case s.causes[path] != Gone:
 			absences[path] = s.causes[path]
 		case hidden, s.blind:

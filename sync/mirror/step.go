@@ -65,7 +65,7 @@ func (d *directory) SameContent(ctx context.Context, items []plan.Item) (layout.
 
 func (d *directory) Causes(ctx context.Context, versions map[string]record.Version) (map[string]step.Cause, error) {
 	if len(versions) == 0 {
-		return nil, nil //nolint:nilnil // there is nothing to say
+		return map[string]step.Cause{}, nil
 	}
 	absences, err := d.s.m.src.Absences(ctx, versions)
 	if err != nil {
@@ -80,6 +80,16 @@ func causesOf(absences map[string]Absence) map[string]step.Cause {
 		causes[path] = step.Cause(why)
 	}
 	return causes
+}
+
+func (d *directory) Present(ctx context.Context) (step.Values, error) {
+	now := step.Values{}
+	_, err := d.s.m.src.List(ctx, d.s.m.o.Prefix, func(f File) error {
+		d.s.m.work.Step()
+		now[f.Path] = f.Version
+		return nil
+	})
+	return now, err
 }
 
 func (d *directory) Describe(ctx context.Context, versions map[string]record.Version) (map[string]plan.Desired, error) {

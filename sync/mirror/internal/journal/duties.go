@@ -80,6 +80,58 @@ type goodFile struct {
 	MadeOf  string `json:"made_of,omitempty"`
 }
 
+// Rollout says what a rollout has done to a path. A zero version is no value.
+type Rollout struct{ Before, During record.Version }
+
+type rolloutFile struct {
+	Path   string `json:"path"` // of the source
+	Before string `json:"before"`
+	During string `json:"during"`
+}
+
+// Rollouts returns a copy of what SetRollouts has recorded. It is not nil.
+func (j *Journal) Rollouts() map[string]Rollout {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return maps.Clone(j.state.rollouts)
+}
+
+// SetRollouts records all paths that rollouts have changed, by the source's paths. It writes nothing if they are the same as before.
+func (j *Journal) SetRollouts(all map[string]Rollout) error {
+	if maps.Equal(all, j.Rollouts()) {
+		return nil
+	}
+	return j.Append(rolloutsRecord(all))
+}
+
+func rolloutsRecord(all map[string]Rollout) Record {
+	files := make([]rolloutFile, 0, len(all))
+	for path, r := range all {
+		files = append(files, rolloutFile{path, r.Before.String(), r.During.String()})
+	}
+	return Record{Rollouts: &files}
+}
+
+// parseRollouts decodes the rollouts in a record. It returns those of before if the record has none.
+func parseRollouts(files *[]rolloutFile, before map[string]Rollout) (map[string]Rollout, error) {
+	if files == nil {
+		return before, nil
+	}
+	all := make(map[string]Rollout, len(*files))
+	for _, f := range *files {
+		had, _, err := record.ParseVersion(f.Before)
+		if err != nil {
+			return nil, err
+		}
+		during, _, err := record.ParseVersion(f.During)
+		if err != nil {
+			return nil, err
+		}
+		all[f.Path] = Rollout{had, during}
+	}
+	return all, nil
+}
+
 // Failure says that a trigger gave up on changes. It lasts until the trigger's next run ends.
 type Failure struct {
 	Why   string            `json:"why"`
@@ -218,6 +270,9 @@ func (l *state) writeDuties(add func(Record)) {
 	if l.Fill != Filled {
 		add(Record{Fill: &l.Fill})
 	}
+	if len(l.rollouts) > 0 {
+		add(rolloutsRecord(l.rollouts))
+	}
 	if len(l.gaveUp) > 0 {
 		add(Record{GaveUp: l.gaveUp})
 	}
@@ -229,7 +284,7 @@ func (l *state) writeDuties(add func(Record)) {
 // lost returns the state after the directory was lost: no files, but the last good state to fill it with, and what was refused.
 func (l *state) lost() *state {
 	next := newState()
-	next.Fill, next.Refusals, next.good = l.Fill, l.Refusals, maps.Clone(l.good)
+	next.Fill, next.Refusals, next.good, next.rollouts = l.Fill, l.Refusals, maps.Clone(l.good), l.rollouts
 	if l.Fill != Filled {
 		return next
 	}

@@ -36,6 +36,8 @@ type Record struct {
 	Good    []goodFile         `json:"good,omitempty"`    // rewritten journal: where the last good state differs from the bases
 	Base    []File             `json:"base,omitempty"`    // rewritten journal: files
 	Due     []DueMark          `json:"due,omitempty"`     // runs that are owed; rewritten journal: all changes that triggers have not seen
+
+	Rollouts *[]rolloutFile `json:"rollouts,omitempty"` // all paths that rollouts have changed, when they change
 }
 
 // Header identifies the mirror and its directory.

@@ -17,6 +17,8 @@ type state struct {
 	due    map[string]map[string]Mark // trigger -> path -> what it has to see
 	gaveUp map[string]Failure         // by trigger
 	good   map[string]Good            // see Journal.LastGood
+
+	rollouts map[string]Rollout // see Journal.SetRollouts; it is replaced, never changed
 }
 
 // Summary is the part of the state that concerns the mirror as a whole.
@@ -44,6 +46,7 @@ type Mark struct {
 func newState() *state {
 	return &state{
 		base: map[string]plan.Base{}, dirs: layout.Set{}, due: map[string]map[string]Mark{}, gaveUp: map[string]Failure{}, good: map[string]Good{},
+		rollouts: map[string]Rollout{},
 	}
 }
 
@@ -69,6 +72,11 @@ func (l *state) apply(n Record) error {
 	if err != nil {
 		return err
 	}
+	rollouts, err := parseRollouts(n.Rollouts, l.rollouts)
+	if err != nil {
+		return err
+	}
+	l.rollouts = rollouts
 	if n.Mirror != nil {
 		l.Header = *n.Mirror
 	}

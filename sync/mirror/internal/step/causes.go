@@ -14,6 +14,7 @@ type Cause uint8
 
 // The causes.
 const (
+	Late      = Cause(plan.Late)
 	Withdrawn = Cause(plan.Withdrawn)
 	Confirmed = Cause(plan.Never) + 1
 	Expired   = Confirmed + 1
@@ -40,6 +41,9 @@ func (s *Stepper) Explain(i *plan.Item) {
 // FindCauses asks, before a plan, why the source does not show the versions that these paths have. Usually that matters only if a
 // file would go, or return to an earlier version.
 func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
+	if err := s.forgetRollouts(ctx); err != nil {
+		return err
+	}
 	all, versions := s.mayStayBehind() && !s.fills, map[string]record.Version{}
 	var overdue []string
 	for _, path := range paths {
@@ -53,6 +57,9 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 		}
 	}
 	absences, err := s.Dir.Causes(ctx, versions)
+	if err == nil && s.Composer == nil {
+		err = s.noteRollouts(ctx, absences)
+	}
 	causes := make(map[string]Cause, len(absences))
 	for path, why := range absences {
 		causes[s.relative(path)] = why

@@ -60,6 +60,9 @@ func (v Values) Get(path string) (record.Version, bool) {
 	}
 }
 
+// at is Get, with a zero version for a path that the file does not depend on.
+func (v Values) at(path string) record.Version { return v[path] }
+
 // Shown returns the paths that had a value.
 func (v Values) Shown() map[string]record.Version {
 	shown := maps.Clone(v)
@@ -67,9 +70,16 @@ func (v Values) Shown() map[string]record.Version {
 	return shown
 }
 
-// onTop returns the values had, with those steps to the present ones that wait for nobody. Moved reports whether there was such a
-// step, and accepted whether an operator accepted all others.
-func (s *Stepper) onTop(ctx context.Context, had Values) (values Values, moved, accepted bool, err error) {
+// onTop are the values of a last good text, with those steps to the present ones that wait for nobody.
+type onTop struct {
+	values   Values
+	moved    bool // there was such a step
+	back     bool // one of them undoes a rollout, and does not lead to the present value
+	accepted bool // an operator accepted all other steps
+}
+
+// onTopOf returns what applies on top of the values had.
+func (s *Stepper) onTopOf(ctx context.Context, had Values) (top onTop, err error) {
 	now := ParseValues(s.desired(s.File).MadeOf)
 	differs := map[string]record.Version{}
 	for _, some := range []Values{had, now} {
@@ -81,16 +91,24 @@ func (s *Stepper) onTop(ctx context.Context, had Values) (values Values, moved, 
 		}
 	}
 	if len(differs) == 0 {
-		return had, false, false, nil
+		return onTop{values: had}, nil
 	}
 	causes, err := s.Composer.Explain(ctx, differs)
 	if err != nil {
-		return nil, false, false, fmt.Errorf("ask why values have changed: %w", err)
+		return top, fmt.Errorf("ask why values have changed: %w", err)
 	}
-	values = maps.Clone(had)
+	if err := s.noteRollouts(ctx, causes); err != nil {
+		return top, err
+	}
+	before := s.beforeRollouts(func(path string) Cause { return causes[path] })
+	values, moved := maps.Clone(had), false
 	yes, no := 0, 0
 	for path, was := range differs {
+		earlier, undone := before[path]
 		switch why := causes[path]; {
+		case undone:
+			values[path], moved = earlier, true
+			no++
 		case partOf(why, was, now[path]) != partChange, why == Expired: // the next version of one that expired is its renewal
 			values[path], moved = now[path], true
 		case why == Revoked:
@@ -102,7 +120,7 @@ func (s *Stepper) onTop(ctx context.Context, had Values) (values Values, moved, 
 			no++
 		}
 	}
-	return values, moved, yes > 0 && no == 0, nil
+	return onTop{values: values, moved: moved, back: len(before) > 0, accepted: yes > 0 && no == 0}, nil
 }
 
 // divideComposed finds the step on top of the last good state for a composed file whose change may not go live. Commands can refuse
@@ -112,12 +130,12 @@ func (s *Stepper) divideComposed(ctx context.Context, all *parts) error {
 		return nil
 	}
 	i := all.change[0]
-	values, moved, accepted, err := s.onTop(ctx, ParseValues(i.Base.MadeOf))
-	all.accepted = accepted
-	if err != nil || !moved && !s.isLost(i) {
+	top, err := s.onTopOf(ctx, ParseValues(i.Base.MadeOf))
+	all.accepted = top.accepted
+	if err != nil || !top.moved && !s.isLost(i) {
 		return err
 	}
-	f, ok, err := s.Composer.Compose(ctx, values)
+	f, ok, err := s.Composer.Compose(ctx, top.values)
 	switch {
 	case err != nil || !ok:
 	case f.Version == i.Desired.Version:
@@ -125,17 +143,20 @@ func (s *Stepper) divideComposed(ctx context.Context, all *parts) error {
 	case f.Version != i.Base.Version || s.isLost(i):
 		i.Desired = f
 		all.lastGood = append(all.lastGood, i)
+		if top.back {
+			all.back = step{items: all.lastGood}
+		}
 	}
 	return err
 }
 
 // pinComposed is pin for a composed file.
 func (s *Stepper) pinComposed(ctx context.Context, had Values) error {
-	values, _, _, err := s.onTop(ctx, had)
+	top, err := s.onTopOf(ctx, had)
 	if err != nil {
 		return err
 	}
-	f, ok, err := s.Composer.Compose(ctx, values)
+	f, ok, err := s.Composer.Compose(ctx, top.values)
 	switch {
 	case err != nil:
 	case !ok:

@@ -38,8 +38,10 @@ type Directory interface {
 	DesiredPaths() []string
 	// Pin replaces what is desired at a path; the zero value is no file.
 	Pin(path string, d plan.Desired)
-	// Causes returns why the source does not show these versions, by the source's paths.
+	// Causes returns why the source does not show these versions, by the source's paths. The caller may add to the result.
 	Causes(ctx context.Context, versions map[string]record.Version) (map[string]Cause, error)
+	// Present lists the source anew, and returns the versions by the source's paths.
+	Present(ctx context.Context) (Values, error)
 	// Describe returns those of the versions that the source still has.
 	Describe(ctx context.Context, versions map[string]record.Version) (map[string]plan.Desired, error)
 	// SameContent returns the paths whose file has the content of the desired version.
@@ -161,6 +163,8 @@ type parts struct {
 	// lastGood are steps for paths that stay at their last good state, in place of their items in change and exempt. They are
 	// duties, except for a composed file.
 	lastGood []plan.Item
+	// back undoes a rollout that had replaced other versions than the source shows. It comes before any decision about the change.
+	back step
 }
 
 // step is what one call of apply is meant to do.
@@ -173,9 +177,9 @@ type step struct {
 
 // attempts is what one pass has tried so far. It tries each kind of step once.
 type attempts struct {
-	whole, exempt bool
-	refusal       string // why the whole step was refused
-	stopped       bool   // the pass left something undone because of a refusal
+	whole, exempt, back bool
+	refusal             string // why the whole step was refused
+	stopped             bool   // the pass left something undone because of a refusal
 }
 
 // mayStayBehind reports whether the next step may be less than the whole plan. Only then is the source asked why paths have changed.
@@ -192,6 +196,10 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	all, err := s.divide(ctx, p.Changes())
 	if err != nil {
 		return false, err
+	}
+	if len(all.back.items) > 0 && !tried.back && s.refusalOf(all.back) == "" {
+		tried.back = true
+		return true, s.applyPart(ctx, p, all.back)
 	}
 	whole := step{whole: true, change: digestChange(all.change), items: p.Changes()}
 	refusal := tried.refusal
@@ -245,8 +253,12 @@ func (all *parts) partialSteps(composed bool) (exempt, duties step) {
 // divide sorts the writes and removals of a plan into parts.
 func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err error) {
 	accepted := 0
+	before := s.beforeRollouts(func(path string) Cause { return s.causes[s.relative(path)] })
 	for _, i := range items {
 		in := partOf(s.causes[i.Path], i.Base.Version, nextVersion(i))
+		if _, stopped := before[s.absolute(i.Path)]; stopped {
+			in = partChange
+		}
 		switch {
 		case i.HasBase && i.Base.Version == nextVersion(i) && (i.HasDesired || i.Base.Left != nil), in == partDuty:
 			all.duties = append(all.duties, i)
@@ -261,6 +273,9 @@ func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err
 	}
 	all.accepted = accepted > 0 && accepted == len(all.change)
 	switch {
+	case len(before) > 0 && !s.tried.back:
+		all.back.items, err = s.undo(ctx, all.change, before)
+		all.back = step{forced: true, items: append(all.back.items, all.duties...)}
 	case !s.mayStayBehind(), s.fills:
 	case s.Composer != nil:
 		err = s.divideComposed(ctx, &all)

@@ -1,0 +1,160 @@
+package step
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// A rollout applies on top of the last good state. When it is taken back, the source shows the store again, which may have a change that
+// was stopped. So the journal keeps what each path had before the rollout, and the directory returns to that before anything else is
+// decided. Paths in this file are those of the source; for a composed file they are those of its values.
+
+// ErrStartAgain ends a session whose assumptions no longer hold.
+var ErrStartAgain = errors.New("the mirror has to start again")
+
+// versions returns functions for what the directory has at a path, and for what is desired there.
+func (s *Stepper) versions() (had, next func(path string) record.Version) {
+	if s.Composer != nil {
+		b, _ := s.Journal.Base(s.File)
+		return ParseValues(b.MadeOf).at, ParseValues(s.desired(s.File).MadeOf).at
+	}
+	had = func(path string) record.Version {
+		b, _ := s.Journal.Base(s.relative(path))
+		return b.Version
+	}
+	return had, func(path string) record.Version { return s.desired(s.relative(path)).Version }
+}
+
+// askSource returns why the source does not show some versions.
+func (s *Stepper) askSource(ctx context.Context, versions map[string]record.Version) (map[string]Cause, error) {
+	if s.Composer != nil && len(versions) > 0 {
+		return s.Composer.Explain(ctx, versions)
+	}
+	return s.Dir.Causes(ctx, versions)
+}
+
+// verify returns ErrStartAgain unless the source still shows what is desired at these paths. Causes are of a later state than the
+// desired files, and one that lets a rollout through must not do that for the version which the rollout has hidden.
+func (s *Stepper) verify(ctx context.Context, paths []string) error {
+	if len(paths) == 0 {
+		return nil
+	}
+	now, err := s.present(ctx)
+	if err != nil {
+		return err
+	}
+	_, next := s.versions()
+	for _, path := range paths {
+		if now[path] != next(path) {
+			return ErrStartAgain
+		}
+	}
+	return nil
+}
+
+// present asks the source what it shows now.
+func (s *Stepper) present(ctx context.Context) (Values, error) {
+	if s.Composer == nil {
+		return s.Dir.Present(ctx)
+	}
+	f, _, err := s.Composer.Compose(ctx, Values{})
+	return ParseValues(cmp.Or(f.MadeOf, s.desired(s.File).MadeOf)), err // a store without history composes nothing
+}
+
+// noteRollouts records what rollouts are about to replace. It adds the cause TakenBack for paths that a rollout had removed: the source
+// cannot tell their return from a new path.
+func (s *Stepper) noteRollouts(ctx context.Context, causes map[string]Cause) error {
+	if !s.Guarded || s.fills {
+		return nil
+	}
+	had, next := s.versions()
+	all := s.Journal.Rollouts()
+	for path, r := range all {
+		if r.During.IsZero() && had(path).IsZero() && !next(path).IsZero() && causes[path] != Rollout {
+			causes[path] = TakenBack
+		}
+	}
+	var reached []string
+	for path, why := range causes {
+		if why == Rollout && had(path) != next(path) {
+			all[path], reached = journal.Rollout{Before: had(path), During: next(path)}, append(reached, path)
+		}
+	}
+	if err := s.verify(ctx, reached); err != nil {
+		return err
+	}
+	return s.Journal.SetRollouts(all)
+}
+
+// forgetRollouts drops the notes of rollouts that have ended.
+func (s *Stepper) forgetRollouts(ctx context.Context) error {
+	all := s.Journal.Rollouts()
+	if len(all) == 0 || s.fills {
+		return nil
+	}
+	had, next := s.versions()
+	maps.DeleteFunc(all, func(path string, r journal.Rollout) bool { return had(path) != r.During && next(path) != r.During })
+	inPlace := map[string]record.Version{}
+	for path, r := range all {
+		if had(path) == next(path) {
+			inPlace[path] = r.During
+		}
+	}
+	causes, err := s.askSource(ctx, inPlace)
+	if err != nil {
+		return err
+	}
+	var stored []string
+	for path, v := range inPlace {
+		// The store lacks the versions of a rollout that runs. At its end it has others, which have the cause Rollout for a day.
+		if why := causes[path]; why != Late && why != TakenBack && (why != Rollout || !v.IsZero()) {
+			stored = append(stored, path)
+			delete(all, path)
+		}
+	}
+	if err := s.verify(ctx, stored); err != nil {
+		return err
+	}
+	return s.Journal.SetRollouts(all)
+}
+
+// beforeRollouts returns what paths had before a rollout that was taken back, where that is not what the source shows.
+func (s *Stepper) beforeRollouts(cause func(path string) Cause) map[string]record.Version {
+	before := map[string]record.Version{}
+	all := s.Journal.Rollouts()
+	if len(all) == 0 {
+		return before
+	}
+	had, next := s.versions()
+	for path, r := range all {
+		if cause(path) == TakenBack && r.During == had(path) && r.Before != next(path) {
+			before[path] = r.Before
+		}
+	}
+	return before
+}
+
+// undo returns the steps to the versions in before, as far as the source still has them.
+func (s *Stepper) undo(ctx context.Context, items []plan.Item, before map[string]record.Version) (back []plan.Item, err error) {
+	wanted := map[string]record.Version{}
+	for path, v := range before {
+		if !v.IsZero() {
+			wanted[s.relative(path)] = v
+		}
+	}
+	files, err := s.Dir.Describe(ctx, wanted)
+	for _, i := range items {
+		v, undone := before[s.absolute(i.Path)]
+		i.Desired, i.HasDesired = files[i.Path]
+		if undone && (i.HasDesired || v.IsZero()) {
+			back = append(back, i)
+		}
+	}
+	return back, err
+}

@@ -1,0 +1,81 @@
+package mirror
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"syncagent/crdtstore/record"
+)
+
+// begin has a rollout reach the source, and returns the files of the store. No watch reports it.
+func (s *fakeSource) begin(ops ...op) (stored map[string]fakeFile) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stored, log := maps.Clone(s.files), s.log
+	s.writeLocked(ops...)
+	s.log, s.causes, s.rolledOut = log, map[string]Absence{}, map[record.Version]Absence{}
+	for _, o := range ops {
+		s.causes[o.path] = Rollout
+		if f, put := s.files[o.path]; put {
+			s.rolledOut[f.Version] = Late
+		}
+	}
+	return stored
+}
+
+// takeBack shows the store again. As in an agent, the paths that the rollout had removed have no cause.
+func (s *fakeSource) takeBack(stored map[string]fakeFile) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.files, s.causes = stored, nil
+	for v := range s.rolledOut {
+		s.rolledOut[v] = TakenBack
+	}
+}
+
+func TestG13_TakingBackReturnsToTheLastGoodState(t *testing.T) {
+	eachGuard(t, func(t *testing.T, g *guardedBench) {
+		g.stopBadSite(put("/p/logo", "1"))
+		stored := g.src.begin(put("/p/site", "better"), del("/p/logo"), put("/p/added", "new"))
+		g.restart()
+		g.await("added=new site=better")
+		g.stop()
+		g.src.takeBack(stored)
+		g.restart()
+		g.await("logo=1 site=good")
+		g.awaitStopped(1)
+		if split := func(state string) bool { return state == "site=good" || state == "site=bad" }; slices.ContainsFunc(g.runs(), split) {
+			t.Errorf("the command saw %q", g.runs())
+		}
+	})
+}
+
+func TestG14_RolloutDoesNotLetTheStoppedVersionThrough(t *testing.T) {
+	t.Parallel()
+	g := newGuardedBench(t, "waves", "rollback")
+	g.stopBadSite()
+	g.src.begin(put("/p/site", "better"))
+	g.m.Decide(g.m.Waiting(), Turn{Why: "the mirror looks again before its watch has reported anything"})
+	eventually(t, "the command runs", func() bool { return len(g.runs()) > 1 })
+	if strings.Contains(strings.Join(g.runs(), " "), "bad") {
+		t.Errorf("the command saw %q", g.runs())
+	}
+}
+
+func TestFileThatARolloutHasDeletedDoesNotComeBack(t *testing.T) {
+	t.Parallel()
+	g := newGuardedBench(t, "waves")
+	g.stopBadSite(put("/p/logo", "1"))
+	g.src.begin(del("/p/logo"))
+	g.restart()
+	g.await("site=good")
+	g.src.writeFor(Gone, del("/p/logo")) // the rollout ends
+	g.restart()
+	g.src.write(put("/p/logo", "2"))
+	g.awaitStopped(2)
+	if got := stateOf(g.dir); got != "site=good" {
+		t.Errorf("the files are %s", got)
+	}
+}
