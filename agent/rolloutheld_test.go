@@ -53,6 +53,28 @@ func refusingFleets(t *testing.T, test func(t *testing.T, agents []*testAgent, f
 	})
 }
 
+func TestRolloutPutsAFileWhoseDeleteWasRefused(t *testing.T) {
+	t.Parallel()
+	a := newFleet(t, 1, nil, func(_ int, c *agent.Config) {
+		mirrorTo(c, "true")
+		c.Mirrors[0].Check = []string{"/bin/sh", "-c", `test -e "$SYNCAGENT_STAGED/a"`}
+	})[0]
+	for _, path := range []string{"/certs/a", "/certs/b"} {
+		if err := a.put(path, "old"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	eventually(t, "the files are there", func() bool { return a.file("certs/a")+a.file("certs/b") == "oldold" })
+	if _, err := a.client.Client().Delete(t.Context(), "/certs/a"); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the delete is refused", a.refuses)
+	if err := a.steps().Take(t.Context(), a.begin("all", rollout.Change{Path: "/certs/a", Value: []byte("new")})); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the repair is there", func() bool { return a.file("certs/a") == "new" })
+}
+
 // refuses reports whether the check of the agent's only mirror has refused a change.
 func (a *testAgent) refuses() bool {
 	return strings.Contains(a.status().GetMirrors()[0].GetLastError(), "refused")

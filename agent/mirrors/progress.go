@@ -82,7 +82,17 @@ func (one *Mirror) progress(q question) (none fleet.MirrorProgress) {
 	case !runs:
 		return fleet.MirrorProgress{Mirrored: true, Fault: "mirror " + one.title + notRunning + cmp.Or(one.closed, one.stalled())}
 	}
-	return withDetail(stageOf(one.title, s, failed, q), scopeOf(one.mode, one.Mirror.Status().Prefix))
+	status := one.Mirror.Status()
+	return withDetail(stageOf(one.title, q.withoutRemoval(s, status.State), failed, q), scopeOf(one.mode, status.Prefix))
+}
+
+// withoutRemoval drops the fault of a stopped removal if the question is about a value of a rollout, which replaces that removal. Such
+// a fault has no version, like those of the whole mirror; but the file is in place, and the mirror works.
+func (q question) withoutRemoval(s mirror.Progress, state mirror.State) mirror.Progress {
+	if q.rollouts && q.visible && s.FaultOf.IsZero() && !s.Version.IsZero() && !s.Missing && state != mirror.StateFailing {
+		s.Fault = ""
+	}
+	return s
 }
 
 // file returns how far the file of a path is, and why the command after this version failed; false if there is none. The file of a

@@ -115,7 +115,7 @@ func (s *services) progress(q question) (all fleet.MirrorProgress) {
 			holds = one.takes(q.Path)
 			at.Fault = "mirror " + name + ": " + one.status.GetLastError()
 		} else if a.MirrorAnswer != nil && a.GetVersion() == q.Version.String() {
-			p, failed := one.progressOf(a.MirrorAnswer), a.GetTriggerFault()
+			p, failed := q.withoutRemoval(one.progressOf(a.MirrorAnswer), mirror.State(one.status.GetState())), a.GetTriggerFault()
 			if why := one.notRun(); why != "" {
 				p.Unchecked, failed = false, cmp.Or(failed, why)
 			}
