@@ -201,17 +201,6 @@ func (d osDir) Open(name string, flag int, mode fs.FileMode) (File, error) {
 	return f, nil
 }
 
-func (d osDir) OpenLocked(name string, flag int, mode fs.FileMode) (File, error) {
-	f, err := d.Open(name, flag, mode)
-	if err != nil {
-		return nil, err
-	}
-	if err := flock(f.(*os.File)); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
-}
-
 // Entries leaves out what belongs to other mirrors of single files.
 func (d osDir) Entries() (entries []fs.DirEntry, err error) {
 	err = d.self(func(f *os.File) error {
@@ -311,33 +300,6 @@ func (d osDir) with(to Dir, fn func(a, b int) error) error {
 		return err
 	}
 	return fn(a, b)
-}
-
-// Locked reports whether a process has an entry open with OpenLocked. If that cannot be found out, it assumes so.
-func Locked(d Dir, name string) bool {
-	f, err := d.Open(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return true
-	}
-	defer f.Close() //nolint:errcheck // read only; this ends our lock
-	local, ok := f.(*os.File)
-	return !ok || unix.Flock(int(local.Fd()), unix.LOCK_SH|unix.LOCK_NB) != nil
-}
-
-// flock takes an exclusive lock that ends with the process. ErrBusy: another process has it. It tries for half a second: if a
-// process was killed while it started a command, the child may hold the lock until the command is loaded.
-func flock(f *os.File) error {
-	const tries, pause = 20, 25 * time.Millisecond
-	for n := 1; ; n++ {
-		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if !errors.Is(err, unix.EWOULDBLOCK) {
-			return err
-		}
-		if n == tries {
-			return ErrBusy
-		}
-		time.Sleep(pause)
-	}
 }
 
 // SetAttrs sets the owner, then the mode of an open file or directory, since a change of owner may clear bits of the mode.
