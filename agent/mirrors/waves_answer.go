@@ -221,28 +221,38 @@ const (
 
 // outcomeOf returns what became of a version that does not wait at the gate of a mirror that runs. Taken: the gate let it through. A
 // file that has the version in any other way proves nothing, unless its command fails: it was edited here, was in the first fill, was
-// confirmed, or came under an earlier release. Nor does a file that the mirror could not write.
-func outcomeOf(f fileState, v record.Version, deleted, taken bool, try progress.Result) (o outcome, fault string) {
+// confirmed, or came under an earlier release.
+func outcomeOf(f fileState, v record.Version, deleted, taken bool, try progress.LastTry) (o outcome, fault string) {
 	there := !f.Missing && (f.Version == v || deleted && f.Version.IsZero())
 	stuck := !there && f.Fault != "" && (f.FaultOf.IsZero() || f.FaultOf.Compare(v) >= 0)
-	failed := stuck && !strings.HasPrefix(f.Fault, mirror.HeldBack) // else a later change of the same file waits
 	switch {
+	case there && f.failed != "" && try.Result == progress.ResultOpen: // the failure is of the files before this try
+		return trying, ""
 	case there && f.failed != "":
 		return refused, f.failed
 	case !taken && (there || stuck):
 		return untested, ""
 	case !taken:
 		return behind, ""
-	case failed && try == progress.ResultPassed: // no command has seen it: the disk may be full
-		return untested, ""
-	case failed && try != progress.ResultOpen:
-		return refused, f.Fault
-	case f.failed != "":
-		return refused, f.failed
+	case stuck && !strings.HasPrefix(f.Fault, mirror.HeldBack): // else a later change of the same file waits
+		return outcomeOfFault(f, try)
 	case !there || f.Trial || len(f.Due) > 0:
 		return trying, ""
 	}
 	return well, ""
+}
+
+// outcomeOfFault is outcomeOf for a version that has had its turn, and is not in its file because of a fault.
+func outcomeOfFault(f fileState, try progress.LastTry) (o outcome, fault string) {
+	switch {
+	case try.Result == progress.ResultOpen:
+		return trying, ""
+	case try.Result == progress.ResultPassed: // no command has seen it: the disk may be full
+		return untested, ""
+	case try.Grounds == progress.GroundsCheck && f.Unchecked: // the check has refused the old files
+		return untested, ""
+	}
+	return refused, f.Fault
 }
 
 // evidence collects what the mirrors of this host have made of a change, the newest version first.
@@ -334,7 +344,7 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 		case waiting[p.Path] == p.Version:
 			outcomes[i] = queued
 		default:
-			outcomes[i], faults[i] = outcomeOf(w.files[i], p.Version, e.stored[p.Path].deleted, taken, w.lastTry.Result)
+			outcomes[i], faults[i] = outcomeOf(w.files[i], p.Version, e.stored[p.Path].deleted, taken, w.lastTry)
 		}
 		switch {
 		case outcomes[i] != refused:

@@ -84,9 +84,17 @@ func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
 		{"it may be rolled back", func(a *asked) { a.files[0].Trial = true }, wave.Answer{Kind: wave.Tries}},
 		{"its store has another version", func(a *asked) { a.stored["/p/new"] = storedState{version: at(21)} }, wave.Answer{Kind: wave.Waits}},
 		{"its check refused", (*asked).refuse, refusal},
+		{"its check refused the old files", func(a *asked) {
+			a.refuse()
+			a.lastTry.Grounds, a.files[0].Unchecked, a.files[1].Unchecked = progress.GroundsCheck, true, true
+		}, apart},
+		{"it could not write the files", func(a *asked) { a.refuse(); a.lastTry.Result = progress.ResultPassed }, apart},
+		{"it tries again to write them", func(a *asked) { a.refuse(); a.lastTry.Result = progress.ResultOpen }, wave.Answer{Kind: wave.Tries}},
 		{"it refused, and has not seen the repair", func(a *asked) { a.refuse(); a.stored["/p/new"] = storedState{version: at(10)} }, wave.Answer{Kind: wave.Waits}},
 		{"it refused, and tries the repair", func(a *asked) { a.refuse(); a.files[0].FaultOf = at(10) }, wave.Answer{Kind: wave.Tries}},
 		{"its command failed", func(a *asked) { a.files[0].failed = "exit 1" }, wave.Answer{Kind: wave.Refused, Fault: "exit 1", Path: "/p/new"}},
+		{"its command failed before, and runs for the repair", func(a *asked) { a.files[0].failed, a.lastTry.Result = "exit 1", progress.ResultOpen }, wave.Answer{Kind: wave.Tries}},
+		{"its command failed before, and the repair is next", func(a *asked) { a.files[0].failed, a.files[0].Version = "exit 1", at(2) }, wave.Answer{Kind: wave.Tries}},
 		{"it refused an earlier version that nobody runs", func(a *asked) { a.refuse(); a.failedAt(at(5)) }, refusal},
 		{"it fails with what the others run", func(a *asked) { a.refuse(); a.failedAt(at(1)) }, apart},
 		{"it failed, and has recovered", func(a *asked) { a.failedAt(at(1)); a.gate.note(a.status, nil, nil, progress.LastTry{}); a.refuse() }, refusal},

@@ -138,7 +138,7 @@ func (c *checker) judge(ctx context.Context, r trigger.Result, blind string) err
 	s.m.o.Log.Warn("check refused a change", "dir", s.m.o.Dir, "exit", r.Exit, "error", r.Err, "took", r.Took)
 	refusal := s.stepper.NewRefusal(fmt.Sprintf("the check refused it: %v", r.Err), progress.GroundsCheck)
 	if blind != "" {
-		refusal.Why += "; it could only see the old files"
+		refusal.Why += "; it could only see the old files: set check_in_place, or confirm the change if it repairs them"
 	}
 	s.m.lastOutput = check.NewOutput(refusal.Why, r.Output)
 	return s.stepper.Refuse(refusal, journal.Record{})
