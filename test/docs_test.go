@@ -3,7 +3,6 @@ package test
 import (
 	"crypto/ed25519"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -94,25 +93,5 @@ func TestDocumentPolicies(t *testing.T) {
 	}
 	if found == 0 {
 		t.Error("no policy")
-	}
-}
-
-// TestDocumentPrograms holds that programs in the documents compile.
-func TestDocumentPrograms(t *testing.T) {
-	found := 0
-	for file, text := range documents(t) {
-		for _, m := range regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindAllStringSubmatch(text, -1) {
-			found++
-			program := filepath.Join(t.TempDir(), "main.go")
-			if err := os.WriteFile(program, []byte(m[1]), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if out, err := exec.Command("go", "vet", program).CombinedOutput(); err != nil {
-				t.Errorf("%s: %s", file, out)
-			}
-		}
-	}
-	if found == 0 {
-		t.Error("no program")
 	}
 }

@@ -1,4 +1,5 @@
-package test
+// Package module tests this module as a dependency of other programs: those in the documents.
+package module
 
 import (
 	"os"
@@ -9,10 +10,47 @@ import (
 	"testing"
 )
 
+// TestDocumentPrograms holds that programs in the documents compile.
+func TestDocumentPrograms(t *testing.T) {
+	found := 0
+	for _, file := range documents(t) {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindAllStringSubmatch(string(text), -1) {
+			found++
+			program := filepath.Join(t.TempDir(), "main.go")
+			if err := os.WriteFile(program, []byte(m[1]), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if out, err := exec.Command("go", "vet", program).CombinedOutput(); err != nil {
+				t.Errorf("%s: %s", file, out)
+			}
+		}
+	}
+	if found == 0 {
+		t.Error("no program")
+	}
+}
+
+// documents returns the files that users and newcomers read.
+func documents(t *testing.T) (files []string) {
+	t.Helper()
+	for _, pattern := range []string{"../../*.md", "../../docs/*.md"} {
+		matches, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, matches...)
+	}
+	return files
+}
+
 // TestDocumentModule holds that a program depends on this module as docs/api.md says: by the lines for its go.mod, from a git
 // repository. Other modules come from the cache of this machine. That the program compiles is held by TestDocumentPrograms.
 func TestDocumentModule(t *testing.T) {
-	text, err := os.ReadFile("../docs/api.md")
+	text, err := os.ReadFile("../../docs/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,9 +93,9 @@ func commitTree(t *testing.T, repository string) (commit string) {
 	}
 	git := func(args ...string) string {
 		words := []string{"git", "--git-dir=" + repository, "--work-tree=.", "-c", "user.name=test", "-c", "user.email=test@example.com"}
-		return run(t, "..", nil, append(words, args...)...)
+		return run(t, "../..", nil, append(words, args...)...)
 	}
-	run(t, "..", nil, "git", "init", "--quiet", "--bare", repository)
+	run(t, "../..", nil, "git", "init", "--quiet", "--bare", repository)
 	git("add", "--all", ".")
 	git("commit", "--quiet", "--no-gpg-sign", "--message", "all")
 	return strings.TrimSpace(git("rev-parse", "HEAD"))
