@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"go/types"
 	"regexp"
 	"strconv"
 	"strings"
@@ -55,7 +54,8 @@ func unquotedWords(t *testing.T, name, code string) (found []string) {
 	}
 	check := func(before string, word ast.Expr) {
 		_, literal := word.(*ast.BasicLit)
-		if text := types.ExprString(word); !literal && inCommand.MatchString(before) && !quotedWord.MatchString(text) {
+		text := code[word.Pos()-file.FileStart : word.End()-file.FileStart]
+		if !literal && inCommand.MatchString(before) && !quotedWord.MatchString(text) {
 			found = append(found, positions.Position(word.Pos()).String()+": "+text)
 		}
 	}
