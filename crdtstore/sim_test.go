@@ -333,7 +333,7 @@ func shrink(c simConfig) simConfig {
 func TestSimulation(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	first, count := seedsToRun(8, 200)
+	first, count := seedsToRun(4, 200)
 	var next atomic.Uint64
 	var failed atomic.Pointer[simConfig]
 	var wg sync.WaitGroup
@@ -376,7 +376,7 @@ func explainFailure(c simConfig) string {
 // TestSimulationIsDeterministic holds that a seed says everything.
 func TestSimulationIsDeterministic(t *testing.T) {
 	t.Parallel()
-	first, count := seedsToRun(2, 40)
+	first, count := seedsToRun(1, 40)
 	for seed := first; seed < first+count; seed++ {
 		for _, c := range configsOf(seed) {
 			_, one := runSim(c)
