@@ -14,8 +14,13 @@ sources := $(shell find . -name '*.go' -not -path './.git/*' -not -path './bin/*
 # make test race=-race: with the race detector, which needs a C compiler and twice the time. .ci/run does that.
 race ?=
 
-# Tests and the demo use Go's plain settings, so that they share the build cache with `go build` and `go test`. The race detector needs
-# cgo; the programs that tests build keep the setting of the environment. `make lint` runs vet, which would look at every library here.
+# On a fresh machine, compiling takes longer than the tests. It takes a quarter less without debug information and, outside the standard
+# library, without inlining. GOFLAGS also reaches the programs that tests build. quick= compiles as `go build` and `go test` do.
+quick ?= $(if $(race),,'-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false)
+demo test system: export GOFLAGS := $(shell $(GO) env GOFLAGS) $(quick)
+
+# The race detector needs cgo; the programs that tests build keep the setting of the environment.
+# `make lint` runs vet, which would look at every library here.
 # Without the detector, tests wait more than they compute, so four packages run at once.
 gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(race) -exec 'env CGO_ENABLED=$(CGO_ENABLED)',-p 4) -vet=off -shuffle=on -parallel=6 $(TESTFLAGS)
 
@@ -29,13 +34,13 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z ]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 demo: ## three agents on this machine, a cut and its healing; leaves nothing behind
-	$(GO) build -ldflags '-X main.version=$(version)' -o bin/syncagent ./cmd/syncagent
+	$(GO) build -ldflags '-s -w -X main.version=$(version)' -o bin/syncagent ./cmd/syncagent
 	@test/demo.sh bin/syncagent
 
 test: ## the tests of all packages; race=-race adds the race detector; `go test -short ./crdtstore/...` takes 10 s
 	$(gotest) $$($(GO) list ./... | grep -v /test/)
 
-system: ## the tests of whole agents below test/, which take as long again
+system: ## the tests below test/, mostly of whole agents, which take as long again
 	$(gotest) ./test/*/
 
 hosts: deb ## the package on real Debian hosts, where the examples of the documents are typed (root)
