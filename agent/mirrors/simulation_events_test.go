@@ -139,15 +139,7 @@ func (w *world) rollOut() string {
 	}
 	staged := rollout.FilePath("/app", "logo")
 	if w.logo != "" {
-		name, ops := "the rollout is taken back", []crdtstore.Op{
-			{Path: rollout.PlanPath("/app"), Delete: true}, {Path: rollout.ReachedPath("/app"), Delete: true}, {Path: staged, Delete: true},
-		}
-		if w.dice.IntN(2) == 0 {
-			name, ops, w.values["logo"] = "the rollout is done", append(ops, putOp("logo", w.logo)), w.logo
-		}
-		w.logo = ""
-		write(w.t, w.store, ops...)
-		return name
+		return w.endRollout(w.dice.IntN(2) == 0)
 	}
 	snap, err := w.store.Snapshot()
 	w.must(err)
@@ -163,6 +155,18 @@ func (w *world) rollOut() string {
 		toJSON(rollout.PlanPath("/app"), rollout.Plan{Changes: []rollout.Replacement{{Path: "logo", Replaces: shown.String()}}}),
 		toJSON(rollout.ReachedPath("/app"), reached), toJSON(rollout.DriverPath("/app"), rollout.Driver{State: rollout.Running}))
 	return "a rollout begins"
+}
+
+func (w *world) endRollout(done bool) string {
+	name, ops := "the rollout is taken back", []crdtstore.Op{
+		{Path: rollout.PlanPath("/app"), Delete: true}, {Path: rollout.ReachedPath("/app"), Delete: true}, {Path: rollout.FilePath("/app", "logo"), Delete: true},
+	}
+	if done {
+		name, ops, w.values["logo"] = "the rollout is done", append(ops, putOp("logo", w.logo)), w.logo
+	}
+	w.logo = ""
+	write(w.t, w.store, ops...)
+	return name
 }
 
 // loseFile removes a file on one host.

@@ -230,8 +230,13 @@ func (n *View) List(prefix string, values bool, fn func(crdtstore.Item) error) e
 // Outcome is that of the store, which knows versions of a rollout by other paths.
 func (n *View) Outcome(path string, v record.Version, reads bool) (crdtstore.Outcome, error) {
 	outcome, err := n.snapshot.Outcome(path, v, reads)
-	if err != nil || outcome != crdtstore.OutcomePending || v.IsZero() {
+	switch {
+	case err != nil || v.IsZero():
 		return outcome, err
+	case outcome == crdtstore.OutcomeReplaced && reads:
+		return n.outcomeOfOverwritten(path, v)
+	case outcome != crdtstore.OutcomePending:
+		return outcome, nil
 	}
 	for _, at := range rolloutPaths(path) {
 		inRollout, err := n.snapshot.Outcome(at, v, reads)
@@ -245,14 +250,41 @@ func (n *View) Outcome(path string, v record.Version, reads bool) (crdtstore.Out
 	return outcome, nil
 }
 
+// outcomeOfOverwritten is Outcome for a version that is older than the one in the store. If a rollout had it, and ended after that
+// write, it was taken back: a rollout cannot finish once somebody has written one of its paths.
+func (n *View) outcomeOfOverwritten(path string, v record.Version) (crdtstore.Outcome, error) {
+	shown, _, err := n.Shown(path)
+	if err == nil {
+		err = n.loadAbove(path)
+	}
+	takenBack := err == nil && slices.ContainsFunc(rolloutPaths(path), func(at string) bool {
+		end, ended := n.endOfRollout(at)
+		if !ended || end.Write == shown.Write || end.Compare(shown) < 0 {
+			return false
+		}
+		_, err := n.snapshot.Version(at, v)
+		return err == nil
+	})
+	if takenBack {
+		return crdtstore.OutcomeTakenBack, nil
+	}
+	return crdtstore.OutcomeReplaced, err
+}
+
+// endOfRollout returns the delete of a value of a rollout that has ended within a day. Its prefix must be loaded.
+func (n *View) endOfRollout(at string) (end record.Version, ended bool) {
+	if prefix, _, _ := record.CutRollout(at); !n.loaded[prefix] {
+		return end, false
+	}
+	end, visible, err := n.Shown(at)
+	return end, err == nil && !visible
+}
+
 // repeats reports whether the write that put a version ended a rollout of its value: hosts that took the rollout have it already.
 func (n *View) repeats(path string, v record.Version) bool {
 	return slices.ContainsFunc(rolloutPaths(path), func(at string) bool {
-		if prefix, _, _ := record.CutRollout(at); !n.loaded[prefix] {
-			return false
-		}
-		deleted, visible, err := n.Shown(at)
-		return err == nil && !visible && deleted.Write == v.Write
+		end, ended := n.endOfRollout(at)
+		return ended && end.Write == v.Write
 	})
 }
 

@@ -134,8 +134,9 @@ func (s *session) report() {
 	if waiting > 0 && turn.Held {
 		state, why = StateHeld, strings.TrimPrefix(why+"; ", "; ")+HeldBack+turn.Why
 	}
-	if s.stepper.Unsure {
-		state, why = StateHeld, HeldBack+s.stepper.FillHeld
+	held := s.stepper.Held()
+	if held != "" {
+		state, why = StateHeld, HeldBack+held
 	}
 	if s.outdated > 0 || s.publisher.unsettled() || waiting > 0 && state == StateOK {
 		state = StateSyncing
@@ -145,7 +146,7 @@ func (s *session) report() {
 	}
 	reasons := s.reasons()
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults()
-	changed, mainCause := len(s.changes) > 0, s.mainCause(waiting > 0 && turn.Held || s.stepper.Unsure, len(reasons))
+	changed, mainCause := len(s.changes) > 0, s.mainCause(waiting > 0 && turn.Held || held != "", len(reasons))
 	files, notes := s.j.FileCount(), s.notes()
 	if s.stepper.FillHeld == "" {
 		s.m.filled.Store(true)

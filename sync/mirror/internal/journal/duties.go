@@ -81,12 +81,16 @@ type goodFile struct {
 }
 
 // Rollout says what a rollout has done to a path. A zero version is no value.
-type Rollout struct{ Before, During record.Version }
+type Rollout struct {
+	Before, During record.Version
+	Hides          bool // the store has another version than Before, which was pending
+}
 
 type rolloutFile struct {
 	Path   string `json:"path"` // of the source
 	Before string `json:"before"`
 	During string `json:"during"`
+	Hides  bool   `json:"hides,omitempty"`
 }
 
 // Rollouts returns a copy of what SetRollouts has recorded. It is not nil.
@@ -107,7 +111,7 @@ func (j *Journal) SetRollouts(all map[string]Rollout) error {
 func rolloutsRecord(all map[string]Rollout) Record {
 	files := make([]rolloutFile, 0, len(all))
 	for path, r := range all {
-		files = append(files, rolloutFile{path, r.Before.String(), r.During.String()})
+		files = append(files, rolloutFile{path, r.Before.String(), r.During.String(), r.Hides})
 	}
 	return Record{Rollouts: &files}
 }
@@ -127,7 +131,7 @@ func parseRollouts(files *[]rolloutFile, before map[string]Rollout) (map[string]
 		if err != nil {
 			return nil, err
 		}
-		all[f.Path] = Rollout{had, during}
+		all[f.Path] = Rollout{had, during, f.Hides}
 	}
 	return all, nil
 }

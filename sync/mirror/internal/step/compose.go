@@ -70,6 +70,20 @@ func (v Values) Shown() map[string]record.Version {
 	return shown
 }
 
+// differ returns the versions in v of the paths at which later values differ.
+func (v Values) differ(now Values) map[string]record.Version {
+	differs := map[string]record.Version{}
+	for _, some := range []Values{v, now} {
+		for path := range some.Shown() {
+			was, read := v.Get(path)
+			if is, reads := now.Get(path); read && reads && was != is {
+				differs[path] = was
+			}
+		}
+	}
+	return differs
+}
+
 // onTop are the values of a last good text, with those steps to the present ones that wait for nobody.
 type onTop struct {
 	values   Values
@@ -81,15 +95,7 @@ type onTop struct {
 // onTopOf returns what applies on top of the values had.
 func (s *Stepper) onTopOf(ctx context.Context, had Values) (top onTop, err error) {
 	now := ParseValues(s.desired(s.File).MadeOf)
-	differs := map[string]record.Version{}
-	for _, some := range []Values{had, now} {
-		for path := range some.Shown() {
-			was, read := had.Get(path)
-			if is, reads := now.Get(path); read && reads && was != is {
-				differs[path] = was
-			}
-		}
-	}
+	differs := had.differ(now)
 	if len(differs) == 0 {
 		return onTop{values: had}, nil
 	}

@@ -47,6 +47,7 @@ func (p Pending) is(files map[string]Planned) bool {
 type Gate struct {
 	Changed chan struct{} // receives after Pending has other files, or they were refused
 	decided chan struct{}
+	behind  map[string]bool // see Stepper.noteBehind; only steppers use it, one after the other
 
 	mu      sync.Mutex
 	open    bool

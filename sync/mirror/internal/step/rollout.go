@@ -82,14 +82,48 @@ func (s *Stepper) noteRollouts(ctx context.Context, causes map[string]Cause) err
 	}
 	var reached []string
 	for path, why := range causes {
-		if why == Rollout && had(path) != next(path) {
-			all[path], reached = journal.Rollout{Before: had(path), During: next(path)}, append(reached, path)
+		if why != Rollout || had(path) == next(path) {
+			continue
+		}
+		reached = append(reached, path)
+		if r, noted := all[path]; !noted || r.During != next(path) {
+			all[path] = journal.Rollout{Before: had(path), During: next(path), Hides: s.Gate.behind[path]}
 		}
 	}
 	if err := s.verify(ctx, reached); err != nil {
 		return err
 	}
 	return s.Journal.SetRollouts(all)
+}
+
+// noteBehind remembers the paths of the pending change, for the session in which a rollout replaces some of them.
+func (s *Stepper) noteBehind() {
+	s.Gate.behind = make(map[string]bool, len(s.Pending.Files))
+	for _, p := range s.Pending.Files {
+		s.Gate.behind[p.Path] = true
+	}
+	if s.Composer != nil && len(s.Gate.behind) > 0 {
+		b, _ := s.Journal.Base(s.File)
+		for path := range ParseValues(b.MadeOf).differ(ParseValues(s.desired(s.File).MadeOf)) {
+			s.Gate.behind[path] = true
+		}
+	}
+}
+
+// hidesPartOfChange reports whether a rollout has replaced a part of a change that was pending. The rest alone would be a state that the
+// store never had, and would stay if the rollout is taken back.
+func (s *Stepper) hidesPartOfChange() bool {
+	all := s.Journal.Rollouts()
+	if len(all) == 0 {
+		return false
+	}
+	_, next := s.versions()
+	for path, r := range all {
+		if r.Hides && next(path) == r.During {
+			return true
+		}
+	}
+	return false
 }
 
 // forgetRollouts drops the notes of rollouts that have ended.

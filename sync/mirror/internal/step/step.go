@@ -93,6 +93,8 @@ type Stepper struct {
 	fills     bool // the next step is the first fill, and waits for no turn
 	mayGoBack bool // the journal has a last good state, which is tried if the source's is refused
 
+	split bool // a rollout hides a part of the change in the last plan
+
 	causes     map[string]Cause // of the last plan, by path
 	confirmed  layout.Set       // removals that an operator agreed to before this pass
 	step       step             // that is under way
@@ -148,7 +150,7 @@ const (
 // partOf says where the step from one version of a path to another belongs. A zero version is no file.
 func partOf(why Cause, had, next record.Version) part {
 	switch {
-	case why == TakenBack, why.void() && next.IsZero():
+	case why == TakenBack && (had.IsZero() || next.Compare(had) < 0), why.void() && next.IsZero():
 		return partDuty
 	case why == Confirmed, why == Rollout, why == Revoked && next.Compare(had) < 0:
 		return partExempt
@@ -206,10 +208,12 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	if refusal == "" {
 		refusal = s.refusalOf(whole)
 	}
-	if s.Unsure {
-		refusal = HeldBack + s.FillHeld
+	s.split = len(all.change) > 0 && s.hidesPartOfChange()
+	if why := s.Held(); why != "" {
+		refusal = HeldBack + why
 	}
 	turn := s.turn(all, whole.change, refusal != "")
+	s.noteBehind()
 	whole.forced = turn.Confirmed || len(all.change)+len(all.exempt) == 0
 	goes := whole.forced || turn.Take && refusal == "" && !tried.whole
 
@@ -231,6 +235,17 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	}
 	s.leaveBehind(all, refusal, exempt)
 	return false, nil
+}
+
+// Held returns why only a confirmation lets the change through, although no host has refused it; empty if that is not so.
+func (s *Stepper) Held() string {
+	switch {
+	case s.Unsure:
+		return s.FillHeld
+	case s.split:
+		return "a rollout has replaced a part of the change, so the rest waits for its end"
+	}
+	return ""
 }
 
 // partialSteps returns the steps that stay on top of the last good state. Exempt is empty if it would be no more than duties.
