@@ -79,3 +79,16 @@ func TestFileThatARolloutHasDeletedDoesNotComeBack(t *testing.T) {
 		t.Errorf("the files are %s", got)
 	}
 }
+
+func TestPathOfARolloutCanBeExcluded(t *testing.T) {
+	t.Parallel()
+	g := newGuardedBench(t, "rollback")
+	g.src.write(put("/p/site", "good"), put("/p/logo", "1"))
+	g.restart()
+	g.await("logo=1 site=good")
+	g.stop()
+	g.src.begin(put("/p/site", "better"), put("/p/logo", "2"))
+	g.opt.Exclude = []string{"logo"}
+	g.restart()
+	g.await("logo=1 site=better")
+}

@@ -51,7 +51,8 @@ func (s *Stepper) verify(ctx context.Context, paths []string) error {
 	}
 	_, next := s.versions()
 	for _, path := range paths {
-		if now[path] != next(path) {
+		taken := s.Composer != nil || s.Takes(s.relative(path)) // else it is never desired, and to start again would not help
+		if taken && now[path] != next(path) {
 			return ErrStartAgain
 		}
 	}
