@@ -132,15 +132,19 @@ func (w *world) maybeBad() string {
 
 // rollOut brings a new logo to all hosts, or ends that rollout in one of both ways.
 func (w *world) rollOut() string {
+	if w.logo != "" {
+		return w.endRollout(w.dice.IntN(2) == 0)
+	}
+	return w.beginRollout(w.next(""))
+}
+
+func (w *world) beginRollout(logo string) string {
 	toJSON := func(path string, v any) crdtstore.Op {
 		text, err := json.Marshal(v)
 		w.must(err)
 		return crdtstore.Op{Path: path, Value: text}
 	}
 	staged := rollout.FilePath("/app", "logo")
-	if w.logo != "" {
-		return w.endRollout(w.dice.IntN(2) == 0)
-	}
 	snap, err := w.store.Snapshot()
 	w.must(err)
 	defer snap.Close()
@@ -150,14 +154,15 @@ func (w *world) rollOut() string {
 	for _, h := range w.hosts {
 		reached.Hosts = append(reached.Hosts, h.key.String())
 	}
-	w.logo = w.next("")
+	w.logo = logo
 	write(w.t, w.store, crdtstore.Op{Path: staged, Value: putOp("logo", w.logo).Value},
 		toJSON(rollout.PlanPath("/app"), rollout.Plan{Changes: []rollout.Replacement{{Path: "logo", Replaces: shown.String()}}}),
 		toJSON(rollout.ReachedPath("/app"), reached), toJSON(rollout.DriverPath("/app"), rollout.Driver{State: rollout.Running}))
 	return "a rollout begins"
 }
 
-func (w *world) endRollout(done bool) string {
+// endRollout ends the rollout, in one write with other ops.
+func (w *world) endRollout(done bool, others ...crdtstore.Op) string {
 	name, ops := "the rollout is taken back", []crdtstore.Op{
 		{Path: rollout.PlanPath("/app"), Delete: true}, {Path: rollout.ReachedPath("/app"), Delete: true}, {Path: rollout.FilePath("/app", "logo"), Delete: true},
 	}
@@ -165,7 +170,7 @@ func (w *world) endRollout(done bool) string {
 		name, ops, w.values["logo"] = "the rollout is done", append(ops, putOp("logo", w.logo)), w.logo
 	}
 	w.logo = ""
-	write(w.t, w.store, ops...)
+	write(w.t, w.store, append(ops, others...)...)
 	return name
 }
 

@@ -37,6 +37,7 @@ type hostKind struct {
 	blind                bool // its check cannot see changes, and its on_change accepts everything
 	push                 bool // it publishes the file built
 	idle                 bool // it has neither waves nor commands, so it tries nothing
+	slow                 bool // its on_change waits for some seconds
 	service              bool
 }
 
@@ -106,6 +107,9 @@ func (h *simHost) configure() *config.Config {
 		keeper["on_change"], keeper["probe"] = command(simAccepts, "ran"), command(simCommand, "probed")
 	case h.judges():
 		keeper["on_change"] = command(simCommand, "ran")
+	}
+	if h.slow {
+		keeper["debounce"] = map[string]string{"min": "5s", "max": "10m"}
 	}
 	if h.check {
 		keeper["check"] = []string{"/bin/sh", "-c", `set -- "$SYNCAGENT_STAGED" "$1" "$SYNCAGENT_DIR"; ` + simCommand, "sh", filepath.Join(h.top, "checked")}

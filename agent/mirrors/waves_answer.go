@@ -211,9 +211,10 @@ func (w *waves) deletes(of []progress.PathVersion) map[string]bool {
 type outcome uint8
 
 const (
-	untested outcome = iota // it has not tried it in its waves, and will not
-	behind                  // it has not come to it yet
-	queued                  // it waits at the gate
+	untested  outcome = iota // it has not tried it in its waves, and will not
+	unwritten                // it has had its turn, and could not write the file
+	behind                   // it has not come to it yet
+	queued                   // it waits at the gate
 	trying
 	well
 	refused
@@ -248,7 +249,7 @@ func outcomeOfFault(f fileState, try progress.LastTry) (o outcome, fault string)
 	case try.Result == progress.ResultOpen:
 		return trying, ""
 	case try.Result == progress.ResultPassed: // no command has seen it: the disk may be full
-		return untested, ""
+		return unwritten, ""
 	case try.Grounds == progress.GroundsCheck && f.Unchecked: // the check has refused the old files
 		return untested, ""
 	}
@@ -312,6 +313,8 @@ func (e *evidence) weigh(witnesses []witness) (wave.Answer, *witness) {
 		a.Fault, a.Grounds = e.harm, progress.GroundsUnclear
 	case e.wasDown:
 		a.Grounds = progress.GroundsBefore
+	case e.seen[unwritten]:
+		a.Queued = true
 	}
 	a.Partial = len(e.proves) < len(e.change)
 	return a, e.refuser
@@ -400,11 +403,11 @@ func awaitsLater(change []mirror.Planned, outcomes []outcome, v record.Version) 
 // add counts the outcome of one path of the change, and measures for how long it has been well. A mirror whose check could not see the
 // files proves nothing, but its other commands can still stop the change.
 func (e *evidence) add(w *witness, i int, o outcome, memory *gateMemory) {
-	if o == untested {
+	e.seen[o] = true
+	if o == untested || o == unwritten {
 		return
 	}
 	path := e.change[i].Path
-	e.seen[o] = true
 	if w.gate.Tests&e.tests == e.tests && !w.files[i].Unchecked {
 		e.proves[path] = true
 	}

@@ -88,7 +88,7 @@ func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
 			a.refuse()
 			a.lastTry.Grounds, a.files[0].Unchecked, a.files[1].Unchecked = progress.GroundsCheck, true, true
 		}, apart},
-		{"it could not write the files", func(a *asked) { a.refuse(); a.lastTry.Result = progress.ResultPassed }, apart},
+		{"it could not write the files", func(a *asked) { a.refuse(); a.lastTry.Result = progress.ResultPassed }, wave.Answer{Kind: wave.Apart, Partial: true, Queued: true}},
 		{"it tries again to write them", func(a *asked) { a.refuse(); a.lastTry.Result = progress.ResultOpen }, wave.Answer{Kind: wave.Tries}},
 		{"it refused, and has not seen the repair", func(a *asked) { a.refuse(); a.stored["/p/new"] = storedState{version: at(10)} }, wave.Answer{Kind: wave.Waits}},
 		{"it refused, and tries the repair", func(a *asked) { a.refuse(); a.files[0].FaultOf = at(10) }, wave.Answer{Kind: wave.Tries}},

@@ -7,7 +7,7 @@ type Grounds byte
 const (
 	GroundsRan     Grounds = iota // the change went live, and a command or the probe failed
 	GroundsCheck                  // the check refused it, so no service has loaded it
-	GroundsUnclear                // the command fails with the old files too, and nothing tells whether it did before the change
+	GroundsUnclear                // the cause may be the host: it could not write all files, or the command fails with the old ones too
 	GroundsBefore                 // the service was down before the change came, and still is
 	// GroundsCutShort is GroundsBefore for a service that has been down since a trial that ended without a verdict. It stays on its host.
 	GroundsCutShort

@@ -175,7 +175,7 @@ func (s *session) withoutFailedWrites(p plan.Plan) (rest plan.Plan, dropped bool
 	if last == "" {
 		return p, false
 	}
-	why[record.ID{}], s.stepper.Incomplete = last, true
+	why[record.ID{}] = last
 	p.DropChanges(func(i plan.Item) bool {
 		reason, yes := why[i.WriteID()]
 		if _, failed := s.failing[i.Path]; yes && !failed {

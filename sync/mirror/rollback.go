@@ -211,7 +211,7 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 	if rb.failure != "" {
 		refusal.Why += fmt.Sprintf("; on the files before it, the command failed too: %s; it is tried again", rb.failure)
 	}
-	refusal.Retry = rb.failure != "" && !rb.recovered || s.stepper.Incomplete
+	refusal.Retry = rb.failure != "" && !rb.recovered || s.stepper.Incomplete()
 	if byProbe && rb.failure == "" && rb.probe(ctx, paths, (*check.Probe).Answers).Err != nil {
 		refusal.Why, refusal.Retry = refusal.Why+"; it did not succeed with the files before it either; it is tried again", true
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/sync/trigger"
 )
 
@@ -234,6 +235,9 @@ func TestEditDuringATrialDoesNotPassTheChange(t *testing.T) {
 				b.wantNotGood(o, "edited")
 				b.restart()
 				b.wantNotGood(o, "edited")
+				if try := b.m.LastTry(); try.Result != progress.ResultRefused {
+					t.Errorf("other hosts are told %+v, and try the change", try)
+				}
 				if state := stateOf(b.dir); !strings.Contains(state, file+"=mine") {
 					t.Errorf("the files are %s", state)
 				}

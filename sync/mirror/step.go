@@ -42,6 +42,7 @@ type directory struct {
 func (d *directory) Desired(path string) (plan.Desired, bool) { return d.s.desired.At(path) }
 func (d *directory) DesiredPaths() []string                   { return slices.Collect(maps.Keys(d.s.desired.Files)) }
 func (d *directory) Outdated() bool                           { return d.s.outdated > 0 }
+func (d *directory) Failure(path string) string               { return d.s.failing[path] }
 func (d *directory) Mark(path string)                         { d.s.mark(path) }
 func (d *directory) BeforeRetry(ctx context.Context) error    { return d.s.rollback.beforeRetry(ctx) }
 

@@ -44,7 +44,14 @@ func (m *Mirror) LastTry() (none progress.LastTry) {
 	if j == nil {
 		return none
 	}
-	return j.Summary().Refusals.LastTry()
+	try := j.Summary().Refusals.LastTry()
+	if try.Result == progress.ResultPassed && m.gate.Partial() { // if a trigger fails
+		try.Grounds = progress.GroundsUnclear
+	}
+	if try.Result == progress.ResultPassed && m.o.Triggers.MayRecover() {
+		try.Result = progress.ResultOpen
+	}
+	return try
 }
 
 func planned(files map[string]step.Planned) (list []Planned) {

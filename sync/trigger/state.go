@@ -42,6 +42,8 @@ type state struct {
 	failures    int           // in a row, since the last change
 	gaveUp      bool          // the last run failed, and was the last attempt
 	running     bool
+	added       bool              // changes have come since the last run began
+	runsAdded   bool              // the run under way has such changes, so it is no retry
 	failed      map[string]string // path -> write: what the last run was for, if it failed
 	status      Status
 	result      Result // of the last run
@@ -102,7 +104,7 @@ func (t *state) add(now time.Time, seq uint64, changes []Change) {
 	if before == 0 {
 		t.first, t.splay = now, rand.N(t.spec.Splay+1)
 	}
-	t.last, t.failures, t.notBefore = now, 0, time.Time{}
+	t.last, t.failures, t.notBefore, t.added = now, 0, time.Time{}, true
 	t.waiting.seq = max(t.waiting.seq, seq)
 	pause.Wake(t.wake)
 }
@@ -139,6 +141,7 @@ func (t *state) take() batch {
 	b := t.waiting
 	t.waiting = batch{paths: map[string]string{}}
 	t.running, t.hurried = true, false
+	t.runsAdded, t.added = t.added, false
 	return b
 }
 
@@ -162,7 +165,7 @@ func (t *state) record(b batch, res Result, stopped, limitAttempts bool) (seen b
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
-	t.running, t.result = false, res
+	t.running, t.runsAdded, t.result = false, false, res
 	t.status.Runs++
 	t.status.LastExit, t.status.LastOutput = res.Exit, res.Output
 	t.status.LastRun, t.status.LastTook = now.Add(-res.Took), res.Took

@@ -53,6 +53,15 @@ func (r *Runner) Failed(c Change) string {
 	return ""
 }
 
+// MayRecover reports whether a trigger whose last run failed has yet to finish one for changes that came later.
+func (r *Runner) MayRecover() bool {
+	return slices.ContainsFunc(r.triggers, func(t *state) bool {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return t.status.LastExit != 0 && (t.added || t.runsAdded)
+	})
+}
+
 // GaveUp returns why the last run of a trigger failed, if that was its last attempt; empty otherwise.
 func (r *Runner) GaveUp(name string) (why string) {
 	for _, t := range r.triggers {

@@ -38,7 +38,7 @@ type Answer struct {
 	For   time.Duration // Well: since how long at least; 0: the asking host measures it
 	Hosts int           // Well: Verdict.Hosts of when it took the change
 
-	Queued   bool     // Waits: it has the change, and will take it when its turn comes
+	Queued   bool     // Waits: it has the change, and will take it when its turn comes. Apart: it may ask for another turn at any time
 	Obstacle Obstacle // Waits: Verdict.Obstacle there
 }
 

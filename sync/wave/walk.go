@@ -113,6 +113,6 @@ func (w walk) due(h *host, among int, thorough bool) bool {
 	case !thorough:
 		return age >= askAll*time.Duration(1+among/20)
 	}
-	settled := h.away || h.apart || h.answer.Kind == Well && h.held() >= w.hold
+	settled := h.away || h.apart && !h.answer.Queued || h.answer.Kind == Well && h.held() >= w.hold
 	return !settled || age >= askAll
 }

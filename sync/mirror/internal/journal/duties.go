@@ -46,7 +46,7 @@ func (r Refusals) LastTry() progress.LastTry {
 	switch {
 	case r.Attempt.Change != "" && r.Attempt.Change != r.Whole.Change:
 		return progress.LastTry{Result: progress.ResultOpen, Grounds: r.Attempt.Down}
-	case r.Whole != Refusal{}:
+	case r.Whole.Change != "": // else a rollout or the like was refused, which has had no turn
 		return progress.LastTry{Result: progress.ResultRefused, Grounds: r.Whole.Grounds}
 	}
 	return progress.LastTry{Result: progress.ResultPassed}

@@ -53,6 +53,8 @@ type Gate struct {
 	open    bool
 	pending Pending
 	cleared map[string]Planned // the last change that was let through
+	final   bool               // an operator has confirmed it
+	partial bool               // see Partial
 	asked   map[string]Planned // see Unproven
 }
 
@@ -109,6 +111,7 @@ func (g *Gate) ask(files map[string]Planned, refused bool, own Turn) (Turn, Pend
 	}
 	next := Pending{files, refused, t}
 	if t.Confirmed || t.Take && !refused {
+		g.final = t.Confirmed || g.final && g.hasCleared(files)
 		g.cleared, next = files, Pending{}
 		if g.pending.Refused && g.pending.is(files) { // it counts as refused until it has succeeded
 			next = Pending{Files: files, Refused: true}
@@ -126,6 +129,23 @@ func (g *Gate) hasCleared(files map[string]Planned) bool {
 		}
 	}
 	return true
+}
+
+// endTurn notes whether some files of the last change could not be written. These wait again, unless they were confirmed.
+func (g *Gate) endTurn(partial bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.partial = partial
+	if partial && !g.final {
+		g.cleared = nil
+	}
+}
+
+// Partial reports whether some files of the last change that went live could not be written.
+func (g *Gate) Partial() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.partial
 }
 
 // clear says that no change is pending.

@@ -111,6 +111,9 @@ func downBefore(change string, r journal.Refusals, isDown func() bool) (none pro
 
 // NewRefusal returns a refusal of the step that is under way. After a crash that is the state which the directory has.
 func (s *Stepper) NewRefusal(why string, grounds progress.Grounds) journal.Refusal {
+	if s.Incomplete() { // the files that are missing may be what the command wants
+		grounds = progress.GroundsUnclear
+	}
 	if a := s.Journal.Summary().Refusals.Attempt; a.Change == s.step.change && a.Down.WasDown() {
 		grounds = a.Down
 	}

@@ -55,6 +55,8 @@ type Directory interface {
 	// Mark has a path compared again. Fail records why it is not as wanted, unless it is in place or has a reason already.
 	Mark(path string)
 	Fail(path, why string)
+	// Failure returns why a path is not as wanted; empty if there is no reason.
+	Failure(path string) string
 }
 
 // Options are the settings of a mirror that decide about its steps.
@@ -82,7 +84,6 @@ type Options struct {
 type Stepper struct {
 	Options
 	Retry      bool      // this pass tries again what failed for a cause outside the files; the caller sets it
-	Incomplete bool      // some files of the step under way cannot be written, so commands see another state; Apply sets it
 	Refused    string    // why the last step was refused; empty: it was not
 	Pending    Pending   // as of the last plan
 	NextExpiry time.Time // of a file that stays at its last good version; zero: none
@@ -99,7 +100,8 @@ type Stepper struct {
 	confirmed  layout.Set       // removals that an operator agreed to before this pass
 	step       step             // that is under way
 	tried      attempts
-	refusedNow map[string]bool // digests of the states that were refused in this pass
+	refusedNow map[string]bool    // digests of the states that were refused in this pass
+	unwritten  map[Planned]string // see returnTurn
 }
 
 // New returns a Stepper whose first pass is a retry. A step that was on trial when the last session ended is still under way.
@@ -125,6 +127,11 @@ func (s *Stepper) EndPass() (again bool, err error) {
 
 // Forced reports whether no command may refuse the step that is under way.
 func (s *Stepper) Forced() bool { return s.step.forced }
+
+// Incomplete reports whether some files of the step under way cannot be written, so that commands see another state.
+func (s *Stepper) Incomplete() bool {
+	return slices.ContainsFunc(s.step.items, func(i plan.Item) bool { return s.Dir.Failure(i.Path) != "" })
+}
 
 // Fills reports whether the step that is under way is the first fill, and has waited for no turn.
 func (s *Stepper) Fills() bool { return s.fills }
@@ -360,7 +367,8 @@ func (s *Stepper) applyWhole(ctx context.Context, p plan.Plan, whole step) (refu
 	}
 	s.Pending = Pending{}
 	s.Gate.clear()
-	if s.Pinned || s.Dir.Outdated() {
+	s.returnTurn(whole.items)
+	if s.Pinned || s.Dir.Outdated() || len(p.Edited) > 0 { // the edit keeps a refused change out of the plan
 		return "", nil
 	}
 	return "", s.clearRefusals()
@@ -381,7 +389,7 @@ func (s *Stepper) applyPart(ctx context.Context, p plan.Plan, st step) error {
 
 // applyStep carries out a plan, which has the items of the step. It sets s.Refused.
 func (s *Stepper) applyStep(ctx context.Context, p plan.Plan, st step) error {
-	s.step, s.Refused, s.Incomplete = st, "", false
+	s.step, s.Refused = st, ""
 	defer func() { s.step = step{} }()
 	return s.Dir.Apply(ctx, p)
 }
@@ -402,6 +410,11 @@ func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
 		refuse(all.exempt, s.refusalOf(exempt))
 	}
 	refuse(slices.Concat(all.change, all.exempt), refusal)
+	for _, i := range all.change {
+		if why := s.unwritten[s.planned(i)]; why != "" && !s.Pending.Decision.Held {
+			s.Dir.Fail(i.Path, why)
+		}
+	}
 	for _, i := range slices.Concat(all.change, all.exempt) {
 		if at := i.Base.Expires; at.After(time.Now()) && (s.NextExpiry.IsZero() || at.Before(s.NextExpiry)) {
 			s.NextExpiry = at
@@ -422,7 +435,7 @@ func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
 func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
 	files := make(map[string]Planned, len(all.change))
 	for _, i := range all.change {
-		files[i.Path] = Planned{Path: s.absolute(i.Path), Version: nextVersion(i), Had: i.Base.Version}
+		files[i.Path] = s.planned(i)
 	}
 	switch {
 	case all.accepted:
@@ -432,4 +445,23 @@ func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
 	}
 	t, s.Pending = s.Gate.ask(files, refused, t)
 	return t
+}
+
+func (s *Stepper) planned(i plan.Item) Planned {
+	return Planned{Path: s.absolute(i.Path), Version: nextVersion(i), Had: i.Base.Version}
+}
+
+// returnTurn has the items of a step that could not be written wait for another turn, and keeps their faults for that time. Other hosts
+// do not wait for them, so by the next try one of these may have refused the change, or be trying it.
+func (s *Stepper) returnTurn(items []plan.Item) {
+	if !s.Waves {
+		return
+	}
+	s.unwritten = map[Planned]string{}
+	for _, i := range items {
+		if why := s.Dir.Failure(i.Path); why != "" {
+			s.unwritten[s.planned(i)] = why
+		}
+	}
+	s.Gate.endTurn(len(s.unwritten) > 0)
 }
