@@ -110,27 +110,36 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (s mirror.P
 			s.Fault = cmp.Or(one.Status().LastError, s.Fault)
 		}
 	} else {
-		var used, text record.Version
-		used, text, mirrored = one.template.Uses(path)
+		var text record.Version
+		s, text, mirrored = one.textWith(path, v, visible)
 		changed = trigger.Change{Path: one.template.Path(), Write: text.WriteString()}
-		s, _ = one.Progress(changed.Path)
-		s.Missing = s.Missing || s.Version != text || text.IsZero()
-		behind := used.Compare(v) < 0
-		if !visible || v.IsZero() { // a delete, or without a version the removal by a rollout
-			behind = !used.IsZero() && (behind || v.IsZero())
-		}
-		switch {
-		case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
-			s.Fault = ""
-		case s.Fault != "" && !strings.HasPrefix(s.Fault, mirror.HeldBack): // it may name values that the asking host may not read
-			s.Fault = "its file is not up to date; syncagent status there says why"
-		}
-		s.Version, s.FaultOf = used, record.Version{}
 	}
 	if mirrored && one.triggers != nil {
 		failed = one.triggers.Failed(changed)
 	}
 	return s, cmp.Or(failed, s.Failed), mirrored
+}
+
+// textWith is file for a template. Text is the version of the text that has the value.
+func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirror.Progress, text record.Version, mirrored bool) {
+	used, text, mirrored := one.template.Uses(path)
+	s, _ = one.Progress(one.template.Path())
+	if len(s.MadeOf) > 0 && s.MadeOf[path] == used { // the file has this value, whatever becomes of a later text
+		text = s.Version
+	}
+	s.Missing = s.Missing || s.Version != text || text.IsZero()
+	behind := used.Compare(v) < 0
+	if !visible || v.IsZero() { // a delete, or without a version the removal by a rollout
+		behind = !used.IsZero() && (behind || v.IsZero())
+	}
+	switch {
+	case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
+		s.Fault = ""
+	case s.Fault != "" && !strings.HasPrefix(s.Fault, mirror.HeldBack): // it may name values that the asking host may not read
+		s.Fault = "its file is not up to date; syncagent status there says why"
+	}
+	s.Version, s.FaultOf = used, record.Version{}
+	return s, text, mirrored
 }
 
 // stageOf returns how far a mirror is that says s of a path. Failed is why the trigger for the version failed.

@@ -369,3 +369,21 @@ func TestG14_HostThatCannotWriteAFileStopsNobody(t *testing.T) {
 		w.wantStatus(w.hosts[2], good, w.hosts[1].name+" stopped it")
 	}, hostKind{check: true}, hostKind{rollback: true, service: true})
 }
+
+// A host that missed a good value asks about both. The template must not conclude that it has been failing since that one.
+func TestG14_TemplateBlamesNoValueThatItsFileHas(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.bootAllButLast()
+		second, late := w.hosts[1], w.hosts[2]
+		late.switchOff()
+		w.settle(map[string]string{"extra": "1"})
+		second.switchOff()
+		w.settle(map[string]string{"site": "bad"})
+		late.start()
+		time.Sleep(simSettle / 2)
+		late.switchOff()
+		second.start()
+		time.Sleep(simSettle)
+		w.wantBadOn(1)
+	}, hostKind{template: true, check: true}, hostKind{template: true, rollback: true, service: true})
+}
