@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -91,4 +92,25 @@ func TestPathOfARolloutCanBeExcluded(t *testing.T) {
 	g.opt.Exclude = []string{"logo"}
 	g.restart()
 	g.await("logo=1 site=better")
+}
+
+func TestLostFileComesBackIfARolloutCannotBeUndone(t *testing.T) {
+	t.Parallel()
+	g := newGuardedBench(t, "waves")
+	g.stopBadSite(put("/p/logo", "1"))
+	g.src.write(put("/p/logo", "2"))
+	g.awaitStopped(2)
+	stored := g.src.begin(put("/p/site", "better"))
+	g.restart()
+	g.await("logo=1 site=better")
+	g.stop()
+	g.src.takeBack(stored)
+	maps.DeleteFunc(g.src.past, func(_ record.Version, f fakeFile) bool { return string(f.value) == "good" })
+	if err := os.Remove(g.path("logo")); err != nil {
+		t.Fatal(err)
+	}
+	g.restart()
+	if got := stateOf(g.dir); got != "logo=1 site=better" {
+		t.Errorf("the files are %s", got)
+	}
 }

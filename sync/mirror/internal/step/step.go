@@ -294,10 +294,14 @@ func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err
 		}
 	}
 	all.accepted = accepted > 0 && accepted == len(all.change)
+	var back []plan.Item
+	if len(before) > 0 && !s.tried.back {
+		back, err = s.undo(ctx, all.change, before)
+	}
 	switch {
-	case len(before) > 0 && !s.tried.back:
-		all.back.items, err = s.undo(ctx, all.change, before)
-		all.back = step{forced: true, items: append(all.back.items, all.duties...)}
+	case err != nil:
+	case len(back) > 0:
+		all.back = step{forced: true, items: append(back, all.duties...)}
 	case !s.mayStayBehind(), s.fills:
 	case s.Composer != nil:
 		err = s.divideComposed(ctx, &all)
