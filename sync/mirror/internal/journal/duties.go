@@ -213,7 +213,7 @@ func (l *state) changing(path string) {
 
 // promote makes the base of a path its last good version, unless a command has yet to succeed with it.
 func (l *state) promote(path string) {
-	if l.Fill != Filled || len(l.Undo) > 0 || l.base[path].Left != nil {
+	if l.Fill != Filled || len(l.Undo) > 0 || l.Swap != nil || l.base[path].Left != nil {
 		return
 	}
 	for _, paths := range l.due {
@@ -227,6 +227,12 @@ func (l *state) promote(path string) {
 		}
 	}
 	delete(l.good, path)
+}
+
+func (l *state) promoteAll() {
+	for path := range l.good {
+		l.promote(path)
+	}
 }
 
 // applyDuties is the part of apply for this file. It comes last.
@@ -244,9 +250,7 @@ func (l *state) applyDuties(n Record, good map[string]Good) {
 	maps.Copy(l.good, good)
 	maps.Copy(l.gaveUp, n.GaveUp)
 	if n.Decided || n.Ran != nil {
-		for path := range l.good {
-			l.promote(path)
-		}
+		l.promoteAll()
 	}
 }
 

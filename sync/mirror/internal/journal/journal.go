@@ -445,6 +445,7 @@ func (j *Journal) Progress(path string) (v record.Version, trial bool, due []str
 			due = append(due, name)
 		}
 	}
+	trial = j.state.Swap != nil // it may be a rollback, and the bases follow with its outcome
 	for _, t := range j.state.Undo {
 		trial = trial || t.Path == path
 	}

@@ -260,3 +260,29 @@ func TestOutcomeSettlesWhatWasStaged(t *testing.T) {
 func version(n int) record.Version {
 	return record.Version{HLC: record.HLC(n), Write: record.ID{byte(n)}}
 }
+
+// The rollback of a swap takes two records. Between them the base still has the version that was refused.
+func TestSwapThatGoesBackIsOnTrialUntilItsOutcome(t *testing.T) {
+	t.Parallel()
+	j := openTestJournal(t, filepath.Join(t.TempDir(), "j"))
+	defer j.Close()
+	good, bad := NewFile("site", "", plan.Base{Version: version(1)}), NewFile("site", "", plan.Base{Version: version(2)})
+	for _, n := range []Record{
+		{Staged: []File{good}, Done: &Outcome{}},
+		{Undo: []Undo{{Path: "site", Old: &good}}, Swap: &Swap{Dir: "2", Was: "1"}, Staged: []File{bad}}, {Done: &Outcome{}},
+		{Decided: true, Swap: &Swap{Dir: "1", Was: "2"}, Staged: []File{good}},
+	} {
+		if err := j.Append(n); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, trial, _ := j.Progress("site"); !trial || j.LastGood()["site"].Version != version(1) {
+		t.Errorf("on trial: %t; last good: %v", trial, j.LastGood())
+	}
+	if err := j.Append(Record{Done: &Outcome{}}); err != nil {
+		t.Fatal(err)
+	}
+	if v, trial, _ := j.Progress("site"); trial || v != version(1) || len(j.LastGood()) > 0 {
+		t.Errorf("%s, on trial: %t; last good: %v", v, trial, j.LastGood())
+	}
+}

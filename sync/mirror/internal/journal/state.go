@@ -137,6 +137,7 @@ func (l *state) conclude(o Outcome) {
 		l.base[f.Path] = b
 		changed[f.Path] = Mark{o.Seq, b.Version.WriteString()}
 	}
+	swapped := l.Swap != nil
 	l.Staged, l.Swap = nil, nil
 	for _, g := range o.Gone {
 		l.changing(g.Path)
@@ -153,6 +154,9 @@ func (l *state) conclude(o Outcome) {
 	}
 	for p := range changed {
 		l.promote(p)
+	}
+	if swapped { // a run may have ended meanwhile
+		l.promoteAll()
 	}
 }
 
