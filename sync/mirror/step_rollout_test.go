@@ -81,6 +81,23 @@ func TestFileThatARolloutHasDeletedDoesNotComeBack(t *testing.T) {
 	}
 }
 
+func TestHostThatMissedTheEndOfARolloutRestoresNoDeletedFile(t *testing.T) {
+	t.Parallel()
+	g := newGuardedBench(t, "waves")
+	g.stopBadSite(put("/p/logo", "1"))
+	g.src.begin(del("/p/logo"), put("/p/site", "better"))
+	g.restart()
+	g.await("site=better")
+	g.stop()
+	g.src.writeFor(Gone, put("/p/site", "better"), del("/p/logo")) // the rollout ends
+	g.src.writeFor(Gone, put("/p/logo", "2"))
+	g.restart()
+	eventually(t, "the new value waits", func() bool { return len(g.m.Waiting()) > 0 })
+	if got := stateOf(g.dir); got != "site=better" {
+		t.Errorf("the files are %s", got)
+	}
+}
+
 func TestPathOfARolloutCanBeExcluded(t *testing.T) {
 	t.Parallel()
 	g := newGuardedBench(t, "rollback")

@@ -76,8 +76,16 @@ func (s *Stepper) noteRollouts(ctx context.Context, causes map[string]Cause) err
 	}
 	had, next := s.versions()
 	all := s.Journal.Rollouts()
+	done := false // the rollout has ended well, since one of its values was replaced without being taken back
 	for path, r := range all {
-		if r.During.IsZero() && had(path).IsZero() && !next(path).IsZero() && causes[path] != Rollout {
+		done = done || !r.During.IsZero() && had(path) == r.During && next(path).Compare(r.During) > 0 && causes[path] != TakenBack
+	}
+	for path, r := range all {
+		switch {
+		case !r.During.IsZero() || !had(path).IsZero() || next(path).IsZero() || causes[path] == Rollout:
+		case done && next(path) != r.Before:
+			delete(all, path)
+		default:
 			causes[path] = TakenBack
 		}
 	}
