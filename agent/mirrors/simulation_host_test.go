@@ -35,6 +35,7 @@ type hostKind struct {
 	check, rollback      bool
 	probe                bool // its on_change accepts everything, as a reload does a site that answers 500
 	blind                bool // its check cannot see changes, and its on_change accepts everything
+	lenient              bool // its on_change accepts everything, as a later release of a service may
 	push                 bool // it publishes the file built
 	idle                 bool // it has neither waves nor commands, so it tries nothing
 	slow                 bool // its on_change waits for some seconds
@@ -103,6 +104,8 @@ func (h *simHost) configure() *config.Config {
 	switch {
 	case h.blind:
 		keeper["on_change"], keeper["check"] = command(simAccepts, "ran"), []string{"/bin/sh", "-c", simBlind}
+	case h.lenient:
+		keeper["on_change"] = command(simAccepts, "ran")
 	case h.probe:
 		keeper["on_change"], keeper["probe"] = command(simAccepts, "ran"), command(simCommand, "probed")
 	case h.judges():

@@ -261,3 +261,47 @@ func TestG14_LostHostThatRetriesStaysLost(t *testing.T) {
 		t.Errorf("%+v", v)
 	}
 }
+
+// The others run a later version than the one that the first host has refused, but that does not show a fault of the host.
+func TestG14_HostThatMissedTheRepairStopsTheNextBadChange(t *testing.T) {
+	for name, writes := range map[string][2]map[string]string{
+		"replaced": {{"site": "bad"}, {"site": "better"}},
+		"added to": {{"crt": "1"}, {"key": "1"}},
+		"deleted":  {{"extra": "bad"}, {"extra": "", "site": "better"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				w.bootAllButLast()
+				w.settle(writes[0])
+				w.hosts[0].switchOff()
+				w.settle(writes[1])
+				w.wantCurrent(w.started()...)
+				for _, h := range w.started() {
+					h.switchOff()
+				}
+				w.write(map[string]string{"site": "bad2"})
+				for _, h := range w.hosts[:3] {
+					h.start()
+				}
+				time.Sleep(simSettle)
+				w.wantBadOn(1)
+			}, hostKind{rollback: true})
+		})
+	}
+}
+
+func TestG14_HostThatRefusesWhatTheOthersRunStopsNobody(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.hosts[1].hostKind, w.hosts[2].hostKind = hostKind{lenient: true}, hostKind{lenient: true}
+		w.bootAllButLast()
+		w.hosts[0].switchOff()
+		time.Sleep(simSettle)
+		w.settle(map[string]string{"site": "bad1"})
+		w.hosts[0].start()
+		time.Sleep(simSettle / 4)
+		for _, values := range []map[string]string{{"site": "bad2"}, {"extra": "1"}, {"extra": ""}, {"site": "bad3"}} {
+			w.settle(values)
+			w.wantCurrent(w.hosts[1:3]...)
+		}
+	}, hostKind{rollback: true})
+}

@@ -363,7 +363,7 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 	case grounds.WasDown() && !memory.Harmful.stands(versionsOf(e.change)):
 		e.wasDown = true
 		return false
-	case memory.failedBefore(e.change[oldestRefused].Version, e.change, causeDeleted):
+	case memory.excuses(e.change[oldestRefused].Version, e.change, w.lastTry, causeDeleted):
 		return false
 	case grounds == progress.GroundsBefore:
 		e.harm = faults[oldestRefused]

@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"maps"
 	"slices"
 
 	apiv1 "syncagent/agent/api/v1"
@@ -16,11 +17,16 @@ import (
 // sinceFirstFill, as FailsAt, says that the mirror failed before its gate had let anything through.
 const sinceFirstFill = "/"
 
+// maxFailed is how far other hosts may be behind, in changes, and still learn that a mirror has failed with what they run.
+const maxFailed = 16
+
 // blame is the part of a gateMemory that says since when the mirror fails. All of it ends when the mirror works.
 type blame struct {
 	// The mirror has refused this version, and has not been well since. Empty: it is not known to fail.
 	FailsAt      string `json:"fails_at,omitempty"`
 	FailsVersion string `json:"fails_version,omitempty"`
+	// Failed has the newest version of each of the last changes that have failed since.
+	Failed []string `json:"failed,omitempty"`
 
 	// Risked is the change that the gate let through last, or the stopped one that it only adds to. It becomes Harmful at the next
 	// change, unless the service was down before it.
@@ -94,26 +100,45 @@ func (b *blame) wellWith(v record.Version) bool {
 	if b.FailsAt == "" || v.Compare(since) < 0 {
 		return false
 	}
-	b.FailsAt, b.FailsVersion = "", ""
+	b.FailsAt, b.FailsVersion, b.Failed = "", "", nil
 	return true
 }
 
-// fails notes that the mirror fails with the files that it has, unless it is known since when.
+// fails notes that the mirror fails with the files that it has, and since when if that is not known yet.
 func (g *gateMemory) fails() {
-	if g.FailsAt != "" {
-		return
-	}
-	path, since := sinceFirstFill, record.Version{HLC: 1}
+	path, newest := sinceFirstFill, record.Version{HLC: 1}
 	for p := range g.Taken {
-		if v := g.version(p); v.Compare(since) > 0 {
-			path, since = p, v
+		if v := g.version(p); v.Compare(newest) > 0 {
+			path, newest = p, v
 		}
 	}
-	g.FailsAt, g.FailsVersion = path, since.String()
+	g.Failed = append(g.Failed[max(0, len(g.Failed)+1-maxFailed):], newest.String())
+	if g.FailsAt == "" {
+		g.FailsAt, g.FailsVersion = path, newest.String()
+	}
 }
 
-// failedBefore reports whether the mirror was already failing with files that the asking host runs. Then its refusal of a version
-// says nothing about that version. Deleted says that the store has no value at FailsAt any more.
+// excuses reports whether the refusal of a version says nothing about the change, because the mirror fails without that change, too. If
+// its service works with the old files, only the very state that the asking host runs shows that: the mirror may have missed a repair.
+func (g *gateMemory) excuses(refused record.Version, change []mirror.Planned, try progress.LastTry, deleted bool) bool {
+	works := try == progress.LastTry{Result: progress.ResultRefused, Grounds: progress.GroundsRan} && g.FailsAt != sinceFirstFill
+	return g.failedBefore(refused, change, deleted) && (!works || slices.Contains(g.Failed, g.newestBefore(change).String()))
+}
+
+// newestBefore returns the newest version that a host runs if this change waits there.
+func (g *gateMemory) newestBefore(change []mirror.Planned) record.Version {
+	runs := make(map[string]record.Version, len(g.Taken))
+	for path := range g.Taken {
+		runs[path] = g.version(path)
+	}
+	for _, p := range change {
+		runs[p.Path] = p.Had
+	}
+	return slices.MaxFunc(slices.Collect(maps.Values(runs)), record.Version.Compare)
+}
+
+// failedBefore reports whether the mirror has been failing since a version that the asking host runs, or has replaced. Deleted
+// says that the store has no value at FailsAt any more.
 func (b *blame) failedBefore(refused record.Version, change []mirror.Planned, deleted bool) bool {
 	since, _, err := record.ParseVersion(b.FailsVersion)
 	if err != nil || since.HLC >= refused.HLC {
