@@ -309,6 +309,9 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 	if !stands {
 		g.turn.Replaced()
 	}
+	if try := g.lastHealth().lastTry; try.Result == progress.ResultRefused || try.Result == progress.ResultOpen {
+		g.turn.MayRepair()
+	}
 	g.turn.Recall(o)
 	g.before = awaited
 	g.outputs.Clear()

@@ -96,3 +96,18 @@ func TestG14_Networks(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyARepairPassesAHostThatHasJustGoneOff(t *testing.T) {
+	t.Parallel()
+	for _, repairs := range []bool{false, true} {
+		turn, now := NewTurn(Steps{"1", "all"}, time.Second, ID{2}), time.Unix(1e9, 0)
+		turn.See(now, []ID{{1}})
+		if repairs {
+			turn.MayRepair()
+		}
+		turn.Look(now.Add(time.Second), "change", nil, nil)
+		if v := turn.Look(now.Add(time.Second+settle), "change", nil, nil); v.Take != repairs {
+			t.Errorf("repairs: %t: %+v", repairs, v)
+		}
+	}
+}

@@ -28,6 +28,7 @@ type Turn struct {
 	order    []*host  // the same, in their order; nil: to be sorted again
 	refusers []*host  // have refused the change that waits, and may have succeeded since
 	replaced bool     // see Replaced; until the next Look
+	repairs  bool     // see MayRepair; the same
 	recalled Obstacle // see Recall; the same
 
 	change string    // what waits; empty: nothing
@@ -106,6 +107,9 @@ func (t *Turn) Idle() {
 // with the old one is not waited for.
 func (t *Turn) Replaced() { t.replaced = true }
 
+// MayRepair says that the next change follows one that this host has not run well. So it waits for no host that is off already.
+func (t *Turn) MayRepair() { t.repairs = true }
+
 // Recall gives the next Look the obstacle that its change had before a restart, or that an earlier change had: see Obstacle.Earlier.
 // Obstacle.Exposed is for an earlier change only.
 func (t *Turn) Recall(o Obstacle) { t.recalled = o }
@@ -118,7 +122,7 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 	}
 	t.See(now, connected)
 	t.recall(now, t.recalled)
-	t.replaced, t.recalled = false, Obstacle{}
+	t.replaced, t.repairs, t.recalled = false, false, Obstacle{}
 
 	w := walk{t, now, ask}
 	v := w.run(false)
@@ -155,7 +159,8 @@ func (t *Turn) begin(now time.Time, change string) {
 		if obstacle != nil {
 			obstacle.suspect = true
 		}
-	case t.replaced: // it may be a repair, although the last verdict did not rest on the fault
+	}
+	if t.repairs || t.replaced && t.change != "" {
 		t.lately = now.Add(-time.Nanosecond)
 	}
 	for _, h := range t.hosts {
