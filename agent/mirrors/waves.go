@@ -21,7 +21,7 @@ import (
 )
 
 // A waveGate holds the changes of one mirror until package wave lets them through. waves_ask.go puts its question to other hosts, and
-// waves_answer.go answers it there, from the files and from what waves_memory.go has recorded.
+// waves_answer.go answers it there, from the files and from what waves_memory.go and waves_blame.go have recorded.
 
 const (
 	defaultHold = 10 * time.Second
