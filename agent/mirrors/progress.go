@@ -87,7 +87,7 @@ func (one *Mirror) progress(q question) (none fleet.MirrorProgress) {
 }
 
 // withoutRemoval drops the fault of a stopped removal if the question is about a value of a rollout, which replaces that removal. Such
-// a fault has no version, like those of the whole mirror; but the file is in place, and the mirror works.
+// a fault has no version. Neither has a fault of the whole mirror, so the file must be in place and the mirror must work.
 func (q question) withoutRemoval(s mirror.Progress, state mirror.State) mirror.Progress {
 	if q.rollouts && q.visible && s.FaultOf.IsZero() && !s.Version.IsZero() && !s.Missing && state != mirror.StateFailing {
 		s.Fault = ""

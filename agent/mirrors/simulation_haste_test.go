@@ -17,7 +17,7 @@ import (
 //   - The bad file reaches one working service, or two if it takes services down or hosts go off.
 //   - The repair reaches every host that is on and whose service works, within a minute of the last event.
 //
-// The flags are those of TestG14_SimulatedHosts.
+// The flags -hosts.seed and -hosts.seeds choose the seeds.
 func TestG14_SimulatedHaste(t *testing.T) {
 	t.Parallel()
 	for seed := *simSeed; seed < *simSeed+*simSeeds; seed++ {

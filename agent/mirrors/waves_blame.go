@@ -67,7 +67,7 @@ func (g *waveGate) lastHealth() health {
 // conclude notes how the last change has ended, before the gate lets another one through.
 func (g *gateMemory) conclude(h health) {
 	switch {
-	case h.lastTry.Result == progress.ResultOpen: // a trigger may have failed with files that are gone, such as those of a rollout
+	case h.lastTry.Result == progress.ResultOpen: // no verdict yet: a trigger's last failure may be about earlier files
 	case h.triggerFails, h.lastTry.Result == progress.ResultRefused:
 		g.fails()
 	case h.lastTry.Result == progress.ResultPassed && !h.triggerDue:

@@ -16,8 +16,7 @@ const (
 // WasDown reports whether the service was down before the change.
 func (g Grounds) WasDown() bool { return g == GroundsBefore || g == GroundsCutShort }
 
-// LastTry is what the journal of a mirror says about the last change that it tried in waves. It changes only when the mirror tries
-// something, so it does not matter at which moment before the next try it is read.
+// LastTry says how a mirror's last change in waves has ended. The result stays until the next try, so a reader cannot miss it.
 type LastTry struct {
 	Result  Result
 	Grounds Grounds // of the refusal, or of the one that an open try would end with

@@ -116,7 +116,7 @@ func rolloutsRecord(all map[string]Rollout) Record {
 	return Record{Rollouts: &files}
 }
 
-// parseRollouts decodes the rollouts in a record. It returns those of before if the record has none.
+// parseRollouts decodes the rollouts in a record. If the record has none, it returns before unchanged.
 func parseRollouts(files *[]rolloutFile, before map[string]Rollout) (map[string]Rollout, error) {
 	if files == nil {
 		return before, nil
