@@ -188,7 +188,7 @@ var guards = []guard{
 	{"void files leave the last good state", `return c == Expired || c == Revoked`, `return false`,
 		"TestStepsApplyOnTopOfTheLastGoodState", ""},
 	{"a blind check proves nothing", `e.tests && !w.files[i].Unchecked {`, `e.tests {`, "TestG14_HostThatProvesNothingLetsNoBadFileThrough", "stopped it"},
-	{"an added file does not clear a stopped change", `o, stands = g.Obstacle, g.Suspect.stands(versions)`, `o = g.Obstacle`,
+	{"an added file does not clear a stopped change", `o, stands = g.Blocker, g.Suspect.stands(versions)`, `o = g.Blocker`,
 		"TestG14_UnrelatedWritesTakeABadFileToOneMoreHostAtMost", "host 3 saw"},
 	{"two lost hosts hold a change", `case (room || t.have == 0) && len(t.lost) > max(1, t.healthy):`, `case false:`,
 		"TestG14_ChangeThatTakesAServiceDownForGoodReachesTwoHosts", "host 3 saw"},

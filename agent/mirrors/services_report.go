@@ -102,7 +102,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest, waiting, refused []mirror.
 	}
 	one.serviceInfo = serviceInfo{m.GetName(), m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses(), settings}
 	one.status, one.triggers, one.seen, one.gone, one.waiting = m, r.GetTriggers(), time.Now(), time.Time{}, slices.Concat(waiting, refused)
-	one.good, one.lastTry = good, progress.LastTry{Result: progress.Result(min(r.GetTryResult(), math.MaxUint8)), Grounds: groundsOf(r.GetGrounds())}
+	one.good, one.lastTry = good, progress.LastTry{Result: progress.Result(min(r.GetTryResult(), math.MaxUint8)), Grounds: failureKindOf(r.GetGrounds())}
 	if one.gate != nil {
 		m.WavesMs = one.gate.duration().Milliseconds()
 		one.gate.note(m, one.triggers, refused, one.lastTry)

@@ -240,7 +240,7 @@ func TestG14_LostHostThatRetriesStaysLost(t *testing.T) {
 		return v
 	}
 	change := []mirror.Planned{{Path: "/a", Version: record.Version{HLC: 1}}, {Path: "/b", Version: record.Version{HLC: 2}}, {Path: "/c", Version: record.Version{HLC: 3}}}
-	down, apart := wave.Answer{Kind: wave.Refused, Fault: "down", Grounds: progress.GroundsUnclear}, wave.Answer{Kind: wave.Apart}
+	down, apart := wave.Answer{Kind: wave.Refused, Fault: "down", Grounds: progress.FailureUnclear}, wave.Answer{Kind: wave.NotParticipating}
 	tries := wave.Answer{Kind: wave.Tries}
 	look(change[:1], down, down)
 	look(change[:1], down, down)

@@ -106,7 +106,7 @@ type waveGate struct {
 // decision is the result of a look.
 type decision struct {
 	mirror.Turn
-	obstacle  wave.Obstacle
+	blocker   wave.Blocker
 	at, until time.Time // when it was made, and when to look again
 }
 
@@ -287,7 +287,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 		return decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
 	}
 	g.memory.waits(g.dir, change, awaited, v.Obstacle)
-	return decision{Turn: mirror.Turn{Held: v.Held, Why: g.reason(v, hosts, awaited)}, obstacle: v.Obstacle, at: now, until: time.Now().Add(v.Again)}
+	return decision{Turn: mirror.Turn{Held: v.Held, Why: g.reason(v, hosts, awaited)}, blocker: v.Obstacle, at: now, until: time.Now().Add(v.Again)}
 }
 
 // cannotAsk returns why the silence of other hosts means nothing at present; empty: they can be asked.
@@ -305,7 +305,7 @@ func (w *waves) cannotAsk() string {
 
 // begin tells the turn how a change relates to the one before it, or to the one before a restart.
 func (g *waveGate) begin(change string, awaited []mirror.Planned) {
-	o, stands := g.memory.obstacle(g.dir, change, versionsOf(awaited))
+	o, stands := g.memory.blocker(g.dir, change, versionsOf(awaited))
 	if !stands {
 		g.turn.Replaced()
 	}

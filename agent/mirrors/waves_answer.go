@@ -131,7 +131,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	change = slices.DeleteFunc(change, func(p mirror.Planned) bool { return record.Reserved(p.Path) || !mayRead(p.Path) })
 	if q.GetStopped() || q.GetWorks() {
 		s.waves.memory.noteStop(stop{Host: s.waves.place(asker), Steps: q.GetWaves(), Tests: q.GetTests(), Change: savedChangeOf(change)}, q.GetStopped())
-		return messageOf(wave.Answer{Kind: wave.Apart}), nil
+		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
 	}
 	e := evidence{change: change, tests: q.GetTests(), now: time.Now()}
 	witnesses := s.witnesses(q.GetWaves(), pathVersions(change))
@@ -139,7 +139,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	if err != nil {
 		return nil, err
 	}
-	a, refuser := e.weigh(witnesses)
+	a, refuser := e.summarize(witnesses)
 	a.Partial = a.Partial || len(change) < len(q.GetChange())
 	m := messageOf(a)
 	if refuser != nil && refuser.gate.ShareOutput && mayRead(refuser.scope()) {
@@ -216,7 +216,7 @@ const (
 	behind                   // it has not come to it yet
 	queued                   // it waits at the gate
 	trying
-	well
+	healthy
 	refused
 )
 
@@ -240,7 +240,7 @@ func outcomeOf(f fileState, v record.Version, deleted, taken bool, try progress.
 	case !there || f.Trial || len(f.Due) > 0:
 		return trying, ""
 	}
-	return well, ""
+	return healthy, ""
 }
 
 // outcomeOfFault is outcomeOf for a version that has had its turn, and is not in its file because of a fault.
@@ -250,7 +250,7 @@ func outcomeOfFault(f fileState, try progress.LastTry) (o outcome, fault string)
 		return trying, ""
 	case try.Result == progress.ResultPassed: // no command has seen it: the disk may be full
 		return unwritten, ""
-	case try.Grounds == progress.GroundsCheck && f.Unchecked: // the check has refused the old files
+	case try.Grounds == progress.FailureCheck && f.Unchecked: // the check has refused the old files
 		return untested, ""
 	}
 	return refused, f.Fault
@@ -263,18 +263,18 @@ type evidence struct {
 	tests  uint32                 // of the asking mirror
 	now    time.Time
 
-	seen     map[outcome]bool
-	proves   map[string]bool // paths that a mirror tries with all those tests
-	refusal  wave.Answer
-	refuser  *witness
-	harm     string // the fault of a mirror whose service may be down because of an earlier part of the change
-	wasDown  bool   // the service of a mirror was down before any part of it
-	obstacle wave.Obstacle
-	well     time.Time // since when all that are well have been
-	hosts    int
+	seen    map[outcome]bool
+	proves  map[string]bool // paths that a mirror tries with all those tests
+	refusal wave.Answer
+	refuser *witness
+	harm    string // the fault of a mirror whose service may be down because of an earlier part of the change
+	wasDown bool   // the service of a mirror was down before any part of it
+	blocker wave.Blocker
+	healthy time.Time // since when all that are well have been
+	hosts   int
 }
 
-// paths returns those that weigh looks up in the store: of the change, and of the files that mirrors have failed at or wait behind.
+// paths returns those that summarize looks up in the store: of the change, and of the files that mirrors have failed at or wait behind.
 func (e *evidence) paths(witnesses []witness) (paths []string) {
 	for _, p := range e.change {
 		paths = append(paths, p.Path)
@@ -282,37 +282,37 @@ func (e *evidence) paths(witnesses []witness) (paths []string) {
 	for _, w := range witnesses {
 		_, last := w.gate.state()
 		w.gate.memory.update(w.gate.dir, func(memory *gateMemory) bool {
-			paths = append(paths, last.obstacle.Path, memory.FailsAt)
+			paths = append(paths, last.blocker.Path, memory.FailsAt)
 			return false
 		})
 	}
 	return paths
 }
 
-// weigh returns the answer of this host, and the mirror that refused the change, if one did.
-func (e *evidence) weigh(witnesses []witness) (wave.Answer, *witness) {
+// summarize returns the answer of this host, and the mirror that refused the change, if one did.
+func (e *evidence) summarize(witnesses []witness) (wave.Answer, *witness) {
 	e.seen, e.proves = map[outcome]bool{}, map[string]bool{}
 	for i := range witnesses {
 		w := &witnesses[i]
 		waiting, last := w.gate.state()
-		w.gate.memory.update(w.gate.dir, func(memory *gateMemory) bool { return e.hear(w, waiting, last, memory) })
+		w.gate.memory.update(w.gate.dir, func(memory *gateMemory) bool { return e.add(w, waiting, last, memory) })
 	}
-	a := wave.Answer{Kind: wave.Apart}
+	a := wave.Answer{Kind: wave.NotParticipating}
 	switch {
 	case e.refuser != nil:
 		a = e.refusal
 	case e.seen[behind]:
 		a.Kind = wave.Waits
 	case e.seen[queued]:
-		a.Kind, a.Queued, a.Obstacle = wave.Waits, true, e.obstacle
+		a.Kind, a.Queued, a.Obstacle = wave.Waits, true, e.blocker
 	case e.seen[trying]:
 		a.Kind = wave.Tries
-	case e.seen[well]:
-		a.Kind, a.For, a.Hosts = wave.Well, max(e.now.Sub(e.well), time.Millisecond), e.hosts
+	case e.seen[healthy]:
+		a.Kind, a.For, a.Hosts = wave.Healthy, max(e.now.Sub(e.healthy), time.Millisecond), e.hosts
 	case e.harm != "":
-		a.Fault, a.Grounds = e.harm, progress.GroundsUnclear
+		a.Fault, a.Grounds = e.harm, progress.FailureUnclear
 	case e.wasDown:
-		a.Grounds = progress.GroundsBefore
+		a.Grounds = progress.FailureDownBefore
 	case e.seen[unwritten]:
 		a.Queued = true
 	}
@@ -320,16 +320,16 @@ func (e *evidence) weigh(witnesses []witness) (wave.Answer, *witness) {
 	return a, e.refuser
 }
 
-// hear adds one mirror, and reports whether its memory has changed.
-func (e *evidence) hear(w *witness, waiting map[string]record.Version, last decision, memory *gateMemory) (changed bool) {
-	o := last.obstacle
+// add adds one mirror, and reports whether its memory has changed.
+func (e *evidence) add(w *witness, waiting map[string]record.Version, last decision, memory *gateMemory) (changed bool) {
+	o := last.blocker
 	if o.Refused && !slices.ContainsFunc(e.change, func(p mirror.Planned) bool { return p.Path == o.Path }) {
 		// It holds everything back for a file that the asking mirror does not wait for, unless it has yet to see the repair.
 		e.seen[behind] = e.seen[behind] || w.runs() && e.stored[o.Path].version != waiting[o.Path]
 		return false
 	}
 	if len(waiting) > len(e.change) && len(e.change) < wavesPaths {
-		o = wave.Obstacle{} // it is about more than the asking mirror waits for: a delete may have repaired that
+		o = wave.Blocker{} // it is about more than the asking mirror waits for: a delete may have repaired that
 	}
 	outcomes, faults := make([]outcome, len(e.change)), make([]string, len(e.change))
 	oldestRefused, outdone := -1, false // outdone: a part of the change came after the mirror had stopped
@@ -339,7 +339,7 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 		case !w.files[i].mirrored:
 		case !w.runs():
 			outdone = outdone || !taken
-			if !outdone && memory.Taken[p.Path].well.IsZero() { // the change may have stopped it
+			if !outdone && memory.Taken[p.Path].healthy.IsZero() { // the change may have stopped it
 				outcomes[i] = trying
 			}
 		case e.stored[p.Path].version != p.Version: // a later one may be its repair
@@ -357,32 +357,32 @@ func (e *evidence) hear(w *witness, waiting map[string]record.Version, last deci
 			oldestRefused = i
 		}
 	}
-	causeDeleted, grounds := e.stored[memory.FailsAt].deleted, w.lastTry.Grounds
+	causeDeleted, kind := e.stored[memory.FailsAt].deleted, w.lastTry.Grounds
 	switch {
 	case oldestRefused < 0:
-	case grounds.WasDown() && !memory.Harmful.stands(versionsOf(e.change)):
+	case kind.WasDown() && !memory.Harmful.stands(versionsOf(e.change)):
 		e.wasDown = true
 		return false
 	case memory.excuses(e.change[oldestRefused].Version, e.change, w.lastTry, causeDeleted):
 		return false
-	case grounds == progress.GroundsBefore:
+	case kind == progress.FailureDownBefore:
 		e.harm = faults[oldestRefused]
 		return false
-	case grounds == progress.GroundsCutShort: // this is the first verdict on the part that took the service down
-		grounds = progress.GroundsRan
+	case kind == progress.FailureCutShort: // this is the first verdict on the part that took the service down
+		kind = progress.FailureCommand
 	}
 	for i := range e.change {
-		e.add(w, i, outcomes[i], memory)
+		e.addPath(w, i, outcomes[i], memory)
 	}
-	if slices.Contains(outcomes, queued) && o.Host != (wave.ID{}) && !e.obstacle.Refused {
-		e.obstacle = o
-		e.obstacle.Silent += e.now.Sub(last.at)
+	if slices.Contains(outcomes, queued) && o.Host != (wave.ID{}) && !e.blocker.Refused {
+		e.blocker = o
+		e.blocker.Silent += e.now.Sub(last.at)
 	}
 	if oldestRefused < 0 {
-		return len(outcomes) > 0 && outcomes[0] == well && memory.wellWith(e.change[0].Version)
+		return len(outcomes) > 0 && outcomes[0] == healthy && memory.healthyWith(e.change[0].Version)
 	}
 	p := e.change[oldestRefused]
-	e.refuser, e.refusal = w, wave.Answer{Kind: wave.Refused, Fault: faults[oldestRefused], Path: p.Path, Grounds: grounds}
+	e.refuser, e.refusal = w, wave.Answer{Kind: wave.Refused, Fault: faults[oldestRefused], Path: p.Path, Grounds: kind}
 	if memory.FailsAt != "" && (!causeDeleted || memory.FailsAt == p.Path) {
 		return false
 	}
@@ -400,9 +400,9 @@ func awaitsLater(change []mirror.Planned, outcomes []outcome, v record.Version) 
 	return false
 }
 
-// add counts the outcome of one path of the change, and measures for how long it has been well. A mirror whose check could not see the
+// addPath counts the outcome of one path of the change, and measures for how long it has been healthy. A mirror whose check could not see the
 // files proves nothing, but its other commands can still stop the change.
-func (e *evidence) add(w *witness, i int, o outcome, memory *gateMemory) {
+func (e *evidence) addPath(w *witness, i int, o outcome, memory *gateMemory) {
 	e.seen[o] = true
 	if o == untested || o == unwritten {
 		return
@@ -414,13 +414,13 @@ func (e *evidence) add(w *witness, i int, o outcome, memory *gateMemory) {
 	taken := cmp.Or(memory.Taken[path], &takenVersion{}) // a refusal needs none
 	switch o {
 	case trying, refused:
-		taken.well = time.Time{}
-	case well:
-		if taken.well.IsZero() {
-			taken.well = e.now.Add(-w.gate.probed())
+		taken.healthy = time.Time{}
+	case healthy:
+		if taken.healthy.IsZero() {
+			taken.healthy = e.now.Add(-w.gate.probed())
 		}
-		if taken.well.After(e.well) {
-			e.well = taken.well
+		if taken.healthy.After(e.healthy) {
+			e.healthy = taken.healthy
 		}
 		e.hosts = max(e.hosts, memory.Hosts)
 	}

@@ -37,7 +37,7 @@ func newAsked(t *testing.T) *asked {
 
 func (a *asked) answer() wave.Answer {
 	e := a.evidence
-	answer, _ := e.weigh([]witness{a.witness})
+	answer, _ := e.summarize([]witness{a.witness})
 	return answerFrom(messageOf(answer), a.change)
 }
 
@@ -49,8 +49,8 @@ func (a *asked) refuse() {
 }
 
 // wait has the change wait at the gate.
-func (a *asked) wait(o wave.Obstacle) {
-	a.gate.queued, a.gate.last = versionsOf(a.change), decision{obstacle: o, at: a.now}
+func (a *asked) wait(o wave.Blocker) {
+	a.gate.queued, a.gate.last = versionsOf(a.change), decision{blocker: o, at: a.now}
 }
 
 // failedAt has the mirror fail since a version of the older path.
@@ -60,25 +60,25 @@ func (a *asked) failedAt(v record.Version) {
 
 func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
 	t.Parallel()
-	well := wave.Answer{Kind: wave.Well, For: time.Millisecond, Hosts: 7}
-	partly, apart := well, wave.Answer{Kind: wave.Apart, Partial: true}
+	healthy := wave.Answer{Kind: wave.Healthy, For: time.Millisecond, Hosts: 7}
+	partly, apart := healthy, wave.Answer{Kind: wave.NotParticipating, Partial: true}
 	partly.Partial = true
 	refusal := wave.Answer{Kind: wave.Refused, Fault: "the check refused it", Path: "/p/old"}
-	stop := wave.Obstacle{Host: wave.ID{1}, Refused: true, Fault: "no", Path: "/p/old"}
+	stop := wave.Blocker{Host: wave.ID{1}, Refused: true, Fault: "no", Path: "/p/old"}
 	for _, c := range []struct {
 		name   string
 		change func(*asked)
 		want   wave.Answer
 	}{
-		{"it ran the change", func(*asked) {}, well},
-		{"it has restarted since", func(a *asked) { a.gate.memory = openWaveMemory(a.memory.file, quiet()) }, well},
-		{"it deleted the file", func(a *asked) { a.stored["/p/new"], a.files[0].Version = storedState{at(20), true}, record.Version{} }, well},
+		{"it ran the change", func(*asked) {}, healthy},
+		{"it has restarted since", func(a *asked) { a.gate.memory = openWaveMemory(a.memory.file, quiet()) }, healthy},
+		{"it deleted the file", func(a *asked) { a.stored["/p/new"], a.files[0].Version = storedState{at(20), true}, record.Version{} }, healthy},
 		{"the files were edited, confirmed or first filled there", func(a *asked) { a.memory.overruled("/d") }, apart},
 		{"it mirrors one of the paths", func(a *asked) { a.files[1].mirrored = false }, partly},
 		{"it has no command", func(a *asked) { a.gate.Tests = testsMirror | testsCheck }, partly},
 		{"its check saw the old files", func(a *asked) { a.files[0].Unchecked = true }, partly},
 		{"it has no probe", func(a *asked) { a.tests |= testsProbe }, partly},
-		{"its probe has passed", func(a *asked) { a.gate.Tests |= testsProbe }, wave.Answer{Kind: wave.Well, For: defaultHold, Hosts: 7}},
+		{"its probe has passed", func(a *asked) { a.gate.Tests |= testsProbe }, wave.Answer{Kind: wave.Healthy, For: defaultHold, Hosts: 7}},
 		{"it is a template", func(a *asked) { a.gate.Tests = testsTemplate | testsCommand }, partly},
 		{"a command is due", func(a *asked) { a.files[0].Due = []string{"t"} }, wave.Answer{Kind: wave.Tries}},
 		{"it may be rolled back", func(a *asked) { a.files[0].Trial = true }, wave.Answer{Kind: wave.Tries}},
@@ -86,9 +86,9 @@ func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
 		{"its check refused", (*asked).refuse, refusal},
 		{"its check refused the old files", func(a *asked) {
 			a.refuse()
-			a.lastTry.Grounds, a.files[0].Unchecked, a.files[1].Unchecked = progress.GroundsCheck, true, true
+			a.lastTry.Grounds, a.files[0].Unchecked, a.files[1].Unchecked = progress.FailureCheck, true, true
 		}, apart},
-		{"it could not write the files", func(a *asked) { a.refuse(); a.lastTry.Result = progress.ResultPassed }, wave.Answer{Kind: wave.Apart, Partial: true, Queued: true}},
+		{"it could not write the files", func(a *asked) { a.refuse(); a.lastTry.Result = progress.ResultPassed }, wave.Answer{Kind: wave.NotParticipating, Partial: true, Queued: true}},
 		{"it tries again to write them", func(a *asked) { a.refuse(); a.lastTry.Result = progress.ResultOpen }, wave.Answer{Kind: wave.Tries}},
 		{"it refused, and has not seen the repair", func(a *asked) { a.refuse(); a.stored["/p/new"] = storedState{version: at(10)} }, wave.Answer{Kind: wave.Waits}},
 		{"it refused, and tries the repair", func(a *asked) { a.refuse(); a.files[0].FaultOf = at(10) }, wave.Answer{Kind: wave.Tries}},
@@ -101,9 +101,9 @@ func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
 		{"its service stopped with the change", func(a *asked) { a.status.State = stateGone }, wave.Answer{Kind: wave.Tries}},
 		{"its service stopped before", func(a *asked) { a.status.State = stateGone; a.memory.overruled("/d") }, apart},
 		{"it holds the change", func(a *asked) { a.wait(stop) }, wave.Answer{Kind: wave.Waits, Queued: true, Obstacle: stop}},
-		{"it holds another change", func(a *asked) { a.wait(wave.Obstacle{Host: wave.ID{1}, Refused: true, Path: "/secret"}) }, apart},
+		{"it holds another change", func(a *asked) { a.wait(wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/secret"}) }, apart},
 		{"it holds a file that is deleted by now", func(a *asked) {
-			a.wait(wave.Obstacle{Host: wave.ID{1}, Refused: true, Path: "/p/bad"})
+			a.wait(wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/p/bad"})
 			a.gate.queued["/p/bad"], a.stored["/p/bad"] = at(5), storedState{at(30), true}
 		}, wave.Answer{Kind: wave.Waits, Partial: true}},
 		{"it holds more, which may be what was refused", func(a *asked) { a.wait(stop); a.gate.queued["/p/bad"] = at(15) }, wave.Answer{Kind: wave.Waits, Queued: true}},

@@ -50,7 +50,7 @@ func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirr
 	rights := g.Store.Policy()
 	readable := slices.DeleteFunc(slices.Clone(change), func(p mirror.Planned) bool { return !rights.MayReadPath(host, p.Path) })
 	if len(readable) == 0 {
-		return wave.Answer{Kind: wave.Apart}, nil
+		return wave.Answer{Kind: wave.NotParticipating}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
 	defer cancel()
@@ -90,8 +90,8 @@ func (w *waves) send(ctx context.Context, host record.PublicKey, q *apiv1.WaveQu
 
 // kinds are the codes of answers between hosts.
 var kinds = map[wave.Kind]apiv1.WaveAnswer_Kind{
-	wave.Waits: apiv1.WaveAnswer_KIND_WAITS, wave.Tries: apiv1.WaveAnswer_KIND_TRIES, wave.Well: apiv1.WaveAnswer_KIND_WELL,
-	wave.Refused: apiv1.WaveAnswer_KIND_REFUSED, wave.Apart: apiv1.WaveAnswer_KIND_APART,
+	wave.Waits: apiv1.WaveAnswer_KIND_WAITS, wave.Tries: apiv1.WaveAnswer_KIND_TRIES, wave.Healthy: apiv1.WaveAnswer_KIND_WELL,
+	wave.Refused: apiv1.WaveAnswer_KIND_REFUSED, wave.NotParticipating: apiv1.WaveAnswer_KIND_APART,
 }
 
 // answerFrom reads the answer of another host. It keeps no path that was not asked about, and no text that a terminal would obey.
@@ -104,7 +104,7 @@ func answerFrom(m *apiv1.WaveAnswer, asked []mirror.Planned) wave.Answer {
 	}
 	duration := func(ms int64) time.Duration { return time.Duration(min(max(ms, 0), math.MaxInt32)) * time.Millisecond }
 	a := wave.Answer{
-		Partial: m.GetPartial(), Fault: oneLine(m.GetFault()), Path: path(m.GetPath()), Grounds: groundsOf(m.GetGrounds()),
+		Partial: m.GetPartial(), Fault: oneLine(m.GetFault()), Path: path(m.GetPath()), Grounds: failureKindOf(m.GetGrounds()),
 		For: duration(m.GetForMs()), Hosts: int(min(m.GetHosts(), math.MaxUint16)), Queued: m.GetQueued(),
 	}
 	for kind, code := range kinds {
@@ -113,9 +113,9 @@ func answerFrom(m *apiv1.WaveAnswer, asked []mirror.Planned) wave.Answer {
 		}
 	}
 	if o := m.GetObstacle(); len(o.GetHost()) == len(wave.ID{}) {
-		a.Obstacle = wave.Obstacle{
+		a.Obstacle = wave.Blocker{
 			Host: wave.ID(o.GetHost()), Silent: duration(o.GetSilentMs()), Refused: o.GetRefused(), Fault: oneLine(o.GetFault()), Path: path(o.GetPath()),
-			Grounds: groundsOf(o.GetGrounds()), Earlier: o.GetEarlier(),
+			Grounds: failureKindOf(o.GetGrounds()), Earlier: o.GetEarlier(),
 		}
 		if len(o.GetReplaces()) == len(wave.ID{}) {
 			a.Obstacle.Replaces = wave.ID(o.GetReplaces())
@@ -124,7 +124,9 @@ func answerFrom(m *apiv1.WaveAnswer, asked []mirror.Planned) wave.Answer {
 	return a
 }
 
-func groundsOf(number uint32) progress.Grounds { return progress.Grounds(min(number, math.MaxUint8)) }
+func failureKindOf(number uint32) progress.FailureKind {
+	return progress.FailureKind(min(number, math.MaxUint8))
+}
 
 // messageOf is the reverse of answerFrom.
 func messageOf(a wave.Answer) *apiv1.WaveAnswer {

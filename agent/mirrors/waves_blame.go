@@ -94,8 +94,8 @@ func (g *gateMemory) works() (changed bool) {
 	return changed
 }
 
-// wellWith notes that the mirror runs a version well, and reports whether that ends an earlier failure.
-func (b *blame) wellWith(v record.Version) bool {
+// healthyWith notes that the mirror runs a version healthy, and reports whether that ends an earlier failure.
+func (b *blame) healthyWith(v record.Version) bool {
 	since, _, _ := record.ParseVersion(b.FailsVersion) // empty is none
 	if b.FailsAt == "" || v.Compare(since) < 0 {
 		return false
@@ -121,7 +121,7 @@ func (g *gateMemory) fails() {
 // excuses reports whether the refusal of a version says nothing about the change, because the mirror fails without that change, too. If
 // its service works with the old files, only the very state that the asking host runs shows that: the mirror may have missed a repair.
 func (g *gateMemory) excuses(refused record.Version, change []mirror.Planned, try progress.LastTry, deleted bool) bool {
-	works := try == progress.LastTry{Result: progress.ResultRefused, Grounds: progress.GroundsRan} && g.FailsAt != sinceFirstFill
+	works := try == progress.LastTry{Result: progress.ResultRefused, Grounds: progress.FailureCommand} && g.FailsAt != sinceFirstFill
 	return g.failedBefore(refused, change, deleted) && (!works || slices.Contains(g.Failed, g.newestBefore(change).String()))
 }
 

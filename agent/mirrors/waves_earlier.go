@@ -28,7 +28,7 @@ func (w *waves) askEarlier(ctx context.Context, host record.PublicKey, change []
 	}
 	answer, oldest := answerOf(p, of), of[len(of)-1]
 	if answer.Kind == wave.Refused && wasFailing(report, oldest.Version) {
-		answer.Kind = wave.Apart
+		answer.Kind = wave.NotParticipating
 	}
 	answer.Partial, answer.Path = true, oldest.Path
 	return answer, nil
@@ -66,7 +66,7 @@ func answerOf(p progress.Progress, of []progress.PathVersion) wave.Answer {
 	case strings.Contains(p.Fault, ": held back: "):
 		return wave.Answer{Kind: wave.Waits}
 	case slices.ContainsFunc(idleFaults, func(part string) bool { return strings.Contains(p.Fault, part) }):
-		return wave.Answer{Kind: wave.Apart}
+		return wave.Answer{Kind: wave.NotParticipating}
 	case p.Fault != "":
 		why := p.Fault
 		if _, rest, ofMirror := strings.Cut(why, ": "); ofMirror && strings.HasPrefix(why, "mirror ") {
@@ -87,9 +87,9 @@ func answerOf(p progress.Progress, of []progress.PathVersion) wave.Answer {
 	}
 	switch {
 	case !mirrored:
-		return wave.Answer{Kind: wave.Apart}
+		return wave.Answer{Kind: wave.NotParticipating}
 	case lowest == progress.StageTriggered:
-		return wave.Answer{Kind: wave.Well}
+		return wave.Answer{Kind: wave.Healthy}
 	case lowest == progress.StageMirrored:
 		return wave.Answer{Kind: wave.Tries}
 	}

@@ -21,7 +21,7 @@ func TestAnswersOfOtherHosts(t *testing.T) {
 		first progress.Reached
 		want  wave.Kind
 	}{
-		{"", at(progress.StageTriggered), wave.Well},
+		{"", at(progress.StageTriggered), wave.Healthy},
 		{"", at(progress.StageMirrored), wave.Tries},
 		{"", at(progress.StageStored), wave.Waits},
 		{"", progress.Reached{}, wave.Waits},
@@ -29,18 +29,18 @@ func TestAnswersOfOtherHosts(t *testing.T) {
 		{"mirror web: held back: web1 stopped it: exit status 1", at(progress.StageStored), wave.Waits},
 		{"mirror web: the check refused it: run command: exit status 1", at(progress.StageStored), wave.Refused},
 		{`trigger "mirror/on_change": run command: exit status 1`, at(progress.StageMirrored), wave.Refused},
-		{"mirror web: its service does not run: the files stay as they are", at(progress.StageStored), wave.Apart},
-		{"mirror web: it is paused", at(progress.StageStored), wave.Apart},
-		{"mirror web: the mirror is halted", at(progress.StageStored), wave.Apart},
-		{"mirror web: the directory of the mirror is gone, or was emptied or replaced", at(progress.StageStored), wave.Apart},
-		{"mirror web" + notRunning + "owner: there is no user x", at(progress.StageStored), wave.Apart},
+		{"mirror web: its service does not run: the files stay as they are", at(progress.StageStored), wave.NotParticipating},
+		{"mirror web: it is paused", at(progress.StageStored), wave.NotParticipating},
+		{"mirror web: the mirror is halted", at(progress.StageStored), wave.NotParticipating},
+		{"mirror web: the directory of the mirror is gone, or was emptied or replaced", at(progress.StageStored), wave.NotParticipating},
+		{"mirror web" + notRunning + "owner: there is no user x", at(progress.StageStored), wave.NotParticipating},
 	} {
 		if got := answerOf(progress.Progress{Of: []progress.Reached{c.first, second}, Fault: c.fault}, asked); got.Kind != c.want {
 			t.Errorf("%q, %+v: kind %d, want %d", c.fault, c.first, got.Kind, c.want)
 		}
 	}
 	none := progress.Reached{Stage: progress.StageStored, Unmirrored: true, Shown: asked[0].Version}
-	if got := answerOf(progress.Progress{Of: []progress.Reached{none, none}}, asked); got.Kind != wave.Apart {
+	if got := answerOf(progress.Progress{Of: []progress.Reached{none, none}}, asked); got.Kind != wave.NotParticipating {
 		t.Errorf("a host without a mirror takes part: %d", got.Kind)
 	}
 }

@@ -34,7 +34,7 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 		x, y := g.place(a.Peer), g.place(b.Peer)
 		return bytes.Compare(y[:], x[:])
 	})
-	own, err := g.withStop(messageOf(wave.Answer{Kind: wave.Apart}), g.fillQuestion(prefixes), func(string) bool { return true })
+	own, err := g.withStop(messageOf(wave.Answer{Kind: wave.NotParticipating}), g.fillQuestion(prefixes), func(string) bool { return true })
 	if err != nil {
 		return nil, false, err
 	}
@@ -152,7 +152,7 @@ func overlap(a, b string) bool { return record.Covers(a, b) || record.Covers(b, 
 
 // answerFill answers running, for the mirrors of the same kind that work.
 func answerFill(witnesses []witness, q *apiv1.WaveQuestion, mayRead func(path string) bool) *apiv1.WaveAnswer {
-	m, waits := messageOf(wave.Answer{Kind: wave.Apart}), false
+	m, waits := messageOf(wave.Answer{Kind: wave.NotParticipating}), false
 	for _, w := range witnesses {
 		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool { return mayRead(p) && overlap(p, w.scope()) })
 		w.gate.mu.Lock()
@@ -185,5 +185,5 @@ func answerFill(witnesses []witness, q *apiv1.WaveQuestion, mayRead func(path st
 	case waits:
 		return messageOf(wave.Answer{Kind: wave.Waits}) // a part would be a state that no host runs
 	}
-	return messageOf(wave.Answer{Kind: wave.Apart}) // a host that refuses everything must not keep new ones empty
+	return messageOf(wave.Answer{Kind: wave.NotParticipating}) // a host that refuses everything must not keep new ones empty
 }

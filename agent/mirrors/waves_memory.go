@@ -40,9 +40,9 @@ type gateMemory struct {
 	Taken map[string]*takenVersion `json:"taken,omitempty"` // by path: the last version that the gate let through
 	Hosts int                      `json:"hosts,omitempty"` // that took part then
 
-	Change   string        `json:"change,omitempty"` // that waits
-	Obstacle wave.Obstacle `json:"obstacle,omitzero"`
-	// The part of that change that the obstacle is trying. Once a host has refused it or is lost with it, it is Stopped, and later
+	Change  string       `json:"change,omitempty"` // that waits
+	Blocker wave.Blocker `json:"obstacle,omitzero"`
+	// The part of that change that the blocker is trying. Once a host has refused it or is lost with it, it is Stopped, and later
 	// writes are not added.
 	Suspect savedChange `json:"suspect,omitempty"`
 	Stopped bool        `json:"stopped,omitempty"`
@@ -75,7 +75,7 @@ func (c savedChange) stands(now map[string]record.Version) bool {
 
 type takenVersion struct {
 	Version string    `json:"version"`
-	well    time.Time // since when it is known to run well; zero: it is not
+	healthy time.Time // since when it is known to run well; zero: it is not
 }
 
 func openWaveMemory(file string, log *slog.Logger) *waveMemory {
@@ -130,7 +130,7 @@ func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int, before
 		for _, path := range byAge[min(len(byAge), maxTaken):] {
 			delete(g.Taken, path)
 		}
-		g.Hosts, g.Change, g.Obstacle, g.Suspect, g.Stopped = hosts, "", wave.Obstacle{}, nil, false
+		g.Hosts, g.Change, g.Blocker, g.Suspect, g.Stopped = hosts, "", wave.Blocker{}, nil, false
 		tried := savedChangeOf(newest)
 		if g.FailsAt != "" && g.Tried != nil && len(g.Tried)+len(tried) <= wavesPaths { // without a rollback, the earlier files are still live
 			maps.Copy(g.Tried, tried)
@@ -150,10 +150,10 @@ func (g *gateMemory) version(path string) (v record.Version) {
 }
 
 // waits records what a change waits for.
-func (m *waveMemory) waits(dir, change string, awaited []mirror.Planned, o wave.Obstacle) {
-	o.Silent = 0 // a host that starts again gives the obstacle its full time
+func (m *waveMemory) waits(dir, change string, awaited []mirror.Planned, o wave.Blocker) {
+	o.Silent = 0 // a host that starts again gives the blocker its full time
 	m.update(dir, func(g *gateMemory) bool {
-		changed := g.Obstacle != o || g.Change != change && o != wave.Obstacle{}
+		changed := g.Blocker != o || g.Change != change && o != wave.Blocker{}
 		lost := o.Lost || o.Replaces != wave.ID{}
 		switch {
 		case (g.Stopped || lost) && g.Suspect.stands(versionsOf(awaited)): // the fault may be in that part, whatever was refused since
@@ -163,16 +163,16 @@ func (m *waveMemory) waits(dir, change string, awaited []mirror.Planned, o wave.
 		default:
 			g.Suspect, g.Stopped = nil, false
 		}
-		g.Change, g.Obstacle = change, o
+		g.Change, g.Blocker = change, o
 		return changed
 	})
 }
 
-// obstacle returns what waits has recorded, if it was for this change, or names a host that refused an earlier one or may be lost with
+// blocker returns what waits has recorded, if it was for this change, or names a host that refused an earlier one or may be lost with
 // it. Stands says that the change contains all versions that are under suspicion.
-func (m *waveMemory) obstacle(dir, change string, versions map[string]record.Version) (o wave.Obstacle, stands bool) {
+func (m *waveMemory) blocker(dir, change string, versions map[string]record.Version) (o wave.Blocker, stands bool) {
 	m.update(dir, func(g *gateMemory) bool {
-		o, stands = g.Obstacle, g.Suspect.stands(versions)
+		o, stands = g.Blocker, g.Suspect.stands(versions)
 		switch {
 		case g.Change == change:
 			o.Exposed = false
@@ -182,7 +182,7 @@ func (m *waveMemory) obstacle(dir, change string, versions map[string]record.Ver
 				o.Replaces, o.Lost, o.Exposed = wave.ID{}, false, false
 			}
 		case !stands:
-			o = wave.Obstacle{}
+			o = wave.Blocker{}
 		}
 		return false
 	})

@@ -113,7 +113,7 @@ func (w *waves) withStop(answer *apiv1.WaveAnswer, q *apiv1.WaveQuestion, mayRea
 			now[path] = state.version
 		}
 		if s.Change.stands(now) {
-			return messageOf(wave.Answer{Kind: wave.Apart, Obstacle: wave.Obstacle{Host: s.Host, Refused: true}}), nil
+			return messageOf(wave.Answer{Kind: wave.NotParticipating, Obstacle: wave.Blocker{Host: s.Host, Refused: true}}), nil
 		}
 	}
 	return answer, nil

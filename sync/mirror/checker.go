@@ -136,7 +136,7 @@ func (c *checker) judge(ctx context.Context, r trigger.Result, blind string) err
 		return nil
 	}
 	s.m.o.Log.Warn("check refused a change", "dir", s.m.o.Dir, "exit", r.Exit, "error", r.Err, "took", r.Took)
-	refusal := s.stepper.NewRefusal(fmt.Sprintf("the check refused it: %v", r.Err), progress.GroundsCheck)
+	refusal := s.stepper.NewRefusal(fmt.Sprintf("the check refused it: %v", r.Err), progress.FailureCheck)
 	if blind != "" {
 		refusal.Why += "; it could only see the old files: set check_in_place, or confirm the change if it repairs them"
 	}

@@ -190,7 +190,7 @@ const rolledBack = "it was rolled back: "
 // is at fault, and stays refused. Otherwise a service may not be up yet, and the change is tried again.
 func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.Result, byProbe bool) error {
 	s, paths := rb.s, undoPaths(trial)
-	refusal := s.stepper.NewRefusal(fmt.Sprintf("%s%v", rolledBack, r.Err), progress.GroundsRan)
+	refusal := s.stepper.NewRefusal(fmt.Sprintf("%s%v", rolledBack, r.Err), progress.FailureCommand)
 	if err := s.stepper.Refuse(refusal, rb.goesBack(trial)); err != nil {
 		return err
 	}
@@ -217,9 +217,9 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 	}
 	switch {
 	case !refusal.Retry:
-		refusal.Grounds = progress.GroundsRan
-	case rb.failure != "" && len(s.m.o.Probe) == 0 && !refusal.Grounds.WasDown():
-		refusal.Grounds = progress.GroundsUnclear
+		refusal.Kind = progress.FailureCommand
+	case rb.failure != "" && len(s.m.o.Probe) == 0 && !refusal.Kind.WasDown():
+		refusal.Kind = progress.FailureUnclear
 	}
 	s.m.lastOutput = check.NewOutput(refusal.Why, r.Output)
 	return s.stepper.Refuse(refusal, journal.Record{})

@@ -46,7 +46,7 @@ func (m *Mirror) LastTry() (none progress.LastTry) {
 	}
 	try := j.Summary().Refusals.LastTry()
 	if try.Result == progress.ResultPassed && m.gate.Partial() { // if a trigger fails
-		try.Grounds = progress.GroundsUnclear
+		try.Grounds = progress.FailureUnclear
 	}
 	if try.Result == progress.ResultPassed && m.o.Triggers.MayRecover() {
 		try.Result = progress.ResultOpen

@@ -17,12 +17,12 @@ type Kind uint8
 
 // The kinds of answers.
 const (
-	Waits   Kind = iota // it has its old files, or others
-	Tries               // it has taken the change, and its commands have not ended
-	Well                // it has taken the change, and all commands succeeded
-	Refused             // its check or its command refused this change
-	Apart               // it will not try this change in these waves, or was failing before
-	Away                // it cannot be reached, directly or through others
+	Waits            Kind = iota // it has its old files, or others
+	Tries                        // it has taken the change, and its commands have not ended
+	Healthy                      // it has taken the change, and all commands succeeded
+	Refused                      // its check or its command refused this change
+	NotParticipating             // it will not try this change in these waves, or was failing before
+	Away                         // it cannot be reached, directly or through others
 )
 
 // Answer is what a host says about the versions that wait here.
@@ -31,30 +31,32 @@ type Answer struct {
 	// Partial: it tries only a part of the change, or with fewer commands. Its refusal counts, and its success does not.
 	Partial bool
 
-	Fault   string           // Refused, or Apart with Grounds: why
-	Path    string           // Refused: the file at fault
-	Grounds progress.Grounds // Refused. Apart: its service is down, since it tried a part of the change (GroundsUnclear) or before that
+	Fault   string               // Refused, or NotParticipating with Grounds: why
+	Path    string               // Refused: the file at fault
+	Grounds progress.FailureKind // Refused. NotParticipating: its service is down, since it tried a part of the change (FailureUnclear) or before that
 
-	For   time.Duration // Well: since how long at least; 0: the asking host measures it
-	Hosts int           // Well: Verdict.Hosts of when it took the change
+	For   time.Duration // Healthy: since how long at least; 0: the asking host measures it
+	Hosts int           // Healthy: Verdict.Hosts of when it took the change
 
-	Queued   bool     // Waits: it has the change, and will take it when its turn comes. Apart: it may ask for another turn at any time
-	Obstacle Obstacle // Waits: Verdict.Obstacle there
+	Queued   bool    // Waits: it has the change, and will take it when its turn comes. NotParticipating: it may ask for another turn at any time
+	Obstacle Blocker // Waits: Verdict.Obstacle there
 }
 
-// absolves reports whether the service of the host was down before any part of the change came. Then an earlier refusal was about other
+// wasDownBefore reports whether the service of the host was down before any part of the change came. Then an earlier refusal was about other
 // files, such as one that has been deleted since.
-func (a Answer) absolves() bool { return a.Kind == Apart && a.Grounds == progress.GroundsBefore }
+func (a Answer) wasDownBefore() bool {
+	return a.Kind == NotParticipating && a.Grounds == progress.FailureDownBefore
+}
 
-// Obstacle is the host that keeps a change waiting. It is passed on to hosts that cannot reach that one, and is saved across a
+// Blocker is the host that keeps a change waiting. It is passed on to hosts that cannot reach that one, and is saved across a
 // restart. The zero value is none.
-type Obstacle struct {
+type Blocker struct {
 	Host    ID
 	Silent  time.Duration // since it was last heard of
 	Refused bool          // it refused the change; else it may have it
 	Fault   string        // as in Answer
 	Path    string
-	Grounds progress.Grounds
+	Grounds progress.FailureKind
 	Earlier bool // it refused an earlier change, and is to try this one; with Refused, all of that change is in this one
 
 	Replaces ID // a host that the change may have taken down before; zero: none
@@ -65,7 +67,7 @@ type Obstacle struct {
 }
 
 // blames reports whether the host has refused this change or an earlier one.
-func (o Obstacle) blames() bool { return o.Refused || o.Earlier }
+func (o Blocker) blames() bool { return o.Refused || o.Earlier }
 
 // Verdict is what to do about a change.
 type Verdict struct {
@@ -75,7 +77,7 @@ type Verdict struct {
 	Who   ID            // whom it waits for, or who stopped it; zero: nobody in particular
 	Why   string        // continues the name of that host, if there is one; empty with Take
 
-	Obstacle Obstacle // what others should know of Who
-	Step     int      // that the change is in, from 1; 0: not known yet
-	Hosts    int      // that take part; 0: too many are away for others to rely on the number
+	Obstacle Blocker // what others should know of Who
+	Step     int     // that the change is in, from 1; 0: not known yet
+	Hosts    int     // that take part; 0: too many are away for others to rely on the number
 }

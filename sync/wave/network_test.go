@@ -37,52 +37,52 @@ type release struct {
 
 // scenario is what happens to a network.
 type scenario struct {
-	name     string
-	writes   []release
-	steps    Steps
-	faults   bool          // hosts restart, some are ill from before, some are slow
-	lossy    bool          // one answer in ten is lost
-	cut      time.Duration // two halves for so long, from a moment within half a minute after the write
-	cutFirst bool          // the cut comes before the write
-	away     bool          // the first host is off, and comes back after ten minutes
-	passive  bool          // the first host has a mirror that never follows the store
-	size     int           // hosts, of which each is connected to a fifth; 0: 5 to 64, all connected
-	apart    int           // of ten hosts, so many have no such mirror
-	partial  bool          // the first three hosts run no commands
-	off      time.Duration // then the first host is switched off for good
-	lingers  time.Duration // its connections seem to be there for so much longer, as after a power cut
-	blackout time.Duration // then all hosts lose power, and start one after the other, the last one first
-	watched  time.Duration // after the last event; 0: until the others would give up on a host
-	asks     int           // questions that the average host may ask; 0: any number
-	reached  int           // hosts that a bad version may reach
-	within   time.Duration // from the last write until every host that is up has it; 0: never
+	name             string
+	writes           []release
+	steps            Steps
+	faults           bool          // hosts restart, some are ill from before, some are slow
+	lossy            bool          // one answer in ten is lost
+	cut              time.Duration // two halves for so long, from a moment within half a minute after the write
+	cutFirst         bool          // the cut comes before the write
+	away             bool          // the first host is off, and comes back after ten minutes
+	passive          bool          // the first host has a mirror that never follows the store
+	size             int           // hosts, of which each is connected to a fifth; 0: 5 to 64, all connected
+	notParticipating int           // of ten hosts, so many have no such mirror
+	partial          bool          // the first three hosts run no commands
+	off              time.Duration // then the first host is switched off for good
+	lingers          time.Duration // its connections seem to be there for so much longer, as after a power cut
+	blackout         time.Duration // then all hosts lose power, and start one after the other, the last one first
+	watched          time.Duration // after the last event; 0: until the others would give up on a host
+	asks             int           // questions that the average host may ask; 0: any number
+	reached          int           // hosts that a bad version may reach
+	within           time.Duration // from the last write until every host that is up has it; 0: never
 }
 
 // place is a host of the simulation.
 type place struct {
-	id         ID
-	up         bool
-	back       time.Duration // when it starts again; 0: never
-	wasOff     time.Duration // when it was off last
-	half       int
-	slow       time.Duration // how long its commands take
-	ill        time.Duration // since when its command fails whatever the version; 0: it does not
-	apart      bool
-	partial    bool
-	hosts      int // that it counted when it took the version
-	looked     int // version that verdict is about; it is on disk, with the obstacle
-	lookedAt   time.Duration
-	has, next  int // newest version in its store, and one on its way
-	nextAt     time.Duration
-	done       int // version that kind is about
-	kind       Kind
-	wellSince  time.Duration
-	end        time.Duration // of the commands
-	fails, die time.Duration // when it will; 0: it will not
-	restart    time.Duration
-	turn       *Turn
-	look       time.Duration
-	verdict    Verdict
+	id               ID
+	up               bool
+	back             time.Duration // when it starts again; 0: never
+	wasOff           time.Duration // when it was off last
+	half             int
+	slow             time.Duration // how long its commands take
+	ill              time.Duration // since when its command fails whatever the version; 0: it does not
+	notParticipating bool
+	partial          bool
+	hosts            int // that it counted when it took the version
+	looked           int // version that verdict is about; it is on disk, with the blocker
+	lookedAt         time.Duration
+	has, next        int // newest version in its store, and one on its way
+	nextAt           time.Duration
+	done             int // version that kind is about
+	kind             Kind
+	wellSince        time.Duration
+	end              time.Duration // of the commands
+	fails, die       time.Duration // when it will; 0: it will not
+	restart          time.Duration
+	turn             *Turn
+	look             time.Duration
+	verdict          Verdict
 }
 
 type network struct {
@@ -111,8 +111,8 @@ func newNetwork(s scenario, seed uint64) *network {
 	}
 	for i := range n.hosts {
 		h := &n.hosts[i]
-		*h = place{up: true, half: r.IntN(2), kind: Well, slow: time.Duration(100+r.IntN(2900)) * time.Millisecond}
-		h.apart, h.partial = s.apart > 0 && r.IntN(10) < s.apart, s.partial && i < 3
+		*h = place{up: true, half: r.IntN(2), kind: Healthy, slow: time.Duration(100+r.IntN(2900)) * time.Millisecond}
+		h.notParticipating, h.partial = s.notParticipating > 0 && r.IntN(10) < s.notParticipating, s.partial && i < 3
 		binary.BigEndian.PutUint64(h.id[:], uint64(i+1))
 		if s.faults {
 			h.restart = tick + time.Duration(r.Int64N(int64(2*time.Hour))) // far more often than in life
@@ -276,7 +276,7 @@ func (n *network) step(i int) {
 	case h.kind == Tries && n.now >= h.end:
 		h.conclude(n)
 	}
-	if h.apart {
+	if h.notParticipating {
 		h.done = h.has
 		return
 	}
@@ -316,7 +316,7 @@ func (h *place) take(n *network) {
 // conclude ends the commands.
 func (h *place) conclude(n *network) {
 	e := n.writes[h.done-1].effect
-	h.kind, h.wellSince = Well, n.now
+	h.kind, h.wellSince = Healthy, n.now
 	if h.partial {
 		return
 	}
@@ -355,17 +355,17 @@ func (n *network) ask(h *place, ids []ID) map[ID]Answer {
 		case !n.connected(h, o):
 			answers[id] = Answer{Kind: Away}
 		case n.lossy && n.r.IntN(10) == 0:
-		case o.ill > 0, o.apart:
-			answers[id] = Answer{Kind: Apart}
+		case o.ill > 0, o.notParticipating:
+			answers[id] = Answer{Kind: NotParticipating}
 		case o.done == h.has: // a later version says nothing about this one
 			answers[id] = Answer{Kind: o.kind, Partial: partial, For: n.now - o.wellSince, Hosts: o.hosts}
-			if o.kind != Well {
+			if o.kind != Healthy {
 				answers[id] = Answer{Kind: o.kind, Partial: partial}
 			}
 		case o.looked == h.has && o.has == h.has:
-			obstacle := o.verdict.Obstacle
-			obstacle.Silent += n.now - o.lookedAt
-			answers[id] = Answer{Kind: Waits, Partial: partial, Queued: true, Obstacle: obstacle}
+			blocker := o.verdict.Obstacle
+			blocker.Silent += n.now - o.lookedAt
+			answers[id] = Answer{Kind: Waits, Partial: partial, Queued: true, Obstacle: blocker}
 		default:
 			answers[id] = Answer{Kind: Waits, Partial: partial}
 		}
@@ -385,7 +385,7 @@ func (n *network) judge(i int) {
 	}
 	for j := range n.hosts {
 		o := &n.hosts[j]
-		if j == i || o.ill > 0 || o.apart || o.partial && !h.partial {
+		if j == i || o.ill > 0 || o.notParticipating || o.partial && !h.partial {
 			continue
 		}
 		if !n.connected(h, o) {
@@ -400,7 +400,7 @@ func (n *network) judge(i int) {
 		}
 		if o.done == h.has && o.kind != Refused {
 			have++
-			if o.kind == Well && n.now-o.wellSince >= holdFor {
+			if o.kind == Healthy && n.now-o.wellSince >= holdFor {
 				well++
 			}
 		}
@@ -415,6 +415,6 @@ func (n *network) judge(i int) {
 		may = max(may, allowed)
 	}
 	if have >= may && h.ill == 0 {
-		n.early = append(n.early, fmt.Sprintf("after %s host %d takes version %d: of %d hosts %d have it, %d are well, %d may", n.now, i, h.has, all, have, well, may))
+		n.early = append(n.early, fmt.Sprintf("after %s host %d takes version %d: of %d hosts %d have it, %d are healthy, %d may", n.now, i, h.has, all, have, well, may))
 	}
 }

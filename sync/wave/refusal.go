@@ -15,17 +15,17 @@ import (
 // They stay lost for writes that only add to the change, or replace what was added. The count starts again when a write replaces a file
 // of the change that the first one was lost with.
 
-// recall takes in the obstacle that this host has saved.
-func (t *Turn) recall(now time.Time, o Obstacle) {
+// recall takes in the blocker that this host has saved.
+func (t *Turn) recall(now time.Time, o Blocker) {
 	if o.Lost || o.Exposed {
 		h := t.host(o.Host)
 		h.lost, h.exposed = h.lost || o.Lost, o.Exposed
 	}
-	t.hear(now, o)
+	t.addBlocker(now, o)
 }
 
-// hear takes in what another host, or this one before a restart, knew of an obstacle. A host's own word weighs more.
-func (t *Turn) hear(now time.Time, o Obstacle) {
+// addBlocker takes in what another host, or this one before a restart, knew of a blocker. A host's own word weighs more.
+func (t *Turn) addBlocker(now time.Time, o Blocker) {
 	if o.Replaces != (ID{}) && o.Replaces != t.self {
 		t.host(o.Replaces).lost = true
 	}
@@ -39,13 +39,13 @@ func (t *Turn) hear(now time.Time, o Obstacle) {
 			h.seen = seen
 		}
 	}
-	known := h.answer.Kind == Well || h.answer.Kind == Refused || h.answer.absolves() || o.Earlier && h.refusal.Refused
+	known := h.answer.Kind == Healthy || h.answer.Kind == Refused || h.answer.wasDownBefore() || o.Earlier && h.refusal.Refused
 	if o.blames() && !known {
 		t.noteRefusal(now, h, o)
 	}
 }
 
-func (t *Turn) noteRefusal(now time.Time, h *host, o Obstacle) {
+func (t *Turn) noteRefusal(now time.Time, h *host, o Blocker) {
 	if !h.refusal.blames() {
 		h.blamed = now
 	}
@@ -61,13 +61,13 @@ func (t *Turn) leavesItHere(h *host) bool {
 	return o.blames() && o.Host == t.self
 }
 
-// obstacleOf returns what others should know of the host that a change waits for, which may be nothing.
-func (t *Turn) obstacleOf(now time.Time, h *host, step int) (o Obstacle) {
+// blockerOf returns what others should know of the host that a change waits for, which may be nothing.
+func (t *Turn) blockerOf(now time.Time, h *host, step int) (o Blocker) {
 	if h.refusal.Refused || !h.away {
 		o = h.refusal
 	}
 	if !o.blames() && !h.lost && !h.seen.After(t.lately) {
-		return Obstacle{}
+		return Blocker{}
 	}
 	o.Host, o.Silent, o.Replaces = h.id, min(now.Sub(h.seen), giveUpAfter), ID{}
 	o.Lost, o.Exposed = h.lost, h.away || step == 1 && (h.answer.Kind == Tries || h.exposed)
@@ -83,7 +83,7 @@ func (t *Turn) prefers(now time.Time, h *host) bool {
 	if h.at.IsZero() {
 		patience = muteRepair
 	}
-	return h.refusal.Earlier && !h.away && !h.apart && h.answer.Kind == Waits && now.Sub(h.blamed) < patience
+	return h.refusal.Earlier && !h.away && !h.notParticipating && h.answer.Kind == Waits && now.Sub(h.blamed) < patience
 }
 
 // unable returns for how long a host has been known to be off, or not to try the change.
@@ -93,7 +93,7 @@ func (h *host) unable(now time.Time) time.Duration {
 		return now.Sub(h.seen)
 	case h.at.IsZero(): // its connection may outlast it
 		return now.Sub(h.blamed)
-	case h.apart:
+	case h.notParticipating:
 		return now.Sub(h.first)
 	}
 	return 0
@@ -103,13 +103,13 @@ func (h *host) unable(now time.Time) time.Duration {
 func (t *Turn) refuser(now time.Time, h *host, s state) (state, bool) {
 	o := h.refusal
 	switch {
-	case !o.Earlier && o.Grounds != progress.GroundsUnclear:
+	case !o.Earlier && o.Grounds != progress.FailureUnclear:
 		s.kind, s.fault = Refused, o.Fault
 	case !o.Earlier:
 		s.kind, s.fault, s.lost = Tries, o.Fault, now.Sub(h.blamed) >= comeBack
 	case h.unable(now) >= muteRepair:
 		s.fault, s.lost = o.Fault, true
-		return s, o.Grounds != progress.GroundsCheck // no service has loaded what a check refused
+		return s, o.Grounds != progress.FailureCheck // no service has loaded what a check refused
 	case s.kind == Waits && t.leavesItHere(h) && compare(t.self, h.id) < 0: // both have refused it, and would wait for each other
 		s.idle = true
 	default:

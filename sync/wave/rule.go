@@ -10,7 +10,7 @@ const (
 	settle      = time.Second     // a change is looked at for so long before anybody takes it
 	giveUpAfter = 5 * time.Minute // how long a host may be gone, or be at it, before the others continue without it
 	idle        = time.Minute     // how long a host may leave its turn unused: its files may not follow the store
-	many        = 20              // one refusal among so many hosts that are well stops nobody who comes later
+	many        = 20              // one refusal among so many hosts that are healthy stops nobody who comes later
 	lookBeyond  = 2               // so many waiting hosts mark the end of those that have the change
 )
 
@@ -30,7 +30,7 @@ type state struct {
 type tally struct {
 	all     int // take part, with the asking host
 	census  int // take part, as a host that has the change counted them; 0: none did
-	healthy int // have been well with the change for long enough
+	healthy int // have been healthy with the change for long enough
 	have    int // have it or may have it, with the healthy ones
 	ahead   int // wait, and come before the asking host
 	behind  int // wait, and come after it and after all that have the change
@@ -43,7 +43,7 @@ type tally struct {
 // count tallies hosts, which are in their order.
 func count(hold time.Duration, self ID, others []state) tally {
 	t := tally{all: 1}
-	passed := func(h *state) bool { return h.kind == Well && h.since >= hold }
+	passed := func(h *state) bool { return h.kind == Healthy && h.since >= hold }
 	for i := range others {
 		if h := &others[i]; passed(h) && !h.partial {
 			t.healthy++
@@ -85,11 +85,11 @@ func count(hold time.Duration, self ID, others []state) tally {
 			t.absent = h
 		case Tries:
 			t.trying = h
-		case Well:
+		case Healthy:
 			if !h.partial {
 				t.census = max(t.census, h.hosts)
 			}
-			if !passed(h) && (t.trying == nil || t.trying.kind == Well && h.since < t.trying.since) { // the last one to pass
+			if !passed(h) && (t.trying == nil || t.trying.kind == Healthy && h.since < t.trying.since) { // the last one to pass
 				t.trying = h
 			}
 		}

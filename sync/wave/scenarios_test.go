@@ -47,7 +47,7 @@ var scenarios = []scenario{
 		lingers: 30 * time.Second, reached: 1, within: time.Minute},
 	{name: "the host vanishes, repaired", writes: writes(2, 25*time.Second, kills, good), reached: 1, within: time.Minute},
 	{name: "300 hosts, good", size: 300, writes: writes(1, 0, good, good), within: time.Minute, asks: 150},
-	{name: "300 hosts, good, a tenth has the mirror", size: 300, apart: 9, writes: writes(1, 0, good, good), within: time.Minute, asks: 50},
+	{name: "300 hosts, good, a tenth has the mirror", size: 300, notParticipating: 9, writes: writes(1, 0, good, good), within: time.Minute, asks: 50},
 	{name: "300 hosts, good, faults", size: 300, writes: writes(1, 0, good, good), faults: true, within: 7 * time.Minute},
 	{name: "300 hosts, bad", size: 300, writes: writes(1, 0, refuse, refuse), reached: 1, asks: 40, watched: time.Minute},
 	{name: "300 hosts, the host vanishes", size: 300, writes: writes(1, 0, kills, kills), reached: 1, watched: time.Minute},

@@ -29,7 +29,7 @@ func (s Steps) Check() error {
 	return nil
 }
 
-// current returns the index of the step that a change is in once so many of n hosts are well with it, and how many may have it then.
+// current returns the index of the step that a change is in once so many of n hosts are healthy with it, and how many may have it then.
 // After the last step all may.
 func (s Steps) current(healthy, n int) (index, allowed int) {
 	for i, step := range s {

@@ -25,11 +25,11 @@ type Turn struct {
 	self  ID
 
 	hosts    map[ID]*host
-	order    []*host  // the same, in their order; nil: to be sorted again
-	refusers []*host  // have refused the change that waits, and may have succeeded since
-	replaced bool     // see Replaced; until the next Look
-	repairs  bool     // see MayRepair; the same
-	recalled Obstacle // see Recall; the same
+	order    []*host // the same, in their order; nil: to be sorted again
+	refusers []*host // have refused the change that waits, and may have succeeded since
+	replaced bool    // see Replaced; until the next Look
+	repairs  bool    // see MayRepair; the same
+	recalled Blocker // see Recall; the same
 
 	change string    // what waits; empty: nothing
 	since  time.Time // something has waited from then on without a break
@@ -41,12 +41,12 @@ type Turn struct {
 
 // host is what is known of another host.
 type host struct {
-	id        ID
-	member    bool      // see Members
-	connected time.Time // the last time that it was
-	seen      time.Time // it was connected, answered, or was heard of
-	suspect   bool      // it stopped the change before a repair, and has not answered since: its connection may outlast it
-	apart     bool      // by its last answer about any change; it is likely to be the same with the next one
+	id               ID
+	member           bool      // see Members
+	connected        time.Time // the last time that it was
+	seen             time.Time // it was connected, answered, or was heard of
+	suspect          bool      // it stopped the change before a repair, and has not answered since: its connection may outlast it
+	notParticipating bool      // by its last answer about any change; it is likely to be the same with the next one
 	about
 }
 
@@ -59,9 +59,9 @@ type about struct {
 	at      time.Time // last answer; zero: none yet
 	told    bool      // another host waits for it, so it may have the change
 	lost    bool      // another host has taken its place; it is lost for as long as it is unable to try the change
-	exposed bool      // see Obstacle.Exposed, of the change before
+	exposed bool      // see Blocker.Exposed, of the change before
 	passive bool      // it left its turn unused
-	refusal Obstacle  // it refused the change, and has not been well since
+	refusal Blocker   // it refused the change, and has not been healthy since
 	blamed  time.Time // when that became known here
 }
 
@@ -110,9 +110,9 @@ func (t *Turn) Replaced() { t.replaced = true }
 // MayRepair says that the next change follows one that this host has not run well. So it waits for no host that is off already.
 func (t *Turn) MayRepair() { t.repairs = true }
 
-// Recall gives the next Look the obstacle that its change had before a restart, or that an earlier change had: see Obstacle.Earlier.
-// Obstacle.Exposed is for an earlier change only.
-func (t *Turn) Recall(o Obstacle) { t.recalled = o }
+// Recall gives the next Look the blocker that its change had before a restart, or that an earlier change had: see Blocker.Earlier.
+// Blocker.Exposed is for an earlier change only.
+func (t *Turn) Recall(o Blocker) { t.recalled = o }
 
 // Look decides about a change, which is any text that names exactly the versions. Ask returns what hosts say; those that do not
 // answer in time are missing. It is called with connected hosts and members only, and may block.
@@ -122,7 +122,7 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 	}
 	t.See(now, connected)
 	t.recall(now, t.recalled)
-	t.replaced, t.repairs, t.recalled = false, false, Obstacle{}
+	t.replaced, t.repairs, t.recalled = false, false, Blocker{}
 
 	w := walk{t, now, ask}
 	v := w.run(false)
@@ -137,7 +137,7 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 	}
 	if h := t.hosts[v.Who]; h != nil {
 		h.passive = h.passive || !v.Held && now.Sub(t.unused) >= idle
-		v.Obstacle = t.obstacleOf(now, h, v.Step)
+		v.Obstacle = t.blockerOf(now, h, v.Step)
 	}
 	t.last, t.looked = v, now
 	return v
@@ -145,7 +145,7 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 
 // begin starts over with another change.
 func (t *Turn) begin(now time.Time, change string) {
-	obstacle := t.hosts[t.last.Who]
+	blocker := t.hosts[t.last.Who]
 	switch {
 	case t.change == "":
 		t.since, t.order = now, nil
@@ -153,11 +153,11 @@ func (t *Turn) begin(now time.Time, change string) {
 			t.lately = now.Add(-before)
 		}
 		maps.DeleteFunc(t.hosts, func(_ ID, h *host) bool { return !h.member && h.seen.Before(t.lately) })
-	case t.last.Held && t.last.Obstacle.Refused, t.replaced && (t.last.Held || obstacle != nil && obstacle.away):
+	case t.last.Held && t.last.Obstacle.Refused, t.replaced && (t.last.Held || blocker != nil && blocker.away):
 		// A repair waits for no host that is off. The others may not have it yet, so it settles again.
 		t.since, t.lately = now, now.Add(-time.Nanosecond)
-		if obstacle != nil {
-			obstacle.suspect = true
+		if blocker != nil {
+			blocker.suspect = true
 		}
 	}
 	if t.repairs || t.replaced && t.change != "" {
@@ -178,16 +178,16 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 	if h.at.IsZero() || h.answer.Kind != a.Kind {
 		h.first, h.passive = now, false
 	}
-	h.answer, h.at, h.seen, h.apart, h.suspect = a, now, now, a.Kind == Apart, false
+	h.answer, h.at, h.seen, h.notParticipating, h.suspect = a, now, now, a.Kind == NotParticipating, false
 	switch {
 	case a.Kind == Refused:
-		t.noteRefusal(now, h, Obstacle{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path, Grounds: a.Grounds})
-	case a.absolves():
-		h.refusal, h.exposed = Obstacle{}, false
-	case a.Kind == Apart:
-		h.lost = h.lost || a.Grounds == progress.GroundsUnclear
-	case a.Kind == Well:
-		h.refusal, h.lost, h.exposed = Obstacle{}, false, false
+		t.noteRefusal(now, h, Blocker{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path, Grounds: a.Grounds})
+	case a.wasDownBefore():
+		h.refusal, h.exposed = Blocker{}, false
+	case a.Kind == NotParticipating:
+		h.lost = h.lost || a.Grounds == progress.FailureUnclear
+	case a.Kind == Healthy:
+		h.refusal, h.lost, h.exposed = Blocker{}, false, false
 	}
 }
 
@@ -205,9 +205,9 @@ func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 	switch {
 	case h.refusal.Refused, t.prefers(now, h):
 		return t.refuser(now, h, s)
-	case h.lost && (h.away || h.apart || h.at.IsZero()), h.exposed && (h.apart || h.away && h.at.IsZero()):
+	case h.lost && (h.away || h.notParticipating || h.at.IsZero()), h.exposed && (h.notParticipating || h.away && h.at.IsZero()):
 		s.lost, s.fault = true, h.answer.Fault
-	case h.apart, h.suspect && now.Sub(t.since) >= muteRepair:
+	case h.notParticipating, h.suspect && now.Sub(t.since) >= muteRepair:
 		return s, false
 	case h.away:
 		s.kind, s.since = Away, now.Sub(h.seen)

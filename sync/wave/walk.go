@@ -61,7 +61,7 @@ func (w walk) tally(window []*host) (t tally, away int) {
 		if takesPart {
 			others = append(others, s)
 		}
-		if h.away && !h.apart {
+		if h.away && !h.notParticipating {
 			away++
 		}
 	}
@@ -95,7 +95,7 @@ func (w walk) collect(window []*host, thorough bool) bool {
 		}
 	}
 	for _, id := range ids {
-		w.hear(w.now, answers[id].Obstacle)
+		w.addBlocker(w.now, answers[id].Obstacle)
 	}
 	return true
 }
@@ -113,6 +113,6 @@ func (w walk) due(h *host, among int, thorough bool) bool {
 	case !thorough:
 		return age >= askAll*time.Duration(1+among/20)
 	}
-	settled := h.away || h.apart && !h.answer.Queued || h.answer.Kind == Well && h.held() >= w.hold
+	settled := h.away || h.notParticipating && !h.answer.Queued || h.answer.Kind == Healthy && h.held() >= w.hold
 	return !settled || age >= askAll
 }

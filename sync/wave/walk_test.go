@@ -12,7 +12,7 @@ func TestG14_HostThatCouldNotWriteIsAskedAgainBeforeAnotherGoesFirst(t *testing.
 	look := func(after time.Duration, a Answer) Verdict {
 		return turn.Look(now.Add(after), "change", []ID{other}, func([]ID) map[ID]Answer { return map[ID]Answer{other: a} })
 	}
-	look(0, Answer{Kind: Apart, Queued: true})
+	look(0, Answer{Kind: NotParticipating, Queued: true})
 	if v := look(settle, Answer{Kind: Tries}); v.Take {
 		t.Error("two hosts try the change")
 	}

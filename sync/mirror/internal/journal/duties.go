@@ -20,14 +20,14 @@ type Refusal struct {
 	Why    string `json:"why"`
 	Retry  bool   `json:"retry,omitempty"` // the cause may lie outside the files
 
-	Grounds progress.Grounds `json:"grounds,omitempty"`
+	Kind progress.FailureKind `json:"grounds,omitempty"`
 }
 
 // Attempt is the last change that was tried in waves. It is recorded before its files move, since it may take the service down.
 type Attempt struct {
-	Change string           `json:"change"`         // as in Refusal
-	Down   progress.Grounds `json:"down,omitempty"` // why the service did not work before it; zero: it did
-	Last   bool             `json:"last,omitempty"` // no other step has been on trial since
+	Change string               `json:"change"`         // as in Refusal
+	Down   progress.FailureKind `json:"down,omitempty"` // why the service did not work before it; zero: it did
+	Last   bool                 `json:"last,omitempty"` // no other step has been on trial since
 }
 
 // Refusals are the last refusals of the source's state, and of a step on top of the last good state. All of it ends when the directory
@@ -47,7 +47,7 @@ func (r Refusals) LastTry() progress.LastTry {
 	case r.Attempt.Change != "" && r.Attempt.Change != r.Whole.Change:
 		return progress.LastTry{Result: progress.ResultOpen, Grounds: r.Attempt.Down}
 	case r.Whole.Change != "": // else a rollout or the like was refused, which has had no turn
-		return progress.LastTry{Result: progress.ResultRefused, Grounds: r.Whole.Grounds}
+		return progress.LastTry{Result: progress.ResultRefused, Grounds: r.Whole.Kind}
 	}
 	return progress.LastTry{Result: progress.ResultPassed}
 }

@@ -96,28 +96,28 @@ func (s *Stepper) NoteAttempt(isDown func() bool) error {
 }
 
 // downBefore returns Attempt.Down for a change. If it has found the service working once, that stays: it may have taken it down.
-func downBefore(change string, r journal.Refusals, isDown func() bool) (none progress.Grounds) {
+func downBefore(change string, r journal.Refusals, isDown func() bool) (none progress.FailureKind) {
 	last := r.Attempt
 	switch {
 	case last.Change == change && !last.Down.WasDown(), !isDown():
 		return none
 	case last.Change == change:
 		return last.Down
-	case r.LastTry().Result == progress.ResultOpen && last.Down != progress.GroundsBefore:
-		return progress.GroundsCutShort
+	case r.LastTry().Result == progress.ResultOpen && last.Down != progress.FailureDownBefore:
+		return progress.FailureCutShort
 	}
-	return progress.GroundsBefore
+	return progress.FailureDownBefore
 }
 
 // NewRefusal returns a refusal of the step that is under way. After a crash that is the state which the directory has.
-func (s *Stepper) NewRefusal(why string, grounds progress.Grounds) journal.Refusal {
+func (s *Stepper) NewRefusal(why string, kind progress.FailureKind) journal.Refusal {
 	if s.Incomplete() { // the files that are missing may be what the command wants
-		grounds = progress.GroundsUnclear
+		kind = progress.FailureUnclear
 	}
 	if a := s.Journal.Summary().Refusals.Attempt; a.Change == s.step.change && a.Down.WasDown() {
-		grounds = a.Down
+		kind = a.Down
 	}
-	return journal.Refusal{State: s.digestState(s.step.items), Change: s.step.change, Why: why, Retry: true, Grounds: grounds}
+	return journal.Refusal{State: s.digestState(s.step.items), Change: s.step.change, Why: why, Retry: true, Kind: kind}
 }
 
 // Refuse records that the step under way was refused, in one line with n.
