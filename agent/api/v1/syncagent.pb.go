@@ -5059,10 +5059,16 @@ type BackupResponse struct {
 	Blocks int64 `protobuf:"varint,3,opt,name=blocks,proto3" json:"blocks,omitempty"`
 	// What the backup holds, in the last message.
 	Entries int64 `protobuf:"varint,4,opt,name=entries,proto3" json:"entries,omitempty"`
-	// Entries that this agent may read and lacks itself, in the last message.
+	// Paths that this agent may read and whose newest version has not arrived, in the last message.
 	MissingEntries int64 `protobuf:"varint,5,opt,name=missing_entries,json=missingEntries,proto3" json:"missing_entries,omitempty"`
 	// As in StatusResponse, in the last message. An agent that may read less shows another after a restore.
-	ViewDigest    string `protobuf:"bytes,6,opt,name=view_digest,json=viewDigest,proto3" json:"view_digest,omitempty"`
+	ViewDigest string `protobuf:"bytes,6,opt,name=view_digest,json=viewDigest,proto3" json:"view_digest,omitempty"`
+	// This agent may not read everything, so the backup covers only readable_prefixes. In the last message.
+	Narrow           bool     `protobuf:"varint,7,opt,name=narrow,proto3" json:"narrow,omitempty"`
+	ReadablePrefixes []string `protobuf:"bytes,8,rep,name=readable_prefixes,json=readablePrefixes,proto3" json:"readable_prefixes,omitempty"`
+	// With narrow: how many paths the backup leaves out for that reason, and some hosts that may read everything.
+	WithheldPaths int64    `protobuf:"varint,9,opt,name=withheld_paths,json=withheldPaths,proto3" json:"withheld_paths,omitempty"`
+	FullReaders   []string `protobuf:"bytes,10,rep,name=full_readers,json=fullReaders,proto3" json:"full_readers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5137,6 +5143,34 @@ func (x *BackupResponse) GetViewDigest() string {
 		return x.ViewDigest
 	}
 	return ""
+}
+
+func (x *BackupResponse) GetNarrow() bool {
+	if x != nil {
+		return x.Narrow
+	}
+	return false
+}
+
+func (x *BackupResponse) GetReadablePrefixes() []string {
+	if x != nil {
+		return x.ReadablePrefixes
+	}
+	return nil
+}
+
+func (x *BackupResponse) GetWithheldPaths() int64 {
+	if x != nil {
+		return x.WithheldPaths
+	}
+	return 0
+}
+
+func (x *BackupResponse) GetFullReaders() []string {
+	if x != nil {
+		return x.FullReaders
+	}
+	return nil
 }
 
 // Agents that send no decisions refuse these fields.
@@ -9491,7 +9525,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06back_s\x18\x01 \x01(\x01R\x05backS\x12\x16\n" +
 	"\x06hidden\x18\x02 \x03(\tR\x06hidden\x120\n" +
 	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"\x0f\n" +
-	"\rBackupRequest\"\xc1\x01\n" +
+	"\rBackupRequest\"\xd0\x02\n" +
 	"\x0eBackupResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1f\n" +
 	"\vblocks_done\x18\x02 \x01(\x03R\n" +
@@ -9500,7 +9534,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aentries\x18\x04 \x01(\x03R\aentries\x12'\n" +
 	"\x0fmissing_entries\x18\x05 \x01(\x03R\x0emissingEntries\x12\x1f\n" +
 	"\vview_digest\x18\x06 \x01(\tR\n" +
-	"viewDigest\"S\n" +
+	"viewDigest\x12\x16\n" +
+	"\x06narrow\x18\a \x01(\bR\x06narrow\x12+\n" +
+	"\x11readable_prefixes\x18\b \x03(\tR\x10readablePrefixes\x12%\n" +
+	"\x0ewithheld_paths\x18\t \x01(\x03R\rwithheldPaths\x12!\n" +
+	"\ffull_readers\x18\n" +
+	" \x03(\tR\vfullReaders\"S\n" +
 	"\vShowRequest\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x14\n" +

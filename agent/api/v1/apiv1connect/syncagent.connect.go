@@ -661,7 +661,8 @@ type AgentClient interface {
 	// What was written ahead of time is hidden until it is due.
 	ResetClock(context.Context, *connect.Request[v1.ResetClockRequest]) (*connect.Response[v1.ResetClockResponse], error)
 	// Backup streams one state of the store: signed policies, blocks and the entries that the caller may read, compressed
-	// by zstd. Writes continue. syncagent restore-backup makes a store of it.
+	// by zstd. Writes continue. syncagent restore-backup makes a store of it. If values that the agent may read are damaged or
+	// have not arrived, an error follows the last message. The backup then has all other values.
 	Backup(context.Context, *connect.Request[v1.BackupRequest]) (*connect.ServerStreamForClient[v1.BackupResponse], error)
 }
 
@@ -836,7 +837,8 @@ type AgentHandler interface {
 	// What was written ahead of time is hidden until it is due.
 	ResetClock(context.Context, *connect.Request[v1.ResetClockRequest]) (*connect.Response[v1.ResetClockResponse], error)
 	// Backup streams one state of the store: signed policies, blocks and the entries that the caller may read, compressed
-	// by zstd. Writes continue. syncagent restore-backup makes a store of it.
+	// by zstd. Writes continue. syncagent restore-backup makes a store of it. If values that the agent may read are damaged or
+	// have not arrived, an error follows the last message. The backup then has all other values.
 	Backup(context.Context, *connect.Request[v1.BackupRequest], *connect.ServerStream[v1.BackupResponse]) error
 }
 
