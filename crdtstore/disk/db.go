@@ -86,7 +86,8 @@ func openWith(dir string, memtable int64, log *slog.Logger) (*DB, error) {
 	}
 	g.badger.Store(b)
 	db := &DB{
-		badger: b, buffers: buffersOf(b), pages: pagesOf(b), dir: dir, memtable: memtable, logs: logs{dir: dir, datasync: datasync}, last: b.MaxVersion(),
+		badger: b, buffers: buffersOf(b), pages: pagesOf(b), dir: dir, memtable: memtable, last: b.MaxVersion(),
+		logs:  logs{dir: dir, size: 2 * memtable, datasync: datasync},
 		guard: g, merging: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
 	if err := db.logs.open(); err != nil {

@@ -10,6 +10,7 @@
 //
 //   - A commit of any size is atomic, for views and over a crash (timestamps.go, split.go).
 //   - After Sync returned nil, everything committed before it survives a power cut (logs.go).
+//   - Sync writes only the pages that have changed (folios_linux.go).
 //   - Damage is an error that wraps ErrCorrupt. Open checks all tables and logs (table.go, logformat.go, unnamed.go). Later,
 //     reads and merges fail at a wrong checksum (guard.go). If the end of a block is overwritten, reads miss rows until a merge
 //     or Verify finds it: call Verify before you rely on a row being absent.

@@ -15,7 +15,7 @@ import (
 // unix.Mmap calls the kernel through a private variable, and mmap_linux.go says why this package has to come in between. A program
 // that embeds an agent chooses its own version of golang.org/x/sys, in which the variable may be gone or look different. So nothing is
 // written to it before its layout is verified. Without the hook a DB works, but a disk that fills to the last byte can end the
-// process, as a kill would. Open logs that.
+// process, as a kill would, and syncs write more than they must. Open logs that.
 
 type mmapFunc = func(addr, length uintptr, prot, flags, fd int, offset int64) (uintptr, error)
 

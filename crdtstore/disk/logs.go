@@ -22,6 +22,7 @@ import (
 // which costs as much as everything else.
 type logs struct {
 	dir      string
+	size     int64 // of a log while badger writes to it
 	datasync func(*os.File) error
 
 	mu     sync.Mutex
@@ -53,7 +54,7 @@ func (l *logs) open() error {
 }
 
 // prepare makes sure that a next log is ready. It fails if the disk is full.
-func (l *logs) prepare(size int64) error {
+func (l *logs) prepare() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.advance(); err != nil || l.next != nil {
@@ -63,7 +64,7 @@ func (l *logs) prepare(size int64) error {
 	if err != nil {
 		return err
 	}
-	if err := allocate(int(f.Fd()), size); isFull(err) {
+	if err := allocate(int(f.Fd()), l.size); isFull(err) {
 		return errors.Join(err, f.Close(), os.Remove(f.Name()))
 	}
 	l.next, l.number = f, l.number+1
@@ -107,7 +108,11 @@ func (l *logs) syncAll() error {
 		}
 	}
 	last := len(files) - 1
-	if last < 0 || files[last] == l.named {
+	if last < 0 {
+		return nil
+	}
+	dropReadAhead(files[last], l.size)
+	if files[last] == l.named {
 		return nil
 	}
 	if err := SyncDir(l.dir); err != nil { // the names of the new logs, which badger does not sync

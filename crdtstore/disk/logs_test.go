@@ -15,7 +15,7 @@ func TestG1_LogsThatWereFullAreSynced(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	var synced []string
-	l := logs{dir: dir, datasync: func(f *os.File) error {
+	l := logs{dir: dir, size: 1 << 20, datasync: func(f *os.File) error {
 		synced = append(synced, filepath.Base(f.Name()))
 		return nil
 	}}
@@ -39,7 +39,7 @@ func TestG1_LogsThatWereFullAreSynced(t *testing.T) {
 		{begin: 100_001, remove: 100_000, want: []string{"100000.mem", "100001.mem"}}, // it became a table
 		{want: []string{"100001.mem"}},
 	} {
-		if err := l.prepare(1 << 20); err != nil {
+		if err := l.prepare(); err != nil {
 			t.Fatal(err)
 		}
 		if step.begin > 0 {
@@ -58,7 +58,7 @@ func TestG1_LogsThatWereFullAreSynced(t *testing.T) {
 			t.Errorf("step %d: synced %q, want %q", i, synced, step.want)
 		}
 	}
-	if err := l.prepare(1 << 20); err != nil {
+	if err := l.prepare(); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.close(); err != nil {
@@ -78,7 +78,7 @@ func TestG1_FailedSyncIsNotForgotten(t *testing.T) {
 	}
 	lost := errors.New("lost a page")
 	answers := []error{nil, lost, nil}
-	l := logs{dir: dir, datasync: func(*os.File) error {
+	l := logs{dir: dir, size: 1 << 20, datasync: func(*os.File) error {
 		err := answers[0]
 		answers = answers[1:]
 		return err

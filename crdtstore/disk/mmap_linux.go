@@ -28,7 +28,7 @@ var guarded sync.Map
 func guardFiles(dir string) { guarded.Store(dir, nil) }
 
 func mmap(addr, length uintptr, prot, flags, fd int, offset int64) (uintptr, error) {
-	if prot&unix.PROT_WRITE == 0 || flags&unix.MAP_SHARED == 0 || !isNew(fd, int64(length)) {
+	if prot&unix.PROT_WRITE == 0 || flags&unix.MAP_SHARED == 0 {
 		return systemMmap(addr, length, prot, flags, fd, offset)
 	}
 	name, _ := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", fd))
@@ -36,14 +36,21 @@ func mmap(addr, length uintptr, prot, flags, fd int, offset int64) (uintptr, err
 	if _, ours := guarded.Load(dir); !ours { // other parts of the program may map files, too
 		return systemMmap(addr, length, prot, flags, fd, offset)
 	}
-	if filepath.Ext(file) == ".mem" || filepath.Ext(file) == ".vlog" || file == "DISCARD" {
+	isLog := filepath.Ext(file) == ".mem"
+	switch {
+	case !isNew(fd, int64(length)):
+	case isLog || filepath.Ext(file) == ".vlog" || file == "DISCARD":
 		if isFull(allocate(fd, int64(length))) {
 			return mapMemory(dir, length, prot, fd)
 		}
-	} else {
+	default:
 		waitingTables.await(dir, func() bool { return !isFull(allocate(fd, int64(length))) && !isFull(reserveManifest(dir)) })
 	}
-	return systemMmap(addr, length, prot, flags, fd, offset)
+	addr, err := systemMmap(addr, length, prot, flags, fd, offset)
+	if err == nil && isLog {
+		mapSinglePages(addr, length)
+	}
+	return addr, err
 }
 
 // isNew reports whether a file has neither content nor blocks yet.
@@ -162,6 +169,7 @@ func (l memoryLog) persist() error {
 	if _, err := systemMmap(l.addr, l.length, l.prot, unix.MAP_SHARED|unix.MAP_FIXED, l.file, 0); err != nil {
 		return err
 	}
+	mapSinglePages(l.addr, l.length)
 	return unix.Close(l.file)
 }
 

@@ -21,7 +21,7 @@ type Options struct {
 // So does any other, unless IsResourceError explains it, or it wraps ErrFull: badger has no error of its own for most damage.
 func Open(dir string, o Options) (*DB, error) {
 	if errNoHook != nil {
-		o.Log.Warn("this program was built with a version of golang.org/x/sys that the store does not know: it may be killed if its disk fills up", "reason", errNoHook)
+		o.Log.Warn("this program was built with a version of golang.org/x/sys that the store does not know: it writes more to its disk, and may be killed if that fills up", "reason", errNoHook)
 	}
 	if err := renameStrays(dir); err != nil {
 		return nil, err

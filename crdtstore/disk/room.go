@@ -46,7 +46,7 @@ func (db *DB) prepare() error {
 	if err := persistLogs(db.dir); err != nil {
 		return err
 	}
-	err := db.logs.prepare(2 * db.memtable)
+	err := db.logs.prepare()
 	if n := db.logs.number; n != db.log { // a memtable is full
 		db.log = n
 		db.buffers.forget()
