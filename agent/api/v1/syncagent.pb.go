@@ -637,7 +637,10 @@ type Entry struct {
 	// value already.
 	Repeats bool `protobuf:"varint,14,opt,name=repeats,proto3" json:"repeats,omitempty"`
 	// True only in history, beside dropped: the content has not arrived at this agent yet, and is being fetched.
-	Awaited       bool `protobuf:"varint,15,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	Awaited bool `protobuf:"varint,15,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	// Only for requests with the header Syncagent-Files or Syncagent-Renewals: when the value was last renewed. The version is then the
+	// first one that this agent saw with this value and mode. Absent: it has not seen a renewal.
+	Renewed       *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=renewed,proto3" json:"renewed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -775,6 +778,13 @@ func (x *Entry) GetAwaited() bool {
 		return x.Awaited
 	}
 	return false
+}
+
+func (x *Entry) GetRenewed() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Renewed
+	}
+	return nil
 }
 
 type PutRequest struct {
@@ -8249,7 +8259,9 @@ type WaitingValue struct {
 	// Empty: it was deleted.
 	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	// Of the value in the file now; empty: there is none.
-	Had           string `protobuf:"bytes,3,opt,name=had,proto3" json:"had,omitempty"`
+	Had string `protobuf:"bytes,3,opt,name=had,proto3" json:"had,omitempty"`
+	// Only between hosts, for a value with a TTL: the SHA-256 of its mode and bytes. Each host may know another version of a renewed value.
+	Content       []byte `protobuf:"bytes,10,opt,name=content,proto3" json:"content,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8303,6 +8315,13 @@ func (x *WaitingValue) GetHad() string {
 		return x.Had
 	}
 	return ""
+}
+
+func (x *WaitingValue) GetContent() []byte {
+	if x != nil {
+		return x.Content
+	}
+	return nil
 }
 
 // MirrorTurn says whether the change that waits may go live now.
@@ -9039,7 +9058,11 @@ type KnownResponse_Answer struct {
 	// Only for requests with the header Syncagent-Files: a rollout decides what the path shows, or has ended with that.
 	Rollout bool `protobuf:"varint,8,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	// Somebody told all hosts to take what the path shows, though waves or commands have stopped it.
-	Accepted      bool `protobuf:"varint,9,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	Accepted bool `protobuf:"varint,9,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	// Only with the header Syncagent-Files or Syncagent-Renewals, and only for a version that the agent has seen renewed: when its last
+	// renewal expires, and when that was written.
+	Expires       *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=expires,proto3" json:"expires,omitempty"`
+	Renewed       *timestamppb.Timestamp `protobuf:"bytes,21,opt,name=renewed,proto3" json:"renewed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9137,6 +9160,20 @@ func (x *KnownResponse_Answer) GetAccepted() bool {
 	return false
 }
 
+func (x *KnownResponse_Answer) GetExpires() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Expires
+	}
+	return nil
+}
+
+func (x *KnownResponse_Answer) GetRenewed() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Renewed
+	}
+	return nil
+}
+
 var file_agent_api_v1_syncagent_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.MethodOptions)(nil),
@@ -9171,7 +9208,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"\x06POLICY\x10\x02\x12\v\n" +
 	"\aCONTROL\x10\x03\x12\f\n" +
-	"\bREAD_ALL\x10\x04\"\x9f\x03\n" +
+	"\bREAD_ALL\x10\x04\"\xd5\x03\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
@@ -9188,7 +9225,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05large\x18\f \x01(\bR\x05large\x12\x19\n" +
 	"\blarge_id\x18\r \x01(\fR\alargeId\x12\x18\n" +
 	"\arepeats\x18\x0e \x01(\bR\arepeats\x12\x18\n" +
-	"\aawaited\x18\x0f \x01(\bR\aawaitedB\a\n" +
+	"\aawaited\x18\x0f \x01(\bR\aawaited\x124\n" +
+	"\arenewed\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\arenewedB\a\n" +
 	"\x05_modeB\b\n" +
 	"\x06_value\"\xd4\x02\n" +
 	"\n" +
@@ -9248,9 +9286,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bversions\x18\x01 \x03(\v2\".syncagent.v1.KnownRequest.VersionR\bversions\x1a7\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\xd8\x02\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\xc4\x03\n" +
 	"\rKnownResponse\x12<\n" +
-	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1a\x88\x02\n" +
+	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1a\xf4\x02\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\bR\x05known\x12-\n" +
 	"\adeleted\x18\x02 \x01(\v2\x13.syncagent.v1.EntryR\adeleted\x12\x1c\n" +
@@ -9261,7 +9299,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aexpired\x18\x06 \x01(\bR\aexpired\x12\x18\n" +
 	"\arevoked\x18\a \x01(\bR\arevoked\x12\x18\n" +
 	"\arollout\x18\b \x01(\bR\arollout\x12\x1a\n" +
-	"\baccepted\x18\t \x01(\bR\baccepted\"\xfd\x01\n" +
+	"\baccepted\x18\t \x01(\bR\baccepted\x124\n" +
+	"\aexpires\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x124\n" +
+	"\arenewed\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampR\arenewed\"\xfd\x01\n" +
 	"\vWaitRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -9798,11 +9838,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"try_result\x18\x18 \x01(\rR\ttryResult\"'\n" +
 	"\x11MirrorPreparation\x12\x12\n" +
-	"\x04fill\x18\x01 \x03(\tR\x04fill\"N\n" +
+	"\x04fill\x18\x01 \x03(\tR\x04fill\"h\n" +
 	"\fWaitingValue\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
-	"\x03had\x18\x03 \x01(\tR\x03had\"F\n" +
+	"\x03had\x18\x03 \x01(\tR\x03had\x12\x18\n" +
+	"\acontent\x18\n" +
+	" \x01(\fR\acontent\"F\n" +
 	"\n" +
 	"MirrorTurn\x12\x12\n" +
 	"\x04take\x18\x01 \x01(\bR\x04take\x12\x12\n" +
@@ -10102,188 +10144,191 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	7,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
 	128, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	128, // 2: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	129, // 3: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	11,  // 4: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
-	12,  // 5: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
-	13,  // 6: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
-	14,  // 7: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
-	18,  // 8: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
-	15,  // 9: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	98,  // 10: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
-	10,  // 11: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	125, // 12: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	126, // 13: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	127, // 14: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	129, // 15: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
-	0,   // 16: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
-	25,  // 17: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
-	0,   // 18: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	129, // 19: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	25,  // 20: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	103, // 21: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	32,  // 22: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	10,  // 23: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
-	10,  // 24: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	41,  // 25: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
-	1,   // 26: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	10,  // 27: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	50,  // 28: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	51,  // 29: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	52,  // 30: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	53,  // 31: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	49,  // 32: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	44,  // 33: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	128, // 34: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	44,  // 35: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	128, // 36: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	51,  // 37: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	129, // 38: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	128, // 39: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	78,  // 40: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	81,  // 41: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	79,  // 42: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	80,  // 43: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	86,  // 44: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	81,  // 45: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	128, // 46: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	94,  // 47: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	93,  // 48: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	89,  // 49: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	90,  // 50: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	91,  // 51: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	92,  // 52: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	92,  // 53: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	93,  // 54: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	10,  // 55: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	10,  // 56: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	128, // 57: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	97,  // 58: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	10,  // 59: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	101, // 60: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	2,   // 61: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	3,   // 62: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	11,  // 63: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	31,  // 64: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	103, // 65: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	10,  // 66: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	129, // 67: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	108, // 68: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	5,   // 69: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	109, // 70: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	4,   // 71: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	50,  // 72: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	124, // 73: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	111, // 74: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	115, // 75: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	8,   // 76: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	112, // 77: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	115, // 78: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	52,  // 79: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	53,  // 80: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	121, // 81: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	119, // 82: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	115, // 83: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	115, // 84: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	114, // 85: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	115, // 86: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	120, // 87: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	118, // 88: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	116, // 89: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	115, // 90: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	60,  // 91: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	61,  // 92: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	98,  // 93: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	124, // 94: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	128, // 95: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	10,  // 96: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	130, // 97: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	9,   // 98: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	11,  // 99: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	33,  // 100: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	35,  // 101: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	37,  // 102: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	12,  // 103: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	14,  // 104: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	39,  // 105: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	19,  // 106: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	23,  // 107: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	28,  // 108: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	29,  // 109: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	31,  // 110: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	102, // 111: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	104, // 112: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	26,  // 113: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	21,  // 114: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	42,  // 115: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	54,  // 116: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	56,  // 117: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	58,  // 118: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	64,  // 119: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	68,  // 120: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	62,  // 121: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	99,  // 122: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	70,  // 123: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	72,  // 124: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	74,  // 125: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	60,  // 126: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	113, // 127: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	16,  // 128: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	45,  // 129: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	47,  // 130: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	106, // 131: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	122, // 132: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	66,  // 133: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	76,  // 134: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	82,  // 135: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	84,  // 136: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	87,  // 137: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	95,  // 138: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	15,  // 139: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	34,  // 140: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	36,  // 141: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	38,  // 142: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	15,  // 143: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	15,  // 144: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	40,  // 145: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	20,  // 146: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	24,  // 147: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	15,  // 148: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	30,  // 149: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	15,  // 150: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	15,  // 151: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	105, // 152: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	27,  // 153: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	22,  // 154: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	43,  // 155: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	55,  // 156: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	57,  // 157: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	59,  // 158: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	65,  // 159: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	69,  // 160: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	63,  // 161: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	100, // 162: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	71,  // 163: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	73,  // 164: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	75,  // 165: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	61,  // 166: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	117, // 167: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	17,  // 168: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	46,  // 169: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	48,  // 170: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	107, // 171: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	123, // 172: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	67,  // 173: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	77,  // 174: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	83,  // 175: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	85,  // 176: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	88,  // 177: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	96,  // 178: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	139, // [139:179] is the sub-list for method output_type
-	99,  // [99:139] is the sub-list for method input_type
-	98,  // [98:99] is the sub-list for extension type_name
-	97,  // [97:98] is the sub-list for extension extendee
-	0,   // [0:97] is the sub-list for field type_name
+	128, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	128, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	129, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	11,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
+	12,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
+	13,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
+	14,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
+	18,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
+	15,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
+	98,  // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	10,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
+	125, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	126, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	127, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	129, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	0,   // 17: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
+	25,  // 18: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
+	0,   // 19: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
+	129, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	25,  // 21: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	103, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	32,  // 23: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	10,  // 24: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	10,  // 25: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	41,  // 26: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	1,   // 27: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
+	10,  // 28: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	50,  // 29: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	51,  // 30: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	52,  // 31: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	53,  // 32: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	49,  // 33: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	44,  // 34: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	128, // 35: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	44,  // 36: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	128, // 37: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	51,  // 38: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	129, // 39: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	128, // 40: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	78,  // 41: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	81,  // 42: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	79,  // 43: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	80,  // 44: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	86,  // 45: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	81,  // 46: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	128, // 47: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	94,  // 48: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	93,  // 49: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	89,  // 50: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	90,  // 51: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	91,  // 52: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	92,  // 53: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	92,  // 54: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	93,  // 55: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	10,  // 56: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	10,  // 57: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	128, // 58: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	97,  // 59: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	10,  // 60: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	101, // 61: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	2,   // 62: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	3,   // 63: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	11,  // 64: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	31,  // 65: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	103, // 66: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	10,  // 67: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	129, // 68: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	108, // 69: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	5,   // 70: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	109, // 71: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	4,   // 72: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	50,  // 73: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	124, // 74: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	111, // 75: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	115, // 76: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	8,   // 77: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	112, // 78: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	115, // 79: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	52,  // 80: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	53,  // 81: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	121, // 82: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	119, // 83: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	115, // 84: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	115, // 85: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	114, // 86: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	115, // 87: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	120, // 88: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	118, // 89: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	116, // 90: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	115, // 91: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	60,  // 92: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	61,  // 93: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	98,  // 94: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	124, // 95: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	128, // 96: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	10,  // 97: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	128, // 98: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	128, // 99: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	130, // 100: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	9,   // 101: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	11,  // 102: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	33,  // 103: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	35,  // 104: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	37,  // 105: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	12,  // 106: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	14,  // 107: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	39,  // 108: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	19,  // 109: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	23,  // 110: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	28,  // 111: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	29,  // 112: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	31,  // 113: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	102, // 114: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	104, // 115: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	26,  // 116: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	21,  // 117: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	42,  // 118: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	54,  // 119: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	56,  // 120: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	58,  // 121: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	64,  // 122: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	68,  // 123: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	62,  // 124: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	99,  // 125: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	70,  // 126: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	72,  // 127: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	74,  // 128: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	60,  // 129: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	113, // 130: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	16,  // 131: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	45,  // 132: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	47,  // 133: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	106, // 134: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	122, // 135: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	66,  // 136: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	76,  // 137: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	82,  // 138: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	84,  // 139: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	87,  // 140: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	95,  // 141: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	15,  // 142: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	34,  // 143: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	36,  // 144: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	38,  // 145: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	15,  // 146: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	15,  // 147: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	40,  // 148: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	20,  // 149: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	24,  // 150: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	15,  // 151: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	30,  // 152: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	15,  // 153: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	15,  // 154: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	105, // 155: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	27,  // 156: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	22,  // 157: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	43,  // 158: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	55,  // 159: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	57,  // 160: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	59,  // 161: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	65,  // 162: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	69,  // 163: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	63,  // 164: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	100, // 165: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	71,  // 166: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	73,  // 167: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	75,  // 168: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	61,  // 169: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	117, // 170: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	17,  // 171: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	46,  // 172: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	48,  // 173: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	107, // 174: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	123, // 175: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	67,  // 176: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	77,  // 177: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	83,  // 178: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	85,  // 179: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	88,  // 180: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	96,  // 181: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	142, // [142:182] is the sub-list for method output_type
+	102, // [102:142] is the sub-list for method input_type
+	101, // [101:102] is the sub-list for extension type_name
+	100, // [100:101] is the sub-list for extension extendee
+	0,   // [0:100] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
