@@ -35,7 +35,7 @@ const quickExit = "atexit_sleep_ms=0"
 func TestMain(m *testing.M) {
 	_ = os.Setenv("GORACE", quickExit) // for the commands that tests run
 	_ = userfile.Umask()               // later, other tests would make files with the mask that it sets
-	testscript.Main(m, map[string]func(){"syncagent": main, "withoutfamily": withoutFamily})
+	testscript.Main(m, map[string]func(){"syncagent": main, "runner": runnerMain, "withoutfamily": withoutFamily})
 }
 
 // TestScripts runs testdata/script/*.txtar, which describe the behaviour of the command line.
@@ -43,7 +43,7 @@ func TestScripts(t *testing.T) {
 	if err := built(); err != nil {
 		t.Fatal(err)
 	}
-	scripts, err := filepath.Abs("testdata/script") // runHere changes the working directory
+	scripts, err := filepath.Abs("testdata/script")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,6 +65,7 @@ func TestScripts(t *testing.T) {
 			"exchange":   exchange,
 		},
 		Setup: func(env *testscript.Env) error {
+			env.Values[runnerKey{}] = &runner{}
 			// A script sees no configuration of the machine it runs on.
 			env.Setenv("XDG_CONFIG_HOME", env.WorkDir+"/.config")
 			env.Setenv("XDG_STATE_HOME", env.WorkDir+"/.state")

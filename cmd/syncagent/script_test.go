@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,57 +17,13 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
-	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 
-	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/crdtstore/record"
 )
-
-// here serialises the commands that run within this process, as they use its working directory and environment.
-var here sync.Mutex
-
-// variables are the environment variables that the program reads.
-var variables = sync.OnceValue(func() []string {
-	names := []string{"HOME", "SOURCE_DATE_EPOCH", "XDG_CONFIG_HOME", "XDG_RUNTIME_DIR", "XDG_STATE_HOME"}
-	for _, key := range config.SettingKeys() {
-		names = append(names, config.EnvName(key))
-	}
-	for _, cmd := range cli.AllCommands(program().Root()) {
-		_ = cmd.ParseFlags(nil) // adds the global flags
-		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, cli.VariableOf(cmd, f)) })
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-})
-
-// runHere runs a command line of the program within this process, and returns its exit code and output. A short command
-// spends most of its time on the start of a process, above all with the race detector. Commands that wait, take signals or
-// standard input need a process of their own: exec syncagent.
-func runHere(ts *testscript.TestScript, args []string) (code int, stdout, stderr bytes.Buffer) {
-	here.Lock()
-	defer here.Unlock()
-	set := func(name, value string) {
-		if value == "" {
-			ts.Check(os.Unsetenv(name))
-		} else {
-			ts.Check(os.Setenv(name, value))
-		}
-	}
-	for _, name := range variables() {
-		defer set(name, os.Getenv(name))
-		set(name, ts.Getenv(name))
-	}
-	dir, err := os.Getwd()
-	ts.Check(err)
-	ts.Check(os.Chdir(ts.MkAbs(".")))
-	defer func() { ts.Check(os.Chdir(dir)) }()
-	code = program().Run(context.Background(), args, strings.NewReader(""), &stdout, &stderr)
-	return code, stdout, stderr
-}
 
 // result is what a command came to. Show makes its output that of the script command.
 type result struct {
@@ -78,13 +32,13 @@ type result struct {
 	show   func()
 }
 
-// try runs a command: `syncagent` within this process, `exec COMMAND` and all others as a process.
+// try runs a command: `syncagent` in the script's runner, `exec COMMAND` and all others as a process.
 func try(ts *testscript.TestScript, command []string) result {
 	if command[0] == "syncagent" {
-		code, stdout, stderr := runHere(ts, command[1:])
-		return result{code, stdout.String(), func() {
-			_, _ = stdout.WriteTo(ts.Stdout())
-			_, _ = stderr.WriteTo(ts.Stderr())
+		a := ts.Value(runnerKey{}).(*runner).run(ts, command[1:])
+		return result{a.Code, a.Stdout, func() {
+			fmt.Fprint(ts.Stdout(), a.Stdout)
+			fmt.Fprint(ts.Stderr(), a.Stderr)
 		}}
 	}
 	if command[0] == "exec" {
@@ -101,7 +55,7 @@ func try(ts *testscript.TestScript, command []string) result {
 	return r
 }
 
-// call syncagent ARGS... runs the program within this process, which is much faster than exec: see runHere.
+// call syncagent ARGS... runs the program in the script's runner, which is much faster than exec.
 func call(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) < 2 || args[0] != "syncagent" {
 		ts.Fatalf("usage: call syncagent ARGS...")
