@@ -1603,7 +1603,7 @@ type WaitRequest struct {
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// The write's version; with an index it is that of the path.
 	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	// Number of agents, this one among them. 0: hosts, or else all members that may read one of the paths, but for invited
+	// Number of agents that hold each path and stay, this one among them. 0: hosts, or else all members that may read one of the paths, but for invited
 	// ones that have stopped.
 	Agents int32 `protobuf:"varint,3,opt,name=agents,proto3" json:"agents,omitempty"`
 	// At most 10 minutes; absent: 10 seconds.
