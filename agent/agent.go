@@ -36,6 +36,9 @@ import (
 	"syncagent/p2p"
 )
 
+// backupWait is how long a backup waits for a value whose block is here. A host that has the value sends it well within this time.
+const backupWait = 5 * time.Second
+
 // guardInterval is how often the guards of package alarm look.
 const guardInterval = 5 * time.Second
 
@@ -219,7 +222,8 @@ func (r *running) openStore() error {
 		Name: c.AgentName(), Invitation: invitation,
 		Dir: c.DataDir, Network: a.network, Key: a.key, Admins: a.admins, AdminsFixed: c.AdminsFixed, MinSerial: minSerial, MinHash: minHash,
 		History: time.Duration(c.Store.History), Deletes: time.Duration(c.Store.Deletes), MinFree: uint64(c.Store.MinFree), PeerOrigins: c.Limits.PeerOrigins,
-		Log: a.log.With("part", "store"), Alarm: alarms.Set, OnDamage: alarms.RowsDamaged,
+		BackupWait: backupWait,
+		Log:        a.log.With("part", "store"), Alarm: alarms.Set, OnDamage: alarms.RowsDamaged,
 		// The store calls these while Run serves, when node is set.
 		OnCommit: func(blocks []record.Outgoing) {
 			for _, b := range blocks {

@@ -64,6 +64,8 @@ type BackupHead struct {
 	Missing    int       `json:"missing,omitempty"` // entries that the agent itself lacked
 	ViewDigest string    `json:"view_digest"`
 	Peers      string    `json:"peers,omitempty"` // the file peers of data_dir: signed addresses, to find hosts that come back
+
+	Coverage *Coverage `json:"coverage,omitempty"`
 }
 
 // viewHead is what the view depends on, beside the contents of the backup. Earlier releases neither write nor read it.
@@ -89,9 +91,10 @@ const (
 // are for members only. Progress may be nil; it is called with the number of blocks written.
 //
 // Backup verifies that every value that is shown was written. If one is damaged, the backup has all others and a note on that one,
-// and the error wraps ErrIncomplete.
+// and the error wraps ErrIncomplete. Values that are not shown, for lack of rights or because they have not arrived, are no error:
+// the head has them in Coverage.
 func (s *Store) Backup(ctx context.Context, reader record.PublicKey, head BackupHead, w io.Writer, progress func(done, total int64)) (BackupHead, error) {
-	n, err := s.judgedSnapshot(ctx)
+	n, coverage, err := s.coveredSnapshot(ctx, reader)
 	if err != nil {
 		return head, err
 	}
@@ -107,7 +110,7 @@ func (s *Store) Backup(ctx context.Context, reader record.PublicKey, head Backup
 		return head, err
 	}
 	head.Network, head.PeerID, head.Time = s.network.String(), s.self.String(), s.AgentTime().UTC()
-	head.Blocks, head.Missing = int64(n.counters.Blocks), s.loop.Wants.Len()
+	head.Blocks, head.Missing, head.Coverage = int64(n.counters.Blocks), s.loop.Wants.Len(), coverage
 	b := &backup{
 		s: s, n: n, reader: reader, w: w, sum: sha256.New(),
 		chunks: map[chunks.Ref]bool{}, unlisted: map[record.ID]bool{}, seed: maphash.MakeSeed(),
@@ -190,6 +193,9 @@ func (b *backup) head(head *BackupHead) error {
 	head.ViewDigest = hex.EncodeToString(digest[:])
 	full.BackupHead = *head
 	text, err := json.Marshal(full)
+	if len(text) > maxBackupFrame {
+		return fmt.Errorf("back up: the head has %d bytes, and the limit is %d; back up on a host that may read everything", len(text), maxBackupFrame)
+	}
 	b.frame(frameHead, text)
 	return err
 }

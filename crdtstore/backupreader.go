@@ -33,6 +33,9 @@ type BackupReader struct {
 	// Progress, if set, is called with the number of blocks read so far.
 	Progress func(blocks int64)
 
+	// DropNothing makes Restore fail with ErrWouldDrop rather than leave out a value that the backup holds.
+	DropNothing bool
+
 	// Omitted lists what the agent showed and a restore does not, ordered by path. Check and Restore set it. Check knows nothing of the
 	// host that will restore, and so of its rights.
 	Omitted []Omission

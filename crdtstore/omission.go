@@ -14,6 +14,9 @@ import (
 // than expiry or the right to read. Everything else is there: the backup is written, or the store is in place.
 var ErrIncomplete = errors.New("values that the agent showed are left out")
 
+// ErrWouldDrop means that a restore was not made, because the new store would not keep values that the backup holds.
+var ErrWouldDrop = errors.New("this host would drop values that the backup holds")
+
 // Omission is a value that the agent showed when it made a backup, and that a restore does not show.
 type Omission struct {
 	Path   string // empty if the backup does not tell it
@@ -49,6 +52,11 @@ var omissionTexts = map[OmissionReason]string{
 
 // Expected reports whether the value is left out by expiry or the right to read, and not by a fault.
 func (o Omission) Expected() bool { return o.Reason == OmittedExpired || o.Reason == OmittedUnreadable }
+
+// Dropped reports whether the backup holds the value, and the restored store does not keep it.
+func (o Omission) Dropped() bool {
+	return o.Reason == OmittedUnreadable || o.Reason == OmittedNotAllowed || o.Reason == OmittedNotTaken
+}
 
 // Name returns the path, or what is known of it.
 func (o Omission) Name() string {
@@ -159,14 +167,14 @@ func (n *Snapshot) whyOmitted(v *audit.Value) (OmissionReason, error) {
 	switch {
 	case err != nil:
 		return "", err
+	case v.Visible && expired(v, n.now):
+		return OmittedExpired, nil
 	case !n.policy.MayRead(n.s.self, tags):
 		return OmittedUnreadable, nil
 	case slot != nil && !n.may(slot):
 		return OmittedNotAllowed, nil
 	case !n.rules().Due(v.Version()):
 		return OmittedNotDue, nil
-	case v.Visible && expired(v, n.now):
-		return OmittedExpired, nil
 	case v.Damaged:
 		return OmittedDamaged, nil
 	}

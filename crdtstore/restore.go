@@ -2,6 +2,7 @@ package crdtstore
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"syncagent/acl"
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/apply"
@@ -66,6 +68,9 @@ func Restore(ctx context.Context, o Options, b *BackupReader, policies ...[]byte
 	if err := errors.Join(err, s.Close()); err != nil {
 		return Restored{}, err
 	}
+	if b.DropNothing && slices.ContainsFunc(b.Omitted, Omission.Dropped) {
+		return Restored{}, ErrWouldDrop
+	}
 	if err := atomicfile.Write(filepath.Join(o.Dir, "peers"), []byte(b.Head.Peers), 0o600); err != nil {
 		return Restored{}, err
 	}
@@ -88,6 +93,46 @@ func Restore(ctx context.Context, o Options, b *BackupReader, policies ...[]byte
 		return out, err
 	}
 	return out, Incomplete(b.Omitted)
+}
+
+// Unpack returns a store in o.Dir that shows all that the maker of the backup showed, whatever this host may read. The store is only
+// for reading, so it needs no o.Key. Without o.Admins, it trusts the admins that the backup names. b.Omitted says what it lacks.
+func Unpack(ctx context.Context, o Options, b *BackupReader) (*Store, error) {
+	maker, err := b.maker(o.Network, o.Admins)
+	if err != nil {
+		return nil, err
+	}
+	if len(o.Admins) == 0 && len(maker.Texts) == 0 {
+		return nil, fmt.Errorf("%w: it has no signed policy", ErrBackup)
+	}
+	if len(o.Admins) == 0 {
+		o.Admins, o.AdminsFixed = b.claimedAdmins(maker.Texts), true
+	}
+	o.as = maker.Self
+	_, o.Key, err = ed25519.GenerateKey(nil)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := Restore(ctx, o, b); err != nil && !errors.Is(err, ErrIncomplete) {
+		return nil, err
+	}
+	return Open(o)
+}
+
+// claimedAdmins returns the admins that the head names or, in a backup of an earlier release, all who signed one of the texts.
+func (b *BackupReader) claimedAdmins(texts []*acl.Signed) []record.PublicKey {
+	admins, err := acl.ParsePeerIDs(b.view.Admins)
+	if err == nil && len(admins) > 0 {
+		return admins
+	}
+	for _, text := range texts {
+		for _, signature := range text.Signatures {
+			if !slices.Contains(admins, signature.Admin) {
+				admins = append(admins, signature.Admin)
+			}
+		}
+	}
+	return admins
 }
 
 // ownAs sets the owner of a tree to that of a directory: root restores, but another user runs the agent.

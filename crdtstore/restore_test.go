@@ -52,13 +52,14 @@ func (n *testNet) restore(name string, file []byte) restoration {
 	return out
 }
 
-// asReleased returns a backup as earlier releases made it: without what the head says of the view, and without notes on damage.
+// asReleased returns a backup as earlier releases made it: without what the head says of the view and of its coverage, and without notes on damage.
 func asReleased(t *testing.T, file []byte) []byte {
 	t.Helper()
 	r, err := ReadBackup(bytes.NewReader(file))
 	if err != nil {
 		t.Fatal(err)
 	}
+	r.Head.Coverage = nil
 	head, err := json.Marshal(r.Head)
 	if err != nil {
 		t.Fatal(err)

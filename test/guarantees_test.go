@@ -2,6 +2,7 @@ package test
 
 import (
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"regexp"
@@ -28,8 +29,8 @@ var (
 	guarantee = regexp.MustCompile(`(?ms)^- \*\*(G[0-9]+)\*\* (.*?)\n(?:- \*\*G|\n)`)
 )
 
-// checkGuarantees holds ARCHITECTURE.md to the tests: it states G1 to G12, the tests that it names below a guarantee
-// exist and bear its number, and a guarantee that has tests names at least one.
+// checkGuarantees holds ARCHITECTURE.md to the tests: it states every guarantee whose number a test bears, and names at least one of
+// these tests. The tests that it names below a guarantee exist and bear its number.
 func checkGuarantees(tree fs.FS) (faults []string, err error) {
 	text, err := fs.ReadFile(tree, "ARCHITECTURE.md")
 	if err != nil {
@@ -48,7 +49,12 @@ func checkGuarantees(tree fs.FS) (faults []string, err error) {
 		stated[rest[m[2]:m[3]]] = rest[m[4]:m[5]]
 		rest = rest[m[5]:]
 	}
-	for _, g := range strings.Fields("G1 G2 G3 G4 G5 G6 G7 G8 G9 G10 G11 G12") {
+	all := slices.Collect(maps.Keys(stated))
+	for _, name := range exist {
+		all = append(all, numbers(name)...)
+	}
+	slices.Sort(all)
+	for _, g := range slices.Compact(all) {
 		if stated[g] == "" {
 			faults = append(faults, g+" is not stated")
 			continue
@@ -62,9 +68,8 @@ func checkGuarantees(tree fs.FS) (faults []string, err error) {
 				faults = append(faults, name+" is named and does not exist")
 			}
 		}
-		tested := slices.ContainsFunc(exist, func(name string) bool { return slices.Contains(numbers(name), g) })
-		if tested && len(named) == 0 {
-			faults = append(faults, g+" has tests and names none")
+		if len(named) == 0 {
+			faults = append(faults, g+" names no test")
 		}
 	}
 	return faults, nil
@@ -109,24 +114,20 @@ func guaranteeTests(tree fs.FS) (names []string, err error) {
 }
 
 func TestGuaranteesReports(t *testing.T) {
-	var all strings.Builder
-	for _, g := range strings.Fields("1 2 3 4 5 6 7 8 9 10 11 12") {
-		all.WriteString("- **G" + g + "** Promise.\n")
-	}
-	good := all.String() + "\nEnd.\n"
-	const test = "package a\n\nfunc TestG3_LastWins(t *testing.T) {}\n"
+	const test = "func TestG3_LastWins(t *testing.T) {}\n"
+	const good = "- **G3** Promise.\n  Held by `TestG3_LastWins`.\n"
 	for name, tc := range map[string]struct{ text, src, want string }{
-		"all stated, none tested":    {good, "", ""},
-		"named and there":            {strings.Replace(good, "**G3** Promise.", "**G3** Promise.\n  Held by `TestG3_LastWins`.", 1), test, ""},
-		"one not stated":             {strings.Replace(good, "**G7**", "**G13**", 1), "", "G7 is not stated"},
-		"named and not there":        {strings.Replace(good, "**G3** Promise.", "**G3** Promise. TestG3_Other", 1), "", "TestG3_Other is named and does not exist"},
-		"there and none named":       {good, test, "G3 has tests and names none"},
-		"two numbers":                {strings.Replace(good, "**G9** Promise.", "**G9** TestG3_G9_Both", 1), "func TestG3_G9_Both(", "G3 has tests and names none"},
-		"named below another number": {strings.Replace(good, "**G1** Promise.", "**G1** TestG3_LastWins", 1), test, "G1 is held by TestG3_LastWins"},
+		"named and there":            {good, test, ""},
+		"tested and not stated":      {good, test + "func TestG15_Restore(", "G15 is not stated"},
+		"stated and not tested":      {good + "- **G4** Promise.\n", test, "G4 names no test"},
+		"named and not there":        {"- **G3** Promise. TestG3_Other\n", test, "TestG3_Other is named and does not exist"},
+		"there and none named":       {"- **G3** Promise.\n", test, "G3 names no test"},
+		"two numbers":                {"- **G9** TestG3_G9_Both\n", "func TestG3_G9_Both(", "G3 is not stated"},
+		"named below another number": {good + "- **G1** TestG3_LastWins\n", test, "G1 is held by TestG3_LastWins"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			faults, err := checkGuarantees(fstest.MapFS{
-				"ARCHITECTURE.md": {Data: []byte(tc.text)},
+				"ARCHITECTURE.md": {Data: []byte(tc.text + "\nEnd.\n")},
 				"a/a_test.go":     {Data: []byte(tc.src)},
 			})
 			if err != nil {

@@ -1,11 +1,12 @@
 // Package backup reads backups of a store, and makes a store of them.
 //
-// Open reads the beginning of a backup. Check verifies all of it, List shows what an agent would have shown when it was made, and
+// Open reads the beginning of a backup. Check verifies all of it, List shows all values that it holds, and
 // Restore fills the empty data directory of an agent that does not run. One Backup can be read once, by one of the three. They
 // take as long as the backup is, and keep some 200 bytes for each entry in memory; List needs room on a disk.
 //
 // All three verify that the result is what the agent showed (G15). Omitted lists the differences. If one has another reason than
-// expiry or rights, they do all the rest, and return an error that wraps ErrIncomplete.
+// expiry or rights, they do all the rest, and return an error that wraps ErrIncomplete. What the agent did not show, for lack of rights
+// or because it had not arrived, is in Head.Coverage.
 //
 // A restore has nobody to ask. So it reads first what admits invited hosts, takes replaced blocks, and shows a write without a
 // part that the backup lacks if the agent did. The restored host is admitted first, because an agent keeps nothing that it may not
@@ -41,6 +42,9 @@ type Omission = crdtstore.Omission
 // ErrIncomplete means that values are left out for another reason than expiry or rights.
 var ErrIncomplete = crdtstore.ErrIncomplete
 
+// ErrWouldDrop means that Restore has changed nothing, because of DropNothing.
+var ErrWouldDrop = crdtstore.ErrWouldDrop
+
 // Backup is a backup that is being read. It can be read once: by Check or by Restore.
 type Backup struct {
 	Head   crdtstore.BackupHead
@@ -67,6 +71,21 @@ func Open(r io.Reader) (*Backup, error) {
 
 // OnProgress has fn called with the number of blocks that were read, while Check or Restore run.
 func (b *Backup) OnProgress(fn func(blocks int64)) { b.reader.Progress = fn }
+
+// DropNothing makes Restore fail with ErrWouldDrop rather than leave out a value that the backup holds. Omitted then lists these.
+func (b *Backup) DropNothing() { b.reader.DropNothing = true }
+
+// Lacks reports whether values at or below a prefix may not have arrived at the agent that made the backup.
+func (b *Backup) Lacks(prefix string) bool {
+	network, err := record.ParseNetworkID(b.Head.Network)
+	return err != nil || b.Head.Coverage.Lacks(network, prefix)
+}
+
+// TrustedBy reports whether the backup is of the network of c, and has a policy that an admin of c signed.
+func (b *Backup) TrustedBy(c config.Config) bool {
+	policy, err := b.Policy(c)
+	return err == nil && policy != nil && c.Network == b.Head.Network
+}
 
 // Omitted returns what is left out, after Check, Restore or List. After List it has only what concerns the prefix.
 func (b *Backup) Omitted() []Omission { return b.reader.Omitted }
@@ -145,9 +164,10 @@ func restoreOptions(c config.Config) (crdtstore.Options, error) {
 	}, err
 }
 
-// List calls fn for every entry at and below prefix as the agent that c configures would have shown it when the backup
-// was made, with its value to read before fn returns. It needs room for a store in the directory for temporary files, or in
-// the data directory if there is no other, as in a container image.
+// List calls fn for every entry at and below prefix that the agent showed when it made the backup, with its value to read before fn
+// returns. The rights of this host do not matter. Unless TrustedBy(c), the backup is verified only against the admins that it names
+// itself. List needs room for a store in the directory for temporary files, or in the data directory if there is no other, as in a
+// container image.
 func (b *Backup) List(ctx context.Context, c config.Config, prefix string, fn func(*apiv1.Entry, io.Reader) error) error {
 	const name = "syncagent-backup-"
 	dir, err := os.MkdirTemp("", name)
@@ -160,22 +180,14 @@ func (b *Backup) List(ctx context.Context, c config.Config, prefix string, fn fu
 		}
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // it is temporary
-	o, err := restoreOptions(c)
+	s, err := b.unpack(ctx, c, dir)
 	if err != nil {
-		return err
-	}
-	o.Dir = dir
-	if _, err := crdtstore.Restore(ctx, o, b.reader); err != nil && !errors.Is(err, ErrIncomplete) {
 		return restoreError(err, dir)
 	}
+	defer s.Close() //nolint:errcheck // only read
 	b.reader.Omitted = slices.DeleteFunc(b.reader.Omitted, func(o Omission) bool {
 		return o.Path != "" && (!record.Covers(prefix, o.Path) || record.Reserved(o.Path) || record.HiddenBelow(prefix, o.Path))
 	})
-	s, err := crdtstore.Open(o)
-	if err != nil {
-		return err
-	}
-	defer s.Close() //nolint:errcheck // only read
 	n, err := s.Snapshot()
 	if err != nil {
 		return err
@@ -192,6 +204,22 @@ func (b *Backup) List(ctx context.Context, c config.Config, prefix string, fn fu
 	return cmp.Or(err, restoreError(crdtstore.Incomplete(b.reader.Omitted), dir))
 }
 
+func (b *Backup) unpack(ctx context.Context, c config.Config, dir string) (*crdtstore.Store, error) {
+	network, err := record.ParseNetworkID(b.Head.Network)
+	if err != nil {
+		return nil, fmt.Errorf("%w: head: %w", crdtstore.ErrBackup, err)
+	}
+	o := crdtstore.Options{Dir: dir, Network: network, MinFree: uint64(c.Store.MinFree)}
+	if b.TrustedBy(c) {
+		o.AdminsFixed = c.AdminsFixed
+		_, o.Admins, err = c.Trust()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return crdtstore.Unpack(ctx, o, b.reader)
+}
+
 // restoreError returns an error with a code and a hint.
 func restoreError(err error, dataDir string) error {
 	if err == nil {
@@ -203,6 +231,8 @@ func restoreError(err error, dataDir string) error {
 		e.Code, e.Hint = api.CodeBadBackup, "use another copy, or an older backup; nothing was changed"
 	case errors.Is(err, ErrIncomplete):
 		e.Code, e.Hint = api.CodeCorrupt, "all other values are there; another backup may have these"
+	case errors.Is(err, ErrWouldDrop):
+		e.Code, e.Hint = api.CodePrecondition, "restore on a host that may read them; nothing was changed"
 	case errors.Is(err, crdtstore.ErrNotEmpty):
 		e.Code, e.Hint = api.CodeInUse, "a backup becomes a new store: set data_dir to an empty directory. Keep "+dataDir+
 			": it may hold the only copy of newer values"

@@ -52,10 +52,24 @@ func (s *service) Backup(ctx context.Context, _ *connect.Request[apiv1.BackupReq
 	if err != nil {
 		return err
 	}
+	c := head.Coverage
 	err = stream.Send(&apiv1.BackupResponse{
-		BlocksDone: head.Blocks, Blocks: head.Blocks, Entries: head.Entries, MissingEntries: int64(head.Missing), ViewDigest: head.ViewDigest,
+		BlocksDone: head.Blocks, Blocks: head.Blocks, Entries: head.Entries, MissingEntries: c.Lacking, ViewDigest: head.ViewDigest,
+		Narrow: c.Narrow, ReadablePrefixes: c.Prefixes, WithheldPaths: c.Withheld["/"], FullReaders: c.FullReaders,
 	})
-	return cmp.Or(err, incomplete)
+	return cmp.Or(err, incomplete, lacking(c))
+}
+
+// lacking returns the error for values that have not arrived, if there are any.
+func lacking(c *crdtstore.Coverage) error {
+	if c.Lacking == 0 {
+		return nil
+	}
+	message := "the newest version of " + api.Counted(c.Lacking, "path") + " has not arrived at this host"
+	if len(c.LackingSome) > 0 {
+		message += ", including " + strings.Join(c.LackingSome, ", ")
+	}
+	return &api.Error{Code: api.CodePrecondition, Message: message, Hint: "back up again later, or on another host"}
 }
 
 // token returns the text of the token by which this host knows its network, if it has one. After the loss of all hosts the

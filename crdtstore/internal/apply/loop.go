@@ -57,8 +57,9 @@ type Config struct {
 
 	Network    record.NetworkID
 	Key        ed25519.PrivateKey
-	Pins       acl.Admins  // before any handover
-	Floor      *acl.Signed // no older policy comes into force
+	As         record.PublicKey // whose rights the store has: the identity of Key, except in an unpacked backup
+	Pins       acl.Admins       // before any handover
+	Floor      *acl.Signed      // no older policy comes into force
 	Name       string
 	Invitation ed25519.PrivateKey
 	History    time.Duration
@@ -203,7 +204,7 @@ const (
 // Load reads a store, or makes one. After an error the caller still has to close the rows.
 func Load(c Config) (*Loop, error) {
 	l := &Loop{
-		Config: c, Self: record.KeyOf(c.Key), Wants: missing.New(c.Chunks.Has), inbox: make(chan Request, 256), stopped: make(chan struct{}),
+		Config: c, Self: c.As, Wants: missing.New(c.Chunks.Has), inbox: make(chan Request, 256), stopped: make(chan struct{}),
 		memory: memory{
 			lost:  lostPaths{reported: make(map[record.Tag]record.Version), alarmed: make(map[record.Tag]string)},
 			known: pathSet{}, unreadable: make(map[record.Tag]unreadable),

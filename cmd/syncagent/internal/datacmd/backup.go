@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 
 	"connectrpc.com/connect"
 	"filippo.io/age"
@@ -20,7 +18,10 @@ import (
 	"syncagent/cmd/syncagent/internal/userfile"
 )
 
-type backupOptions struct{ recipients []string }
+type backupOptions struct {
+	recipients []string
+	partial    bool
+}
 
 // Backup returns the command `syncagent backup`.
 func Backup(env *cli.Env) *cobra.Command {
@@ -39,6 +40,10 @@ A backup is for the loss of all hosts.
 With --recipient age1... the file is encrypted for that age identity (age-keygen makes
 one). Otherwise anyone with the file can read the values; its mode is 0600.
 
+The file records what it does not cover. On a host that may read only a part, the command warns.
+It exits with 8 and leaves an earlier FILE unchanged if a value that this host may read has not
+arrived, or if an empty backup would replace one with values. --partial accepts all three.
+
 If a value is damaged on this host, the backup is written without it, the command names its path,
 and the exit code is 8. Back up again when this host has fetched the value, or on another host. An
 incomplete backup keeps the file that it replaces as FILE.before-damage, unless that exists.
@@ -48,6 +53,7 @@ syncagent restore-backup restores it, and with --dry-run only verifies it.`,
 		RunE:    cli.RunWith(env, runBackup, &o),
 	}
 	cmd.Flags().StringArrayVar(&o.recipients, "recipient", nil, "encrypt for the age recipient `AGE1...`; may be repeated")
+	cmd.Flags().BoolVar(&o.partial, "partial", false, "accept a backup that lacks values or is empty, and replace FILE with it")
 	return cmd
 }
 
@@ -85,15 +91,21 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 	}
 	var out io.Writer = env.Stdout
 	finish := func(err error) error { return err }
+	replaces := false
 	if name != "-" {
 		f, err := userfile.Create(name, 0o600)
 		if err != nil {
 			return cli.CreateFailure("file", name, err)
 		}
-		out, finish = f, f.Finish
+		out, finish, replaces = f, f.Finish, f.Replaces()
 	}
 	last, size, err := copyBackup(env, stream, out, to)
-	if err == nil && stream.Err() != nil && name != "-" {
+	damage := api.ErrorOf(stream.Err())
+	damaged := damage != nil && damage.Code == api.CodeCorrupt
+	if err == nil && replaces && !o.partial {
+		err = checkReplaces(name, last, stream.Err())
+	}
+	if err == nil && replaces && damaged {
 		keepEarlier(env, name)
 	}
 	if e := finish(err); e != nil && err == nil {
@@ -102,35 +114,28 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 	if err != nil {
 		return err
 	}
-	if n := last.GetMissingEntries(); n > 0 {
-		env.Note("the backup lacks %d entries that had not arrived at this agent", n)
+	if last.GetNarrow() && !o.partial {
+		warnNarrow(env, "this host", last.GetReadablePrefixes(), last.GetWithheldPaths(), last.GetFullReaders())
 	}
 	switch {
 	case name != "-" && env.JSON():
 		cli.PrintJSON(env.Stdout, map[string]any{
 			"file": name, "bytes": size, "blocks": last.GetBlocks(), "entries": last.GetEntries(), "view_digest": last.GetViewDigest(),
+			"missing_entries": last.GetMissingEntries(), "withheld_paths": last.GetWithheldPaths(),
 		})
 	case name != "-":
 		env.Note("%d entries in %s, %d bytes", last.GetEntries(), name, size)
 	}
-	if e := api.ErrorOf(stream.Err()); e != nil && e.Code == api.CodeCorrupt {
-		return api.Errorf("partly", "the backup is written, but %s", e.Message).WithHint("%s", e.Hint)
+	switch {
+	case damaged:
+		return api.Errorf("partly", "the backup is written, but %s", damage.Message).WithHint("%s", damage.Hint)
+	case last.GetMissingEntries() == 0:
+		return stream.Err()
+	case o.partial:
+		env.Note("the backup lacks the newest version of %s", api.Counted(last.GetMissingEntries(), "path"))
+		return nil
 	}
-	return stream.Err()
-}
-
-// keepEarlier gives a second name to the backup that an incomplete one is about to replace: it may have the only copy of what is
-// damaged. A file of that name stays, or the second incomplete backup would undo this.
-func keepEarlier(env *cli.Env, name string) {
-	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() {
-		return
-	}
-	kept := name + ".before-damage"
-	if err := os.Link(name, kept); err != nil && !errors.Is(err, fs.ErrExist) {
-		env.Note("warning: the earlier backup could not be kept as %s: %v", kept, convert.Reason(err))
-		return
-	}
-	env.Note("an earlier backup is kept as %s: it may have what this one lacks", kept)
+	return lackingError(last, stream.Err(), "the backup has all other values")
 }
 
 // copyBackup writes the data of a stream whose first message was received already, and returns the last message. The

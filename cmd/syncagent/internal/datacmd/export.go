@@ -23,7 +23,10 @@ import (
 	"syncagent/internal/shell"
 )
 
-type exportOptions struct{ format, backup, identity string }
+type exportOptions struct {
+	format, backup, identity string
+	partial                  bool
+}
 
 // Export returns the command `syncagent export`.
 func Export(env *cli.Env) *cobra.Command {
@@ -45,14 +48,16 @@ or tar file it is left out and reported, and the exit code is 8.
 
 An export is not a backup: it has no history, authors or expiry times.
 
-With --backup, read the values from a backup instead of the agent, which need not run. Use
-this to restore older values: export them, check them, and import them again. Values that the
-backup lacks although its agent showed them are reported, and the exit code is 8.`,
+With --backup, read the values from a backup instead of the agent. This works on any host,
+whatever its rights. Use it to restore older values: export them, check them, and import them
+again. If the backup does not cover all of PREFIX, nothing is written and the exit code is 8;
+--partial exports the part that it has. Damaged values are reported, and the exit code is 8.`,
 		RunE: cli.RunWith(env, runExport, &o),
 	}
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of DEST: dir, tar, json or env (default: by its name)")
 	cmd.Flags().StringVar(&o.backup, "backup", "", "read the values from the backup in `FILE`")
 	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt the backup with the age identity in `FILE`")
+	cmd.Flags().BoolVar(&o.partial, "partial", false, "export what there is, even if that is only a part of PREFIX")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{"dir", "tar", "json", "env"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
@@ -123,27 +128,6 @@ func download(ctx context.Context, env *cli.Env, e *apiv1.Entry, read func(io.Re
 	return read(r)
 }
 
-// listBackup lists a backup. Each call opens the file again, because a backup can be read only once. It sets omitted
-// to what the list lacks.
-func listBackup(env *cli.Env, file, identity string, omitted *[]backup.Omission) lister {
-	return func(ctx context.Context, prefix string, _ bool, fn func(*apiv1.Entry, io.Reader) error) error {
-		cfg, err := env.LoadNetworkConfig()
-		if err != nil {
-			return err
-		}
-		b, err := openBackup(env, file, identity)
-		if err != nil {
-			return err
-		}
-		defer b.Close()
-		if err := b.List(ctx, cfg, prefix, fn); err != nil && !errors.Is(err, backup.ErrIncomplete) {
-			return err
-		}
-		*omitted = b.Omitted()
-		return nil
-	}
-}
-
 func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions) error {
 	prefix, dest := args[0], args[1]
 	if err := cli.CheckOrder("export", prefix, dest); err != nil {
@@ -155,13 +139,18 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	}
 	var omitted []backup.Omission
 	if o.backup != "" {
-		list = listBackup(env, o.backup, o.identity, &omitted)
+		list = listBackup(env, o, &omitted)
 	} else {
 		env.Ignored("it decrypts the file of --backup", "identity")
 	}
 	prefix, err := env.CleanPrefix(prefix)
 	if err != nil {
 		return err
+	}
+	if o.backup != "" {
+		if err := checkExportOfBackup(env, o, prefix); err != nil {
+			return err
+		}
 	}
 	as := cmp.Or(o.format, exportFormat(dest))
 	var above map[string]bool

@@ -28,6 +28,7 @@ type restoreBackupOptions struct {
 	adminKey         string
 	identity, group  string
 	dryRun, newAdmin bool
+	drop, partial    bool
 }
 
 // RestoreBackup returns the command `syncagent restore-backup`.
@@ -38,9 +39,13 @@ func RestoreBackup(env *cli.Env) *cobra.Command {
 		Short: "Fill a stopped agent's store from a backup",
 		Long: `Fill a stopped agent's store from a backup; "-" is standard input. The data directory must be
 empty. Every signature and hash is verified, and the result is compared with what the agent
-showed. Values that are left out are named, with the reason. If one is missing for another reason
-than that it has expired or that this host may not read it, the rest is restored and the exit
-code is 8.
+showed. Values that are left out are named, with the reason. If one is damaged or missing, the rest
+is restored and the exit code is 8.
+
+If this host would drop values that the backup holds, usually because it may not read them,
+nothing is written and the exit code is 6. Give it the rights with --group, or accept the loss
+with --drop. The command warns of what the backup never covered, and --dry-run exits with 8 if
+values had not arrived at the host that made it. --partial accepts both.
 
 Take a damaged or missing value from another backup. A value that is dated ahead of this host's
 clock appears when the clock is set. If the policy does not allow its author, compare admins in
@@ -64,6 +69,8 @@ does not have. If the backup is older than that key, add --new-admin to both.`,
 	cmd.Flags().StringVar(&o.adminKey, "admin-key", "", "admit this host, or sign a new token, with the key in `FILE`")
 	cmd.Flags().BoolVar(&o.newAdmin, "new-admin", false, "the backup is older than the admin key: trust that key alone, and sign the backup's policy with it")
 	cmd.Flags().StringVar(&o.group, "group", aclcmd.DefaultGroup, "`@NAME` of the group to add this host to")
+	cmd.Flags().BoolVar(&o.drop, "drop", false, "restore even if this host does not keep all values of the backup")
+	cmd.Flags().BoolVar(&o.partial, "partial", false, "accept a backup that does not cover all values")
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only verify the backup and print what it contains")
 	return cmd
 }
@@ -88,12 +95,15 @@ func runRestoreBackup(ctx context.Context, env *cli.Env, args []string, o restor
 		return err
 	}
 	defer b.Close()
+	if !o.partial {
+		warnUncovered(env, b)
+	}
 	total := int(b.Head.Blocks)
 	bar := env.NewProgress("reading the backup", "blocks")
 	defer bar.End()
 	b.OnProgress(func(blocks int64) { bar.Set(int(blocks), total) })
 	if o.dryRun {
-		env.Ignored("--dry-run admits no host", "group")
+		env.Ignored("--dry-run admits no host", "group", "drop")
 		return checkBackup(ctx, env, b, o, bar)
 	}
 	return fillFrom(ctx, env, b, o, bar)
@@ -119,14 +129,22 @@ func openBackup(env *cli.Env, name, identityFile string) (*backup.Backup, error)
 	return b, nil
 }
 
-// decrypted returns the plain content of a file that may be encrypted.
-func decrypted(env *cli.Env, file io.Reader, identityFile string) (io.Reader, error) {
+// sniffEncrypted reports whether a file is encrypted, and returns its content without the armor, if it has one.
+func sniffEncrypted(file io.Reader) (content io.Reader, encrypted bool) {
 	const binary = "age-encryption.org/"
 	r := bufio.NewReaderSize(file, 64<<10)
 	begins, _ := r.Peek(len(armor.Header)) // a shorter file is no backup in any case
-	armored := string(begins) == armor.Header
-	if !armored && !strings.HasPrefix(string(begins), binary) {
-		return r, nil
+	if string(begins) == armor.Header {
+		return armor.NewReader(r), true
+	}
+	return r, strings.HasPrefix(string(begins), binary)
+}
+
+// decrypted returns the plain content of a file that may be encrypted.
+func decrypted(env *cli.Env, file io.Reader, identityFile string) (io.Reader, error) {
+	from, encrypted := sniffEncrypted(file)
+	if !encrypted {
+		return from, nil
 	}
 	if identityFile == "" {
 		return nil, cli.Usagef("the backup is encrypted").WithHint("pass the age identity that can decrypt it: --identity FILE")
@@ -143,10 +161,6 @@ func decrypted(env *cli.Env, file io.Reader, identityFile string) (io.Reader, er
 	if err != nil {
 		// The library's error could quote the line, which is a secret.
 		return nil, cli.Usagef("%s has no age identity", identityFile).WithHint("use a file from age-keygen, with a line that begins with AGE-SECRET-KEY-")
-	}
-	var from io.Reader = r
-	if armored {
-		from = armor.NewReader(r)
 	}
 	out, err := age.Decrypt(from, identities...)
 	if noMatch := new(age.NoIdentityMatchError); errors.As(err, &noMatch) {
@@ -167,6 +181,13 @@ func checkBackup(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreB
 	}
 	incomplete := reportOmitted(env, b.Omitted())
 	h := b.Head
+	lacking := int64(h.Missing)
+	if h.Coverage != nil {
+		lacking = h.Coverage.Lacking
+	}
+	if incomplete == nil && b.Lacks("/") && !o.partial {
+		incomplete = api.Errorf("partly", "the backup is intact, but lacks values").WithHint("make a new one; --partial accepts this one")
+	}
 	if o.adminKey != "" {
 		h.Token, err = freshToken(env, b, o)
 		if err != nil {
@@ -175,14 +196,14 @@ func checkBackup(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreB
 	}
 	env.Show(map[string]any{
 		"ok": incomplete == nil, "network": h.Network, "peer_id": h.PeerID, "name": h.Name, "time": h.Time.Format(time.RFC3339), "blocks": blocks,
-		"entries": h.Entries, "missing_entries": h.Missing, "view_digest": h.ViewDigest, "token": h.Token,
-		"left_out": omittedJSON(b.Omitted()),
+		"entries": h.Entries, "missing_entries": lacking, "view_digest": h.ViewDigest, "token": h.Token,
+		"left_out": omittedJSON(b.Omitted()), "covers": coversJSON(b),
 	}, func() {
 		cli.Table(env.Stdout, nil, [][]string{
 			{"made", h.Time.Format(time.RFC3339) + " by " + h.Name + " " + h.PeerID},
 			{"network", h.Network},
 			{"holds", fmt.Sprintf("%d entries; %d with their history, in %d blocks", h.Entries, entries, blocks)},
-			{"lacks", fmt.Sprintf("%d entries that the agent lacked itself", h.Missing)},
+			{"lacks", fmt.Sprintf("%d entries that the agent lacked itself", lacking)},
 			{"view digest", h.ViewDigest},
 			{"token", h.Token},
 		})
@@ -212,8 +233,14 @@ func fillFrom(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreBack
 	if admission != nil {
 		policies = append(policies, admission)
 	}
+	if !o.drop {
+		b.DropNothing()
+	}
 	got, err := b.Restore(ctx, cfg, policies...)
 	bar.End()
+	if errors.Is(err, backup.ErrWouldDrop) {
+		return wouldDrop(cfg, b, record.KeyOf(key))
+	}
 	if err != nil && !errors.Is(err, backup.ErrIncomplete) {
 		return err
 	}

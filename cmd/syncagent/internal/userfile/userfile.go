@@ -80,6 +80,9 @@ func linked(name string) string {
 	return name
 }
 
+// Replaces reports whether Finish will replace a file that exists.
+func (f *File) Replaces() bool { return f.name != "" && IsRegular(f.name) }
+
 // Finish syncs the file and gives it its name. If err is not nil, it removes the file and returns err.
 func (f *File) Finish(err error) error {
 	if f.name == "" {

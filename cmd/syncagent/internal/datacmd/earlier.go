@@ -1,0 +1,108 @@
+package datacmd
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+
+	"filippo.io/age"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/backup"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/cmd/syncagent/internal/userfile"
+)
+
+// This file protects the earlier backup, which a new one is about to replace.
+
+// checkReplaces returns an error if the earlier file may have values that the new backup should have, too.
+func checkReplaces(name string, last *apiv1.BackupResponse, ended error) error {
+	switch {
+	case last.GetMissingEntries() > 0 && hasContent(name):
+		return lackingError(last, ended, name+" is unchanged")
+	case last.GetEntries() == 0 && mayHoldValues(name):
+		hint := "if all values were deleted on purpose, add --partial, or choose another file"
+		if last.GetNarrow() {
+			hint = "this host may read " + coveredBy(last.GetReadablePrefixes()) + ": back up on " + fullReader(last.GetFullReaders()) +
+				"; --partial replaces the file"
+		}
+		return api.Errorf("partly", "this host has no values, and the earlier backup may be their only copy; %s is unchanged", name).WithHint("%s", hint)
+	}
+	return nil
+}
+
+// lackingError returns the error for values that have not arrived. The error that ended the stream may name some of them.
+func lackingError(last *apiv1.BackupResponse, ended error, outcome string) error {
+	what := "the newest version of " + api.Counted(last.GetMissingEntries(), "path") + " has not arrived at this host"
+	if api.CodeOf(ended) == api.CodePrecondition {
+		what = api.ErrorOf(ended).Message
+	}
+	return api.Errorf("partly", "%s; %s", what, outcome).
+		WithHint("back up again later, or on a host that `syncagent hosts` shows as ok; if no host has the values, write them again, or add --partial")
+}
+
+func hasContent(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.Mode().IsRegular() && info.Size() > 0
+}
+
+// mayHoldValues reports whether a file is a backup with values, or cannot be examined.
+func mayHoldValues(name string) bool {
+	if !userfile.IsRegular(name) {
+		return false
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return true
+	}
+	defer file.Close() //nolint:errcheck // read only
+	content, encrypted := sniffEncrypted(file)
+	if encrypted {
+		return !markedEmpty(content)
+	}
+	b, err := backup.Open(content)
+	if err != nil {
+		return false
+	}
+	defer b.Close()
+	return b.Head.Entries > 0
+}
+
+// emptyMark is a line in the header of an encrypted backup without values. The host has no key for its own backups, and could not tell
+// otherwise that the next empty one may replace it. age ignores such a line; the size of the file tells as much.
+type emptyMark struct{ found bool }
+
+const emptyStanza = "syncagent-empty"
+
+// Wrap implements age.Recipient. It does not use the key.
+func (*emptyMark) Wrap([]byte) ([]*age.Stanza, error) { return []*age.Stanza{{Type: emptyStanza}}, nil }
+
+// Unwrap implements age.Identity. It only looks for the mark.
+func (m *emptyMark) Unwrap(header []*age.Stanza) ([]byte, error) {
+	m.found = slices.ContainsFunc(header, func(s *age.Stanza) bool { return s.Type == emptyStanza })
+	return nil, age.ErrIncorrectIdentity
+}
+
+func markedEmpty(encrypted io.Reader) bool {
+	var mark emptyMark
+	_, _ = age.Decrypt(encrypted, &mark) // it always fails
+	return mark.found
+}
+
+// keepEarlier gives a second name to the backup that a damaged one is about to replace: it may have the only copy of what is
+// damaged. A file of that name stays, or the second incomplete backup would undo this.
+func keepEarlier(env *cli.Env, name string) {
+	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() {
+		return
+	}
+	kept := name + ".before-damage"
+	if err := os.Link(name, kept); err != nil && !errors.Is(err, fs.ErrExist) {
+		env.Note("warning: the earlier backup could not be kept as %s: %v", kept, convert.Reason(err))
+		return
+	}
+	env.Note("an earlier backup is kept as %s: it may have what this one lacks", kept)
+}
