@@ -19,16 +19,15 @@ import (
 )
 
 const (
-	maxPlaces  = 8 // IP addresses of a name that one attempt asks
-	deadAfter  = 5 // attempts without success, after which a peer is dialled by TCP, if it can be
-	deadAnyway = 8 // but each so many times by QUIC, too
+	maxPlaces = 8 // IP addresses of a name that one attempt asks
+	// knockFor allows two round trips over a satellite, and ends before QUIC sends its first packets for the fourth time.
+	knockFor = 1300 * time.Millisecond
 
 	leaveBurst = 4 // see mayLeaveQUIC
 	leaveEvery = time.Minute
 )
 
 // try makes one attempt. The peer ID behind an address that names none is looked up each time: addresses move.
-// Most attempts at a host that seems to be off leave out QUIC, which sends a hundred times as many bytes there as TCP.
 func (d *Dialer) try(ctx context.Context, a attempt) result {
 	if a.Text == "" {
 		a.Text = a.ID.String()
@@ -44,13 +43,29 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 		d.o.Gate.Pin(a.Text, id)
 		r.id, addrs = id, []ma.Multiaddr{at}
 	}
-	seemsOff := a.fails >= deadAfter && a.fails%deadAnyway != 0
-	if byTCP, _ := peeraddr.ByTransport(addrs); seemsOff && len(byTCP) > 0 {
-		d.o.Host.Peerstore().ClearAddrs(r.id) // or those that it still knows would be dialled, too
-		addrs = byTCP
+	byTCP, byQUIC := peeraddr.ByTransport(addrs)
+	if a.ways == allWays || len(byTCP) == 0 {
+		r.err = d.Connect(ctx, r.id, addrs)
+		return r
 	}
-	r.err = d.Connect(ctx, r.id, addrs)
+	r.err = d.connectOnlyAt(ctx, r.id, byTCP)
+	if r.err != nil && a.ways == tcpAndKnock && len(byQUIC) > 0 && d.knock(ctx, r.id, byQUIC[a.knocks%len(byQUIC)]) {
+		r.err = nil
+	}
 	return r
+}
+
+// knock reports whether a peer connects at once at an address.
+func (d *Dialer) knock(ctx context.Context, id peer.ID, at ma.Multiaddr) bool {
+	ctx, cancel := context.WithTimeout(ctx, knockFor)
+	defer cancel()
+	return d.connectOnlyAt(ctx, id, []ma.Multiaddr{at}) == nil
+}
+
+// connectOnlyAt is Connect without the other addresses that the library still knows.
+func (d *Dialer) connectOnlyAt(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
+	d.o.Host.Peerstore().ClearAddrs(id)
+	return d.Connect(ctx, id, addrs)
 }
 
 // Connect dials a peer at these addresses once, whatever the plan says.

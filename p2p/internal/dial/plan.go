@@ -49,6 +49,7 @@ type plan struct {
 	members       map[peer.ID]bool
 	always, spare []member          // the members with an address; always has the preferred and the needed ones
 	states        map[string]*state // by bootstrap text or peer ID
+	byQUIC        map[peer.ID]bool  // members whose last connection was one by QUIC
 }
 
 // member is another member.
@@ -66,14 +67,15 @@ type state struct {
 	backoff time.Duration
 	last    time.Time // end of the last attempt
 	next    time.Time
-	fails   int // attempts in a row without success
+	outage
 }
 
 // attempt is one try to connect to a peer.
 type attempt struct {
 	peeraddr.Target
 	addrs  []ma.Multiaddr
-	fails  int // before it
+	ways   ways
+	knocks int // of this outage
 	spare  bool
 	urgent bool
 	state  *state // only the plan uses it
@@ -88,7 +90,10 @@ type result struct {
 }
 
 func newPlan(connections int, refusingSince func(peer.ID) time.Time) *plan {
-	return &plan{connections: connections, refusingSince: refusingSince, members: map[peer.ID]bool{}, states: map[string]*state{}}
+	return &plan{
+		connections: connections, refusingSince: refusingSince,
+		members: map[peer.ID]bool{}, states: map[string]*state{}, byQUIC: map[peer.ID]bool{},
+	}
 }
 
 // setMembers replaces the members, and keeps the slice.
@@ -97,6 +102,7 @@ func (p *plan) setMembers(all []member) {
 	for _, m := range all {
 		p.members[m.id] = true
 	}
+	maps.DeleteFunc(p.byQUIC, func(id peer.ID, _ bool) bool { return !p.members[id] })
 	all = slices.DeleteFunc(all, func(m member) bool { return len(m.addrs) == 0 })
 	slices.SortFunc(all, func(a, b member) int { return bytes.Compare(a.rank[:], b.rank[:]) })
 	p.always, p.spare = nil, nil
@@ -143,7 +149,9 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 	free := max(0, min(maxFresh-fresh, maxAttempts-running))
 	due = append(due, queue[:min(len(queue), free)]...)
 	for i, a := range due {
-		a.state.began, due[i].fails = now, a.state.fails
+		a.state.began = now
+		due[i].ways = a.state.choose(p.byQUIC[a.Peer()], now)
+		due[i].knocks = a.state.knocks
 	}
 	return due, next
 }
@@ -151,13 +159,20 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 // wanted calls want for each peer that should be connected and is not, with its least time between two attempts.
 func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, now time.Time, want func(a attempt, rest time.Duration)) {
 	for _, a := range joined(bootstrap) {
-		if !connected[a.Peer()] {
-			a.state = p.state(a.Text, now)
-			want(a, 0)
+		if connected[a.Peer()] {
+			p.endOutage(a.Text)
+			continue
 		}
+		a.state = p.state(a.Text, now)
+		if a.state.seemsOff(now) && p.isDialledAsMember(a) {
+			a.state.next = now // so that the outage is not forgotten
+			continue
+		}
+		want(a, 0)
 	}
 	room := p.connections
 	for id := range connected {
+		p.endOutage(string(id))
 		if p.members[id] {
 			room--
 		}
@@ -184,6 +199,16 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 	wantAll(p.spare, true)
 }
 
+// isDialledAsMember reports whether the attempts at a member reach all addresses of a bootstrap peer anyway.
+func (p *plan) isDialledAsMember(bootstrap attempt) bool {
+	i := slices.IndexFunc(p.always, func(m member) bool { return m.id == bootstrap.ID })
+	if i < 0 {
+		return false
+	}
+	unknown := func(a ma.Multiaddr) bool { return !slices.ContainsFunc(p.always[i].addrs, a.Equal) }
+	return !slices.ContainsFunc(bootstrap.addrs, unknown)
+}
+
 // joined returns one attempt for each peer of the bootstrap addresses: if they are dialled together, TCP goes first.
 func joined(bootstrap []peeraddr.Target) (all []attempt) {
 	for _, t := range bootstrap {
@@ -203,6 +228,13 @@ func (p *plan) state(key string, now time.Time) *state {
 	return p.states[key]
 }
 
+// endOutage notes that a peer is connected. It may have dialled this host, so no attempt says so.
+func (p *plan) endOutage(key string) {
+	if st := p.states[key]; st != nil {
+		st.outage = outage{}
+	}
+}
+
 // end takes the result of an attempt. It reports whether that is the first failure of a peer that the host counts on.
 func (p *plan) end(r result, now time.Time) (isNews bool) {
 	st := r.of.state
@@ -217,11 +249,15 @@ func (p *plan) end(r result, now time.Time) (isNews bool) {
 	case r.self:
 		delay = selfRetry
 	}
-	st.began, st.last, st.next = time.Time{}, now, now.Add(delay)
-	st.fails++
 	if r.err == nil {
-		st.fails = 0
+		st.outage = outage{}
+	} else {
+		st.fail(st.began)
 	}
+	if st.seemsOff(now) {
+		delay = max(delay, redialMax-delay) // the upper half of the jitter: fewer attempts, and the longest wait stays
+	}
+	st.began, st.last, st.next = time.Time{}, now, now.Add(delay)
 	return st.fails == 1 && !r.of.spare
 }
 
