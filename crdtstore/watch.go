@@ -56,9 +56,14 @@ func (s *Store) parseCursor(text string) (number, run uint64, mine bool, err err
 //
 // The events of one write come together, all but the last with More. Intermediate versions of a path may be left out,
 // the last one never. Changes by others are reported up to a second before they survive a power cut, unless Durable is
-// set; a cursor of a lost change leads to EventReset. One goroutine calls fn. If fn is slow, nobody else is delayed.
+// set: then renewals come up to a second later. A cursor of a lost change leads to EventReset. One goroutine calls fn. If fn is
+// slow, nobody else is delayed.
 func (s *Store) Watch(ctx context.Context, o WatchOptions, fn func(Event) error) error {
-	subscription := s.loop.Subscribers.Add(o.Prefixes, o.Reached != nil)
+	subscribers := &s.loop.Subscribers
+	if o.Durable {
+		subscribers = &s.loop.Durables.Subscribers
+	}
+	subscription := subscribers.Add(o.Prefixes, o.Reached != nil)
 	defer subscription.Cancel()
 	w := &watch{s: s, o: o, fn: fn}
 	if o.Since != "" {
@@ -239,7 +244,11 @@ func (w *watch) read(n *Snapshot) (events []Event, more, lost bool, err error) {
 	if w.number > n.counters.Feed || n.runOf(w.number) != w.run {
 		return nil, false, true, nil
 	}
-	for w.number < n.reported && len(events) == 0 {
+	last := n.reported
+	if w.o.Durable {
+		last = w.s.loop.Durables.Limit(last)
+	}
+	for w.number < last && len(events) == 0 {
 		row, ok, err := n.feedRow(w.number + 1)
 		if err != nil || !ok {
 			return nil, false, err == nil, err
@@ -262,7 +271,7 @@ func (w *watch) read(n *Snapshot) (events []Event, more, lost bool, err error) {
 			}
 		}
 	}
-	return events, w.number < n.reported, false, nil
+	return events, w.number < last, false, nil
 }
 
 // feedRow returns a row of the feed that the snapshot has, or false if it was dropped.

@@ -194,6 +194,9 @@ func (db *DB) Commit(r *Rows) error {
 // Sync makes everything committed so far survive a power cut. After it failed once, it always fails.
 func (db *DB) Sync() error {
 	written := db.syncs.written.Load()
+	if written != 0 && written == db.syncs.synced.Load() && !db.valueLog.Load() {
+		return nil // the kernel would still flush the cache of the disk
+	}
 	err := db.logs.sync()
 	if err == nil && db.valueLog.Swap(false) {
 		err = db.badger.Sync()

@@ -43,13 +43,25 @@ func (t *Turn) conclude(ended ended) error {
 		l.Callbacks.OnCommit(t.out)
 		fault.Point("turn.after-publish")
 	}
-	if len(t.feed) > 0 {
-		l.Subscribers.Notify(t.feedRow())
-	}
+	t.notifyWatches()
 	if l.Wants.AnyNew() && l.Callbacks.OnWants != nil {
 		l.Callbacks.OnWants()
 	}
 	return nil
+}
+
+// notifyWatches wakes the watches that the turn concerns.
+func (t *Turn) notifyWatches() {
+	if len(t.feed) == 0 {
+		return
+	}
+	l, row := t.loop, t.feedRow()
+	l.Subscribers.Notify(row)
+	if l.unsynced && t.onlyRenews() {
+		l.Durables.Hold(row)
+	} else {
+		l.Durables.Release(row)
+	}
 }
 
 // mustSync reports whether the turn must be synced before it is published: if it made writes, or if the last sync was a while ago.

@@ -53,7 +53,6 @@ func (l *Loop) Durable(number uint64) error {
 	}
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
-	reported := l.reported.Load()
 	if l.synced.Load() >= number {
 		return nil
 	}
@@ -61,7 +60,6 @@ func (l *Loop) Durable(number uint64) error {
 		return err
 	}
 	fault.Point("watch.synced")
-	l.noteSynced(reported)
 	return nil
 }
 

@@ -110,6 +110,7 @@ type Loop struct {
 	// The end of the change feed, for all goroutines.
 	Recent      feed.Recent
 	Subscribers feed.Subscribers
+	Durables    feed.Holdback // the watches that report only what is synced; each sync releases what it holds
 
 	memory
 	published
@@ -273,5 +274,11 @@ func (l *Loop) ShowsReplaced() bool { return l.showsReplaced.Load() }
 // Sync makes everything committed so far durable.
 func (l *Loop) Sync() error {
 	defer l.Clock.Begin()()
-	return l.DB.Sync()
+	reported := l.reported.Load()
+	if err := l.DB.Sync(); err != nil {
+		return err
+	}
+	l.noteSynced(reported)
+	l.Durables.Release()
+	return nil
 }

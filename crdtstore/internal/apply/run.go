@@ -73,7 +73,8 @@ func (l *Loop) idle() time.Duration {
 		ms = giveUpIdle
 	}
 	if l.unsynced {
-		ms = time.Second.Milliseconds()
+		_, mono := l.Clock.Now()
+		ms = max((l.lastSync+syncWithin-mono).Milliseconds(), 0) + 1
 	}
 	if l.wake != 0 {
 		ms = min(ms, max(l.wake-l.Clock.Milli(), 0)) // 300 years do not fit into a time.Duration

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/clock"
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
@@ -171,9 +172,21 @@ func (t *Turn) finish() error {
 	if err := t.writeFeed(); err != nil {
 		return err
 	}
-	t.loop.counters.AgentTime = t.now
-	t.rows.Set(schema.CountersKey, t.loop.counters.Encode())
+	if !t.isIdle() {
+		t.loop.counters.AgentTime = t.now
+		t.rows.Set(schema.CountersKey, t.loop.counters.Encode())
+	}
 	return nil
+}
+
+// storeTimeEvery is how often a store at rest writes down the agent time, from which the next start tells how long the agent was off.
+const storeTimeEvery = clock.SleepFrom / 4
+
+// isIdle reports whether the turn has nothing to store.
+func (t *Turn) isIdle() bool {
+	age := t.now - t.before.AgentTime
+	timeIsFresh := age >= 0 && age < storeTimeEvery.Milliseconds()
+	return timeIsFresh && t.rows.Len() == 0 && t.loop.counters == t.before
 }
 
 func sortedKeys(paths map[record.Tag]*pathState) []record.Tag {
@@ -222,6 +235,7 @@ func (t *Turn) finishPath(p *pathState) error {
 	t.loop.Wants.Update(p.key, t.missingSlots(p.result.Wants, path))
 	t.noteLost(p)
 	t.loop.noteUnreadable(p.key, shown, t.now)
+	t.noteRenewal(p, before, shown) // before schedule, which may need a timer at the same time
 	t.schedule(p)
 	if path == "" {
 		return nil

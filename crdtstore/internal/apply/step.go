@@ -103,12 +103,14 @@ func (t *Turn) commit() error {
 	l := t.loop
 	t.countSegments()
 	fault.Point("turn.before-commit")
-	if err := l.commit(t.rows); err != nil {
-		return err
+	if t.rows.Len() > 0 {
+		if err := l.commit(t.rows); err != nil {
+			return err
+		}
+		l.unsynced = true
 	}
 	fault.Point("turn.after-commit")
 	l.Chunks.Unpin(t.unused)
-	l.unsynced = true
 	return nil
 }
 

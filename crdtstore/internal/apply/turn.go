@@ -51,6 +51,9 @@ type Turn struct {
 	repeats []repeat     // requests for writes that are held already
 	unused  []chunks.Ref // files that the turn has ceased to need
 
+	before   schema.Counters // as the turn found them
+	renewals int             // items of feed that can wait, see renewal.go
+
 	segment  uint64          // that the turn is going to write, 0: none
 	contents [][]byte        // of it
 	segments map[uint64]bool // that the turn changes
@@ -65,7 +68,7 @@ type Turn struct {
 
 func (l *Loop) newTurn() *Turn {
 	return &Turn{
-		loop: l, view: l.DB.View(), now: l.Clock.Milli(), policy: l.Policy(),
+		loop: l, view: l.DB.View(), now: l.Clock.Milli(), policy: l.Policy(), before: l.counters,
 		paths: make(map[record.Tag]*pathState, l.lastPaths), blind: make(map[record.Tag][]*view.Slot), chains: l.last,
 		fresh: make(map[record.Digest]*record.Block), rows: disk.NewRowsFor(l.lastRows), segments: make(map[uint64]bool),
 	}
