@@ -23,9 +23,6 @@ const (
 	fillAgain = 5 * time.Second
 	// maxPasses is how often a mirror looks again while the source moves on.
 	maxPasses = 50
-	// retryMin and retryMax bound the delay after which paths that failed are tried again.
-	retryMin = time.Second
-	retryMax = time.Minute
 )
 
 // once brings the directory to the state of the source and leaves.
@@ -108,10 +105,9 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 	}
 	s.watchLocal()
 	defer s.local.Close()
-	retry := time.NewTimer(time.Hour)
-	defer retry.Stop()
+	var retry retries
 	s.generations.unshareLater() // the last session may not have finished that
-	for waits, failures := 0, 0; ; {
+	for waits := 0; ; {
 		if err := s.pass(ctx); err != nil {
 			return synced, err
 		}
@@ -122,21 +118,19 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 		if err := s.tidy(); err != nil {
 			return synced, err
 		}
+		var again <-chan time.Time // the pass has left work that is neither done nor failed
 		switch {
 		case s.publisher.unsettled():
-			retry.Reset(max(s.m.settle, watchWait))
+			again = time.After(max(s.m.settle, watchWait))
 		case s.outdated > 0 && waits == maxPasses:
 			return synced, fmt.Errorf("%w: the source does not have what it shows", ErrReset)
 		case s.outdated > 0:
 			waits++
-			retry.Reset(watchWait)
-		case len(s.failing) > 0, s.rollback.failure != "":
-			waits, failures = 0, failures+1
-			retry.Reset(jitter(min(retryMin<<min(failures-1, 10), retryMax)))
+			again = time.After(watchWait)
 		default:
-			waits, failures = 0, 0
-			retry.Stop()
+			waits = 0
 		}
+		retryDue := retry.after(len(s.failing) > 0 || s.rollback.failure != "")
 		var expired <-chan time.Time
 		if !s.stepper.NextExpiry.IsZero() {
 			expired = time.After(time.Until(s.stepper.NextExpiry))
@@ -166,17 +160,21 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 			}
 			s.m.o.Triggers.Changing(ctx)
 			s.take()
-			s.stepper.Retry, failures = true, 0 // it may be the repair
+			s.stepper.Retry = true // it may be the repair
+			retry.startOver()
 		case <-s.m.wake:
 			// the next plan looks at what was confirmed, or has its turn
 		case <-s.local.Wake():
 			s.takeLocal()
-		case <-retry.C:
+		case <-again:
 			s.takeLocal()
-			s.stepper.Retry = true
-			for p := range s.failing {
-				s.mark(p)
+			if s.outdated > 0 { // the pass may have been a retry
+				s.retryFailed()
 			}
+		case <-retryDue:
+			retry.begin()
+			s.takeLocal()
+			s.retryFailed()
 		case <-recheck.C:
 			if s.stepper.Pinned || s.stepper.FillHeld != "" { // other hosts may have moved on
 				return synced, errStartAgain
@@ -187,6 +185,14 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 			s.markAll()
 			recheck.Reset(jitter(s.m.o.Recheck))
 		}
+	}
+}
+
+// retryFailed has the next pass try again what has failed.
+func (s *session) retryFailed() {
+	s.stepper.Retry = true
+	for p := range s.failing {
+		s.mark(p)
 	}
 }
 
