@@ -121,7 +121,7 @@ func (d *directory) Apply(ctx context.Context, p plan.Plan) error {
 	if err := s.stepper.NoteAttempt(func() bool { return s.rollback.isDown(ctx) }); err != nil {
 		return err
 	}
-	if err := d.saveDisplaced(ctx, p.Write); err != nil {
+	if err := d.saveDisplaced(ctx, p.Changes()); err != nil {
 		return err
 	}
 	err := s.apply(ctx, p)
@@ -130,15 +130,17 @@ func (d *directory) Apply(ctx context.Context, p plan.Plan) error {
 	if err != nil {
 		return err
 	}
-	return d.displaced.Restore(s.top, s.j)
+	return d.displaced.Restore(d.trees(), s.j)
 }
 
-// saveDisplaced saves the files of others that the writes of a rollout replace or take over.
-func (d *directory) saveDisplaced(ctx context.Context, writes []plan.Item) error {
+func (d *directory) trees() displaced.Trees { return displaced.Trees{Root: d.s.top, Own: d.s.tree} }
+
+// saveDisplaced saves the files of others and the local edits that a rollout replaces.
+func (d *directory) saveDisplaced(ctx context.Context, changes []plan.Item) error {
 	s := d.s
 	inTheWay, asked := []plan.Item{}, map[string]record.Version{}
-	for _, i := range writes {
-		if s.m.o.Mode == ModePull && !i.HasBase && (i.OnDisk.Kind != plan.Absent || s.m.swaps()) && displaced.InTheWay(s.top, i.Path) {
+	for _, i := range changes {
+		if s.m.o.Mode == ModePull && d.displaces(i) {
 			inTheWay, asked[s.desired.Absolute(i.Path)] = append(inTheWay, i), record.Version{}
 		}
 	}
@@ -146,7 +148,21 @@ func (d *directory) saveDisplaced(ctx context.Context, writes []plan.Item) error
 	if err != nil {
 		return err
 	}
-	return d.displaced.Save(s.top, slices.DeleteFunc(inTheWay, func(i plan.Item) bool { return causes[s.desired.Absolute(i.Path)] != step.Rollout }))
+	byRollout := slices.DeleteFunc(inTheWay, func(i plan.Item) bool { return causes[s.desired.Absolute(i.Path)] != step.Rollout })
+	return d.displaced.Save(d.trees(), byRollout)
+}
+
+// displaces reports whether a change replaces something that the store cannot give back.
+func (d *directory) displaces(i plan.Item) bool {
+	s := d.s
+	if !i.HasBase {
+		mayExist := i.OnDisk.Kind != plan.Absent || s.m.swaps()
+		return mayExist && displaced.InTheWay(s.top, i.Path)
+	}
+	if !s.m.o.keepsEdits() || i.OnDisk.SameAsBase || i.Base.Left != nil {
+		return false
+	}
+	return i.OnDisk.Kind == plan.Absent || displaced.InTheWay(s.tree, i.Path)
 }
 
 // composition is a Composer as a step.Composer.

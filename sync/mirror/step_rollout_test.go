@@ -1,8 +1,10 @@
 package mirror
 
 import (
+	"errors"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -130,4 +132,49 @@ func TestLostFileComesBackIfARolloutCannotBeUndone(t *testing.T) {
 	if got := stateOf(g.dir); got != "logo=1 site=better" {
 		t.Errorf("the files are %s", got)
 	}
+}
+
+func TestG13_RolloutThatIsTakenBackRestoresLocalEdits(t *testing.T) {
+	eachGuard(t, func(t *testing.T, g *guardedBench) {
+		g.opt.Drift, g.opt.MaxDelete = DriftKeep, 1
+		g.src.write(put("/p/edited", "old"), put("/p/dropped", "old"), put("/p/removed", "old"), put("/p/plain", "old"))
+		g.restart()
+		g.await("dropped=old edited=old plain=old removed=old")
+		g.stop()
+		g.write("edited", "mine")
+		g.write("dropped", "mine")
+		file, err := filepath.EvalSymlinks(g.path("removed"))
+		if err := errors.Join(err, os.Remove(file)); err != nil {
+			t.Fatal(err)
+		}
+		stored := g.src.begin(put("/p/edited", "new"), del("/p/dropped"), put("/p/removed", "new"), put("/p/plain", "new"))
+		g.restart()
+		g.await("edited=new plain=new removed=new")
+		g.stop()
+		g.src.takeBack(stored)
+		g.restart()
+		g.await("dropped=mine edited=mine plain=old")
+	})
+}
+
+func TestEditThatAFinishedRolloutReplacedIsNotKept(t *testing.T) {
+	t.Parallel()
+	g := newGuardedBench(t)
+	g.opt.Drift = DriftKeep
+	g.src.write(put("/p/site", "old"))
+	g.restart()
+	g.stop()
+	g.write("site", "mine")
+	g.src.begin(put("/p/site", "new"))
+	g.restart()
+	saved := func() bool {
+		dirs, _ := filepath.Glob(g.state + "/*-rollout*")
+		return len(dirs) > 0
+	}
+	if !saved() {
+		t.Fatal("the edit is not saved")
+	}
+	g.src.writeFor(Gone, put("/p/site", "new"))
+	eventually(t, "the copy goes", func() bool { return !saved() })
+	g.await("site=new")
 }

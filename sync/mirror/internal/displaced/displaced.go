@@ -1,8 +1,9 @@
-// Package displaced keeps the files of others that a rollout replaces, and brings them back if the rollout is taken back. A rollout
-// may add a path whose file the directory has already, from a package for instance.
+// Package displaced keeps what a rollout replaces and the store cannot give back, and restores it if the rollout is taken back:
+//   - a file of others, from a package for instance, at a path that the rollout adds;
+//   - a local edit or removal of one of the mirror's files, where the mirror leaves those alone.
 //
-// Such a file is in the state directory as VERSION/PATH, with the version that has replaced it. The journal's base of the path says
-// what is due, so a crash at any point loses nothing. Every call may block on the disk.
+// Each is in the state directory as LABEL/PATH, see label. The journal's base of the path says what is due, so a crash at any point
+// loses nothing. Every call may block on the disk.
 package displaced
 
 import (
@@ -34,9 +35,51 @@ func InTheWay(root *tree.Tree, path string) bool {
 	return err == nil && (info.Mode().IsRegular() || root.LinkTarget(path) != "")
 }
 
-// Save saves the files that are in the way of these writes, durably.
-func (f *Files) Save(root *tree.Tree, writes []plan.Item) error {
-	if len(writes) == 0 {
+// label says which step has displaced a file. Its text is DURING, DURING+BEFORE or DURING+BEFORE+gone.
+type label struct {
+	during string // the version of the rollout; noFile if it removes the path
+	before string // the version that was edited; empty: the file was not the mirror's
+	gone   bool   // the edit removed the file, and what is saved only names the path
+}
+
+const noFile = "none"
+
+func labelOf(i plan.Item) label {
+	l := label{during: noFile}
+	if i.HasDesired {
+		l.during = i.Desired.Version.String()
+	}
+	if i.HasBase {
+		l.before, l.gone = i.Base.Version.String(), i.OnDisk.Kind == plan.Absent
+	}
+	return l
+}
+
+func (l label) String() string {
+	switch {
+	case l.gone:
+		return l.during + "+" + l.before + "+gone"
+	case l.before != "":
+		return l.during + "+" + l.before
+	}
+	return l.during
+}
+
+func parseLabel(text string) (l label) {
+	l.during, text, _ = strings.Cut(text, "+")
+	l.before, _, l.gone = strings.Cut(text, "+")
+	return l
+}
+
+// Trees are where the files of a mirror are.
+type Trees struct {
+	Root *tree.Tree // has the files of others
+	Own  *tree.Tree // has those of the mirror: the same, or its live generation
+}
+
+// Save saves what these writes and removals replace, durably.
+func (f *Files) Save(from Trees, changes []plan.Item) error {
+	if len(changes) == 0 {
 		return nil
 	}
 	f.none = false
@@ -46,16 +89,39 @@ func (f *Files) Save(root *tree.Tree, writes []plan.Item) error {
 	}
 	saved := tree.New(dir, -1, -1, nil)
 	defer saved.Close()
-	for _, i := range writes {
-		if err := root.Save(i.Path, saved, i.Desired.Version.String()+"/"+i.Path); err != nil && !errors.Is(err, fs.ErrExist) {
+	for _, i := range changes {
+		l := labelOf(i)
+		as := l.String() + "/" + i.Path
+		switch {
+		case l.gone:
+			err = noteGone(saved, as)
+		case l.before != "":
+			err = from.Own.Save(i.Path, saved, as)
+		default:
+			err = from.Root.Save(i.Path, saved, as)
+		}
+		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return fmt.Errorf("save %s before a rollout: %w", i.Path, err)
 		}
 	}
 	return saved.Sync()
 }
 
-// Restore puts back the files whose paths have no base, and drops those whose paths have moved on to another version.
-func (f *Files) Restore(root *tree.Tree, j *journal.Journal) error {
+// noteGone makes a link that leads nowhere.
+func noteGone(saved *tree.Tree, as string) error {
+	if err := saved.MakeDirs(layout.Parent(as)); err != nil {
+		return err
+	}
+	dir, err := saved.Open(layout.Parent(as))
+	if err != nil {
+		return err
+	}
+	saved.MarkUnsynced(layout.Parent(as))
+	return dir.Symlink(noFile, layout.Name(as))
+}
+
+// Restore puts back what was saved for paths that have their base of before, and drops it for those that have moved on.
+func (f *Files) Restore(to Trees, j *journal.Journal) error {
 	if f.none {
 		return nil
 	}
@@ -71,16 +137,25 @@ func (f *Files) Restore(root *tree.Tree, j *journal.Journal) error {
 		saved := tree.New(dir, -1, -1, map[string]plan.Fingerprint{})
 		defer saved.Close()
 		err = saved.Walk(".", func(at string) error {
-			version, path, _ := strings.Cut(at, "/")
-			b, based := j.Base(path)
-			if based && b.Version.String() == version {
+			text, path, _ := strings.Cut(at, "/")
+			i := plan.Item{Path: path}
+			i.Base, i.HasBase = j.Base(path)
+			l, now := parseLabel(text), noFile
+			if i.HasBase {
+				now = i.Base.Version.String()
+			}
+			var err error
+			switch {
+			case now == l.during:
 				needed = true
 				return nil
+			case now == l.before:
+				err = redoEdit(saved, at, to.Own, i, l.gone)
+			case now == noFile && l.before == "":
+				err = putBack(saved, at, to.Root, path)
 			}
-			if !based {
-				if err := putBack(saved, at, root, path); err != nil {
-					return err
-				}
+			if err != nil {
+				return err
 			}
 			return saved.Discard(at)
 		})
@@ -101,9 +176,24 @@ func putBack(saved *tree.Tree, at string, root *tree.Tree, path string) error {
 	if _, err := root.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	temp := layout.Join(layout.Parent(path), layout.TempName())
-	if err := saved.Save(at, root, temp); err != nil {
+	return place(saved, at, root, path)
+}
+
+// redoEdit puts a saved edit in the place of the file that the mirror wrote. Anything else there is that edit, or a later one.
+func redoEdit(saved *tree.Tree, at string, own *tree.Tree, i plan.Item, gone bool) error {
+	if err := own.Observe(&i); err != nil || !i.OnDisk.SameAsBase {
 		return err
 	}
-	return errors.Join(root.Move(temp, path), root.Sync())
+	if gone {
+		return errors.Join(own.Remove(i.Path), own.Sync())
+	}
+	return place(saved, at, own, i.Path)
+}
+
+func place(saved *tree.Tree, at string, to *tree.Tree, path string) error {
+	temp := layout.Join(layout.Parent(path), layout.TempName())
+	if err := saved.Save(at, to, temp); err != nil {
+		return err
+	}
+	return errors.Join(to.Move(temp, path), to.Sync())
 }
