@@ -8,6 +8,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"syncagent/internal/mountpoint"
 )
 
 // user is an untrusted user, or a set of them, who can change something. The zero value means that there is none.
@@ -69,9 +71,11 @@ func (p place) hasACL() bool {
 // Other places in a read-only mount prove nothing, since systemd shows a service the whole host as read-only.
 func (p place) isReadOnlyVolume() bool {
 	var mount unix.Statfs_t
-	var x unix.Statx_t
-	return p.info.IsDir() && unix.Fstatfs(p.fd(), &mount) == nil && mount.Flags&unix.ST_RDONLY != 0 &&
-		unix.Statx(p.fd(), "", unix.AT_EMPTY_PATH, 0, &x) == nil && x.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+	if !p.info.IsDir() || unix.Fstatfs(p.fd(), &mount) != nil || mount.Flags&unix.ST_RDONLY == 0 {
+		return false
+	}
+	top, _ := mountpoint.Is(p.fd())
+	return top
 }
 
 func (p place) inProc() bool {

@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"syncagent/internal/mountpoint"
 	"syncagent/internal/safepath"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/layout"
@@ -369,21 +370,7 @@ func SyncDir(d FS, path string) error {
 
 // MountPoint returns where the file system of a path is mounted; empty: unknown. For a path that does not exist it returns
 // that of the nearest directory above it.
-func (OS) MountPoint(path string) string {
-	for path = Resolve(path); path != filepath.Dir(path); path = filepath.Dir(path) {
-		var at unix.Statx_t
-		if unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, 0, &at) != nil {
-			continue
-		}
-		if at.Attributes_mask&unix.STATX_ATTR_MOUNT_ROOT == 0 {
-			return ""
-		}
-		if at.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
-			break
-		}
-	}
-	return path
-}
+func (OS) MountPoint(path string) string { return mountpoint.Of(Resolve(path)) }
 
 // ReadOnly reports whether a read-only mount keeps this process from writing to a path.
 func (OS) ReadOnly(path string) bool { return errors.Is(unix.Access(path, unix.W_OK), unix.EROFS) }
