@@ -19,17 +19,23 @@ const (
 	maxVersion  = 1024 // bytes of a version of sprig's semver
 )
 
+// Templates collect entries in a loop, with the next two kinds of functions. To measure the collection at each call would take
+// quadratic time. It is measured when another function gets it, or when it is printed.
+var (
+	// shallow are functions that use one entry of a map, or choose one of their arguments. They neither walk nor copy anything.
+	shallow = strings.Fields(`scratch sprig_set sprig_unset sprig_get sprig_hasKey sprig_dig sprig_default sprig_coalesce sprig_ternary
+		sprig_empty hasKey default coalesce ternary empty`)
+	// merging are functions that add their other arguments to the first one, and return it. They walk only the others.
+	merging = strings.Fields("mergeMap mergeMapWithOverride sprig_merge sprig_mergeOverwrite sprig_mustMerge sprig_mustMergeOverwrite")
+)
+
 // changing are functions that change their first argument.
-var changing = []string{
-	"mergeMap", "mergeMapWithOverride", "scratch", "sprig_set", "sprig_unset", "sprig_merge", "sprig_mergeOverwrite", "sprig_mustMerge",
-	"sprig_mustMergeOverwrite",
-}
+var changing = slices.Concat(merging, []string{"scratch", "sprig_set", "sprig_unset"})
 
 // sharing are functions whose result holds only what was charged or read before, so only its top level is new. The names are in small
 // letters, without sprig_ and must.
 var sharing = strings.Fields(`append push prepend list tuple concat first last rest initial reverse slice compact uniq without
-	dict map get set unset pick omit pluck dig keys values merge mergeoverwrite mergemap mergemapwithoverride default coalesce ternary
-	sortbylength sortkvbylength ls safels tree safetree gets getvs keyexistsget`)
+	dict map get pick omit pluck keys values sortbylength sortkvbylength ls safels tree safetree gets getvs keyexistsget`)
 
 // passing are functions that return a text without writing their arguments into it. printf has bounds of its own.
 var passing = []string{"executetemplate", "include", "typeof", "kindof", "printf"}
@@ -41,17 +47,25 @@ func (r *run) guarded(functions template.FuncMap) template.FuncMap {
 		f := reflect.ValueOf(fn)
 		plain := strings.ToLower(strings.TrimPrefix(strings.TrimPrefix(name, "sprig_"), "must"))
 		changes, shares := slices.Contains(changing, name), slices.Contains(sharing, plain)
+		isShallow, merges := slices.Contains(shallow, name), slices.Contains(merging, name)
 		prints := printsAnything(f.Type()) && !slices.Contains(passing, plain)
 		out[name] = reflect.MakeFunc(f.Type(), func(args []reflect.Value) []reflect.Value {
 			r.changed = r.changed || changes
-			if _, err := r.step(); err != nil {
+			_, err := r.step()
+			switch {
+			case err != nil:
+			case isShallow:
+				err = r.charge(methodCost)
+			case merges:
+				err = r.allocateMerged(spread(f.Type(), args)[1:])
+			default:
+				err = r.measureArguments(spread(f.Type(), args), prints)
+			}
+			if err != nil {
 				panic(err) // text/template makes it the error of the call
 			}
-			if err := r.measureArguments(spread(f.Type(), args), prints); err != nil {
-				panic(err)
-			}
 			results := call(f, args)
-			if name == "scratch" { // it makes nothing, and measuring it at each use would take quadratic time
+			if isShallow || merges {
 				return results
 			}
 			if err := r.allocate(results[0], shares); err != nil {
@@ -125,6 +139,18 @@ func (r *run) allocate(v reflect.Value, shares bool) error {
 		return r.charge(v.Len() * overhead)
 	}
 	return r.charge(maxRead - s.left + s.maps*mapOverhead)
+}
+
+// allocateMerged charges the entries that a merge may add to a map. What they hold was charged when it was made.
+func (r *run) allocateMerged(from []reflect.Value) error {
+	s := size{left: maxRead}
+	for _, v := range from {
+		s.take(v, 0)
+	}
+	if err := s.err(); err != nil {
+		return err
+	}
+	return r.charge(s.items*overhead + s.maps*mapOverhead)
 }
 
 func (r *run) charge(bytes int) error {

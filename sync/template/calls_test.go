@@ -83,17 +83,53 @@ func TestComparisonsAreThoseOfTextTemplate(t *testing.T) {
 	}
 }
 
+// collecting are loops that fill the map $m. They take the number of rounds.
+var collecting = map[string]string{
+	"scratch": `{{ range loop %d }}{{ scratch.MapSet "m" (print .) "v" }}{{ end }}{{ $m := scratch.Get "m" }}`,
+	"set":     `{{ $m := sprig_dict }}{{ range loop %d }}{{ $_ := sprig_set $m (print .) "v" }}{{ end }}`,
+	"set if missing": `{{ $m := sprig_dict }}{{ range loop %d }}
+		{{- if not (sprig_hasKey $m (print .)) }}{{ $m = sprig_set $m (print .) "v" }}{{ end }}{{ end }}`,
+	"set in a group": `{{ $all := sprig_dict }}{{ range loop %d }}{{ $g := sprig_get $all "g" | sprig_default sprig_dict }}
+		{{- $_ := sprig_set $all "g" (sprig_set $g (print .) "v") }}{{ end }}{{ $m := $all.g }}`,
+	"merge":       `{{ $m := sprig_dict }}{{ range loop %d }}{{ $m = mergeMap $m (sprig_dict (print .) "v") }}{{ end }}`,
+	"sprig merge": `{{ $m := sprig_dict }}{{ range loop %d }}{{ $m = sprig_merge $m (sprig_dict (print .) "v") }}{{ end }}`,
+}
+
+func collect(t testing.TB, loop string, n int) {
+	got, err := Render(t.Context(), Template{Name: "t", Text: fmt.Sprintf(loop, n) + "{{ len $m }}"}, values{})
+	if err != nil || string(got.Text) != fmt.Sprint(n) {
+		t.Fatalf("got %q, %v", got.Text, err)
+	}
+}
+
 // Collecting entries must not measure all earlier ones at each step.
-func TestCollectingInScratchIsLinear(t *testing.T) {
-	cost := func(n int) uint64 {
-		text := fmt.Sprintf(`{{ range loop %d }}{{ scratch.MapSet "m" (printf "k%%d" .) "v" }}{{ end }}{{ len (scratch.Get "m") }}`, n)
-		return allocatedBy(func() {
-			if got, err := Render(t.Context(), Template{Name: "t", Text: text}, values{}); err != nil || string(got.Text) != fmt.Sprint(n) {
-				t.Fatalf("got %q, %v", got.Text, err)
+func TestCollectingIsLinear(t *testing.T) {
+	for name, loop := range collecting {
+		small, large := allocatedBy(func() { collect(t, loop, 300) }), allocatedBy(func() { collect(t, loop, 3000) })
+		if large > 15*small {
+			t.Errorf("%s: ten times the entries allocate %d times as much", name, large/small)
+		}
+	}
+}
+
+func BenchmarkCollectWithSet(b *testing.B) {
+	for _, n := range []int{1000, 10_000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			for b.Loop() {
+				collect(b, collecting["set"], n)
 			}
 		})
 	}
-	if small, large := cost(300), cost(3000); large > 15*small {
-		t.Errorf("ten times the entries allocate %d times as much", large/small)
+}
+
+// Nothing measures a map while it is filled, so whatever walks it afterwards has to.
+func TestG10_CollectedMapsAreMeasuredBeforeTheyAreWalked(t *testing.T) {
+	t.Parallel()
+	const inItself = `{{ $m := sprig_dict }}{{ $_ := sprig_set $m "m" $m }}`
+	for _, use := range []string{"$m", "toJSON $m", "print $m", `printf "%v" $m`, "sprig_deepCopy $m", "mergeMap sprig_dict $m", "sprig_merge $m $m"} {
+		_, err := Render(t.Context(), Template{Name: "t", Text: inItself + "{{ " + use + " }}"}, values{})
+		if !errors.Is(err, errNested) {
+			t.Errorf("%s: %v", use, err)
+		}
 	}
 }

@@ -244,7 +244,7 @@ func TestG10_TemplatesEnd(t *testing.T) {
 		{"numbers whose sum overflows", `{{ sprig_untilStep 0 9223372036854775807 4611686018427387904 }}`, errSteps.Error()},
 		{"a text of numbers", `{{ sprig_seq -9223372036854775808 3 9223372036854775807 }}`, errSteps.Error()},
 		{"each with each", `{{ sprig_uniq (sprig_splitList "a" (key "small")) }}`, "up to 10000 elements"},
-		{"a map that sprig puts into itself", `{{ $m := sprig_dict }}{{ $m = sprig_set $m "a" $m }}`, errNested.Error()},
+		{"a map that sprig puts into itself", `{{ $m := sprig_dict }}{{ $m = sprig_set $m "a" $m }}{{ toJSON $m }}`, errNested.Error()},
 		{"a list that grows in a map", `{{ $a := sprig_dict }}{{ $m := $a }}` + strings.Repeat(`{{ $m = sprig_dict "a" $m "b" $m }}`, 20) +
 			`{{ $_ := sprig_set $a "x" (key "small") }}{{ $y := print $m }}`, errTooLarge.Error()},
 		{"a map of itself", `{{ $m := parseJSON "{}" }}{{ $x := mergeMap $m (explodeMap $m) }}{{ scratch.Set "m" $m }}{{ scratch.MapSet "m" "m" $m }}{{ scratch.Get "m" }}`, errNested.Error()},
