@@ -97,8 +97,8 @@ func (g *waveGate) fillQuestion(prefixes []string) *apiv1.WaveQuestion {
 	return &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Prefixes: prefixes[:min(len(prefixes), wavesPaths)]}
 }
 
-// commonest returns the state that most hosts run, of those that are behind the store; if as many run another one, the one that is
-// further behind. A host that has been failing alone may be far behind. The states of several hosts are never mixed.
+// commonest returns the state that most hosts run; if as many run another one, the one that is further behind the store. A host that
+// has been failing alone may be far behind. The states of several hosts are never mixed.
 func commonest(answers [][]mirror.Planned) (best map[string]record.Version) {
 	var states []map[string]record.Version
 	for _, behind := range answers {
@@ -116,7 +116,7 @@ func commonest(answers [][]mirror.Planned) (best map[string]record.Version) {
 				hosts++
 			}
 		}
-		if len(state) > 0 && cmp.Or(hosts-most, len(state)-len(best)) > 0 {
+		if cmp.Or(hosts-most, len(state)-len(best)) > 0 {
 			best, most = state, hosts
 		}
 	}
