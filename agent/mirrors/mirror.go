@@ -89,7 +89,7 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 	if s.Shell {
 		kind = "render" // as the journals of syncagent render have it
 	}
-	source.Log = s.Log
+	source.Log, source.Once = s.Log, s.Once
 	if !s.Once {
 		source.Memory = template.MemoryFile(s.StateDir, tc.Destination)
 	}
@@ -109,7 +109,7 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 // forgotten.
 func TemplateSource(tc *config.TemplateConfig, file string, store template.Store, memory string) *template.Source {
 	o := templateOptions(tc, file)
-	o.Memory = memory
+	o.Memory, o.Once = memory, true
 	return template.NewSource(store, o)
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"syncagent/internal/safepath"
+	"syncagent/internal/writing"
 	"syncagent/sync/mirror"
 )
 
@@ -26,7 +27,16 @@ type hostFile struct {
 	text string
 	// foreign says why a template with this text must not read the host. It is nil if only trusted users can change the file.
 	foreign error
+	// writing says that a program has the file open for writing, so the text may be a part.
+	writing bool
 }
+
+// maxWriting is how long a rendering waits for a program that writes one of its files. A template that is still open then is an error.
+// A file that the template only reads may be a log, and is used as it is.
+const maxWriting = 20 * time.Second
+
+// awaitsWriter reports whether a program was writing one of the used files.
+func (u *Used) awaitsWriter() bool { return u.unfinished != "" || u.unsettled }
 
 // readFile reads a regular file of at most so many bytes.
 func readFile(name string, most int64) (hostFile, error) {
@@ -38,6 +48,7 @@ func readFile(name string, most int64) (hostFile, error) {
 		return hostFile{}, fmt.Errorf("read %s: %s", name, reason(err))
 	}
 	defer f.Close() //nolint:errcheck // read only
+	before := stampOf(f.Real)
 	text, err := io.ReadAll(io.LimitReader(f, most+1))
 	if err != nil {
 		return hostFile{}, fmt.Errorf("read %s: %s", name, reason(err))
@@ -45,7 +56,8 @@ func readFile(name string, most int64) (hostFile, error) {
 	if int64(len(text)) > most {
 		return hostFile{}, fmt.Errorf("%s has more than %d bytes", name, most)
 	}
-	return hostFile{string(text), whyForeign(f)}, nil
+	open := writing.Open(f.File, f.Real) || stampOf(f.Real) != before
+	return hostFile{text: string(text), foreign: whyForeign(f), writing: open}, nil
 }
 
 func whyForeign(f safepath.File) error {
@@ -96,6 +108,9 @@ func (r *run) useFile(name string) (hostFile, error) {
 		return f, err
 	}
 	r.mode &= stamp.mode
+	if f.writing && time.Since(stamp.modified) < maxWriting {
+		r.used.unsettled = true
+	}
 	return f, r.reads(len(f.text))
 }
 
@@ -126,6 +141,9 @@ func (r *run) include(name string, data ...any) (string, error) {
 		f, err := r.useFile(name)
 		if err != nil {
 			return "", err
+		}
+		if f.writing {
+			r.used.unfinished = name
 		}
 		r.foreign = f.foreign // for the rest of the rendering: the file can define templates that run later
 		if _, err := r.parsed.New(name).Parse(f.text); err != nil {

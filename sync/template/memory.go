@@ -71,6 +71,22 @@ func (s *Source) checkMissing(ctx context.Context, used *Used) error {
 	return nil
 }
 
+// checkEmptied returns an error that wraps errHeld if a template file without a single byte would empty its destination: a copy that
+// failed leaves such a file.
+func (s *Source) checkEmptied(next *rendering) error {
+	template, isFile := next.Used.files[s.o.From]
+	if !isFile || template.size > 0 || len(next.Text) > 0 || s.o.Once || stampOf(s.o.Path).size == 0 {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	emptyAlready := !s.last.at.IsZero() && s.last.err == nil && len(s.last.Text) == 0
+	if s.accepted || emptyAlready {
+		return nil
+	}
+	return fmt.Errorf("the template %s is empty: %w until it has a text, or somebody confirms it", s.o.From, errHeld)
+}
+
 // changesOf returns the versions of now that differ from those before, and zero for the paths that it lacks.
 func changesOf(before, now map[string]record.Version) map[string]record.Version {
 	changes, both := map[string]record.Version{}, 0

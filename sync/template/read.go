@@ -106,6 +106,9 @@ type Used struct {
 	versions map[string]record.Version // by path; zero: there was no value
 	prefixes map[string]struct{}       // everything at and below them
 	files    map[string]stamp          // of this host
+
+	unfinished string // a template among the files that was open for writing; empty: none
+	unsettled  bool   // another one of them was, and had just changed
 }
 
 func newUsed() Used {

@@ -25,6 +25,8 @@ import (
 const (
 	maxTime   = 30 * time.Second // for one rendering
 	pollEvery = 3 * time.Second  // look at files of this host, and try again what failed
+
+	writingPoll = 250 * time.Millisecond // look whether a program is done with a file
 )
 
 // Store is what templates are rendered from: that of an agent, or its API. It is safe for concurrent use.
@@ -50,6 +52,8 @@ type Options struct {
 	Mode uint16
 	// Memory is a file for what the last text was made of; empty: it is forgotten with the Source.
 	Memory string
+	// Once says that the caller renders now, and does not follow. So its files are complete, even if they are open or empty.
+	Once bool
 	// Log gets errors that do not stop a rendering; nil: they are not logged.
 	Log *slog.Logger
 }
@@ -92,11 +96,11 @@ type rendering struct {
 	took   time.Duration
 }
 
-// render renders the present state. Its error says that the store cannot be read; all others are part of the rendering.
-func (s *Source) render(ctx context.Context) (*rendering, error) {
+// view renders one state of the store.
+func (s *Source) view(ctx context.Context) (*rendering, error) {
 	limited, cancel := context.WithTimeoutCause(ctx, maxTime, fmt.Errorf("it takes longer than %s", maxTime))
 	defer cancel()
-	start, next := time.Now(), &rendering{}
+	next := &rendering{}
 	cursor, err := s.store.View(limited, func(r Reader) error {
 		next.Result, next.err = s.from(limited, r)
 		return ctx.Err()
@@ -104,7 +108,28 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	if err != nil {
 		return nil, fmt.Errorf("render %s: %w", s.o.From, err)
 	}
-	next.cursor, next.paths, next.latest = cursor, next.Used.paths(), next.Used.latest()
+	next.cursor = cursor
+	return next, nil
+}
+
+// render renders the present state. Its error says that the store cannot be read; all others are part of the rendering.
+func (s *Source) render(ctx context.Context) (*rendering, error) {
+	start := time.Now()
+	waits := !s.o.Once && !s.latest().Used.awaitsWriter() // once for each writer
+	next, err := s.view(ctx)
+	for end := start.Add(maxWriting); waits && err == nil && next.Used.awaitsWriter() && time.Now().Before(end); {
+		s.work.Step()
+		pause.For(ctx, max(writingPoll, time.Since(start)))
+		start = time.Now()
+		next, err = s.view(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	next.paths, next.latest = next.Used.paths(), next.Used.latest()
+	if next.err == nil {
+		next.err = s.checkEmptied(next)
+	}
 	if next.err == nil {
 		next.err = s.checkMissing(ctx, &next.Used)
 	}
@@ -147,6 +172,12 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 		result.Used.versions[s.o.From] = v.Version
 	} else {
 		result.Used.files[s.o.From] = file
+	}
+	if source.writing {
+		result.Used.unfinished = s.o.From
+	}
+	if name := result.Used.unfinished; name != "" && !s.o.Once {
+		err = fmt.Errorf("a program has the template %s open for writing: the file stays as it is until that is done", name)
 	}
 	return result, err
 }
@@ -315,8 +346,9 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 				if err := s.passConfirmation(r, c, reached); err != nil {
 					return err
 				}
-				_, uses := r.Used.Version(c.Path)
-				concerned = concerned || uses
+				used, uses := r.Used.Version(c.Path)
+				renewal := !c.Deleted && c.Version == used
+				concerned = concerned || uses && !renewal
 				if concerned && !c.More {
 					last = c
 					return errChanged

@@ -16,9 +16,8 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"syncagent/internal/stall"
+	"syncagent/internal/writing"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -332,8 +331,7 @@ func (s *UnchangedFile) Err() error { return s.failed }
 // Hash returns the hash of the bytes read so far.
 func (s *UnchangedFile) Hash() plan.Hash { return plan.Hash(s.sum.Sum(nil)) }
 
-// OpenForWriting reports whether some program has the file open for writing, if the kernel tells us: it grants a lease for
-// reading only if nobody has. It does so for files of our own user, or with CAP_LEASE. Network file systems refuse leases for other reasons.
+// OpenForWriting reports whether some program has the file open for writing, if the kernel tells us.
 func (t *Tree) OpenForWriting(path string) (open, known bool) {
 	f, err := t.OpenFile(path)
 	if err != nil {
@@ -344,21 +342,7 @@ func (t *Tree) OpenForWriting(path string) (open, known bool) {
 	if !ok {
 		return false, false
 	}
-	var at unix.Statfs_t
-	fd := local.Fd()
-	if unix.Fstatfs(int(fd), &at) != nil {
-		return false, false
-	}
-	switch uint32(at.Type) {
-	case unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC:
-		return false, false
-	}
-	_, err = unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_RDLCK)
-	if err == nil {
-		_, err = unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_UNLCK)
-		return false, err == nil
-	}
-	return true, errors.Is(err, unix.EAGAIN)
+	return writing.ByLease(local)
 }
 
 // buffer returns memory for one copy at a time. Most trees need none.
