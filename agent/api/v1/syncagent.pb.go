@@ -492,6 +492,64 @@ func (Rule_By) EnumDescriptor() ([]byte, []int) {
 	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{0, 0}
 }
 
+type Verdict_Result int32
+
+const (
+	// Nothing is known. An unknown result counts as this one.
+	Verdict_RESULT_UNSPECIFIED Verdict_Result = 0
+	Verdict_RESULT_PASSED      Verdict_Result = 1
+	// The tests have not ended.
+	Verdict_RESULT_OPEN    Verdict_Result = 2
+	Verdict_RESULT_REFUSED Verdict_Result = 3
+	// Nothing has failed, but a test could not judge the change.
+	Verdict_RESULT_UNJUDGED Verdict_Result = 4
+)
+
+// Enum value maps for Verdict_Result.
+var (
+	Verdict_Result_name = map[int32]string{
+		0: "RESULT_UNSPECIFIED",
+		1: "RESULT_PASSED",
+		2: "RESULT_OPEN",
+		3: "RESULT_REFUSED",
+		4: "RESULT_UNJUDGED",
+	}
+	Verdict_Result_value = map[string]int32{
+		"RESULT_UNSPECIFIED": 0,
+		"RESULT_PASSED":      1,
+		"RESULT_OPEN":        2,
+		"RESULT_REFUSED":     3,
+		"RESULT_UNJUDGED":    4,
+	}
+)
+
+func (x Verdict_Result) Enum() *Verdict_Result {
+	p := new(Verdict_Result)
+	*p = x
+	return p
+}
+
+func (x Verdict_Result) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Verdict_Result) Descriptor() protoreflect.EnumDescriptor {
+	return file_agent_api_v1_syncagent_proto_enumTypes[8].Descriptor()
+}
+
+func (Verdict_Result) Type() protoreflect.EnumType {
+	return &file_agent_api_v1_syncagent_proto_enumTypes[8]
+}
+
+func (x Verdict_Result) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Verdict_Result.Descriptor instead.
+func (Verdict_Result) EnumDescriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44, 0}
+}
+
 type WaveAnswer_Kind int32
 
 const (
@@ -535,11 +593,11 @@ func (x WaveAnswer_Kind) String() string {
 }
 
 func (WaveAnswer_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[8].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[9].Descriptor()
 }
 
 func (WaveAnswer_Kind) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[8]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[9]
 }
 
 func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
@@ -548,7 +606,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -3814,7 +3872,13 @@ type Mirror struct {
 	// Which of several causes the state has, such as "removals" for held. It may be empty. In a ReportMirrorRequest: revision 2.
 	Cause string `protobuf:"bytes,20,opt,name=cause,proto3" json:"cause,omitempty"`
 	// The name of a service. In a StatusResponse, name and the subjects of its alarms are its directory.
-	Service       string `protobuf:"bytes,21,opt,name=service,proto3" json:"service,omitempty"`
+	Service string `protobuf:"bytes,21,opt,name=service,proto3" json:"service,omitempty"`
+	// Why a change waits for other hosts, none of which has stopped it. Empty: none waits. In a ReportMirrorRequest: revision 4.
+	Waits string `protobuf:"bytes,22,opt,name=waits,proto3" json:"waits,omitempty"`
+	// What its commands have made of the files that it has. Absent from earlier agents. In a ReportMirrorRequest: revision 4.
+	Verdict *Verdict `protobuf:"bytes,23,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	// Of a template: last_error for those who may read its prefix, but perhaps not the template. In a ReportMirrorRequest: revision 4.
+	PublicError   string `protobuf:"bytes,24,opt,name=public_error,json=publicError,proto3" json:"public_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3961,6 +4025,135 @@ func (x *Mirror) GetService() string {
 	return ""
 }
 
+func (x *Mirror) GetWaits() string {
+	if x != nil {
+		return x.Waits
+	}
+	return ""
+}
+
+func (x *Mirror) GetVerdict() *Verdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return nil
+}
+
+func (x *Mirror) GetPublicError() string {
+	if x != nil {
+		return x.PublicError
+	}
+	return ""
+}
+
+// Verdict is what check, command, triggers and probe of a mirror have made of one change.
+type Verdict struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Result Verdict_Result         `protobuf:"varint,1,opt,name=result,proto3,enum=syncagent.v1.Verdict_Result" json:"result,omitempty"`
+	// Why it has not passed.
+	Why string `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	// Of a refusal, as progress.FailureKind.
+	Failure uint32 `protobuf:"varint,3,opt,name=failure,proto3" json:"failure,omitempty"`
+	// The tests that the change has passed, as a sum of WaveTest.
+	Tests uint32 `protobuf:"varint,4,opt,name=tests,proto3" json:"tests,omitempty"`
+	// Digest of the template that the file was rendered from.
+	Template string `protobuf:"bytes,5,opt,name=template,proto3" json:"template,omitempty"`
+	// The change has waited for its turn in the waves.
+	InTurn bool `protobuf:"varint,6,opt,name=in_turn,json=inTurn,proto3" json:"in_turn,omitempty"`
+	// Numbers the changes of one mirror in their order.
+	Change uint64 `protobuf:"varint,7,opt,name=change,proto3" json:"change,omitempty"`
+	// For how long the verdict has stood while the mirror ran.
+	AgeMs         int64 `protobuf:"varint,8,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Verdict) Reset() {
+	*x = Verdict{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Verdict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Verdict) ProtoMessage() {}
+
+func (x *Verdict) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
+func (*Verdict) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *Verdict) GetResult() Verdict_Result {
+	if x != nil {
+		return x.Result
+	}
+	return Verdict_RESULT_UNSPECIFIED
+}
+
+func (x *Verdict) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *Verdict) GetFailure() uint32 {
+	if x != nil {
+		return x.Failure
+	}
+	return 0
+}
+
+func (x *Verdict) GetTests() uint32 {
+	if x != nil {
+		return x.Tests
+	}
+	return 0
+}
+
+func (x *Verdict) GetTemplate() string {
+	if x != nil {
+		return x.Template
+	}
+	return ""
+}
+
+func (x *Verdict) GetInTurn() bool {
+	if x != nil {
+		return x.InTurn
+	}
+	return false
+}
+
+func (x *Verdict) GetChange() uint64 {
+	if x != nil {
+		return x.Change
+	}
+	return 0
+}
+
+func (x *Verdict) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
 type Trigger struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Path    string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
@@ -3978,7 +4171,7 @@ type Trigger struct {
 
 func (x *Trigger) Reset() {
 	*x = Trigger{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3990,7 +4183,7 @@ func (x *Trigger) String() string {
 func (*Trigger) ProtoMessage() {}
 
 func (x *Trigger) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4003,7 +4196,7 @@ func (x *Trigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trigger.ProtoReflect.Descriptor instead.
 func (*Trigger) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Trigger) GetPath() string {
@@ -4063,7 +4256,7 @@ type PeersRequest struct {
 
 func (x *PeersRequest) Reset() {
 	*x = PeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4075,7 +4268,7 @@ func (x *PeersRequest) String() string {
 func (*PeersRequest) ProtoMessage() {}
 
 func (x *PeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4088,7 +4281,7 @@ func (x *PeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersRequest.ProtoReflect.Descriptor instead.
 func (*PeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
 }
 
 type PeersResponse struct {
@@ -4101,7 +4294,7 @@ type PeersResponse struct {
 
 func (x *PeersResponse) Reset() {
 	*x = PeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4113,7 +4306,7 @@ func (x *PeersResponse) String() string {
 func (*PeersResponse) ProtoMessage() {}
 
 func (x *PeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4126,7 +4319,7 @@ func (x *PeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersResponse.ProtoReflect.Descriptor instead.
 func (*PeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PeersResponse) GetPeers() []*Peer {
@@ -4151,7 +4344,7 @@ type PausePeersRequest struct {
 
 func (x *PausePeersRequest) Reset() {
 	*x = PausePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4163,7 +4356,7 @@ func (x *PausePeersRequest) String() string {
 func (*PausePeersRequest) ProtoMessage() {}
 
 func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4176,7 +4369,7 @@ func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersRequest.ProtoReflect.Descriptor instead.
 func (*PausePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
 }
 
 type PausePeersResponse struct {
@@ -4187,7 +4380,7 @@ type PausePeersResponse struct {
 
 func (x *PausePeersResponse) Reset() {
 	*x = PausePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4199,7 +4392,7 @@ func (x *PausePeersResponse) String() string {
 func (*PausePeersResponse) ProtoMessage() {}
 
 func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4212,7 +4405,7 @@ func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersResponse.ProtoReflect.Descriptor instead.
 func (*PausePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
 }
 
 type ResumePeersRequest struct {
@@ -4223,7 +4416,7 @@ type ResumePeersRequest struct {
 
 func (x *ResumePeersRequest) Reset() {
 	*x = ResumePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4235,7 +4428,7 @@ func (x *ResumePeersRequest) String() string {
 func (*ResumePeersRequest) ProtoMessage() {}
 
 func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4248,7 +4441,7 @@ func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersRequest.ProtoReflect.Descriptor instead.
 func (*ResumePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
 }
 
 type ResumePeersResponse struct {
@@ -4259,7 +4452,7 @@ type ResumePeersResponse struct {
 
 func (x *ResumePeersResponse) Reset() {
 	*x = ResumePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4271,7 +4464,7 @@ func (x *ResumePeersResponse) String() string {
 func (*ResumePeersResponse) ProtoMessage() {}
 
 func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4284,7 +4477,7 @@ func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersResponse.ProtoReflect.Descriptor instead.
 func (*ResumePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
 }
 
 type ResetMirrorRequest struct {
@@ -4299,7 +4492,7 @@ type ResetMirrorRequest struct {
 
 func (x *ResetMirrorRequest) Reset() {
 	*x = ResetMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4311,7 +4504,7 @@ func (x *ResetMirrorRequest) String() string {
 func (*ResetMirrorRequest) ProtoMessage() {}
 
 func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4324,7 +4517,7 @@ func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResetMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ResetMirrorRequest) GetName() string {
@@ -4356,7 +4549,7 @@ type ResetMirrorResponse struct {
 
 func (x *ResetMirrorResponse) Reset() {
 	*x = ResetMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4368,7 +4561,7 @@ func (x *ResetMirrorResponse) String() string {
 func (*ResetMirrorResponse) ProtoMessage() {}
 
 func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4381,7 +4574,7 @@ func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ResetMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ResetMirrorResponse) GetDir() string {
@@ -4425,7 +4618,7 @@ type ConfirmMirrorRequest struct {
 
 func (x *ConfirmMirrorRequest) Reset() {
 	*x = ConfirmMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4437,7 +4630,7 @@ func (x *ConfirmMirrorRequest) String() string {
 func (*ConfirmMirrorRequest) ProtoMessage() {}
 
 func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4450,7 +4643,7 @@ func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ConfirmMirrorRequest) GetName() string {
@@ -4481,7 +4674,7 @@ type ConfirmMirrorResponse struct {
 
 func (x *ConfirmMirrorResponse) Reset() {
 	*x = ConfirmMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4493,7 +4686,7 @@ func (x *ConfirmMirrorResponse) String() string {
 func (*ConfirmMirrorResponse) ProtoMessage() {}
 
 func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4506,7 +4699,7 @@ func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ConfirmMirrorResponse) GetRemovals() int64 {
@@ -4538,7 +4731,7 @@ type IDRequest struct {
 
 func (x *IDRequest) Reset() {
 	*x = IDRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4550,7 +4743,7 @@ func (x *IDRequest) String() string {
 func (*IDRequest) ProtoMessage() {}
 
 func (x *IDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4563,7 +4756,7 @@ func (x *IDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRequest.ProtoReflect.Descriptor instead.
 func (*IDRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
 }
 
 type IDResponse struct {
@@ -4581,7 +4774,7 @@ type IDResponse struct {
 
 func (x *IDResponse) Reset() {
 	*x = IDResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4593,7 +4786,7 @@ func (x *IDResponse) String() string {
 func (*IDResponse) ProtoMessage() {}
 
 func (x *IDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4606,7 +4799,7 @@ func (x *IDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDResponse.ProtoReflect.Descriptor instead.
 func (*IDResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *IDResponse) GetName() string {
@@ -4647,7 +4840,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4659,7 +4852,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4672,7 +4865,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *LeaveRequest) GetTimeout() *durationpb.Duration {
@@ -4696,7 +4889,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4708,7 +4901,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4721,7 +4914,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LeaveResponse) GetHandedOver() int64 {
@@ -4753,7 +4946,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4765,7 +4958,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4778,7 +4971,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
 }
 
 type ReloadResponse struct {
@@ -4797,7 +4990,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4809,7 +5002,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4822,7 +5015,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -4861,7 +5054,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4873,7 +5066,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4886,7 +5079,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
 }
 
 type ScrubResponse struct {
@@ -4897,7 +5090,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4909,7 +5102,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4922,7 +5115,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
 }
 
 type ResetClockRequest struct {
@@ -4933,7 +5126,7 @@ type ResetClockRequest struct {
 
 func (x *ResetClockRequest) Reset() {
 	*x = ResetClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4945,7 +5138,7 @@ func (x *ResetClockRequest) String() string {
 func (*ResetClockRequest) ProtoMessage() {}
 
 func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4958,7 +5151,7 @@ func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockRequest.ProtoReflect.Descriptor instead.
 func (*ResetClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
 }
 
 type ResetClockResponse struct {
@@ -4975,7 +5168,7 @@ type ResetClockResponse struct {
 
 func (x *ResetClockResponse) Reset() {
 	*x = ResetClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4987,7 +5180,7 @@ func (x *ResetClockResponse) String() string {
 func (*ResetClockResponse) ProtoMessage() {}
 
 func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5000,7 +5193,7 @@ func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockResponse.ProtoReflect.Descriptor instead.
 func (*ResetClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ResetClockResponse) GetBackS() float64 {
@@ -5032,7 +5225,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5044,7 +5237,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5057,7 +5250,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
 }
 
 type BackupResponse struct {
@@ -5085,7 +5278,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5097,7 +5290,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5110,7 +5303,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -5198,7 +5391,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5210,7 +5403,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5223,7 +5416,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ShowRequest) GetPaths() []string {
@@ -5276,7 +5469,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5288,7 +5481,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5301,7 +5494,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ShowResponse) GetSigned() []byte {
@@ -5389,7 +5582,7 @@ type Decisions struct {
 
 func (x *Decisions) Reset() {
 	*x = Decisions{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5401,7 +5594,7 @@ func (x *Decisions) String() string {
 func (*Decisions) ProtoMessage() {}
 
 func (x *Decisions) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5414,7 +5607,7 @@ func (x *Decisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decisions.ProtoReflect.Descriptor instead.
 func (*Decisions) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Decisions) GetIdentities() []*LiveIdentity {
@@ -5452,7 +5645,7 @@ type LiveIdentity struct {
 
 func (x *LiveIdentity) Reset() {
 	*x = LiveIdentity{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5464,7 +5657,7 @@ func (x *LiveIdentity) String() string {
 func (*LiveIdentity) ProtoMessage() {}
 
 func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5477,7 +5670,7 @@ func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveIdentity.ProtoReflect.Descriptor instead.
 func (*LiveIdentity) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *LiveIdentity) GetPeerId() string {
@@ -5521,7 +5714,7 @@ type PolicyRule struct {
 
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5533,7 +5726,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5546,7 +5739,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PolicyRule) GetLine() int64 {
@@ -5595,7 +5788,7 @@ type Trust struct {
 
 func (x *Trust) Reset() {
 	*x = Trust{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5607,7 +5800,7 @@ func (x *Trust) String() string {
 func (*Trust) ProtoMessage() {}
 
 func (x *Trust) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5620,7 +5813,7 @@ func (x *Trust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trust.ProtoReflect.Descriptor instead.
 func (*Trust) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Trust) GetNetwork() string {
@@ -5668,7 +5861,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5680,7 +5873,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5693,7 +5886,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ApplyRequest) GetSigned() []byte {
@@ -5714,7 +5907,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5726,7 +5919,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5739,7 +5932,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ApplyResponse) GetSerial() uint64 {
@@ -5764,7 +5957,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5776,7 +5969,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5789,7 +5982,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
 }
 
 type LogResponse struct {
@@ -5803,7 +5996,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5815,7 +6008,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5828,7 +6021,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *LogResponse) GetTexts() []*PolicyText {
@@ -5868,7 +6061,7 @@ type PolicyText struct {
 
 func (x *PolicyText) Reset() {
 	*x = PolicyText{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5880,7 +6073,7 @@ func (x *PolicyText) String() string {
 func (*PolicyText) ProtoMessage() {}
 
 func (x *PolicyText) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5893,7 +6086,7 @@ func (x *PolicyText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyText.ProtoReflect.Descriptor instead.
 func (*PolicyText) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PolicyText) GetSigned() []byte {
@@ -5975,7 +6168,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5987,7 +6180,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6000,7 +6193,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PreviewRequest) GetText() []byte {
@@ -6053,7 +6246,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6065,7 +6258,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6078,7 +6271,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *PreviewResponse) GetChanges() []*PathChange {
@@ -6160,7 +6353,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6172,7 +6365,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6185,7 +6378,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RightChange) GetSubject() string {
@@ -6235,7 +6428,7 @@ type ReadLoss struct {
 
 func (x *ReadLoss) Reset() {
 	*x = ReadLoss{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6247,7 +6440,7 @@ func (x *ReadLoss) String() string {
 func (*ReadLoss) ProtoMessage() {}
 
 func (x *ReadLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6260,7 +6453,7 @@ func (x *ReadLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLoss.ProtoReflect.Descriptor instead.
 func (*ReadLoss) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ReadLoss) GetSubjects() []string {
@@ -6289,7 +6482,7 @@ type KeptVersion struct {
 
 func (x *KeptVersion) Reset() {
 	*x = KeptVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6301,7 +6494,7 @@ func (x *KeptVersion) String() string {
 func (*KeptVersion) ProtoMessage() {}
 
 func (x *KeptVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6314,7 +6507,7 @@ func (x *KeptVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptVersion.ProtoReflect.Descriptor instead.
 func (*KeptVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *KeptVersion) GetVersion() string {
@@ -6347,7 +6540,7 @@ type Stranded struct {
 
 func (x *Stranded) Reset() {
 	*x = Stranded{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6359,7 +6552,7 @@ func (x *Stranded) String() string {
 func (*Stranded) ProtoMessage() {}
 
 func (x *Stranded) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6372,7 +6565,7 @@ func (x *Stranded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stranded.ProtoReflect.Descriptor instead.
 func (*Stranded) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Stranded) GetValues() int64 {
@@ -6416,7 +6609,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6428,7 +6621,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6441,7 +6634,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -6487,7 +6680,7 @@ type PathChange struct {
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6499,7 +6692,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6512,7 +6705,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *PathChange) GetPath() string {
@@ -6576,7 +6769,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6588,7 +6781,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6601,7 +6794,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -6627,7 +6820,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6639,7 +6832,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6652,7 +6845,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -6674,7 +6867,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6686,7 +6879,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6699,7 +6892,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -6730,7 +6923,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6742,7 +6935,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6755,7 +6948,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -6790,7 +6983,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6802,7 +6995,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6815,7 +7008,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -6855,7 +7048,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6867,7 +7060,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6880,7 +7073,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -6960,7 +7153,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6972,7 +7165,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6985,7 +7178,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -7040,7 +7233,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7052,7 +7245,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7065,7 +7258,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -7113,7 +7306,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7125,7 +7318,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7138,7 +7331,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -7173,7 +7366,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7185,7 +7378,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7198,7 +7391,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -7227,7 +7420,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7239,7 +7432,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7252,7 +7445,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -7281,7 +7474,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7293,7 +7486,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7306,7 +7499,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -7332,7 +7525,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7344,7 +7537,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7357,7 +7550,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -7393,7 +7586,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7405,7 +7598,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7418,7 +7611,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Host) GetName() string {
@@ -7531,7 +7724,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7543,7 +7736,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7556,7 +7749,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -7669,7 +7862,7 @@ type WaveQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Only mirrors with the same steps answer.
 	Waves []string `protobuf:"bytes,1,rep,name=waves,proto3" json:"waves,omitempty"`
-	// The change, the newest version first; at most 256. The version is never empty: a delete has one, too.
+	// The change, the newest version first; at most 256, of which the last is the oldest. The version is never empty: a delete has one, too.
 	Change []*WaitingValue `protobuf:"bytes,2,rep,name=change,proto3" json:"change,omitempty"`
 	// What the asking mirror is and tests a change with, as a sum of WaveTest. The success of a mirror with less does not count.
 	Tests uint32 `protobuf:"varint,3,opt,name=tests,proto3" json:"tests,omitempty"`
@@ -7678,15 +7871,17 @@ type WaveQuestion struct {
 	// In place of all the above: why does one of these paths wait for other hosts? The answer has the reason as its fault.
 	Why []string `protobuf:"bytes,5,rep,name=why,proto3" json:"why,omitempty"`
 	// This is no question. The asker says that it has refused the change, or that it runs it after all.
-	Stopped       bool `protobuf:"varint,6,opt,name=stopped,proto3" json:"stopped,omitempty"`
-	Works         bool `protobuf:"varint,7,opt,name=works,proto3" json:"works,omitempty"`
+	Stopped bool `protobuf:"varint,6,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	Works   bool `protobuf:"varint,7,opt,name=works,proto3" json:"works,omitempty"`
+	// Digest of the asking mirror's template. The success of another template does not count.
+	Template      string `protobuf:"bytes,8,opt,name=template,proto3" json:"template,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7698,7 +7893,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7711,7 +7906,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -7763,6 +7958,13 @@ func (x *WaveQuestion) GetWorks() bool {
 	return false
 }
 
+func (x *WaveQuestion) GetTemplate() string {
+	if x != nil {
+		return x.Template
+	}
+	return ""
+}
+
 // WaveAnswer is wave.Answer, whose comments say what the fields mean.
 type WaveAnswer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -7779,7 +7981,7 @@ type WaveAnswer struct {
 	Output string `protobuf:"bytes,9,opt,name=output,proto3" json:"output,omitempty"`
 	// To a question with prefixes, with the kind WELL or REFUSED: the values whose last good version is the one in had.
 	Behind []*WaitingValue `protobuf:"bytes,10,rep,name=behind,proto3" json:"behind,omitempty"`
-	// Of a refusal, as progress.Grounds.
+	// Of a refusal, as progress.FailureKind.
 	Grounds       uint32 `protobuf:"varint,11,opt,name=grounds,proto3" json:"grounds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7787,7 +7989,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7799,7 +8001,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7812,7 +8014,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -7892,7 +8094,7 @@ func (x *WaveAnswer) GetGrounds() uint32 {
 	return 0
 }
 
-// WaveObstacle is wave.Obstacle.
+// WaveObstacle is wave.Blocker.
 type WaveObstacle struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Host          []byte                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
@@ -7909,7 +8111,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7921,7 +8123,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7934,7 +8136,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -8028,17 +8230,21 @@ type ReportMirrorRequest struct {
 	// Revision 1, with waves: the values whose last good version, in had, is not the one in the store. It counts if behind_known is set.
 	Behind      []*WaitingValue `protobuf:"bytes,17,rep,name=behind,proto3" json:"behind,omitempty"`
 	BehindKnown bool            `protobuf:"varint,18,opt,name=behind_known,json=behindKnown,proto3" json:"behind_known,omitempty"`
-	// Revision 1: what the refusal of the last change rests on, as progress.Grounds.
+	// Revision 1: what the refusal of the last change rests on, as progress.FailureKind.
 	Grounds uint32 `protobuf:"varint,23,opt,name=grounds,proto3" json:"grounds,omitempty"`
 	// Revision 3: how the try of that change has ended, as progress.Result.
-	TryResult     uint32 `protobuf:"varint,24,opt,name=try_result,json=tryResult,proto3" json:"try_result,omitempty"`
+	TryResult uint32 `protobuf:"varint,24,opt,name=try_result,json=tryResult,proto3" json:"try_result,omitempty"`
+	// The revision of this request, from 4 on.
+	Revision uint32 `protobuf:"varint,25,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Revision 4: all else that the agent needs to know.
+	State         *MirrorState `protobuf:"bytes,26,opt,name=state,proto3" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8050,7 +8256,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8063,7 +8269,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -8206,6 +8412,182 @@ func (x *ReportMirrorRequest) GetTryResult() uint32 {
 	return 0
 }
 
+func (x *ReportMirrorRequest) GetRevision() uint32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ReportMirrorRequest) GetState() *MirrorState {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
+// MirrorState is the part of a mirror's state that its status does not show.
+type MirrorState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names the journal, and so the mirror. Empty until the journal is open.
+	Journal string `protobuf:"bytes,1,opt,name=journal,proto3" json:"journal,omitempty"`
+	// Names the mounted file system that has the directory, until the host reboots. Empty: not known.
+	Volume string `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`
+	// Names the present boot of the host.
+	Boot   string         `protobuf:"bytes,3,opt,name=boot,proto3" json:"boot,omitempty"`
+	Faults []*MirrorFault `protobuf:"bytes,4,rep,name=faults,proto3" json:"faults,omitempty"`
+	// What has become of the last change that the mirror has tried.
+	Last *Verdict `protobuf:"bytes,5,opt,name=last,proto3" json:"last,omitempty"`
+	// With waves: the newest changes in place that have not passed.
+	Unsettled []*Verdict `protobuf:"bytes,6,rep,name=unsettled,proto3" json:"unsettled,omitempty"`
+	// Digest of its template.
+	Template string `protobuf:"bytes,7,opt,name=template,proto3" json:"template,omitempty"`
+	// The prefixes after whose change it runs on_change or a trigger.
+	Commands      []string `protobuf:"bytes,8,rep,name=commands,proto3" json:"commands,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorState) Reset() {
+	*x = MirrorState{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorState) ProtoMessage() {}
+
+func (x *MirrorState) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
+func (*MirrorState) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+}
+
+func (x *MirrorState) GetJournal() string {
+	if x != nil {
+		return x.Journal
+	}
+	return ""
+}
+
+func (x *MirrorState) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *MirrorState) GetBoot() string {
+	if x != nil {
+		return x.Boot
+	}
+	return ""
+}
+
+func (x *MirrorState) GetFaults() []*MirrorFault {
+	if x != nil {
+		return x.Faults
+	}
+	return nil
+}
+
+func (x *MirrorState) GetLast() *Verdict {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *MirrorState) GetUnsettled() []*Verdict {
+	if x != nil {
+		return x.Unsettled
+	}
+	return nil
+}
+
+func (x *MirrorState) GetTemplate() string {
+	if x != nil {
+		return x.Template
+	}
+	return ""
+}
+
+func (x *MirrorState) GetCommands() []string {
+	if x != nil {
+		return x.Commands
+	}
+	return nil
+}
+
+// MirrorFault is something that is wrong with a mirror, whatever its state.
+type MirrorFault struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The code of the alarm that it raises. The agent ignores codes that it does not know.
+	Code          string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorFault) Reset() {
+	*x = MirrorFault{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorFault) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorFault) ProtoMessage() {}
+
+func (x *MirrorFault) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
+func (*MirrorFault) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+}
+
+func (x *MirrorFault) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *MirrorFault) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
 // MirrorPreparation waits until the agent has what other hosts wrote while it was down, or until it reaches none of them.
 type MirrorPreparation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8217,7 +8599,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8229,7 +8611,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8242,7 +8624,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -8260,6 +8642,8 @@ type WaitingValue struct {
 	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	// Of the value in the file now; empty: there is none.
 	Had string `protobuf:"bytes,3,opt,name=had,proto3" json:"had,omitempty"`
+	// In a WaveQuestion: the asking mirror runs on_change or a trigger after a change of this path.
+	Command bool `protobuf:"varint,4,opt,name=command,proto3" json:"command,omitempty"`
 	// Only between hosts, for a value with a TTL: the SHA-256 of its mode and bytes. Each host may know another version of a renewed value.
 	Content       []byte `protobuf:"bytes,10,opt,name=content,proto3" json:"content,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -8268,7 +8652,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8280,7 +8664,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8293,7 +8677,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -8317,6 +8701,13 @@ func (x *WaitingValue) GetHad() string {
 	return ""
 }
 
+func (x *WaitingValue) GetCommand() bool {
+	if x != nil {
+		return x.Command
+	}
+	return false
+}
+
 func (x *WaitingValue) GetContent() []byte {
 	if x != nil {
 		return x.Content
@@ -8337,7 +8728,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8349,7 +8740,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8362,7 +8753,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -8406,7 +8797,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8418,7 +8809,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8431,7 +8822,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -8498,7 +8889,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8510,7 +8901,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8523,7 +8914,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -8569,7 +8960,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8581,7 +8972,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8594,7 +8985,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -8654,7 +9045,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8666,7 +9057,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8679,7 +9070,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -8729,14 +9120,19 @@ type MirrorAnswer struct {
 	Fault        string `protobuf:"bytes,8,opt,name=fault,proto3" json:"fault,omitempty"`
 	FaultVersion string `protobuf:"bytes,9,opt,name=fault_version,json=faultVersion,proto3" json:"fault_version,omitempty"`
 	// Why the trigger for this version failed.
-	TriggerFault  string `protobuf:"bytes,10,opt,name=trigger_fault,json=triggerFault,proto3" json:"trigger_fault,omitempty"`
+	TriggerFault string `protobuf:"bytes,10,opt,name=trigger_fault,json=triggerFault,proto3" json:"trigger_fault,omitempty"`
+	// Revision 4: the verdict on the file as it is, and that on fault_version.
+	Verdict *Verdict `protobuf:"bytes,11,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	Next    *Verdict `protobuf:"bytes,12,opt,name=next,proto3" json:"next,omitempty"`
+	// Revision 4: what kind of fault it is, as progress.FaultKind.
+	FaultKind     uint32 `protobuf:"varint,13,opt,name=fault_kind,json=faultKind,proto3" json:"fault_kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8748,7 +9144,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8761,7 +9157,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -8834,6 +9230,27 @@ func (x *MirrorAnswer) GetTriggerFault() string {
 	return ""
 }
 
+func (x *MirrorAnswer) GetVerdict() *Verdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return nil
+}
+
+func (x *MirrorAnswer) GetNext() *Verdict {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *MirrorAnswer) GetFaultKind() uint32 {
+	if x != nil {
+		return x.FaultKind
+	}
+	return 0
+}
+
 type WaitingRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -8842,7 +9259,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8854,7 +9271,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8867,7 +9284,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 type WaitingResponse struct {
@@ -8880,7 +9297,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8892,7 +9309,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8905,7 +9322,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -8930,7 +9347,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8942,7 +9359,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8955,7 +9372,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -8996,7 +9413,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9008,7 +9425,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9069,7 +9486,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9081,7 +9498,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9483,7 +9900,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x11follows_handovers\x18\x0e \x01(\bR\x10followsHandoversB\x0e\n" +
 	"\f_last_sync_sB\t\n" +
 	"\a_rtt_msB\x10\n" +
-	"\x0e_clock_skew_ms\"\x97\x03\n" +
+	"\x0e_clock_skew_ms\"\x81\x04\n" +
 	"\x06Mirror\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x12\n" +
@@ -9503,7 +9920,25 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bwaves_ms\x18\r \x01(\x03R\awavesMs\x12\x1c\n" +
 	"\tunchecked\x18\x0e \x01(\tR\tunchecked\x12\x14\n" +
 	"\x05cause\x18\x14 \x01(\tR\x05cause\x12\x18\n" +
-	"\aservice\x18\x15 \x01(\tR\aservice\"\xd1\x01\n" +
+	"\aservice\x18\x15 \x01(\tR\aservice\x12\x14\n" +
+	"\x05waits\x18\x16 \x01(\tR\x05waits\x12/\n" +
+	"\averdict\x18\x17 \x01(\v2\x15.syncagent.v1.VerdictR\averdict\x12!\n" +
+	"\fpublic_error\x18\x18 \x01(\tR\vpublicError\"\xd4\x02\n" +
+	"\aVerdict\x124\n" +
+	"\x06result\x18\x01 \x01(\x0e2\x1c.syncagent.v1.Verdict.ResultR\x06result\x12\x10\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\x12\x18\n" +
+	"\afailure\x18\x03 \x01(\rR\afailure\x12\x14\n" +
+	"\x05tests\x18\x04 \x01(\rR\x05tests\x12\x1a\n" +
+	"\btemplate\x18\x05 \x01(\tR\btemplate\x12\x17\n" +
+	"\ain_turn\x18\x06 \x01(\bR\x06inTurn\x12\x16\n" +
+	"\x06change\x18\a \x01(\x04R\x06change\x12\x15\n" +
+	"\x06age_ms\x18\b \x01(\x03R\x05ageMs\"m\n" +
+	"\x06Result\x12\x16\n" +
+	"\x12RESULT_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rRESULT_PASSED\x10\x01\x12\x0f\n" +
+	"\vRESULT_OPEN\x10\x02\x12\x12\n" +
+	"\x0eRESULT_REFUSED\x10\x03\x12\x13\n" +
+	"\x0fRESULT_UNJUDGED\x10\x04\"\xd1\x01\n" +
 	"\aTrigger\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\acommand\x18\x02 \x01(\tR\acommand\x12\x12\n" +
@@ -9772,7 +10207,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04wave\x18\f \x01(\v2\x18.syncagent.v1.WaveAnswerR\x04wave\x12\x16\n" +
 	"\x06admins\x18\x14 \x03(\tR\x06admins\x12!\n" +
 	"\fadmins_fixed\x18\x15 \x01(\bR\vadminsFixed\x12#\n" +
-	"\rasker_stopped\x18\x16 \x01(\bR\faskerStopped\"\xcc\x01\n" +
+	"\rasker_stopped\x18\x16 \x01(\bR\faskerStopped\"\xe8\x01\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -9780,7 +10215,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bprefixes\x18\x04 \x03(\tR\bprefixes\x12\x10\n" +
 	"\x03why\x18\x05 \x03(\tR\x03why\x12\x18\n" +
 	"\astopped\x18\x06 \x01(\bR\astopped\x12\x14\n" +
-	"\x05works\x18\a \x01(\bR\x05works\"\xd5\x03\n" +
+	"\x05works\x18\a \x01(\bR\x05works\x12\x1a\n" +
+	"\btemplate\x18\b \x01(\tR\btemplate\"\xd5\x03\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -9813,7 +10249,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x05 \x01(\tR\x04path\x12\x18\n" +
 	"\agrounds\x18\x06 \x01(\rR\agrounds\x12\x18\n" +
 	"\aearlier\x18\a \x01(\bR\aearlier\x12\x1a\n" +
-	"\breplaces\x18\b \x01(\fR\breplaces\"\xed\x05\n" +
+	"\breplaces\x18\b \x01(\fR\breplaces\"\xba\x06\n" +
 	"\x13ReportMirrorRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06mirror\x18\x02 \x01(\v2\x14.syncagent.v1.MirrorR\x06mirror\x121\n" +
@@ -9836,13 +10272,28 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fbehind_known\x18\x12 \x01(\bR\vbehindKnown\x12\x18\n" +
 	"\agrounds\x18\x17 \x01(\rR\agrounds\x12\x1d\n" +
 	"\n" +
-	"try_result\x18\x18 \x01(\rR\ttryResult\"'\n" +
+	"try_result\x18\x18 \x01(\rR\ttryResult\x12\x1a\n" +
+	"\brevision\x18\x19 \x01(\rR\brevision\x12/\n" +
+	"\x05state\x18\x1a \x01(\v2\x19.syncagent.v1.MirrorStateR\x05state\"\x9e\x02\n" +
+	"\vMirrorState\x12\x18\n" +
+	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x16\n" +
+	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04boot\x18\x03 \x01(\tR\x04boot\x121\n" +
+	"\x06faults\x18\x04 \x03(\v2\x19.syncagent.v1.MirrorFaultR\x06faults\x12)\n" +
+	"\x04last\x18\x05 \x01(\v2\x15.syncagent.v1.VerdictR\x04last\x123\n" +
+	"\tunsettled\x18\x06 \x03(\v2\x15.syncagent.v1.VerdictR\tunsettled\x12\x1a\n" +
+	"\btemplate\x18\a \x01(\tR\btemplate\x12\x1a\n" +
+	"\bcommands\x18\b \x03(\tR\bcommands\";\n" +
+	"\vMirrorFault\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"'\n" +
 	"\x11MirrorPreparation\x12\x12\n" +
-	"\x04fill\x18\x01 \x03(\tR\x04fill\"h\n" +
+	"\x04fill\x18\x01 \x03(\tR\x04fill\"\x82\x01\n" +
 	"\fWaitingValue\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
 	"\x03had\x18\x03 \x01(\tR\x03had\x12\x18\n" +
+	"\acommand\x18\x04 \x01(\bR\acommand\x12\x18\n" +
 	"\acontent\x18\n" +
 	" \x01(\fR\acontent\"F\n" +
 	"\n" +
@@ -9877,7 +10328,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
 	"\aawaited\x18\x03 \x01(\bR\aawaited\x12\x18\n" +
-	"\adeleted\x18\x04 \x01(\bR\adeleted\"\x9c\x02\n" +
+	"\adeleted\x18\x04 \x01(\bR\adeleted\"\x97\x03\n" +
 	"\fMirrorAnswer\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x19\n" +
@@ -9889,7 +10340,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05fault\x18\b \x01(\tR\x05fault\x12#\n" +
 	"\rfault_version\x18\t \x01(\tR\ffaultVersion\x12#\n" +
 	"\rtrigger_fault\x18\n" +
-	" \x01(\tR\ftriggerFault\"\x10\n" +
+	" \x01(\tR\ftriggerFault\x12/\n" +
+	"\averdict\x18\v \x01(\v2\x15.syncagent.v1.VerdictR\averdict\x12)\n" +
+	"\x04next\x18\f \x01(\v2\x15.syncagent.v1.VerdictR\x04next\x12\x1d\n" +
+	"\n" +
+	"fault_kind\x18\r \x01(\rR\tfaultKind\"\x10\n" +
 	"\x0eWaitingRequest\"B\n" +
 	"\x0fWaitingResponse\x12/\n" +
 	"\x05hosts\x18\x01 \x03(\v2\x19.syncagent.v1.WaitingHostR\x05hosts\"\x80\x01\n" +
@@ -10006,8 +10461,8 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 	return file_agent_api_v1_syncagent_proto_rawDescData
 }
 
-var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 119)
+var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 122)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(EventType)(0),                     // 1: syncagent.v1.EventType
@@ -10017,318 +10472,330 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(HostState)(0),                     // 5: syncagent.v1.HostState
 	(WaveTest)(0),                      // 6: syncagent.v1.WaveTest
 	(Rule_By)(0),                       // 7: syncagent.v1.Rule.By
-	(WaveAnswer_Kind)(0),               // 8: syncagent.v1.WaveAnswer.Kind
-	(*Rule)(nil),                       // 9: syncagent.v1.Rule
-	(*Entry)(nil),                      // 10: syncagent.v1.Entry
-	(*PutRequest)(nil),                 // 11: syncagent.v1.PutRequest
-	(*DeleteRequest)(nil),              // 12: syncagent.v1.DeleteRequest
-	(*Op)(nil),                         // 13: syncagent.v1.Op
-	(*BatchRequest)(nil),               // 14: syncagent.v1.BatchRequest
-	(*WriteResponse)(nil),              // 15: syncagent.v1.WriteResponse
-	(*ManyRequest)(nil),                // 16: syncagent.v1.ManyRequest
-	(*ManyResponse)(nil),               // 17: syncagent.v1.ManyResponse
-	(*WriteResult)(nil),                // 18: syncagent.v1.WriteResult
-	(*HistoryRequest)(nil),             // 19: syncagent.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 20: syncagent.v1.HistoryResponse
-	(*KnownRequest)(nil),               // 21: syncagent.v1.KnownRequest
-	(*KnownResponse)(nil),              // 22: syncagent.v1.KnownResponse
-	(*WaitRequest)(nil),                // 23: syncagent.v1.WaitRequest
-	(*WaitResponse)(nil),               // 24: syncagent.v1.WaitResponse
-	(*HostProgress)(nil),               // 25: syncagent.v1.HostProgress
-	(*RolloutRequest)(nil),             // 26: syncagent.v1.RolloutRequest
-	(*RolloutResponse)(nil),            // 27: syncagent.v1.RolloutResponse
-	(*RestoreRequest)(nil),             // 28: syncagent.v1.RestoreRequest
-	(*ClockRequest)(nil),               // 29: syncagent.v1.ClockRequest
-	(*ClockResponse)(nil),              // 30: syncagent.v1.ClockResponse
-	(*RelayRequest)(nil),               // 31: syncagent.v1.RelayRequest
-	(*Condition)(nil),                  // 32: syncagent.v1.Condition
-	(*GetRequest)(nil),                 // 33: syncagent.v1.GetRequest
-	(*GetResponse)(nil),                // 34: syncagent.v1.GetResponse
-	(*ListRequest)(nil),                // 35: syncagent.v1.ListRequest
-	(*ListResponse)(nil),               // 36: syncagent.v1.ListResponse
-	(*CountRequest)(nil),               // 37: syncagent.v1.CountRequest
-	(*CountResponse)(nil),              // 38: syncagent.v1.CountResponse
-	(*WatchRequest)(nil),               // 39: syncagent.v1.WatchRequest
-	(*WatchResponse)(nil),              // 40: syncagent.v1.WatchResponse
-	(*Event)(nil),                      // 41: syncagent.v1.Event
-	(*StatusRequest)(nil),              // 42: syncagent.v1.StatusRequest
-	(*StatusResponse)(nil),             // 43: syncagent.v1.StatusResponse
-	(*OwnHistory)(nil),                 // 44: syncagent.v1.OwnHistory
-	(*CompactRequest)(nil),             // 45: syncagent.v1.CompactRequest
-	(*CompactResponse)(nil),            // 46: syncagent.v1.CompactResponse
-	(*ProgressRequest)(nil),            // 47: syncagent.v1.ProgressRequest
-	(*ProgressResponse)(nil),           // 48: syncagent.v1.ProgressResponse
-	(*Index)(nil),                      // 49: syncagent.v1.Index
-	(*Alarm)(nil),                      // 50: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 51: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 52: syncagent.v1.Mirror
-	(*Trigger)(nil),                    // 53: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 54: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 55: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 56: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 57: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 58: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 59: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 60: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 61: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 62: syncagent.v1.ConfirmMirrorRequest
-	(*ConfirmMirrorResponse)(nil),      // 63: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 64: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 65: syncagent.v1.IDResponse
-	(*LeaveRequest)(nil),               // 66: syncagent.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 67: syncagent.v1.LeaveResponse
-	(*ReloadRequest)(nil),              // 68: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 69: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 70: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 71: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 72: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 73: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 74: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 75: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 76: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 77: syncagent.v1.ShowResponse
-	(*Decisions)(nil),                  // 78: syncagent.v1.Decisions
-	(*LiveIdentity)(nil),               // 79: syncagent.v1.LiveIdentity
-	(*PolicyRule)(nil),                 // 80: syncagent.v1.PolicyRule
-	(*Trust)(nil),                      // 81: syncagent.v1.Trust
-	(*ApplyRequest)(nil),               // 82: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 83: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 84: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 85: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 86: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 87: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 88: syncagent.v1.PreviewResponse
-	(*RightChange)(nil),                // 89: syncagent.v1.RightChange
-	(*ReadLoss)(nil),                   // 90: syncagent.v1.ReadLoss
-	(*KeptVersion)(nil),                // 91: syncagent.v1.KeptVersion
-	(*Stranded)(nil),                   // 92: syncagent.v1.Stranded
-	(*LivePaths)(nil),                  // 93: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 94: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 95: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 96: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 97: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 98: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 99: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 100: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 101: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 102: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 103: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 104: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 105: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 106: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 107: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 108: syncagent.v1.Host
-	(*HostReport)(nil),                 // 109: syncagent.v1.HostReport
-	(*WaveQuestion)(nil),               // 110: syncagent.v1.WaveQuestion
-	(*WaveAnswer)(nil),                 // 111: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 112: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 113: syncagent.v1.ReportMirrorRequest
-	(*MirrorPreparation)(nil),          // 114: syncagent.v1.MirrorPreparation
-	(*WaitingValue)(nil),               // 115: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 116: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 117: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 118: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 119: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 120: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 121: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 122: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 123: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 124: syncagent.v1.WaitingHost
-	nil,                                // 125: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 126: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 127: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 128: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 129: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 130: google.protobuf.MethodOptions
+	(Verdict_Result)(0),                // 8: syncagent.v1.Verdict.Result
+	(WaveAnswer_Kind)(0),               // 9: syncagent.v1.WaveAnswer.Kind
+	(*Rule)(nil),                       // 10: syncagent.v1.Rule
+	(*Entry)(nil),                      // 11: syncagent.v1.Entry
+	(*PutRequest)(nil),                 // 12: syncagent.v1.PutRequest
+	(*DeleteRequest)(nil),              // 13: syncagent.v1.DeleteRequest
+	(*Op)(nil),                         // 14: syncagent.v1.Op
+	(*BatchRequest)(nil),               // 15: syncagent.v1.BatchRequest
+	(*WriteResponse)(nil),              // 16: syncagent.v1.WriteResponse
+	(*ManyRequest)(nil),                // 17: syncagent.v1.ManyRequest
+	(*ManyResponse)(nil),               // 18: syncagent.v1.ManyResponse
+	(*WriteResult)(nil),                // 19: syncagent.v1.WriteResult
+	(*HistoryRequest)(nil),             // 20: syncagent.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 21: syncagent.v1.HistoryResponse
+	(*KnownRequest)(nil),               // 22: syncagent.v1.KnownRequest
+	(*KnownResponse)(nil),              // 23: syncagent.v1.KnownResponse
+	(*WaitRequest)(nil),                // 24: syncagent.v1.WaitRequest
+	(*WaitResponse)(nil),               // 25: syncagent.v1.WaitResponse
+	(*HostProgress)(nil),               // 26: syncagent.v1.HostProgress
+	(*RolloutRequest)(nil),             // 27: syncagent.v1.RolloutRequest
+	(*RolloutResponse)(nil),            // 28: syncagent.v1.RolloutResponse
+	(*RestoreRequest)(nil),             // 29: syncagent.v1.RestoreRequest
+	(*ClockRequest)(nil),               // 30: syncagent.v1.ClockRequest
+	(*ClockResponse)(nil),              // 31: syncagent.v1.ClockResponse
+	(*RelayRequest)(nil),               // 32: syncagent.v1.RelayRequest
+	(*Condition)(nil),                  // 33: syncagent.v1.Condition
+	(*GetRequest)(nil),                 // 34: syncagent.v1.GetRequest
+	(*GetResponse)(nil),                // 35: syncagent.v1.GetResponse
+	(*ListRequest)(nil),                // 36: syncagent.v1.ListRequest
+	(*ListResponse)(nil),               // 37: syncagent.v1.ListResponse
+	(*CountRequest)(nil),               // 38: syncagent.v1.CountRequest
+	(*CountResponse)(nil),              // 39: syncagent.v1.CountResponse
+	(*WatchRequest)(nil),               // 40: syncagent.v1.WatchRequest
+	(*WatchResponse)(nil),              // 41: syncagent.v1.WatchResponse
+	(*Event)(nil),                      // 42: syncagent.v1.Event
+	(*StatusRequest)(nil),              // 43: syncagent.v1.StatusRequest
+	(*StatusResponse)(nil),             // 44: syncagent.v1.StatusResponse
+	(*OwnHistory)(nil),                 // 45: syncagent.v1.OwnHistory
+	(*CompactRequest)(nil),             // 46: syncagent.v1.CompactRequest
+	(*CompactResponse)(nil),            // 47: syncagent.v1.CompactResponse
+	(*ProgressRequest)(nil),            // 48: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 49: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 50: syncagent.v1.Index
+	(*Alarm)(nil),                      // 51: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 52: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 53: syncagent.v1.Mirror
+	(*Verdict)(nil),                    // 54: syncagent.v1.Verdict
+	(*Trigger)(nil),                    // 55: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 56: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 57: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 58: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 59: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 60: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 61: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 62: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 63: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 64: syncagent.v1.ConfirmMirrorRequest
+	(*ConfirmMirrorResponse)(nil),      // 65: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 66: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 67: syncagent.v1.IDResponse
+	(*LeaveRequest)(nil),               // 68: syncagent.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 69: syncagent.v1.LeaveResponse
+	(*ReloadRequest)(nil),              // 70: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 71: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 72: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 73: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 74: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 75: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 76: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 77: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 78: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 79: syncagent.v1.ShowResponse
+	(*Decisions)(nil),                  // 80: syncagent.v1.Decisions
+	(*LiveIdentity)(nil),               // 81: syncagent.v1.LiveIdentity
+	(*PolicyRule)(nil),                 // 82: syncagent.v1.PolicyRule
+	(*Trust)(nil),                      // 83: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 84: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 85: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 86: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 87: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 88: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 89: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 90: syncagent.v1.PreviewResponse
+	(*RightChange)(nil),                // 91: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 92: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 93: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 94: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 95: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 96: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 97: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 98: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 99: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 100: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 101: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 102: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 103: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 104: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 105: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 106: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 107: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 108: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 109: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 110: syncagent.v1.Host
+	(*HostReport)(nil),                 // 111: syncagent.v1.HostReport
+	(*WaveQuestion)(nil),               // 112: syncagent.v1.WaveQuestion
+	(*WaveAnswer)(nil),                 // 113: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 114: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 115: syncagent.v1.ReportMirrorRequest
+	(*MirrorState)(nil),                // 116: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 117: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 118: syncagent.v1.MirrorPreparation
+	(*WaitingValue)(nil),               // 119: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 120: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 121: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 122: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 123: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 124: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 125: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 126: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 127: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 128: syncagent.v1.WaitingHost
+	nil,                                // 129: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 130: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 131: syncagent.v1.KnownResponse.Answer
+	(*timestamppb.Timestamp)(nil),      // 132: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 133: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 134: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	7,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	128, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	128, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	128, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	129, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	11,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
-	12,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
-	13,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
-	14,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
-	18,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
-	15,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	98,  // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
-	10,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	125, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	126, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	127, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	129, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	132, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	132, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	132, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	133, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	12,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
+	13,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
+	14,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
+	15,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
+	19,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
+	16,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
+	100, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	11,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
+	129, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	130, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	131, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	133, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 17: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
-	25,  // 18: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
+	26,  // 18: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 19: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	129, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	25,  // 21: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	103, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	32,  // 23: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	10,  // 24: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
-	10,  // 25: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	41,  // 26: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	133, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	26,  // 21: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	105, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	33,  // 23: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	11,  // 24: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	11,  // 25: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	42,  // 26: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
 	1,   // 27: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	10,  // 28: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	50,  // 29: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	51,  // 30: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	52,  // 31: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	53,  // 32: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	49,  // 33: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	44,  // 34: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	128, // 35: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	44,  // 36: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	128, // 37: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	51,  // 38: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	129, // 39: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	128, // 40: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	78,  // 41: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	81,  // 42: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	79,  // 43: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	80,  // 44: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	86,  // 45: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	81,  // 46: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	128, // 47: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	94,  // 48: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	93,  // 49: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	89,  // 50: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	90,  // 51: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	91,  // 52: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	92,  // 53: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	92,  // 54: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	93,  // 55: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	10,  // 56: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	10,  // 57: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	128, // 58: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	97,  // 59: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	10,  // 60: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	101, // 61: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	2,   // 62: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	3,   // 63: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	11,  // 64: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	31,  // 65: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	103, // 66: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	10,  // 67: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	129, // 68: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	108, // 69: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	5,   // 70: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	109, // 71: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	4,   // 72: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	50,  // 73: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	124, // 74: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	111, // 75: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	115, // 76: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	8,   // 77: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	112, // 78: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	115, // 79: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	52,  // 80: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	53,  // 81: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	121, // 82: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	119, // 83: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	115, // 84: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	115, // 85: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	114, // 86: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	115, // 87: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	120, // 88: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	118, // 89: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	116, // 90: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	115, // 91: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	60,  // 92: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	61,  // 93: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	98,  // 94: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	124, // 95: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	128, // 96: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	10,  // 97: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	128, // 98: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	128, // 99: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	130, // 100: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	9,   // 101: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	11,  // 102: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	33,  // 103: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	35,  // 104: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	37,  // 105: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	12,  // 106: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	14,  // 107: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	39,  // 108: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	19,  // 109: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	23,  // 110: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	28,  // 111: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	29,  // 112: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	31,  // 113: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	102, // 114: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	104, // 115: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	26,  // 116: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	21,  // 117: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	42,  // 118: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	54,  // 119: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	56,  // 120: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	58,  // 121: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	64,  // 122: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	68,  // 123: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	62,  // 124: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	99,  // 125: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	70,  // 126: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	72,  // 127: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	74,  // 128: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	60,  // 129: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	113, // 130: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	16,  // 131: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	45,  // 132: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	47,  // 133: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	106, // 134: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	122, // 135: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	66,  // 136: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	76,  // 137: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	82,  // 138: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	84,  // 139: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	87,  // 140: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	95,  // 141: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	15,  // 142: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	34,  // 143: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	36,  // 144: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	38,  // 145: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	15,  // 146: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	15,  // 147: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	40,  // 148: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	20,  // 149: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	24,  // 150: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	15,  // 151: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	30,  // 152: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	15,  // 153: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	15,  // 154: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	105, // 155: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	27,  // 156: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	22,  // 157: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	43,  // 158: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	55,  // 159: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	57,  // 160: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	59,  // 161: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	65,  // 162: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	69,  // 163: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	63,  // 164: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	100, // 165: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	71,  // 166: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	73,  // 167: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	75,  // 168: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	61,  // 169: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	117, // 170: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	17,  // 171: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	46,  // 172: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	48,  // 173: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	107, // 174: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	123, // 175: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	67,  // 176: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	77,  // 177: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	83,  // 178: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	85,  // 179: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	88,  // 180: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	96,  // 181: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	142, // [142:182] is the sub-list for method output_type
-	102, // [102:142] is the sub-list for method input_type
-	101, // [101:102] is the sub-list for extension type_name
-	100, // [100:101] is the sub-list for extension extendee
-	0,   // [0:100] is the sub-list for field type_name
+	11,  // 28: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	51,  // 29: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	52,  // 30: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	53,  // 31: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	55,  // 32: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	50,  // 33: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	45,  // 34: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	132, // 35: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	45,  // 36: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	132, // 37: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	54,  // 38: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	8,   // 39: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
+	52,  // 40: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	133, // 41: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	132, // 42: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	80,  // 43: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	83,  // 44: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	81,  // 45: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	82,  // 46: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	88,  // 47: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	83,  // 48: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	132, // 49: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	96,  // 50: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	95,  // 51: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	91,  // 52: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	92,  // 53: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	93,  // 54: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	94,  // 55: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	94,  // 56: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	95,  // 57: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	11,  // 58: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	11,  // 59: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	132, // 60: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	99,  // 61: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	11,  // 62: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	103, // 63: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	2,   // 64: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	3,   // 65: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	12,  // 66: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	32,  // 67: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	105, // 68: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	11,  // 69: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	133, // 70: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	110, // 71: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	5,   // 72: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	111, // 73: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	4,   // 74: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	51,  // 75: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	128, // 76: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	113, // 77: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	119, // 78: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	9,   // 79: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	114, // 80: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	119, // 81: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	53,  // 82: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	55,  // 83: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	125, // 84: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	123, // 85: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	119, // 86: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	119, // 87: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	118, // 88: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	119, // 89: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	116, // 90: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	117, // 91: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	54,  // 92: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	54,  // 93: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	124, // 94: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	122, // 95: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	120, // 96: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	119, // 97: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	62,  // 98: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	63,  // 99: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	100, // 100: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	54,  // 101: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	54,  // 102: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	128, // 103: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	132, // 104: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	11,  // 105: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	132, // 106: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	132, // 107: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	134, // 108: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	10,  // 109: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	12,  // 110: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	34,  // 111: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	36,  // 112: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	38,  // 113: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	13,  // 114: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	15,  // 115: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	40,  // 116: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	20,  // 117: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	24,  // 118: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	29,  // 119: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	30,  // 120: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	32,  // 121: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	104, // 122: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	106, // 123: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	27,  // 124: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	22,  // 125: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	43,  // 126: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	56,  // 127: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	58,  // 128: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	60,  // 129: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	66,  // 130: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	70,  // 131: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	64,  // 132: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	101, // 133: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	72,  // 134: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	74,  // 135: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	76,  // 136: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	62,  // 137: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	115, // 138: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	17,  // 139: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	46,  // 140: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	48,  // 141: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	108, // 142: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	126, // 143: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	68,  // 144: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	78,  // 145: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	84,  // 146: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	86,  // 147: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	89,  // 148: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	97,  // 149: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	16,  // 150: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	35,  // 151: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	37,  // 152: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	39,  // 153: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	16,  // 154: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	16,  // 155: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	41,  // 156: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	21,  // 157: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	25,  // 158: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	16,  // 159: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	31,  // 160: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	16,  // 161: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	16,  // 162: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	107, // 163: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	28,  // 164: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	23,  // 165: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	44,  // 166: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	57,  // 167: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	59,  // 168: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	61,  // 169: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	67,  // 170: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	71,  // 171: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	65,  // 172: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	102, // 173: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	73,  // 174: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	75,  // 175: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	77,  // 176: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	63,  // 177: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	121, // 178: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	18,  // 179: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	47,  // 180: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	49,  // 181: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	109, // 182: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	127, // 183: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	69,  // 184: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	79,  // 185: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	85,  // 186: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	87,  // 187: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	90,  // 188: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	98,  // 189: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	150, // [150:190] is the sub-list for method output_type
+	110, // [110:150] is the sub-list for method input_type
+	109, // [109:110] is the sub-list for extension type_name
+	108, // [108:109] is the sub-list for extension extendee
+	0,   // [0:108] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -10350,14 +10817,14 @@ func file_agent_api_v1_syncagent_proto_init() {
 		(*WriteResult_Error)(nil),
 	}
 	file_agent_api_v1_syncagent_proto_msgTypes[42].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[44].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[45].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
-			NumEnums:      9,
-			NumMessages:   119,
+			NumEnums:      10,
+			NumMessages:   122,
 			NumExtensions: 1,
 			NumServices:   9,
 		},
