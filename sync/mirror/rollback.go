@@ -147,6 +147,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 		}
 	}
 	if rb.probes(trial) {
+		s.generations.unshareBeforeProbe()
 		r := rb.probe(ctx, paths, (*check.Probe).Holds)
 		switch {
 		case ctx.Err() != nil:

@@ -383,6 +383,22 @@ func TestSwapOfManyFilesLeavesEachOneName(t *testing.T) {
 	}
 }
 
+func TestSwapCopiesNoDirectoryBeforeItsCommand(t *testing.T) {
+	t.Parallel()
+	b := swapBench(t)
+	const files = 20
+	found := b.dir + ".found"
+	b.opt.Trial = shell("find '" + b.dir + "' -type f -links +1 > '" + found + "'")
+	b.src.write(manyOps(files)...)
+	b.mustOnce()
+	b.src.write(put("/p/new", "1"))
+	b.mustOnce()
+	linked, err := os.ReadFile(found)
+	if n := strings.Count(string(linked), "\n"); err != nil || n < files {
+		t.Errorf("%d of %d unchanged files were hard links when the command ran, %v", n, files, err)
+	}
+}
+
 // A large change goes live although one of its paths changes all the time, and the source forgets what that had.
 func TestSwapOfManyFilesWhileOneChanges(t *testing.T) {
 	t.Parallel()

@@ -14,6 +14,16 @@ import (
 // unshareLater schedules unshareOld. Until then the commands have the processor and the disk to themselves.
 func (g *generations) unshareLater() { g.unshareDue = time.After(time.Second) }
 
+// unshareBeforeProbe does for a moment what unshareLater has scheduled. The mirror is not idle until the probe has held, which may take
+// minutes.
+func (g *generations) unshareBeforeProbe() {
+	if g.unshareDue == nil {
+		return
+	}
+	end := time.Now().Add(time.Second)
+	g.unshareOld(func() bool { return time.Now().Before(end) })
+}
+
 // unshareOld ends the hard links of all old generations. Once idle returns false, it leaves the rest for later.
 func (g *generations) unshareOld(idle func() bool) {
 	g.unshareDue = nil

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// FewShared is the number of files that UnshareFew copies at most. Commands wait for these copies.
-	FewShared = 128
+	// FewShared is the number of files that UnshareFew copies at most. Commands wait for these copies, and for their syncs.
+	FewShared = 4
 	// maxUnsharedSize is the size of the largest file that is copied. It covers cron jobs.
 	maxUnsharedSize = 64 << 10
 )
