@@ -1,7 +1,6 @@
 package crdtstore
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,13 +9,6 @@ import (
 
 	"syncagent/crdtstore/internal/apply"
 )
-
-func (nd *node) write(op Op) {
-	nd.t.Helper()
-	if _, err := nd.Write(context.Background(), []Op{op}); err != nil {
-		nd.t.Fatal(err)
-	}
-}
 
 // mode returns the mode that a path shows, in octal.
 func (nd *node) mode(path string) string {

@@ -33,7 +33,8 @@ func (n *Snapshot) deletion(l *listed) (*Item, error) {
 // It leaves out what has expired.
 func (n *Snapshot) BeforeDelete(prefix string, fn func(Item) error) error {
 	findBelow := func(l *listed, above record.Version) error {
-		return n.findThen(l, func(v record.Version) bool { return v.Compare(above) < 0 })
+		_, err := n.findThen(l, func(v record.Version) bool { return v.Compare(above) < 0 })
+		return err
 	}
 	find := func(l *listed) error { return findBelow(l, l.shown.Version) }
 	return n.each(prefix, n.gone, find, func(l *listed) (*Item, error) {
@@ -60,13 +61,15 @@ func (n *Snapshot) BeforeDelete(prefix string, fn func(Item) error) error {
 }
 
 // Changed calls fn for every path that prefix covers and that has changed since a time, with what it showed then: Deleted if
-// that was nothing, or has expired since; Size -1 if the entry is no longer held. Rights are those of now.
+// that is known to be nothing, or has expired since; Size -1 if its history is gone. Rights are those of now.
 func (n *Snapshot) Changed(prefix string, since time.Time, fn func(Item) error) error {
 	newer := func(_ string, shown schema.Shown) bool { return shown.Version.HLC.Milli() > since.UnixMilli() }
-	find := func(l *listed) error {
-		return n.findThen(l, func(v record.Version) bool { return v.HLC.Milli() <= since.UnixMilli() })
-	}
+	moment := n.compactedSince(since)
+	find := func(l *listed) error { return n.findAt(l, moment) }
 	return n.each(prefix, newer, find, func(l *listed) (*Item, error) {
+		if l.gone {
+			return &Item{Path: l.path, Size: -1}, nil
+		}
 		now, err := n.itemOf(l.path, l.slot, true)
 		if err != nil {
 			return nil, err
@@ -79,23 +82,57 @@ func (n *Snapshot) Changed(prefix string, since time.Time, fn func(Item) error) 
 	}, fn)
 }
 
-// findThen finds what a path of a list shows, and the highest version that is old enough and counts by the rights of now.
-func (n *Snapshot) findThen(l *listed, oldEnough func(record.Version) bool) error {
+// findAt is findThen for a moment. It also finds out whether the result can be trusted.
+func (n *Snapshot) findAt(l *listed, moment past) error {
+	oldEnough := func(v record.Version) bool { return v.HLC.Milli() <= moment.at }
+	slots, err := n.findThen(l, oldEnough)
+	if err != nil {
+		return err
+	}
+	slots = slices.DeleteFunc(slots, func(s *view.Slot) bool { return s.State == view.Void })
+	first := slices.IndexFunc(slots, func(s *view.Slot) bool { return oldEnough(s.Version) })
+	if first < 0 {
+		first = len(slots)
+	}
+	// A version does not count any more if its author has lost the right, but the path did show it. Only for a revoked key does the
+	// version below take its place.
+	for _, s := range slots[first:] {
+		if s == l.then {
+			break
+		}
+		if l.then != nil && n.policy.Revoked(s.Author) {
+			continue
+		}
+		ended, err := n.ended(s)
+		if err != nil || !ended {
+			l.gone = true
+			return err
+		}
+		l.then = s
+		break
+	}
+	l.gone, err = n.mayLack(moment, l.then, slots[:first])
+	return err
+}
+
+// findThen finds what a path of a list shows, and the highest version that is old enough and counts by the rights of now. It returns
+// all slots of the path.
+func (n *Snapshot) findThen(l *listed, oldEnough func(record.Version) bool) ([]*view.Slot, error) {
 	slots, err := n.slots(l.key)
 	if err != nil {
-		return n.corrupt(l.path, err)
+		return nil, n.corrupt(l.path, err)
 	}
 	l.then = nil
-	past := slices.IndexFunc(slots, func(s *view.Slot) bool { return oldEnough(s.Version) && s.State != view.Void && n.may(s) })
-	if past >= 0 {
-		l.then = slots[past]
+	then := slices.IndexFunc(slots, func(s *view.Slot) bool { return oldEnough(s.Version) && s.State != view.Void && n.may(s) })
+	if then >= 0 {
+		l.then = slots[then]
 	}
 	shown := slices.IndexFunc(slots, func(s *view.Slot) bool { return s.Version == l.shown.Version })
 	if shown < 0 || n.judge {
-		return n.findShown(l)
+		return slots, n.findShown(l)
 	}
 	l.slot = slots[shown]
-	return nil
+	return slots, nil
 }
 
 // itemThen reads the version that findThen found. Its Size is -1 if the entry is no longer held.
@@ -106,7 +143,10 @@ func (n *Snapshot) itemThen(l *listed) (Item, error) {
 	return n.itemOf(l.path, l.then, true)
 }
 
-// sameContent reports whether files made of a and b are the same.
-func sameContent(a, b *Item) bool {
-	return a.Size >= 0 && a.Deleted == b.Deleted && a.Mode == b.Mode && bytes.Equal(a.Value, b.Value) && slices.Equal(a.Chunks, b.Chunks)
+// sameContent reports whether files made of two versions are the same, and stay so: a value that was for good must not expire now.
+func sameContent(then, now *Item) bool {
+	if then.Size < 0 || then.Deleted != now.Deleted || then.Expires.IsZero() && !now.Expires.IsZero() {
+		return false
+	}
+	return then.Mode == now.Mode && bytes.Equal(then.Value, now.Value) && slices.Equal(then.Chunks, now.Chunks)
 }

@@ -24,6 +24,7 @@ type Snapshot struct {
 	policy   *acl.Policy
 	judge    bool // the rows are being judged again, after a change of policy or a reset of the clock: do not rely on them
 	synced   bool // what it shows is known to survive a power cut
+	settled  bool // nothing was missing when it was taken
 	now      int64
 	near     *contents.Frames // of a list, whose entries lie near each other; nil: there is none
 }
@@ -31,9 +32,10 @@ type Snapshot struct {
 // Snapshot returns the present state.
 func (s *Store) Snapshot() (*Snapshot, error) {
 	reported := s.loop.Reported()
+	settled := s.settled()
 	// The view comes before the policy, so that no row is judged by an older one than its own.
 	v := s.kv.View()
-	n := &Snapshot{s: s, view: v, now: s.clock.Milli()}
+	n := &Snapshot{s: s, view: v, now: s.clock.Milli(), settled: settled && s.settled()}
 	f := s.loop.InForce()
 	if f != nil {
 		n.policy = f.Policy
@@ -73,7 +75,8 @@ func (n *Snapshot) runOf(number uint64) uint64 {
 	return binary.BigEndian.Uint64(raw)
 }
 
-// Get reads one path. It fails with ErrNotFound, or ErrCorrupt if what is stored does not have its hash.
+// Get reads what one path shows. It fails with ErrNotFound, or ErrCorrupt if what is stored does not have its hash. A path that shows
+// nothing may still have a value on other hosts: ask Lookup before you act on that.
 func (n *Snapshot) Get(path string, value bool) (Item, error) {
 	row, ok, err := n.view.Get(schema.ShownKey(path))
 	if err != nil {
@@ -209,7 +212,7 @@ func (n *Snapshot) itemFrom(s *view.Slot, c view.Content, value bool) Item {
 }
 
 // List calls fn for every visible path that prefix covers, in ascending order of bytes. It ends with an error of fn. A damaged
-// value does not end it: see Item.Damaged.
+// value does not end it: see Item.Damaged. Gaps says whether the list is complete.
 func (n *Snapshot) List(prefix string, values bool, fn func(Item) error) error {
 	visible := func(_ string, shown schema.Shown) bool { return shown.Visible }
 	return n.each(prefix, visible, n.findShown, func(l *listed) (*Item, error) {

@@ -50,7 +50,8 @@ func (n *simNode) acknowledged(w *simWrite, r apply.Written) {
 		n.sim.failf("%s was denied a write that the policy allows", n.name)
 	}
 	if r.Err != nil {
-		if !errors.Is(r.Err, ErrPrecondition) && !errors.Is(r.Err, ErrNotFound) && !errors.Is(r.Err, ErrNoPolicy) {
+		_, unknown := errors.AsType[*UnknownError](r.Err)
+		if !unknown && !errors.Is(r.Err, ErrPrecondition) && !errors.Is(r.Err, ErrNotFound) && !errors.Is(r.Err, ErrNoPolicy) {
 			n.sim.failf("%s: write: %v", n.name, r.Err)
 		}
 		return

@@ -24,6 +24,7 @@ type listed struct {
 	key   record.Tag
 	slot  *view.Slot // that the path shows; nil: none, or not found yet
 	then  *view.Slot // that it showed at the time that Changed is asked for
+	gone  bool       // nobody can tell here what it showed then
 	found bool
 	read  bool
 	item  *Item // nil: nothing

@@ -15,7 +15,7 @@ import (
 // A turn looks at the highest slots of a path. These tests hold that what it shows may lie below all of them.
 
 // TestG4_ShownBelowTheWindow: what a revoked author wrote lies above what a path shows. An older write that comes late does
-// not take its place, and a write that names the version shown succeeds, also when a newer one lacks its entry.
+// not take its place, and conditions see it, as well as a newer version that lacks its entry.
 func TestG4_ShownBelowTheWindow(t *testing.T) {
 	t.Parallel()
 	n := newTestNet(t, 1)
@@ -56,8 +56,11 @@ func TestG4_ShownBelowTheWindow(t *testing.T) {
 	if _, err := a.Write(context.Background(), []Op{{Path: "/p", Value: []byte("new"), IfVersion: &none}}); !errors.Is(err, ErrPrecondition) {
 		t.Errorf("a write that must be the first of its path: %v", err)
 	}
-	if _, err := a.Write(context.Background(), []Op{{Path: "/p", Value: []byte("new"), IfVersion: &first, MustExist: true}}); err != nil {
-		t.Errorf("a write that names the version shown: %v", err)
+	if _, err := a.Write(context.Background(), []Op{{Path: "/p", Value: []byte("new"), IfVersion: &first}}); !errors.Is(err, ErrPrecondition) {
+		t.Errorf("a write that names the version shown, below a newer one: %v", err)
+	}
+	if _, err := a.Write(context.Background(), []Op{{Path: "/p", Value: []byte("new"), MustExist: true}}); err != nil {
+		t.Errorf("a write that needs a value: %v", err)
 	}
 	if got := a.get("/p"); got != "new" {
 		t.Errorf("in the end it shows %q", got)

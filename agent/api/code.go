@@ -29,7 +29,9 @@ const (
 	CodeBusy         Code = "busy"     // too many requests at once
 	CodeTimeout      Code = "timeout"
 	CodeCanceled     Code = "canceled"
-	CodeBadConfig    Code = "bad_config" // a reload found a fault
+	CodeBadConfig    Code = "bad_config"  // a reload found a fault
+	CodeNotArrived   Code = "not_arrived" // the answer depends on a value that this agent knows of, and does not have yet
+	CodeReadsLess    Code = "reads_less"  // this agent may read less than the caller, who can ask another: see WholeHeader
 )
 
 // The codes of what fails on the host of the caller, or while an agent starts.
@@ -58,7 +60,11 @@ var answers = map[Code]struct {
 		"`syncagent acl can NAME read PATH`, or write, says which rules count; an admin changes them with `syncagent acl apply`"},
 	CodePrecondition: {connect.CodeFailedPrecondition, http.StatusPreconditionFailed,
 		"syncagent get -o json prints what is there now, and its version"},
-	CodeTooLarge: {connect.CodeInvalidArgument, http.StatusRequestEntityTooLarge, ""},
+	CodeNotArrived: {connect.CodeFailedPrecondition, http.StatusConflict,
+		"repeat it when a host that has the value is connected, or run it there; `syncagent hosts` shows which hosts lack values\n" +
+			"if that host is gone for good, `syncagent acl retire NAME` ends the wait"},
+	CodeReadsLess: {connect.CodePermissionDenied, http.StatusForbidden, "ask an agent that may read all of the prefix"},
+	CodeTooLarge:  {connect.CodeInvalidArgument, http.StatusRequestEntityTooLarge, ""},
 	CodeClock: {connect.CodeUnavailable, http.StatusServiceUnavailable,
 		"if the clock of the agent's host is right, run syncagent doctor --reset-clock there; else fix its time service"},
 	CodeOldVersion: {connect.CodeFailedPrecondition, http.StatusServiceUnavailable,

@@ -16,6 +16,16 @@ const UnknownField = "the request has a field that this agent does not know"
 // show. That differs from what it shows otherwise while a rollout has reached the host.
 const FilesHeader = "Syncagent-Files"
 
+// WholeHeader is the header of a caller that can choose among agents. With it, a list, count or watch fails with CodeReadsLess instead
+// of leaving out what the caller may read and the agent may not. It is no field because older agents would refuse that.
+const WholeHeader = "Syncagent-Whole"
+
+// The values of WholeHeader.
+const (
+	WholeRights = "rights" // fail if the agent has fewer rights below the prefix
+	WholeValues = "values" // fail only if such paths exist at present
+)
+
 // CompleteHeader says, with true or false, whether the write of a Put, Upload, Delete or Batch is complete: no other write belongs with it, so
 // the default debounce does not delay commands. Without it only a small Batch is. It is no field because older agents would refuse that.
 const CompleteHeader = "Syncagent-Complete"

@@ -268,7 +268,7 @@ func editError(err error) error {
 		return fmt.Errorf("%w: %w", mirror.ErrConflict, err)
 	case api.CodeTooLarge:
 		return fmt.Errorf("%w: %w", mirror.ErrTooLarge, err)
-	case api.CodeDenied, api.CodeBadPath, api.CodeBadRequest:
+	case api.CodeDenied, api.CodeBadPath, api.CodeBadRequest, api.CodeNotArrived:
 		return fmt.Errorf("%w: %w", mirror.ErrRefused, err)
 	}
 	return err

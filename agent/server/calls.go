@@ -35,6 +35,9 @@ func (s *Server) services() map[string]http.Handler {
 	prefix, values := apiv1connect.NewKVHandler(s.kvService(s.values), own)
 	_, files := apiv1connect.NewKVHandler(s.kvService(s.files), own)
 	add(prefix, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if whole := r.Header.Get(api.WholeHeader); whole != "" {
+			r = r.WithContext(kv.WithWhole(r.Context(), whole))
+		}
 		if r.Header.Get(api.FilesHeader) != "" {
 			files.ServeHTTP(w, r)
 			return

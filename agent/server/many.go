@@ -35,6 +35,11 @@ func (s writes) Many(ctx context.Context, r *connect.Request[apiv1.ManyRequest])
 		results[i] = writeResult(written, err)
 	}
 	requests := &s.quotaOf(ctx).requests
+	values := s.values
+	if r.Header().Get(api.FilesHeader) != "" {
+		values = s.files
+	}
+	var warnings []kv.Warnings
 	var allowed [][]crdtstore.Op
 	var places []int // of these in the request
 	for i, one := range all {
@@ -43,15 +48,16 @@ func (s writes) Many(ctx context.Context, r *connect.Request[apiv1.ManyRequest])
 			continue
 		}
 		defer requests.leave()
-		ops, err := s.values.CheckedOps(ctx, one)
+		ops, err := values.CheckedOps(ctx, one)
 		if err != nil {
 			answer(i, nil, err)
 			continue
 		}
 		allowed, places = append(allowed, ops), append(places, i)
+		warnings = append(warnings, values.Warnings(ctx, ops))
 	}
 	for i, w := range s.service.Store.WriteEach(ctx, allowed) {
-		answer(places[i], kv.WriteResponse(w.Version, allowed[i]), w.Err)
+		answer(places[i], warnings[i].Response(w.Version, len(allowed[i])), w.Err)
 	}
 	return connect.NewResponse(&apiv1.ManyResponse{Results: results}), nil
 }

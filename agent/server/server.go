@@ -74,12 +74,14 @@ type Server struct {
 
 // New returns a server whose streams end when stop does. Before Use it answers nothing but Status.
 func New(stop context.Context, o Options) *Server {
-	valuesOf := func(store kv.Store) *kv.Service {
-		return kv.New(stop, kv.Options{Store: store, Self: o.Self, Network: o.Network, Indexes: o.Indexes, Now: o.Now, LimitRead: limitRead})
+	valuesOf := func(store kv.Store, files bool) *kv.Service {
+		return kv.New(stop, kv.Options{
+			Store: store, Files: files, Self: o.Self, Network: o.Network, Indexes: o.Indexes, Now: o.Now, LimitRead: limitRead,
+		})
 	}
 	s := &Server{
 		log: o.Log, registry: o.Registry, metrics: newMetrics(o.Registry), timeout: requestTimeout,
-		values: valuesOf(o.Store), files: valuesOf(o.Files), stop: stop,
+		values: valuesOf(o.Store, false), files: valuesOf(o.Files, true), stop: stop,
 	}
 	s.service = &service{Options: o, Querier: fleet.NewQuerier(o.Members, o.Name, o.Version, s.values), started: time.Now(), branch: rand.Text(), busy: s.busy}
 	s.challenges.set(maxChallenges)

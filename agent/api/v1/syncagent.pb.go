@@ -86,6 +86,58 @@ func (Stage) EnumDescriptor() ([]byte, []int) {
 	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{0}
 }
 
+// Check says which gaps of a list to look for.
+type Check int32
+
+const (
+	Check_CHECK_UNSPECIFIED Check = 0
+	// Values that the caller may read, and that have not arrived.
+	Check_CHECK_ARRIVED Check = 1
+	// Also paths that the policy hides. On an agent that may not read the whole prefix, this reads the versions of all paths.
+	Check_CHECK_ALL Check = 2
+)
+
+// Enum value maps for Check.
+var (
+	Check_name = map[int32]string{
+		0: "CHECK_UNSPECIFIED",
+		1: "CHECK_ARRIVED",
+		2: "CHECK_ALL",
+	}
+	Check_value = map[string]int32{
+		"CHECK_UNSPECIFIED": 0,
+		"CHECK_ARRIVED":     1,
+		"CHECK_ALL":         2,
+	}
+)
+
+func (x Check) Enum() *Check {
+	p := new(Check)
+	*p = x
+	return p
+}
+
+func (x Check) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Check) Descriptor() protoreflect.EnumDescriptor {
+	return file_agent_api_v1_syncagent_proto_enumTypes[1].Descriptor()
+}
+
+func (Check) Type() protoreflect.EnumType {
+	return &file_agent_api_v1_syncagent_proto_enumTypes[1]
+}
+
+func (x Check) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Check.Descriptor instead.
+func (Check) EnumDescriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{1}
+}
+
 type EventType int32
 
 const (
@@ -133,11 +185,11 @@ func (x EventType) String() string {
 }
 
 func (EventType) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[1].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[2].Descriptor()
 }
 
 func (EventType) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[1]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[2]
 }
 
 func (x EventType) Number() protoreflect.EnumNumber {
@@ -146,7 +198,7 @@ func (x EventType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EventType.Descriptor instead.
 func (EventType) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{1}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{2}
 }
 
 type DifferenceKind int32
@@ -188,11 +240,11 @@ func (x DifferenceKind) String() string {
 }
 
 func (DifferenceKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[2].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[3].Descriptor()
 }
 
 func (DifferenceKind) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[2]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[3]
 }
 
 func (x DifferenceKind) Number() protoreflect.EnumNumber {
@@ -201,7 +253,7 @@ func (x DifferenceKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DifferenceKind.Descriptor instead.
 func (DifferenceKind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{2}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{3}
 }
 
 type DifferenceReason int32
@@ -244,11 +296,11 @@ func (x DifferenceReason) String() string {
 }
 
 func (DifferenceReason) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[3].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[4].Descriptor()
 }
 
 func (DifferenceReason) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[3]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[4]
 }
 
 func (x DifferenceReason) Number() protoreflect.EnumNumber {
@@ -257,7 +309,7 @@ func (x DifferenceReason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DifferenceReason.Descriptor instead.
 func (DifferenceReason) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{3}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{4}
 }
 
 // Echo is the outcome of an exchange of large packets with a member.
@@ -299,11 +351,11 @@ func (x Echo) String() string {
 }
 
 func (Echo) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[4].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[5].Descriptor()
 }
 
 func (Echo) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[4]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[5]
 }
 
 func (x Echo) Number() protoreflect.EnumNumber {
@@ -312,7 +364,7 @@ func (x Echo) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Echo.Descriptor instead.
 func (Echo) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{4}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{5}
 }
 
 // HostState is the first of these that holds.
@@ -362,11 +414,11 @@ func (x HostState) String() string {
 }
 
 func (HostState) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[5].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[6].Descriptor()
 }
 
 func (HostState) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[5]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[6]
 }
 
 func (x HostState) Number() protoreflect.EnumNumber {
@@ -375,7 +427,7 @@ func (x HostState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HostState.Descriptor instead.
 func (HostState) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{5}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{6}
 }
 
 type WaveTest int32
@@ -421,11 +473,11 @@ func (x WaveTest) String() string {
 }
 
 func (WaveTest) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[6].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[7].Descriptor()
 }
 
 func (WaveTest) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[6]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[7]
 }
 
 func (x WaveTest) Number() protoreflect.EnumNumber {
@@ -434,7 +486,7 @@ func (x WaveTest) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveTest.Descriptor instead.
 func (WaveTest) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{6}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{7}
 }
 
 type Rule_By int32
@@ -476,11 +528,11 @@ func (x Rule_By) String() string {
 }
 
 func (Rule_By) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[7].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[8].Descriptor()
 }
 
 func (Rule_By) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[7]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[8]
 }
 
 func (x Rule_By) Number() protoreflect.EnumNumber {
@@ -534,11 +586,11 @@ func (x Verdict_Result) String() string {
 }
 
 func (Verdict_Result) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[8].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[9].Descriptor()
 }
 
 func (Verdict_Result) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[8]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[9]
 }
 
 func (x Verdict_Result) Number() protoreflect.EnumNumber {
@@ -547,7 +599,7 @@ func (x Verdict_Result) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Verdict_Result.Descriptor instead.
 func (Verdict_Result) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45, 0}
 }
 
 type WaveAnswer_Kind int32
@@ -593,11 +645,11 @@ func (x WaveAnswer_Kind) String() string {
 }
 
 func (WaveAnswer_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[9].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[10].Descriptor()
 }
 
 func (WaveAnswer_Kind) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[9]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[10]
 }
 
 func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
@@ -606,7 +658,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -696,6 +748,8 @@ type Entry struct {
 	Repeats bool `protobuf:"varint,14,opt,name=repeats,proto3" json:"repeats,omitempty"`
 	// True only in history, beside dropped: the content has not arrived at this agent yet, and is being fetched.
 	Awaited bool `protobuf:"varint,15,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	// True only in a list of named paths with a check: a newer version is known, and has not arrived at this agent yet.
+	Outdated bool `protobuf:"varint,16,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	// Only for requests with the header Syncagent-Files or Syncagent-Renewals: when the value was last renewed. The version is then the
 	// first one that this agent saw with this value and mode. Absent: it has not seen a renewal.
 	Renewed       *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=renewed,proto3" json:"renewed,omitempty"`
@@ -838,6 +892,13 @@ func (x *Entry) GetAwaited() bool {
 	return false
 }
 
+func (x *Entry) GetOutdated() bool {
+	if x != nil {
+		return x.Outdated
+	}
+	return false
+}
+
 func (x *Entry) GetRenewed() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Renewed
@@ -859,9 +920,9 @@ type PutRequest struct {
 	//	*PutRequest_Ttl
 	Expiry isPutRequest_Expiry `protobuf_oneof:"expiry"`
 	// Refuse unless this agent shows this version, with or without its index. Empty: write in any case. It is judged by
-	// what this agent has: a write made elsewhere that has not arrived yet is not seen.
+	// the writes that this agent knows of. If it cannot tell what the path holds, the code is denied or not_arrived.
 	IfVersion string `protobuf:"bytes,6,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
-	// Refuse unless this agent shows nothing at the path.
+	// Refuse unless this agent knows that the path has no value.
 	IfAbsent bool `protobuf:"varint,7,opt,name=if_absent,json=ifAbsent,proto3" json:"if_absent,omitempty"`
 	// In place of mode: the path has none from now on, and each mirror uses its default.
 	DefaultMode bool `protobuf:"varint,8,opt,name=default_mode,json=defaultMode,proto3" json:"default_mode,omitempty"`
@@ -1196,7 +1257,12 @@ type WriteResponse struct {
 	Version string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	Hlc     string `protobuf:"bytes,2,opt,name=hlc,proto3" json:"hlc,omitempty"`
 	// Number of paths written.
-	Paths         int64 `protobuf:"varint,3,opt,name=paths,proto3" json:"paths,omitempty"`
+	Paths int64 `protobuf:"varint,3,opt,name=paths,proto3" json:"paths,omitempty"`
+	// The puts that were to keep the mode of their path, which this agent cannot know: it may not read the version before, or
+	// that has not arrived. Their files may become readable for more users.
+	ModeUnknown []string `protobuf:"bytes,4,rep,name=mode_unknown,json=modeUnknown,proto3" json:"mode_unknown,omitempty"`
+	// The puts whose path no host may read. Their values stay on this host alone.
+	NoReader      []string `protobuf:"bytes,5,rep,name=no_reader,json=noReader,proto3" json:"no_reader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1250,6 +1316,20 @@ func (x *WriteResponse) GetPaths() int64 {
 		return x.Paths
 	}
 	return 0
+}
+
+func (x *WriteResponse) GetModeUnknown() []string {
+	if x != nil {
+		return x.ModeUnknown
+	}
+	return nil
+}
+
+func (x *WriteResponse) GetNoReader() []string {
+	if x != nil {
+		return x.NoReader
+	}
+	return nil
 }
 
 type ManyRequest struct {
@@ -1672,7 +1752,9 @@ type WaitRequest struct {
 	Hosts []string `protobuf:"bytes,6,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	Stage Stage    `protobuf:"varint,7,opt,name=stage,proto3,enum=syncagent.v1.Stage" json:"stage,omitempty"`
 	// Members that are not connected do not count. Not with agents or hosts.
-	Connected     bool `protobuf:"varint,8,opt,name=connected,proto3" json:"connected,omitempty"`
+	Connected bool `protobuf:"varint,8,opt,name=connected,proto3" json:"connected,omitempty"`
+	// In place of version, for paths of different writes: the version of each of paths, with its index.
+	Versions      []string `protobuf:"bytes,9,rep,name=versions,proto3" json:"versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1761,6 +1843,13 @@ func (x *WaitRequest) GetConnected() bool {
 		return x.Connected
 	}
 	return false
+}
+
+func (x *WaitRequest) GetVersions() []string {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
 }
 
 type WaitResponse struct {
@@ -2529,7 +2618,10 @@ type ListRequest struct {
 	// Instead, only the paths that have changed after the cursor of an earlier list, as they are now: deleted if nothing is shown.
 	// With paths, only what lies at or below them. The agent knows the last few thousand changes. If it does not know all, or if a
 	// policy or a rollout has changed, the call fails with bad_cursor: list everything then. Without the others, except values.
-	ChangedAfter  string `protobuf:"bytes,10,opt,name=changed_after,json=changedAfter,proto3" json:"changed_after,omitempty"`
+	ChangedAfter string `protobuf:"bytes,10,opt,name=changed_after,json=changedAfter,proto3" json:"changed_after,omitempty"`
+	// Say in gaps whether the list is complete. The agent first waits up to two seconds for values that are on their way. Not with
+	// changed_after.
+	Check         Check `protobuf:"varint,11,opt,name=check,proto3,enum=syncagent.v1.Check" json:"check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2634,18 +2726,110 @@ func (x *ListRequest) GetChangedAfter() string {
 	return ""
 }
 
+func (x *ListRequest) GetCheck() Check {
+	if x != nil {
+		return x.Check
+	}
+	return Check_CHECK_UNSPECIFIED
+}
+
+// Gaps is what a list lacks, compared with a host that has all rights, all history, and every value whose write is known here. If
+// all its fields are zero, the list is complete. With changed_since, only paths that were written after that time count.
+type Gaps struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The caller may not read the whole prefix. This does not tell whether there are hidden paths.
+	Denied bool `protobuf:"varint,1,opt,name=denied,proto3" json:"denied,omitempty"`
+	// Paths that the caller may read and this agent may not. Some of them may be deleted.
+	NotReadable int64 `protobuf:"varint,2,opt,name=not_readable,json=notReadable,proto3" json:"not_readable,omitempty"`
+	// Paths that show no value, and whose newest version has not arrived.
+	NotArrived int64 `protobuf:"varint,3,opt,name=not_arrived,json=notArrived,proto3" json:"not_arrived,omitempty"`
+	// Paths that show an older value, because their newest version has not arrived.
+	Outdated int64 `protobuf:"varint,4,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	// With changed_since: paths that were deleted since then may be forgotten.
+	HistoryGone   bool `protobuf:"varint,5,opt,name=history_gone,json=historyGone,proto3" json:"history_gone,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Gaps) Reset() {
+	*x = Gaps{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gaps) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gaps) ProtoMessage() {}
+
+func (x *Gaps) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gaps.ProtoReflect.Descriptor instead.
+func (*Gaps) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *Gaps) GetDenied() bool {
+	if x != nil {
+		return x.Denied
+	}
+	return false
+}
+
+func (x *Gaps) GetNotReadable() int64 {
+	if x != nil {
+		return x.NotReadable
+	}
+	return 0
+}
+
+func (x *Gaps) GetNotArrived() int64 {
+	if x != nil {
+		return x.NotArrived
+	}
+	return 0
+}
+
+func (x *Gaps) GetOutdated() int64 {
+	if x != nil {
+		return x.Outdated
+	}
+	return 0
+}
+
+func (x *Gaps) GetHistoryGone() bool {
+	if x != nil {
+		return x.HistoryGone
+	}
+	return false
+}
+
 type ListResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Entries []*Entry               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// In the first message: a Watch with it tells what changed after this list.
-	Cursor        string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// In the first message, if the request has check.
+	Gaps          *Gaps `protobuf:"bytes,3,opt,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2657,7 +2841,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2670,7 +2854,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{27}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListResponse) GetEntries() []*Entry {
@@ -2687,6 +2871,13 @@ func (x *ListResponse) GetCursor() string {
 	return ""
 }
 
+func (x *ListResponse) GetGaps() *Gaps {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
 type CountRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
@@ -2696,7 +2887,7 @@ type CountRequest struct {
 
 func (x *CountRequest) Reset() {
 	*x = CountRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2708,7 +2899,7 @@ func (x *CountRequest) String() string {
 func (*CountRequest) ProtoMessage() {}
 
 func (x *CountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2721,7 +2912,7 @@ func (x *CountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
 func (*CountRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{28}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CountRequest) GetPrefix() string {
@@ -2740,7 +2931,7 @@ type CountResponse struct {
 
 func (x *CountResponse) Reset() {
 	*x = CountResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2752,7 +2943,7 @@ func (x *CountResponse) String() string {
 func (*CountResponse) ProtoMessage() {}
 
 func (x *CountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2765,7 +2956,7 @@ func (x *CountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse.ProtoReflect.Descriptor instead.
 func (*CountResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{29}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CountResponse) GetCount() int64 {
@@ -2791,7 +2982,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2803,7 +2994,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2816,7 +3007,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{30}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *WatchRequest) GetPrefixes() []string {
@@ -2857,7 +3048,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2869,7 +3060,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2882,7 +3073,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *WatchResponse) GetEvents() []*Event {
@@ -2906,7 +3097,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2918,7 +3109,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2931,7 +3122,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{32}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Event) GetType() EventType {
@@ -2970,7 +3161,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2982,7 +3173,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2995,7 +3186,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{33}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{34}
 }
 
 type StatusResponse struct {
@@ -3039,7 +3230,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3242,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3255,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{34}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -3252,7 +3443,7 @@ type OwnHistory struct {
 
 func (x *OwnHistory) Reset() {
 	*x = OwnHistory{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3264,7 +3455,7 @@ func (x *OwnHistory) String() string {
 func (*OwnHistory) ProtoMessage() {}
 
 func (x *OwnHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3277,7 +3468,7 @@ func (x *OwnHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnHistory.ProtoReflect.Descriptor instead.
 func (*OwnHistory) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{35}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *OwnHistory) GetBytes() int64 {
@@ -3318,7 +3509,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3330,7 +3521,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3343,7 +3534,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{36}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CompactRequest) GetDryRun() bool {
@@ -3365,7 +3556,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3377,7 +3568,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3390,7 +3581,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{37}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CompactResponse) GetOwnHistory() *OwnHistory {
@@ -3417,7 +3608,7 @@ type ProgressRequest struct {
 
 func (x *ProgressRequest) Reset() {
 	*x = ProgressRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3620,7 @@ func (x *ProgressRequest) String() string {
 func (*ProgressRequest) ProtoMessage() {}
 
 func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3633,7 @@ func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
 func (*ProgressRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ProgressRequest) GetPeerId() string {
@@ -3467,7 +3658,7 @@ type ProgressResponse struct {
 
 func (x *ProgressResponse) Reset() {
 	*x = ProgressResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3479,7 +3670,7 @@ func (x *ProgressResponse) String() string {
 func (*ProgressResponse) ProtoMessage() {}
 
 func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3492,7 +3683,7 @@ func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
 func (*ProgressResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ProgressResponse) GetDoing() string {
@@ -3541,7 +3732,7 @@ type Index struct {
 
 func (x *Index) Reset() {
 	*x = Index{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3553,7 +3744,7 @@ func (x *Index) String() string {
 func (*Index) ProtoMessage() {}
 
 func (x *Index) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3566,7 +3757,7 @@ func (x *Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Index.ProtoReflect.Descriptor instead.
 func (*Index) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Index) GetName() string {
@@ -3622,7 +3813,7 @@ type Alarm struct {
 
 func (x *Alarm) Reset() {
 	*x = Alarm{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3634,7 +3825,7 @@ func (x *Alarm) String() string {
 func (*Alarm) ProtoMessage() {}
 
 func (x *Alarm) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3647,7 +3838,7 @@ func (x *Alarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alarm.ProtoReflect.Descriptor instead.
 func (*Alarm) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Alarm) GetCode() string {
@@ -3721,7 +3912,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3733,7 +3924,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3746,7 +3937,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Peer) GetPeerId() string {
@@ -3885,7 +4076,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3897,7 +4088,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3910,7 +4101,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Mirror) GetPrefix() string {
@@ -4070,7 +4261,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4082,7 +4273,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4095,7 +4286,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Verdict) GetResult() Verdict_Result {
@@ -4171,7 +4362,7 @@ type Trigger struct {
 
 func (x *Trigger) Reset() {
 	*x = Trigger{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4183,7 +4374,7 @@ func (x *Trigger) String() string {
 func (*Trigger) ProtoMessage() {}
 
 func (x *Trigger) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4196,7 +4387,7 @@ func (x *Trigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trigger.ProtoReflect.Descriptor instead.
 func (*Trigger) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Trigger) GetPath() string {
@@ -4256,7 +4447,7 @@ type PeersRequest struct {
 
 func (x *PeersRequest) Reset() {
 	*x = PeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4459,7 @@ func (x *PeersRequest) String() string {
 func (*PeersRequest) ProtoMessage() {}
 
 func (x *PeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4472,7 @@ func (x *PeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersRequest.ProtoReflect.Descriptor instead.
 func (*PeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
 }
 
 type PeersResponse struct {
@@ -4294,7 +4485,7 @@ type PeersResponse struct {
 
 func (x *PeersResponse) Reset() {
 	*x = PeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4306,7 +4497,7 @@ func (x *PeersResponse) String() string {
 func (*PeersResponse) ProtoMessage() {}
 
 func (x *PeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4319,7 +4510,7 @@ func (x *PeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersResponse.ProtoReflect.Descriptor instead.
 func (*PeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PeersResponse) GetPeers() []*Peer {
@@ -4344,7 +4535,7 @@ type PausePeersRequest struct {
 
 func (x *PausePeersRequest) Reset() {
 	*x = PausePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4356,7 +4547,7 @@ func (x *PausePeersRequest) String() string {
 func (*PausePeersRequest) ProtoMessage() {}
 
 func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4369,7 +4560,7 @@ func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersRequest.ProtoReflect.Descriptor instead.
 func (*PausePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
 }
 
 type PausePeersResponse struct {
@@ -4380,7 +4571,7 @@ type PausePeersResponse struct {
 
 func (x *PausePeersResponse) Reset() {
 	*x = PausePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4392,7 +4583,7 @@ func (x *PausePeersResponse) String() string {
 func (*PausePeersResponse) ProtoMessage() {}
 
 func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4405,7 +4596,7 @@ func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersResponse.ProtoReflect.Descriptor instead.
 func (*PausePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
 }
 
 type ResumePeersRequest struct {
@@ -4416,7 +4607,7 @@ type ResumePeersRequest struct {
 
 func (x *ResumePeersRequest) Reset() {
 	*x = ResumePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4428,7 +4619,7 @@ func (x *ResumePeersRequest) String() string {
 func (*ResumePeersRequest) ProtoMessage() {}
 
 func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4441,7 +4632,7 @@ func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersRequest.ProtoReflect.Descriptor instead.
 func (*ResumePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
 }
 
 type ResumePeersResponse struct {
@@ -4452,7 +4643,7 @@ type ResumePeersResponse struct {
 
 func (x *ResumePeersResponse) Reset() {
 	*x = ResumePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4464,7 +4655,7 @@ func (x *ResumePeersResponse) String() string {
 func (*ResumePeersResponse) ProtoMessage() {}
 
 func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4477,7 +4668,7 @@ func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersResponse.ProtoReflect.Descriptor instead.
 func (*ResumePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
 }
 
 type ResetMirrorRequest struct {
@@ -4492,7 +4683,7 @@ type ResetMirrorRequest struct {
 
 func (x *ResetMirrorRequest) Reset() {
 	*x = ResetMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4504,7 +4695,7 @@ func (x *ResetMirrorRequest) String() string {
 func (*ResetMirrorRequest) ProtoMessage() {}
 
 func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4517,7 +4708,7 @@ func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResetMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ResetMirrorRequest) GetName() string {
@@ -4549,7 +4740,7 @@ type ResetMirrorResponse struct {
 
 func (x *ResetMirrorResponse) Reset() {
 	*x = ResetMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4561,7 +4752,7 @@ func (x *ResetMirrorResponse) String() string {
 func (*ResetMirrorResponse) ProtoMessage() {}
 
 func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4574,7 +4765,7 @@ func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ResetMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ResetMirrorResponse) GetDir() string {
@@ -4618,7 +4809,7 @@ type ConfirmMirrorRequest struct {
 
 func (x *ConfirmMirrorRequest) Reset() {
 	*x = ConfirmMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4630,7 +4821,7 @@ func (x *ConfirmMirrorRequest) String() string {
 func (*ConfirmMirrorRequest) ProtoMessage() {}
 
 func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4643,7 +4834,7 @@ func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ConfirmMirrorRequest) GetName() string {
@@ -4674,7 +4865,7 @@ type ConfirmMirrorResponse struct {
 
 func (x *ConfirmMirrorResponse) Reset() {
 	*x = ConfirmMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4686,7 +4877,7 @@ func (x *ConfirmMirrorResponse) String() string {
 func (*ConfirmMirrorResponse) ProtoMessage() {}
 
 func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4699,7 +4890,7 @@ func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ConfirmMirrorResponse) GetRemovals() int64 {
@@ -4731,7 +4922,7 @@ type IDRequest struct {
 
 func (x *IDRequest) Reset() {
 	*x = IDRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4743,7 +4934,7 @@ func (x *IDRequest) String() string {
 func (*IDRequest) ProtoMessage() {}
 
 func (x *IDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4756,7 +4947,7 @@ func (x *IDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRequest.ProtoReflect.Descriptor instead.
 func (*IDRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
 }
 
 type IDResponse struct {
@@ -4774,7 +4965,7 @@ type IDResponse struct {
 
 func (x *IDResponse) Reset() {
 	*x = IDResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4786,7 +4977,7 @@ func (x *IDResponse) String() string {
 func (*IDResponse) ProtoMessage() {}
 
 func (x *IDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4799,7 +4990,7 @@ func (x *IDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDResponse.ProtoReflect.Descriptor instead.
 func (*IDResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *IDResponse) GetName() string {
@@ -4840,7 +5031,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4852,7 +5043,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4865,7 +5056,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LeaveRequest) GetTimeout() *durationpb.Duration {
@@ -4889,7 +5080,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4901,7 +5092,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4914,7 +5105,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LeaveResponse) GetHandedOver() int64 {
@@ -4946,7 +5137,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4958,7 +5149,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4971,7 +5162,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
 }
 
 type ReloadResponse struct {
@@ -4990,7 +5181,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5002,7 +5193,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5015,7 +5206,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -5054,7 +5245,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5066,7 +5257,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5079,7 +5270,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
 }
 
 type ScrubResponse struct {
@@ -5090,7 +5281,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5102,7 +5293,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5115,7 +5306,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
 }
 
 type ResetClockRequest struct {
@@ -5126,7 +5317,7 @@ type ResetClockRequest struct {
 
 func (x *ResetClockRequest) Reset() {
 	*x = ResetClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5138,7 +5329,7 @@ func (x *ResetClockRequest) String() string {
 func (*ResetClockRequest) ProtoMessage() {}
 
 func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5151,7 +5342,7 @@ func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockRequest.ProtoReflect.Descriptor instead.
 func (*ResetClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
 }
 
 type ResetClockResponse struct {
@@ -5168,7 +5359,7 @@ type ResetClockResponse struct {
 
 func (x *ResetClockResponse) Reset() {
 	*x = ResetClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5180,7 +5371,7 @@ func (x *ResetClockResponse) String() string {
 func (*ResetClockResponse) ProtoMessage() {}
 
 func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5193,7 +5384,7 @@ func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockResponse.ProtoReflect.Descriptor instead.
 func (*ResetClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ResetClockResponse) GetBackS() float64 {
@@ -5225,7 +5416,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5237,7 +5428,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5250,7 +5441,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
 }
 
 type BackupResponse struct {
@@ -5278,7 +5469,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5290,7 +5481,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5303,7 +5494,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -5391,7 +5582,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5403,7 +5594,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5416,7 +5607,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ShowRequest) GetPaths() []string {
@@ -5469,7 +5660,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5481,7 +5672,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5494,7 +5685,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ShowResponse) GetSigned() []byte {
@@ -5582,7 +5773,7 @@ type Decisions struct {
 
 func (x *Decisions) Reset() {
 	*x = Decisions{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5594,7 +5785,7 @@ func (x *Decisions) String() string {
 func (*Decisions) ProtoMessage() {}
 
 func (x *Decisions) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5607,7 +5798,7 @@ func (x *Decisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decisions.ProtoReflect.Descriptor instead.
 func (*Decisions) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Decisions) GetIdentities() []*LiveIdentity {
@@ -5645,7 +5836,7 @@ type LiveIdentity struct {
 
 func (x *LiveIdentity) Reset() {
 	*x = LiveIdentity{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5657,7 +5848,7 @@ func (x *LiveIdentity) String() string {
 func (*LiveIdentity) ProtoMessage() {}
 
 func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5670,7 +5861,7 @@ func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveIdentity.ProtoReflect.Descriptor instead.
 func (*LiveIdentity) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *LiveIdentity) GetPeerId() string {
@@ -5714,7 +5905,7 @@ type PolicyRule struct {
 
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5726,7 +5917,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5739,7 +5930,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *PolicyRule) GetLine() int64 {
@@ -5788,7 +5979,7 @@ type Trust struct {
 
 func (x *Trust) Reset() {
 	*x = Trust{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5800,7 +5991,7 @@ func (x *Trust) String() string {
 func (*Trust) ProtoMessage() {}
 
 func (x *Trust) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5813,7 +6004,7 @@ func (x *Trust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trust.ProtoReflect.Descriptor instead.
 func (*Trust) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Trust) GetNetwork() string {
@@ -5861,7 +6052,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5873,7 +6064,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5886,7 +6077,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ApplyRequest) GetSigned() []byte {
@@ -5907,7 +6098,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5919,7 +6110,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5932,7 +6123,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ApplyResponse) GetSerial() uint64 {
@@ -5957,7 +6148,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5969,7 +6160,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5982,7 +6173,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
 }
 
 type LogResponse struct {
@@ -5996,7 +6187,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6008,7 +6199,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6021,7 +6212,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *LogResponse) GetTexts() []*PolicyText {
@@ -6061,7 +6252,7 @@ type PolicyText struct {
 
 func (x *PolicyText) Reset() {
 	*x = PolicyText{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6073,7 +6264,7 @@ func (x *PolicyText) String() string {
 func (*PolicyText) ProtoMessage() {}
 
 func (x *PolicyText) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6086,7 +6277,7 @@ func (x *PolicyText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyText.ProtoReflect.Descriptor instead.
 func (*PolicyText) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PolicyText) GetSigned() []byte {
@@ -6168,7 +6359,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6180,7 +6371,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6193,7 +6384,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *PreviewRequest) GetText() []byte {
@@ -6246,7 +6437,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6258,7 +6449,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6271,7 +6462,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PreviewResponse) GetChanges() []*PathChange {
@@ -6353,7 +6544,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6365,7 +6556,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6378,7 +6569,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RightChange) GetSubject() string {
@@ -6428,7 +6619,7 @@ type ReadLoss struct {
 
 func (x *ReadLoss) Reset() {
 	*x = ReadLoss{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6440,7 +6631,7 @@ func (x *ReadLoss) String() string {
 func (*ReadLoss) ProtoMessage() {}
 
 func (x *ReadLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6453,7 +6644,7 @@ func (x *ReadLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLoss.ProtoReflect.Descriptor instead.
 func (*ReadLoss) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ReadLoss) GetSubjects() []string {
@@ -6482,7 +6673,7 @@ type KeptVersion struct {
 
 func (x *KeptVersion) Reset() {
 	*x = KeptVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6494,7 +6685,7 @@ func (x *KeptVersion) String() string {
 func (*KeptVersion) ProtoMessage() {}
 
 func (x *KeptVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6507,7 +6698,7 @@ func (x *KeptVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptVersion.ProtoReflect.Descriptor instead.
 func (*KeptVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *KeptVersion) GetVersion() string {
@@ -6540,7 +6731,7 @@ type Stranded struct {
 
 func (x *Stranded) Reset() {
 	*x = Stranded{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6552,7 +6743,7 @@ func (x *Stranded) String() string {
 func (*Stranded) ProtoMessage() {}
 
 func (x *Stranded) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6565,7 +6756,7 @@ func (x *Stranded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stranded.ProtoReflect.Descriptor instead.
 func (*Stranded) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Stranded) GetValues() int64 {
@@ -6609,7 +6800,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6621,7 +6812,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6634,7 +6825,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -6680,7 +6871,7 @@ type PathChange struct {
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6692,7 +6883,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6705,7 +6896,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PathChange) GetPath() string {
@@ -6769,7 +6960,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6781,7 +6972,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6794,7 +6985,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -6820,7 +7011,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6832,7 +7023,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6845,7 +7036,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -6867,7 +7058,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6879,7 +7070,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6892,7 +7083,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -6923,7 +7114,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6935,7 +7126,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6948,7 +7139,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -6983,7 +7174,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6995,7 +7186,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7008,7 +7199,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -7048,7 +7239,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7060,7 +7251,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7073,7 +7264,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -7153,7 +7344,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7165,7 +7356,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7178,7 +7369,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -7233,7 +7424,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7245,7 +7436,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7258,7 +7449,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -7306,7 +7497,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7318,7 +7509,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7331,7 +7522,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -7366,7 +7557,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7378,7 +7569,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7391,7 +7582,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -7420,7 +7611,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7432,7 +7623,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7445,7 +7636,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -7474,7 +7665,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7486,7 +7677,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7499,7 +7690,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -7525,7 +7716,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7537,7 +7728,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7550,7 +7741,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -7586,7 +7777,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7598,7 +7789,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7611,7 +7802,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Host) GetName() string {
@@ -7724,7 +7915,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7736,7 +7927,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7749,7 +7940,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -7881,7 +8072,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7893,7 +8084,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7906,7 +8097,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -7989,7 +8180,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8001,7 +8192,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8014,7 +8205,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -8111,7 +8302,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8123,7 +8314,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8136,7 +8327,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -8244,7 +8435,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8256,7 +8447,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8269,7 +8460,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -8450,7 +8641,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8462,7 +8653,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8475,7 +8666,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -8546,7 +8737,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8558,7 +8749,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8571,7 +8762,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -8599,7 +8790,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8611,7 +8802,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8624,7 +8815,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -8652,7 +8843,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8664,7 +8855,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8677,7 +8868,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -8728,7 +8919,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8740,7 +8931,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8753,7 +8944,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -8797,7 +8988,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8809,7 +9000,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8822,7 +9013,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -8889,7 +9080,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8901,7 +9092,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8914,7 +9105,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -8960,7 +9151,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8972,7 +9163,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8985,7 +9176,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -9045,7 +9236,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9057,7 +9248,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9070,7 +9261,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -9132,7 +9323,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9144,7 +9335,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9157,7 +9348,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -9259,7 +9450,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9271,7 +9462,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9284,7 +9475,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 type WaitingResponse struct {
@@ -9297,7 +9488,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9309,7 +9500,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9322,7 +9513,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -9347,7 +9538,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9359,7 +9550,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9372,7 +9563,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -9413,7 +9604,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9425,7 +9616,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9486,7 +9677,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9498,7 +9689,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9625,7 +9816,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"\x06POLICY\x10\x02\x12\v\n" +
 	"\aCONTROL\x10\x03\x12\f\n" +
-	"\bREAD_ALL\x10\x04\"\xd5\x03\n" +
+	"\bREAD_ALL\x10\x04\"\xf1\x03\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
@@ -9642,7 +9833,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05large\x18\f \x01(\bR\x05large\x12\x19\n" +
 	"\blarge_id\x18\r \x01(\fR\alargeId\x12\x18\n" +
 	"\arepeats\x18\x0e \x01(\bR\arepeats\x12\x18\n" +
-	"\aawaited\x18\x0f \x01(\bR\aawaited\x124\n" +
+	"\aawaited\x18\x0f \x01(\bR\aawaited\x12\x1a\n" +
+	"\boutdated\x18\x10 \x01(\bR\boutdated\x124\n" +
 	"\arenewed\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\arenewedB\a\n" +
 	"\x05_modeB\b\n" +
 	"\x06_value\"\xd4\x02\n" +
@@ -9672,11 +9864,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06delete\x18\x02 \x01(\v2\x1b.syncagent.v1.DeleteRequestH\x00R\x06deleteB\x04\n" +
 	"\x02op\"2\n" +
 	"\fBatchRequest\x12\"\n" +
-	"\x03ops\x18\x01 \x03(\v2\x10.syncagent.v1.OpR\x03ops\"Q\n" +
+	"\x03ops\x18\x01 \x03(\v2\x10.syncagent.v1.OpR\x03ops\"\x91\x01\n" +
 	"\rWriteResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x10\n" +
 	"\x03hlc\x18\x02 \x01(\tR\x03hlc\x12\x14\n" +
-	"\x05paths\x18\x03 \x01(\x03R\x05paths\"A\n" +
+	"\x05paths\x18\x03 \x01(\x03R\x05paths\x12!\n" +
+	"\fmode_unknown\x18\x04 \x03(\tR\vmodeUnknown\x12\x1b\n" +
+	"\tno_reader\x18\x05 \x03(\tR\bnoReader\"A\n" +
 	"\vManyRequest\x122\n" +
 	"\x06writes\x18\x01 \x03(\v2\x1a.syncagent.v1.BatchRequestR\x06writes\"C\n" +
 	"\fManyResponse\x123\n" +
@@ -9718,7 +9912,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\arollout\x18\b \x01(\bR\arollout\x12\x1a\n" +
 	"\baccepted\x18\t \x01(\bR\baccepted\x124\n" +
 	"\aexpires\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x124\n" +
-	"\arenewed\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampR\arenewed\"\xfd\x01\n" +
+	"\arenewed\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampR\arenewed\"\x99\x02\n" +
 	"\vWaitRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -9727,7 +9921,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05paths\x18\x05 \x03(\tR\x05paths\x12\x14\n" +
 	"\x05hosts\x18\x06 \x03(\tR\x05hosts\x12)\n" +
 	"\x05stage\x18\a \x01(\x0e2\x13.syncagent.v1.StageR\x05stage\x12\x1c\n" +
-	"\tconnected\x18\b \x01(\bR\tconnected\"\x86\x01\n" +
+	"\tconnected\x18\b \x01(\bR\tconnected\x12\x1a\n" +
+	"\bversions\x18\t \x03(\tR\bversions\"\x86\x01\n" +
 	"\fWaitResponse\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\bR\x04done\x12\x16\n" +
 	"\x06stored\x18\x02 \x03(\tR\x06stored\x12\x18\n" +
@@ -9786,7 +9981,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rwithout_value\x18\x02 \x01(\bR\fwithoutValue\"8\n" +
 	"\vGetResponse\x12)\n" +
-	"\x05entry\x18\x01 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\xa9\x02\n" +
+	"\x05entry\x18\x01 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\xd4\x02\n" +
 	"\vListRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06values\x18\x02 \x01(\bR\x06values\x12\x14\n" +
@@ -9799,10 +9994,19 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05paths\x18\b \x03(\tR\x05paths\x12#\n" +
 	"\rbefore_delete\x18\t \x01(\bR\fbeforeDelete\x12#\n" +
 	"\rchanged_after\x18\n" +
-	" \x01(\tR\fchangedAfter\"U\n" +
+	" \x01(\tR\fchangedAfter\x12)\n" +
+	"\x05check\x18\v \x01(\x0e2\x13.syncagent.v1.CheckR\x05check\"\xa1\x01\n" +
+	"\x04Gaps\x12\x16\n" +
+	"\x06denied\x18\x01 \x01(\bR\x06denied\x12!\n" +
+	"\fnot_readable\x18\x02 \x01(\x03R\vnotReadable\x12\x1f\n" +
+	"\vnot_arrived\x18\x03 \x01(\x03R\n" +
+	"notArrived\x12\x1a\n" +
+	"\boutdated\x18\x04 \x01(\x03R\boutdated\x12!\n" +
+	"\fhistory_gone\x18\x05 \x01(\bR\vhistoryGone\"}\n" +
 	"\fListResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.syncagent.v1.EntryR\aentries\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"&\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12&\n" +
+	"\x04gaps\x18\x03 \x01(\v2\x12.syncagent.v1.GapsR\x04gaps\"&\n" +
 	"\fCountRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\"%\n" +
 	"\rCountResponse\x12\x14\n" +
@@ -10357,7 +10561,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x11STAGE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTAGE_STORED\x10\x01\x12\x12\n" +
 	"\x0eSTAGE_MIRRORED\x10\x02\x12\x13\n" +
-	"\x0fSTAGE_TRIGGERED\x10\x03*\x96\x01\n" +
+	"\x0fSTAGE_TRIGGERED\x10\x03*@\n" +
+	"\x05Check\x12\x15\n" +
+	"\x11CHECK_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rCHECK_ARRIVED\x10\x01\x12\r\n" +
+	"\tCHECK_ALL\x10\x02*\x96\x01\n" +
 	"\tEventType\x12\x1a\n" +
 	"\x16EVENT_TYPE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eEVENT_TYPE_PUT\x10\x01\x12\x15\n" +
@@ -10461,341 +10669,345 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 	return file_agent_api_v1_syncagent_proto_rawDescData
 }
 
-var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 122)
+var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 123)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
-	(EventType)(0),                     // 1: syncagent.v1.EventType
-	(DifferenceKind)(0),                // 2: syncagent.v1.DifferenceKind
-	(DifferenceReason)(0),              // 3: syncagent.v1.DifferenceReason
-	(Echo)(0),                          // 4: syncagent.v1.Echo
-	(HostState)(0),                     // 5: syncagent.v1.HostState
-	(WaveTest)(0),                      // 6: syncagent.v1.WaveTest
-	(Rule_By)(0),                       // 7: syncagent.v1.Rule.By
-	(Verdict_Result)(0),                // 8: syncagent.v1.Verdict.Result
-	(WaveAnswer_Kind)(0),               // 9: syncagent.v1.WaveAnswer.Kind
-	(*Rule)(nil),                       // 10: syncagent.v1.Rule
-	(*Entry)(nil),                      // 11: syncagent.v1.Entry
-	(*PutRequest)(nil),                 // 12: syncagent.v1.PutRequest
-	(*DeleteRequest)(nil),              // 13: syncagent.v1.DeleteRequest
-	(*Op)(nil),                         // 14: syncagent.v1.Op
-	(*BatchRequest)(nil),               // 15: syncagent.v1.BatchRequest
-	(*WriteResponse)(nil),              // 16: syncagent.v1.WriteResponse
-	(*ManyRequest)(nil),                // 17: syncagent.v1.ManyRequest
-	(*ManyResponse)(nil),               // 18: syncagent.v1.ManyResponse
-	(*WriteResult)(nil),                // 19: syncagent.v1.WriteResult
-	(*HistoryRequest)(nil),             // 20: syncagent.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 21: syncagent.v1.HistoryResponse
-	(*KnownRequest)(nil),               // 22: syncagent.v1.KnownRequest
-	(*KnownResponse)(nil),              // 23: syncagent.v1.KnownResponse
-	(*WaitRequest)(nil),                // 24: syncagent.v1.WaitRequest
-	(*WaitResponse)(nil),               // 25: syncagent.v1.WaitResponse
-	(*HostProgress)(nil),               // 26: syncagent.v1.HostProgress
-	(*RolloutRequest)(nil),             // 27: syncagent.v1.RolloutRequest
-	(*RolloutResponse)(nil),            // 28: syncagent.v1.RolloutResponse
-	(*RestoreRequest)(nil),             // 29: syncagent.v1.RestoreRequest
-	(*ClockRequest)(nil),               // 30: syncagent.v1.ClockRequest
-	(*ClockResponse)(nil),              // 31: syncagent.v1.ClockResponse
-	(*RelayRequest)(nil),               // 32: syncagent.v1.RelayRequest
-	(*Condition)(nil),                  // 33: syncagent.v1.Condition
-	(*GetRequest)(nil),                 // 34: syncagent.v1.GetRequest
-	(*GetResponse)(nil),                // 35: syncagent.v1.GetResponse
-	(*ListRequest)(nil),                // 36: syncagent.v1.ListRequest
-	(*ListResponse)(nil),               // 37: syncagent.v1.ListResponse
-	(*CountRequest)(nil),               // 38: syncagent.v1.CountRequest
-	(*CountResponse)(nil),              // 39: syncagent.v1.CountResponse
-	(*WatchRequest)(nil),               // 40: syncagent.v1.WatchRequest
-	(*WatchResponse)(nil),              // 41: syncagent.v1.WatchResponse
-	(*Event)(nil),                      // 42: syncagent.v1.Event
-	(*StatusRequest)(nil),              // 43: syncagent.v1.StatusRequest
-	(*StatusResponse)(nil),             // 44: syncagent.v1.StatusResponse
-	(*OwnHistory)(nil),                 // 45: syncagent.v1.OwnHistory
-	(*CompactRequest)(nil),             // 46: syncagent.v1.CompactRequest
-	(*CompactResponse)(nil),            // 47: syncagent.v1.CompactResponse
-	(*ProgressRequest)(nil),            // 48: syncagent.v1.ProgressRequest
-	(*ProgressResponse)(nil),           // 49: syncagent.v1.ProgressResponse
-	(*Index)(nil),                      // 50: syncagent.v1.Index
-	(*Alarm)(nil),                      // 51: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 52: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 53: syncagent.v1.Mirror
-	(*Verdict)(nil),                    // 54: syncagent.v1.Verdict
-	(*Trigger)(nil),                    // 55: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 56: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 57: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 58: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 59: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 60: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 61: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 62: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 63: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 64: syncagent.v1.ConfirmMirrorRequest
-	(*ConfirmMirrorResponse)(nil),      // 65: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 66: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 67: syncagent.v1.IDResponse
-	(*LeaveRequest)(nil),               // 68: syncagent.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 69: syncagent.v1.LeaveResponse
-	(*ReloadRequest)(nil),              // 70: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 71: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 72: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 73: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 74: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 75: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 76: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 77: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 78: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 79: syncagent.v1.ShowResponse
-	(*Decisions)(nil),                  // 80: syncagent.v1.Decisions
-	(*LiveIdentity)(nil),               // 81: syncagent.v1.LiveIdentity
-	(*PolicyRule)(nil),                 // 82: syncagent.v1.PolicyRule
-	(*Trust)(nil),                      // 83: syncagent.v1.Trust
-	(*ApplyRequest)(nil),               // 84: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 85: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 86: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 87: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 88: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 89: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 90: syncagent.v1.PreviewResponse
-	(*RightChange)(nil),                // 91: syncagent.v1.RightChange
-	(*ReadLoss)(nil),                   // 92: syncagent.v1.ReadLoss
-	(*KeptVersion)(nil),                // 93: syncagent.v1.KeptVersion
-	(*Stranded)(nil),                   // 94: syncagent.v1.Stranded
-	(*LivePaths)(nil),                  // 95: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 96: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 97: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 98: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 99: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 100: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 101: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 102: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 103: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 104: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 105: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 106: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 107: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 108: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 109: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 110: syncagent.v1.Host
-	(*HostReport)(nil),                 // 111: syncagent.v1.HostReport
-	(*WaveQuestion)(nil),               // 112: syncagent.v1.WaveQuestion
-	(*WaveAnswer)(nil),                 // 113: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 114: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 115: syncagent.v1.ReportMirrorRequest
-	(*MirrorState)(nil),                // 116: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 117: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 118: syncagent.v1.MirrorPreparation
-	(*WaitingValue)(nil),               // 119: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 120: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 121: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 122: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 123: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 124: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 125: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 126: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 127: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 128: syncagent.v1.WaitingHost
-	nil,                                // 129: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 130: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 131: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 132: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 133: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 134: google.protobuf.MethodOptions
+	(Check)(0),                         // 1: syncagent.v1.Check
+	(EventType)(0),                     // 2: syncagent.v1.EventType
+	(DifferenceKind)(0),                // 3: syncagent.v1.DifferenceKind
+	(DifferenceReason)(0),              // 4: syncagent.v1.DifferenceReason
+	(Echo)(0),                          // 5: syncagent.v1.Echo
+	(HostState)(0),                     // 6: syncagent.v1.HostState
+	(WaveTest)(0),                      // 7: syncagent.v1.WaveTest
+	(Rule_By)(0),                       // 8: syncagent.v1.Rule.By
+	(Verdict_Result)(0),                // 9: syncagent.v1.Verdict.Result
+	(WaveAnswer_Kind)(0),               // 10: syncagent.v1.WaveAnswer.Kind
+	(*Rule)(nil),                       // 11: syncagent.v1.Rule
+	(*Entry)(nil),                      // 12: syncagent.v1.Entry
+	(*PutRequest)(nil),                 // 13: syncagent.v1.PutRequest
+	(*DeleteRequest)(nil),              // 14: syncagent.v1.DeleteRequest
+	(*Op)(nil),                         // 15: syncagent.v1.Op
+	(*BatchRequest)(nil),               // 16: syncagent.v1.BatchRequest
+	(*WriteResponse)(nil),              // 17: syncagent.v1.WriteResponse
+	(*ManyRequest)(nil),                // 18: syncagent.v1.ManyRequest
+	(*ManyResponse)(nil),               // 19: syncagent.v1.ManyResponse
+	(*WriteResult)(nil),                // 20: syncagent.v1.WriteResult
+	(*HistoryRequest)(nil),             // 21: syncagent.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 22: syncagent.v1.HistoryResponse
+	(*KnownRequest)(nil),               // 23: syncagent.v1.KnownRequest
+	(*KnownResponse)(nil),              // 24: syncagent.v1.KnownResponse
+	(*WaitRequest)(nil),                // 25: syncagent.v1.WaitRequest
+	(*WaitResponse)(nil),               // 26: syncagent.v1.WaitResponse
+	(*HostProgress)(nil),               // 27: syncagent.v1.HostProgress
+	(*RolloutRequest)(nil),             // 28: syncagent.v1.RolloutRequest
+	(*RolloutResponse)(nil),            // 29: syncagent.v1.RolloutResponse
+	(*RestoreRequest)(nil),             // 30: syncagent.v1.RestoreRequest
+	(*ClockRequest)(nil),               // 31: syncagent.v1.ClockRequest
+	(*ClockResponse)(nil),              // 32: syncagent.v1.ClockResponse
+	(*RelayRequest)(nil),               // 33: syncagent.v1.RelayRequest
+	(*Condition)(nil),                  // 34: syncagent.v1.Condition
+	(*GetRequest)(nil),                 // 35: syncagent.v1.GetRequest
+	(*GetResponse)(nil),                // 36: syncagent.v1.GetResponse
+	(*ListRequest)(nil),                // 37: syncagent.v1.ListRequest
+	(*Gaps)(nil),                       // 38: syncagent.v1.Gaps
+	(*ListResponse)(nil),               // 39: syncagent.v1.ListResponse
+	(*CountRequest)(nil),               // 40: syncagent.v1.CountRequest
+	(*CountResponse)(nil),              // 41: syncagent.v1.CountResponse
+	(*WatchRequest)(nil),               // 42: syncagent.v1.WatchRequest
+	(*WatchResponse)(nil),              // 43: syncagent.v1.WatchResponse
+	(*Event)(nil),                      // 44: syncagent.v1.Event
+	(*StatusRequest)(nil),              // 45: syncagent.v1.StatusRequest
+	(*StatusResponse)(nil),             // 46: syncagent.v1.StatusResponse
+	(*OwnHistory)(nil),                 // 47: syncagent.v1.OwnHistory
+	(*CompactRequest)(nil),             // 48: syncagent.v1.CompactRequest
+	(*CompactResponse)(nil),            // 49: syncagent.v1.CompactResponse
+	(*ProgressRequest)(nil),            // 50: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 51: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 52: syncagent.v1.Index
+	(*Alarm)(nil),                      // 53: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 54: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 55: syncagent.v1.Mirror
+	(*Verdict)(nil),                    // 56: syncagent.v1.Verdict
+	(*Trigger)(nil),                    // 57: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 58: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 59: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 60: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 61: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 62: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 63: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 64: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 65: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 66: syncagent.v1.ConfirmMirrorRequest
+	(*ConfirmMirrorResponse)(nil),      // 67: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 68: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 69: syncagent.v1.IDResponse
+	(*LeaveRequest)(nil),               // 70: syncagent.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 71: syncagent.v1.LeaveResponse
+	(*ReloadRequest)(nil),              // 72: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 73: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 74: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 75: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 76: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 77: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 78: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 79: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 80: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 81: syncagent.v1.ShowResponse
+	(*Decisions)(nil),                  // 82: syncagent.v1.Decisions
+	(*LiveIdentity)(nil),               // 83: syncagent.v1.LiveIdentity
+	(*PolicyRule)(nil),                 // 84: syncagent.v1.PolicyRule
+	(*Trust)(nil),                      // 85: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 86: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 87: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 88: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 89: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 90: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 91: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 92: syncagent.v1.PreviewResponse
+	(*RightChange)(nil),                // 93: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 94: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 95: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 96: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 97: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 98: syncagent.v1.PathChange
+	(*WrittenRequest)(nil),             // 99: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 100: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 101: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 102: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 103: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 104: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 105: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 106: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 107: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 108: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 109: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 110: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 111: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 112: syncagent.v1.Host
+	(*HostReport)(nil),                 // 113: syncagent.v1.HostReport
+	(*WaveQuestion)(nil),               // 114: syncagent.v1.WaveQuestion
+	(*WaveAnswer)(nil),                 // 115: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 116: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 117: syncagent.v1.ReportMirrorRequest
+	(*MirrorState)(nil),                // 118: syncagent.v1.MirrorState
+	(*MirrorFault)(nil),                // 119: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 120: syncagent.v1.MirrorPreparation
+	(*WaitingValue)(nil),               // 121: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 122: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 123: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 124: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 125: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 126: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 127: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 128: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 129: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 130: syncagent.v1.WaitingHost
+	nil,                                // 131: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 132: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 133: syncagent.v1.KnownResponse.Answer
+	(*timestamppb.Timestamp)(nil),      // 134: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 135: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 136: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
-	7,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	132, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	132, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	132, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	133, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	12,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
-	13,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
-	14,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
-	15,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
-	19,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
-	16,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	100, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
-	11,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	129, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	130, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	131, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	133, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
+	134, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	134, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	134, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	135, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	13,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
+	14,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
+	15,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
+	16,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
+	20,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
+	17,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
+	102, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	12,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
+	131, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	132, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	133, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	135, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 17: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
-	26,  // 18: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
+	27,  // 18: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 19: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	133, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	26,  // 21: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	105, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	33,  // 23: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	11,  // 24: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
-	11,  // 25: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	42,  // 26: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
-	1,   // 27: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	11,  // 28: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	51,  // 29: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	52,  // 30: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	53,  // 31: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	55,  // 32: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	50,  // 33: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	45,  // 34: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	132, // 35: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	45,  // 36: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	132, // 37: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	54,  // 38: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
-	8,   // 39: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
-	52,  // 40: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	133, // 41: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	132, // 42: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	80,  // 43: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	83,  // 44: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	81,  // 45: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	82,  // 46: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	88,  // 47: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	83,  // 48: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	132, // 49: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	96,  // 50: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	95,  // 51: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	91,  // 52: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	92,  // 53: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	93,  // 54: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	94,  // 55: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	94,  // 56: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	95,  // 57: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	11,  // 58: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	11,  // 59: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	132, // 60: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	99,  // 61: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	11,  // 62: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	103, // 63: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	2,   // 64: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	3,   // 65: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	12,  // 66: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	32,  // 67: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	105, // 68: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	11,  // 69: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	133, // 70: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	110, // 71: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	5,   // 72: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	111, // 73: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	4,   // 74: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	51,  // 75: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	128, // 76: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	113, // 77: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	119, // 78: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	9,   // 79: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	114, // 80: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	119, // 81: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	53,  // 82: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	55,  // 83: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	125, // 84: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	123, // 85: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	119, // 86: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	119, // 87: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	118, // 88: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	119, // 89: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	116, // 90: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	117, // 91: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	54,  // 92: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	54,  // 93: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	124, // 94: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	122, // 95: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	120, // 96: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	119, // 97: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	62,  // 98: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	63,  // 99: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	100, // 100: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	54,  // 101: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	54,  // 102: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	128, // 103: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	132, // 104: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	11,  // 105: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	132, // 106: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	132, // 107: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	134, // 108: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	10,  // 109: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	12,  // 110: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	34,  // 111: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	36,  // 112: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	38,  // 113: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	13,  // 114: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	15,  // 115: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	40,  // 116: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	20,  // 117: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	24,  // 118: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	29,  // 119: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	30,  // 120: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	32,  // 121: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	104, // 122: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	106, // 123: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	27,  // 124: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	22,  // 125: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	43,  // 126: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	56,  // 127: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	58,  // 128: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	60,  // 129: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	66,  // 130: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	70,  // 131: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	64,  // 132: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	101, // 133: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	72,  // 134: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	74,  // 135: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	76,  // 136: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	62,  // 137: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	115, // 138: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	17,  // 139: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	46,  // 140: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	48,  // 141: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	108, // 142: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	126, // 143: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	68,  // 144: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	78,  // 145: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	84,  // 146: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	86,  // 147: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	89,  // 148: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	97,  // 149: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	16,  // 150: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	35,  // 151: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	37,  // 152: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	39,  // 153: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	16,  // 154: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	16,  // 155: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	41,  // 156: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	21,  // 157: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	25,  // 158: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	16,  // 159: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	31,  // 160: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	16,  // 161: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	16,  // 162: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	107, // 163: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	28,  // 164: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	23,  // 165: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	44,  // 166: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	57,  // 167: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	59,  // 168: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	61,  // 169: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	67,  // 170: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	71,  // 171: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	65,  // 172: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	102, // 173: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	73,  // 174: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	75,  // 175: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	77,  // 176: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	63,  // 177: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	121, // 178: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	18,  // 179: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	47,  // 180: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	49,  // 181: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	109, // 182: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	127, // 183: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	69,  // 184: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	79,  // 185: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	85,  // 186: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	87,  // 187: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	90,  // 188: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	98,  // 189: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	150, // [150:190] is the sub-list for method output_type
-	110, // [110:150] is the sub-list for method input_type
-	109, // [109:110] is the sub-list for extension type_name
-	108, // [108:109] is the sub-list for extension extendee
-	0,   // [0:108] is the sub-list for field type_name
+	135, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	27,  // 21: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	107, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	34,  // 23: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	12,  // 24: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	1,   // 25: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
+	12,  // 26: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	38,  // 27: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
+	44,  // 28: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	2,   // 29: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
+	12,  // 30: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	53,  // 31: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	54,  // 32: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	55,  // 33: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	57,  // 34: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	52,  // 35: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	47,  // 36: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	134, // 37: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	47,  // 38: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	134, // 39: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	56,  // 40: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	9,   // 41: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
+	54,  // 42: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	135, // 43: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	134, // 44: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	82,  // 45: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	85,  // 46: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	83,  // 47: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	84,  // 48: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	90,  // 49: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	85,  // 50: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	134, // 51: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	98,  // 52: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	97,  // 53: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	93,  // 54: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	94,  // 55: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	95,  // 56: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	96,  // 57: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	96,  // 58: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	97,  // 59: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	12,  // 60: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	12,  // 61: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	134, // 62: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	101, // 63: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	12,  // 64: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	105, // 65: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 66: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 67: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	13,  // 68: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	33,  // 69: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	107, // 70: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	12,  // 71: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	135, // 72: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	112, // 73: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 74: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	113, // 75: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 76: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	53,  // 77: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	130, // 78: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	115, // 79: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	121, // 80: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	10,  // 81: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	116, // 82: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	121, // 83: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	55,  // 84: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	57,  // 85: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	127, // 86: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	125, // 87: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	121, // 88: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	121, // 89: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	120, // 90: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	121, // 91: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	118, // 92: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	119, // 93: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	56,  // 94: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	56,  // 95: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	126, // 96: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	124, // 97: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	122, // 98: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	121, // 99: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	64,  // 100: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 101: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	102, // 102: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 103: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 104: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	130, // 105: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	134, // 106: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 107: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	134, // 108: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	134, // 109: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	136, // 110: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 111: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 112: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 113: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 114: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 115: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 116: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 117: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 118: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 119: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 120: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 121: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 122: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 123: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	106, // 124: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	108, // 125: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 126: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 127: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 128: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 129: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 130: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 131: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 132: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 133: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 134: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	103, // 135: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 136: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 137: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 138: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 139: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	117, // 140: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 141: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 142: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 143: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	110, // 144: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	128, // 145: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 146: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 147: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 148: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 149: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 150: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	99,  // 151: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 152: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 153: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 154: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 155: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 156: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 157: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 158: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 159: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 160: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 161: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 162: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 163: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 164: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	109, // 165: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 166: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 167: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 168: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 169: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 170: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 171: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 172: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 173: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 174: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	104, // 175: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 176: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 177: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 178: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 179: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	123, // 180: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 181: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 182: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 183: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	111, // 184: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	129, // 185: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 186: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 187: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 188: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 189: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 190: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	100, // 191: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	152, // [152:192] is the sub-list for method output_type
+	112, // [112:152] is the sub-list for method input_type
+	111, // [111:112] is the sub-list for extension type_name
+	110, // [110:111] is the sub-list for extension extendee
+	0,   // [0:110] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -10816,15 +11028,15 @@ func file_agent_api_v1_syncagent_proto_init() {
 		(*WriteResult_Written)(nil),
 		(*WriteResult_Error)(nil),
 	}
-	file_agent_api_v1_syncagent_proto_msgTypes[42].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[45].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[43].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[46].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
-			NumEnums:      10,
-			NumMessages:   122,
+			NumEnums:      11,
+			NumMessages:   123,
 			NumExtensions: 1,
 			NumServices:   9,
 		},

@@ -19,7 +19,7 @@ type Direct struct{ service *Service }
 
 // NewDirect returns a Direct for a store.
 func NewDirect(s Store) *Direct {
-	return &Direct{&Service{Options: Options{Store: s}, stop: context.Background(), direct: true}}
+	return &Direct{&Service{Options: Options{Store: s, Files: true}, stop: context.Background(), direct: true}}
 }
 
 // Entries calls fn for each entry that KV.List would return, and returns the cursor of the list.
@@ -60,6 +60,7 @@ func (d *Direct) Write(ctx context.Context, messages []*apiv1.Op, content io.Rea
 		return nil, err
 	}
 	for i := range ops {
+		ops[i].Mirrored = true
 		if ops[i].Delete && ops[i].IfVersion == nil {
 			ops[i].IfVersion = new(record.Version)
 		}

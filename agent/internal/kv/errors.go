@@ -37,6 +37,9 @@ func ErrorOf(err error) *api.Error {
 	if e, ok := errors.AsType[*record.PathError](err); ok {
 		return &api.Error{Code: api.CodeBadPath, Message: e.Error(), Hint: api.CodeBadPath.Hint(), Err: err}
 	}
+	if unknown, ok := errors.AsType[*crdtstore.UnknownError](err); ok {
+		return unknownError(unknown, err)
+	}
 	for _, e := range storeErrors {
 		if errors.Is(err, e.is) {
 			return &api.Error{Code: e.code, Message: err.Error(), Hint: e.code.Hint(), Err: err}

@@ -1,7 +1,9 @@
 package kv
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"connectrpc.com/connect"
@@ -61,16 +63,12 @@ func mayBePart(ops []crdtstore.Op) bool {
 }
 
 func (s *Service) write(ctx context.Context, ops []crdtstore.Op) (*apiv1.WriteResponse, error) {
+	warnings := s.Warnings(ctx, ops)
 	v, err := s.Commit(ctx, ops)
 	if err != nil {
 		return nil, err
 	}
-	return WriteResponse(v, ops), nil
-}
-
-// WriteResponse returns the answer to a write of ops that got the version v.
-func WriteResponse(v record.Version, ops []crdtstore.Op) *apiv1.WriteResponse {
-	return &apiv1.WriteResponse{Version: v.WriteString(), Hlc: v.HLC.String(), Paths: int64(len(ops))}
+	return warnings.Response(v, len(ops)), nil
 }
 
 // CheckWrite returns an error unless both the caller and this agent may make ops. It lets a large value be refused before it is sent.
@@ -88,21 +86,46 @@ func (s *Service) CheckWrite(ctx context.Context, ops []crdtstore.Op) error {
 }
 
 // Commit checks the caller's rights and makes one write. Only operations from CheckedOps may reach the store in another way.
-func (s *Service) Commit(ctx context.Context, ops []crdtstore.Op) (record.Version, error) {
-	if err := access.CallerOf(ctx).CheckWrite(s.Store.Policy(), ops); err != nil {
-		return record.Version{}, err
-	}
-	return s.Store.Write(ctx, ops)
+func (s *Service) Commit(ctx context.Context, ops []crdtstore.Op) (v record.Version, err error) {
+	untilArrived(ctx, func() bool {
+		err = s.admit(ctx, ops)
+		if err == nil {
+			v, err = s.Store.Write(ctx, ops)
+		}
+		return notArrived(err) && !s.Files // a mirror has other files to see to, and tries again
+	})
+	return v, err
 }
 
-// Item reads one path, if the caller may.
-func (s *Service) Item(ctx context.Context, path string, value bool) (crdtstore.Item, error) {
+// admit checks the caller's rights to make ops, and tells the store who makes them.
+func (s *Service) admit(ctx context.Context, ops []crdtstore.Op) error {
+	for i := range ops {
+		ops[i].Mirrored = s.Files
+	}
+	return access.CallerOf(ctx).CheckWrite(s.Store.Policy(), ops)
+}
+
+// Item reads one path, if the caller may. While a newer version is on its way it returns the older value. If there is none, the error is
+// a *crdtstore.UnknownError.
+func (s *Service) Item(ctx context.Context, path string, value bool) (item crdtstore.Item, err error) {
+	untilArrived(ctx, func() bool {
+		item, err = s.itemNow(ctx, path, value)
+		return notArrived(err)
+	})
+	return item, err
+}
+
+func (s *Service) itemNow(ctx context.Context, path string, value bool) (crdtstore.Item, error) {
 	snap, err := s.readable(ctx, path)
 	if err != nil {
 		return crdtstore.Item{}, err
 	}
 	defer snap.Close()
-	return snap.Get(path, value)
+	item, err := snap.Get(path, value)
+	if errors.Is(err, crdtstore.ErrNotFound) && !s.Files {
+		err = cmp.Or(lookupError(snap, path), err)
+	}
+	return item, err
 }
 
 // readable opens a snapshot for reading one path, if the caller may.
@@ -184,7 +207,7 @@ func (s *Service) CheckedOps(ctx context.Context, r *apiv1.BatchRequest) (ops []
 		return nil, err
 	}
 	ops[0].Complete = len(ops) > 1 // as if it had a request of its own: a single operation stands for a Put or Delete
-	return ops, access.CallerOf(ctx).CheckWrite(s.Store.Policy(), ops)
+	return ops, s.admit(ctx, ops)
 }
 
 // OnlyPut returns the put of a write that has no other operation, or nil.

@@ -53,6 +53,10 @@ func (s *Service) Open(ctx context.Context, prefix string) (*Reading, error) {
 	}
 	p = s.Store.Policy() // not older than the cursor: a watch from there would not learn of the newer one
 	b := &Reading{Snapshot: snap, Prefix: clean, all: c.MayRead(p, clean), sees: func(path string) bool { return c.MayRead(p, path) }}
+	if err := s.checkWhole(ctx, b, p); err != nil {
+		b.Close()
+		return nil, err
+	}
 	if clean == "/" || b.all && p.MayReadPath(s.Self, clean) {
 		return b, nil
 	}
@@ -159,15 +163,18 @@ func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*a
 	if len(r.GetPaths()) > api.MaxListed {
 		return BadRequest("paths: want at most %d, not %d", api.MaxListed, len(r.GetPaths()))
 	}
-	b, err := s.Open(ctx, r.GetPrefix())
-	if err != nil {
-		return err
+	if _, known := apiv1.Check_name[int32(r.GetCheck())]; !known || after != "" && r.GetCheck() != apiv1.Check_CHECK_UNSPECIFIED {
+		return BadRequest("check: want CHECK_ARRIVED or CHECK_ALL, and no changed_after")
 	}
-	defer b.Close()
 	ctx, cancel := s.UntilStop(ctx)
 	defer cancel()
+	b, gaps, err := s.openChecked(ctx, r)
+	if err != nil {
+		return streamError(ctx, err)
+	}
+	defer b.Close()
 	l := Labels{Policy: s.Store.Policy()}
-	message, size := &apiv1.ListResponse{Cursor: cursorFor(access.CallerOf(ctx), b.Cursor())}, 0
+	message, size := &apiv1.ListResponse{Cursor: cursorFor(access.CallerOf(ctx), b.Cursor()), Gaps: gaps}, 0
 	list, entry := b.Each, l.past
 	switch {
 	case r.GetNames():
@@ -184,6 +191,11 @@ func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*a
 			return b.changed(cursor, r.GetPaths(), values, b.seen(ctx, fn))
 		}
 	case len(r.GetPaths()) > 0:
+		entry = func(i *crdtstore.Item) *apiv1.Entry {
+			e := l.past(i)
+			e.Outdated = gaps.GetOutdated() > 0 && notArrived(lookupError(b.Snapshot, i.Path))
+			return e
+		}
 		list = func(ctx context.Context, values bool, fn func(crdtstore.Item) error) error {
 			return b.named(r.GetPaths(), values, b.seen(ctx, fn))
 		}

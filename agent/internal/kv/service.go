@@ -28,6 +28,9 @@ type Options struct {
 	Network record.NetworkID
 	Indexes *index.Set
 	Now     func() time.Time // agent time
+	// Files says that the callers are mirrors and templates. They follow what the agent shows and ask Known about the rest, so a value
+	// that has not arrived is not found, and their writes are crdtstore.Op.Mirrored.
+	Files bool
 
 	// LimitRead sets the deadline for the next message of an upload. The service calls received when that has arrived.
 	LimitRead func(ctx context.Context) (received func(bytes int))

@@ -59,7 +59,7 @@ func (s *Service) Relay(ctx context.Context, r *connect.Request[apiv1.RelayReque
 	if n := len(r.Msg.GetConditions()); n > 0 && n != len(r.Msg.GetEntries()) {
 		return nil, BadRequest("%d conditions for %d entries", n, len(r.Msg.GetEntries()))
 	}
-	var conditions []crdtstore.Op
+	var conditions, changes []crdtstore.Op
 	for i, b := range r.Msg.GetEntries() {
 		e, err := record.ParseEntry(b)
 		if err != nil {
@@ -68,6 +68,7 @@ func (s *Service) Relay(ctx context.Context, r *connect.Request[apiv1.RelayReque
 		if err := CheckWritable(e.Path); err != nil {
 			return nil, err
 		}
+		changes = append(changes, crdtstore.Op{Path: e.Path, Delete: e.Kind == record.KindDelete, Mode: e.Mode})
 		if len(r.Msg.GetConditions()) > 0 {
 			op, err := s.condition(w.Author, e.Path, r.Msg.GetConditions()[i])
 			if err != nil {
@@ -76,6 +77,7 @@ func (s *Service) Relay(ctx context.Context, r *connect.Request[apiv1.RelayReque
 			conditions = append(conditions, op)
 		}
 	}
+	warnings := s.Warnings(ctx, changes)
 	v, err := s.Store.RelayIf(ctx, w, r.Msg.GetEntries(), conditions)
 	if errors.Is(err, record.ErrFormat) {
 		return nil, BadRequest("write: %v", err)
@@ -83,12 +85,12 @@ func (s *Service) Relay(ctx context.Context, r *connect.Request[apiv1.RelayReque
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&apiv1.WriteResponse{Version: v.WriteString(), Hlc: v.HLC.String(), Paths: int64(len(w.Slots))}), nil
+	return connect.NewResponse(warnings.Response(v, len(w.Slots))), nil
 }
 
 // condition reads what a path has to show for a write of author. It reveals what is there, so both have to have the right to read it.
 func (s *Service) condition(author record.PublicKey, path string, c *apiv1.Condition) (op crdtstore.Op, err error) {
-	op = crdtstore.Op{Path: path, MustExist: c.GetMustExist(), Past: c.GetPast()}
+	op = crdtstore.Op{Path: path, MustExist: c.GetMustExist(), Past: c.GetPast(), Mirrored: s.Files}
 	op.IfVersion, err = PreconditionOf(c.GetIfVersion(), c.GetIfAbsent())
 	if err != nil || op.IfVersion == nil && !op.MustExist {
 		return op, err

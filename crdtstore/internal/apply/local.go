@@ -81,42 +81,6 @@ func (t *Turn) top(key record.Tag, r *view.Rules) (*pathState, *view.Slot, error
 	return p, top, err
 }
 
-// precondition checks an operation against what its path shows.
-func (t *Turn) precondition(op *Op, p *pathState, r *view.Rules) error {
-	if op.IfVersion == nil && !op.MustExist {
-		return nil
-	}
-	shown, err := t.pick(p, func(slots []*view.Slot) *view.Slot { return view.Resolve(slots, r).Shown })
-	if err != nil {
-		return err
-	}
-	if shown != nil {
-		if err := t.load(shown); err != nil {
-			return err
-		}
-		if !shown.Visible(t.now) {
-			shown = nil
-		}
-	}
-	if op.MustExist && shown == nil {
-		return fmt.Errorf("%s: %w", op.Path, ErrNotFound)
-	}
-	if op.IfVersion == nil {
-		return nil
-	}
-	want, have := *op.IfVersion, record.Version{}
-	if shown != nil {
-		have = shown.Version
-	}
-	if want.Index == AnyIndex {
-		want.Index = have.Index
-	}
-	if want != have {
-		return fmt.Errorf("%s: %w: it has another version on this agent", op.Path, ErrPrecondition)
-	}
-	return nil
-}
-
 // add adds the slots of a local write to their paths: all of them, or none if it fails.
 func (t *Turn) add(req *Write, w *record.Write, paths []*pathState) error {
 	size := w.Size()

@@ -25,6 +25,9 @@ type Op struct {
 	IfVersion *record.Version
 	// MustExist refuses the write with ErrNotFound when this agent shows nothing at the path.
 	MustExist bool
+	// Mirrored marks the edit of a mirror, whose condition is what it last saw: a path that this agent may not read counts as empty. For
+	// other operations, a condition on such a path is an UnknownError.
+	Mirrored bool
 	// Narrow keeps the path's mode if Mode would let more users read or write the mirrored file.
 	Narrow bool
 	// Past adds the value to the path's history alone, just below the version in IfVersion. It is for the only operation of a write.

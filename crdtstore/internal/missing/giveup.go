@@ -1,6 +1,7 @@
 package missing
 
 import (
+	"maps"
 	"slices"
 
 	"syncagent/crdtstore/internal/view"
@@ -102,6 +103,28 @@ func (l *List) GivenUp(path record.Tag, v record.Version) (s Slot, ok bool) {
 		return s, false
 	}
 	return o.Slot, true
+}
+
+// Unobtainable reports whether a slot was given up, and every other member has answered that it lacks it. A slot that was given up for
+// its age may still come from a member that is off.
+func (l *List) Unobtainable(path record.Tag, v record.Version, others func() []record.PublicKey) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	o := l.at(path, v)
+	if o == nil || !o.lost {
+		return false
+	}
+	return !slices.ContainsFunc(others(), func(member record.PublicKey) bool { return !o.refused[member].lacks })
+}
+
+// Paths returns the paths of which something is missing, given up or not. It returns false if there are more than limit.
+func (l *List) Paths(limit int) ([]record.Tag, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.byPath) > limit {
+		return nil, false
+	}
+	return slices.Collect(maps.Keys(l.byPath)), true
 }
 
 // Awaits reports whether something of a slot is missing, and not given up.

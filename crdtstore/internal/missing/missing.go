@@ -20,6 +20,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"syncagent/acl"
 	"syncagent/crdtstore/chunks"
@@ -52,14 +53,14 @@ const (
 type List struct {
 	mu      sync.Mutex
 	byPath  map[record.Tag][]*want // highest version first
-	count   int
-	lost    int                  // of them, given up
-	backlog int64                // when the last wanted part of an old write came
-	small   queue                // wants for entries
-	large   queue                // wants for chunks
-	coming  map[record.ID]int64  // writes whose entries come unasked, and until when the others are not asked for
-	awaited map[chunks.Ref]int64 // chunks that somebody was asked for, and until when nobody else is. Versions of a path share them
-	added   bool                 // since the last call of AnyNew
+	count   atomic.Int64           // changed under mu
+	lost    int                    // of them, given up
+	backlog int64                  // when the last wanted part of an old write came
+	small   queue                  // wants for entries
+	large   queue                  // wants for chunks
+	coming  map[record.ID]int64    // writes whose entries come unasked, and until when the others are not asked for
+	awaited map[chunks.Ref]int64   // chunks that somebody was asked for, and until when nobody else is. Versions of a path share them
+	added   bool                   // since the last call of AnyNew
 
 	downloads map[record.ID]*download // by write
 	overtaken map[record.Tag]bool     // paths of which a version was abandoned
@@ -163,7 +164,7 @@ func (l *List) Update(path record.Tag, slots []Slot) {
 			l.drop(o)
 		}
 	}
-	l.count += len(now) - len(l.byPath[path])
+	l.count.Add(int64(len(now) - len(l.byPath[path])))
 	if len(now) == 0 {
 		delete(l.byPath, path)
 		delete(l.overtaken, path)
@@ -205,7 +206,7 @@ func (l *List) Load(slots []Slot) {
 			l.noteChunk(o, s.Since) // an earlier run began it
 		}
 	}
-	l.count += len(slots)
+	l.count.Add(int64(len(slots)))
 	slices.SortFunc(l.small.all, func(a, b *want) int { return a.Version.Compare(b.Version) })
 }
 
@@ -213,8 +214,11 @@ func (l *List) Load(slots []Slot) {
 func (l *List) Len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.count - l.lost
+	return int(l.count.Load()) - l.lost
 }
+
+// Empty reports whether nothing is missing, given up or not. It takes no lock, so every snapshot can ask.
+func (l *List) Empty() bool { return l.count.Load() == 0 }
 
 // Has reports whether something of a slot is missing.
 func (l *List) Has(path record.Tag, v record.Version) bool {

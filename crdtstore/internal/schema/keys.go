@@ -78,8 +78,11 @@ func SlotKey(path record.Tag, v record.Version) []byte {
 // HiddenKey names row r: the agent time at which this agent stopped showing a version whose entry it still holds. The row is optional.
 func HiddenKey(path record.Tag, v record.Version) []byte { return v.Append(Key('r', path[:])) }
 
+// UnreadyPrefix begins the keys of rows u.
+const UnreadyPrefix = 'u'
+
 // UnreadyKey names row u: a write of which something is missing, see missing.Write.
-func UnreadyKey(write record.ID) []byte { return Key('u', write[:]) }
+func UnreadyKey(write record.ID) []byte { return Key(UnreadyPrefix, write[:]) }
 
 // LostPrefix begins the keys of rows g.
 const LostPrefix = 'g'

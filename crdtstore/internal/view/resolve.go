@@ -35,6 +35,8 @@ type Rules struct {
 	Voided  int64 // when the policy in force came into force here, Unix milliseconds
 	// Recalled has the replaced versions that somebody needs, and until when: they are fetched and kept. It may be nil.
 	Recalled map[record.Version]int64
+	// Unobtainable reports whether all other members have answered that they lack a version. Only Decides asks. It may be nil.
+	Unobtainable func(*Slot) bool
 	// NoPolicy is set while no policy counts, as after other admin keys were pinned. No right was withdrawn, so nothing is dropped.
 	NoPolicy bool
 }

@@ -140,7 +140,8 @@ const (
 type KVClient interface {
 	// Put writes one path. When it returns, the write is durable on this agent.
 	Put(context.Context, *connect.Request[v1.PutRequest]) (*connect.Response[v1.WriteResponse], error)
-	// Get reads one path. A path that the caller may not read is denied, whether or not it exists.
+	// Get reads one path. A path that the caller may not read is denied, whether or not it exists. If the path shows nothing because
+	// its value has not arrived, the code is not_arrived.
 	Get(context.Context, *connect.Request[v1.GetRequest]) (*connect.Response[v1.GetResponse], error)
 	// List streams every entry at or below a prefix, ascending by path, all from one state of the store.
 	List(context.Context, *connect.Request[v1.ListRequest]) (*connect.ServerStreamForClient[v1.ListResponse], error)
@@ -392,7 +393,8 @@ func (c *kVClient) Known(ctx context.Context, req *connect.Request[v1.KnownReque
 type KVHandler interface {
 	// Put writes one path. When it returns, the write is durable on this agent.
 	Put(context.Context, *connect.Request[v1.PutRequest]) (*connect.Response[v1.WriteResponse], error)
-	// Get reads one path. A path that the caller may not read is denied, whether or not it exists.
+	// Get reads one path. A path that the caller may not read is denied, whether or not it exists. If the path shows nothing because
+	// its value has not arrived, the code is not_arrived.
 	Get(context.Context, *connect.Request[v1.GetRequest]) (*connect.Response[v1.GetResponse], error)
 	// List streams every entry at or below a prefix, ascending by path, all from one state of the store.
 	List(context.Context, *connect.Request[v1.ListRequest], *connect.ServerStream[v1.ListResponse]) error

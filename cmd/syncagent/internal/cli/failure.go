@@ -25,6 +25,7 @@ const (
 	ExitPrecondition = 6
 	ExitReplicas     = 7 // stored, but not yet by as many agents as requested
 	ExitPartly       = 8 // some of many failed
+	ExitNotArrived   = 9 // the result depends on a value that has not arrived on this host
 	ExitInterrupted  = 130
 )
 
@@ -41,6 +42,7 @@ var exitCodes = map[api.Code]int{
 	"would_lose":         ExitPrecondition,
 	api.CodeReplicas:     ExitReplicas,
 	"partly":             ExitPartly,
+	api.CodeNotArrived:   ExitNotArrived,
 	"interrupted":        ExitInterrupted,
 	api.CodeBadPath:      ExitUsage,
 	api.CodeBadRequest:   ExitUsage,

@@ -30,7 +30,7 @@ the environment overrides the config file.
 
 Exit codes: 0 success, 1 error, 2 invalid usage, path, value, config or policy, 3 not found,
 4 denied, 5 agent unreachable, 6 precondition failed, 7 stored, but not yet by as many agents
-as requested, 8 some of many failed, 130 interrupted.`,
+as requested, 8 some of many failed, 9 a value has not arrived on this host, 130 interrupted.`,
 		SilenceErrors:     true,
 		SilenceUsage:      true,
 		PersistentPreRunE: env.prepare,

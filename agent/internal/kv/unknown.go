@@ -1,0 +1,156 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+)
+
+// This file tells callers what the agent does not know. What a caller hears of paths that it may not read follows from the policy
+// alone, never from whether such paths exist.
+
+// patience is how long a call waits for a value that is on its way before it says so. A block usually comes just before its values.
+const patience = 2 * time.Second
+
+// lookups is a Snapshot that knows what it lacks, as a crdtstore.Snapshot does. Snapshot is public, and cannot gain the methods.
+type lookups interface {
+	Lookup(path string) (crdtstore.Lookup, error)
+	Gaps(ctx context.Context, q crdtstore.GapQuery) (crdtstore.Gaps, error)
+}
+
+// untilArrived repeats try while it reports that a value is on its way, for as long as patience lasts.
+func untilArrived(ctx context.Context, try func() (awaits bool)) {
+	deadline := time.Now().Add(patience)
+	for delay := 5 * time.Millisecond; try(); delay = min(2*delay, patience/10) {
+		if time.Now().After(deadline) || !pause.For(ctx, delay) {
+			return
+		}
+	}
+}
+
+// notArrived reports whether an error says that a value is on its way.
+func notArrived(err error) bool {
+	unknown, ok := errors.AsType[*crdtstore.UnknownError](err)
+	return ok && unknown.Reason == crdtstore.NotArrived
+}
+
+// lookupError returns an *crdtstore.UnknownError unless the snapshot shows the newest version of a path.
+func lookupError(snap Snapshot, path string) error {
+	store, ok := snap.(lookups)
+	if !ok {
+		return nil
+	}
+	l, err := store.Lookup(path)
+	if err == nil {
+		_, err = l.Present()
+	}
+	return err
+}
+
+// unknownError returns the error of the API for an answer that the store does not have.
+func unknownError(unknown *crdtstore.UnknownError, err error) *api.Error {
+	if unknown.Reason == crdtstore.NotReadable {
+		return &api.Error{Code: api.CodeDenied, Message: err.Error(), Err: err,
+			Hint: "run it on a host that may read the path, or leave the condition out; for a delete that is rm -f, allow_missing in the API"}
+	}
+	return &api.Error{Code: api.CodeNotArrived, Message: err.Error(), Hint: api.CodeNotArrived.Hint(), Err: err}
+}
+
+// openChecked is Open for a request with a check. It waits for values on their way, and returns what the list lacks after that.
+func (s *Service) openChecked(ctx context.Context, r *apiv1.ListRequest) (b *Reading, gaps *apiv1.Gaps, err error) {
+	untilArrived(ctx, func() bool {
+		if b != nil {
+			b.Close()
+		}
+		b, err = s.Open(ctx, r.GetPrefix())
+		if err != nil || r.GetCheck() == apiv1.Check_CHECK_UNSPECIFIED {
+			return false
+		}
+		gaps, err = s.gaps(ctx, b, r)
+		if err != nil {
+			b.Close()
+			return false
+		}
+		return gaps.GetNotArrived() > 0 || gaps.GetOutdated() > 0 && !r.GetNames()
+	})
+	return b, gaps, err
+}
+
+// gaps returns what a list lacks.
+func (s *Service) gaps(ctx context.Context, b *Reading, r *apiv1.ListRequest) (*apiv1.Gaps, error) {
+	q := crdtstore.GapQuery{OnlyReadable: r.GetCheck() != apiv1.Check_CHECK_ALL}
+	switch {
+	case r.GetChangedSince() != 0:
+		q.Since = time.UnixMilli(r.GetChangedSince())
+	case r.GetDeleted(), r.GetBeforeDelete():
+		q.Deletes = true
+	}
+	denied := !b.all
+	if named := r.GetPaths(); len(named) > 0 {
+		q.Prefixes, q.Exact = slices.DeleteFunc(slices.Clone(named), b.hidden), true
+		denied = len(q.Prefixes) < len(named)
+	} else {
+		q.Prefixes = b.readableParts(s.Store.Policy())
+	}
+	found, err := b.gaps(ctx, q)
+	return &apiv1.Gaps{
+		Denied: denied, NotReadable: found.NotReadable, NotArrived: found.NotArrived, Outdated: found.Outdated, HistoryGone: found.HistoryGone,
+	}, err
+}
+
+func (b *Reading) gaps(ctx context.Context, q crdtstore.GapQuery) (crdtstore.Gaps, error) {
+	if store, ok := b.Snapshot.(lookups); ok {
+		return store.Gaps(ctx, q)
+	}
+	return crdtstore.Gaps{}, nil
+}
+
+// readableParts returns the prefix if the caller may read all of it, and otherwise the prefixes of rules below it that the caller may read.
+func (b *Reading) readableParts(p *acl.Policy) (parts []string) {
+	if b.all {
+		return []string{b.Prefix}
+	}
+	for below := range p.Prefixes() {
+		if record.Covers(b.Prefix, below) && !b.hidden(below) {
+			parts = append(parts, below)
+		}
+	}
+	return parts
+}
+
+type wholeKey struct{}
+
+// WithWhole returns the context for a request with a value of api.WholeHeader.
+func WithWhole(ctx context.Context, value string) context.Context {
+	return context.WithValue(ctx, wholeKey{}, value)
+}
+
+// checkWhole refuses a caller that can ask another agent, if this one may read less of the prefix than the caller.
+func (s *Service) checkWhole(ctx context.Context, b *Reading, p *acl.Policy) error {
+	whole, _ := ctx.Value(wholeKey{}).(string)
+	if whole == "" || access.CallerOf(ctx).Unrestricted() {
+		return nil
+	}
+	beyond := slices.DeleteFunc(b.readableParts(p), func(part string) bool { return p.MayReadPath(s.Self, part) })
+	if len(beyond) == 0 {
+		return nil
+	}
+	if whole == api.WholeValues {
+		found, err := b.gaps(ctx, crdtstore.GapQuery{Prefixes: beyond})
+		if err != nil || found.NotReadable == 0 {
+			return err
+		}
+	}
+	return &api.Error{Code: api.CodeReadsLess, Hint: api.CodeReadsLess.Hint(),
+		Message: fmt.Sprintf("read %s: the agent may read less of it than the client", b.Prefix)}
+}

@@ -1,0 +1,65 @@
+package kv
+
+import (
+	"context"
+	"slices"
+
+	"syncagent/acl"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore"
+	"syncagent/crdtstore/record"
+)
+
+// modeKeeper is a Store that can tell which modes it does not know, as a crdtstore.Store does.
+type modeKeeper interface {
+	UnknownModes(paths []string) ([]string, error)
+}
+
+// Warnings is what the author of a write must be told, although the write succeeds.
+type Warnings struct {
+	modeUnknown []string // puts that keep the mode of their path, which this agent cannot know
+	noReader    []string // puts that no host may read
+}
+
+// Warnings returns those for ops. Call it before the write, which replaces the versions that they are about.
+func (s *Service) Warnings(ctx context.Context, ops []crdtstore.Op) Warnings {
+	var w Warnings
+	var keepMode []string
+	p, c := s.Store.Policy(), access.CallerOf(ctx)
+	if p == nil {
+		return w
+	}
+	for i := range ops {
+		op := &ops[i]
+		if op.Delete {
+			continue
+		}
+		readable := p.MayReadPath(s.Self, op.Path)
+		if !readable && !hasReader(p, op.Path) {
+			w.noReader = append(w.noReader, op.Path)
+		}
+		switch keeps := op.Mode == 0 || op.Narrow; {
+		case keeps && c.MayRead(p, op.Path):
+			keepMode = append(keepMode, op.Path)
+		case keeps && !readable: // whether there is an older version is hidden from this caller
+			w.modeUnknown = append(w.modeUnknown, op.Path)
+		}
+	}
+	if store, ok := s.Store.(modeKeeper); ok {
+		unknown, _ := store.UnknownModes(keepMode) // the write reads the same rows, and reports the error
+		w.modeUnknown = append(w.modeUnknown, unknown...)
+	}
+	return w
+}
+
+func hasReader(p *acl.Policy, path string) bool {
+	return slices.ContainsFunc(p.Members(), func(host record.PublicKey) bool { return p.MayReadPath(host, path) })
+}
+
+// Response returns the answer to a write of some paths that got the version v.
+func (w Warnings) Response(v record.Version, paths int) *apiv1.WriteResponse {
+	return &apiv1.WriteResponse{
+		Version: v.WriteString(), Hlc: v.HLC.String(), Paths: int64(paths), ModeUnknown: w.modeUnknown, NoReader: w.noReader,
+	}
+}

@@ -1,0 +1,176 @@
+package crdtstore
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"syncagent/crdtstore/internal/missing"
+	"syncagent/crdtstore/internal/schema"
+	"syncagent/crdtstore/internal/view"
+	"syncagent/crdtstore/record"
+)
+
+// Gaps is what a list of this agent lacks, compared with a host that has all rights, all history and every value whose write is known
+// here. It has no names: blocks carry only hashes of paths. The zero value means that the list is complete.
+type Gaps struct {
+	NotReadable int64 // paths that this agent may not read; some of them may be deleted
+	NotArrived  int64 // paths that show no value, and whose newest version has not arrived
+	Outdated    int64 // paths that show an older value, because their newest version has not arrived
+	HistoryGone bool  // paths that were deleted since GapQuery.Since may be forgotten
+}
+
+// GapQuery describes a list.
+type GapQuery struct {
+	Prefixes []string // the list has the paths at and below one of them
+	Exact    bool     // it has only the prefixes themselves
+	Deletes  bool     // it has deleted paths
+	// Since is for a list of changes, with their deletes: only paths that were written later count. It is zero for other lists.
+	Since time.Time
+	// OnlyReadable leaves out the paths that this agent may not read. Finding those takes a pass over all slots.
+	OnlyReadable bool
+}
+
+// fewPaths is up to how many paths are looked up one by one. For more, a pass over all slots is faster.
+const fewPaths = 10_000
+
+// Gaps says whether a list is complete. That costs nothing if the agent may read the prefixes and waits for no value. Otherwise it may
+// take a pass over all slots, which ends with ctx.
+func (n *Snapshot) Gaps(ctx context.Context, q GapQuery) (Gaps, error) {
+	c := gapCounter{n: n, query: q, tags: map[record.Tag]bool{}, reserved: n.s.network.PathKey("/.sys")}
+	c.rules = n.lookupRules(&c.failed)
+	c.gaps.HistoryGone = !q.Since.IsZero() && n.compactedSince(q.Since).forgotDeletes(n.s.loop.Deletes)
+	for _, prefix := range q.Prefixes {
+		if prefix == "/" {
+			c.everything = true
+		} else {
+			c.tags[n.s.network.PathKey(prefix)] = true
+		}
+	}
+	paths, few, err := n.pathsInDoubt(q)
+	if err != nil {
+		return Gaps{}, err
+	}
+	if !few {
+		err = c.scan(ctx, nil)
+	}
+	for i := 0; i < len(paths) && err == nil; i++ {
+		err = c.scan(ctx, paths[i][:])
+	}
+	return c.gaps, err
+}
+
+// pathsInDoubt returns the paths that may be gaps of a list, each once. It returns false if they are many, or cannot be named.
+func (n *Snapshot) pathsInDoubt(q GapQuery) (paths []record.Tag, few bool, err error) {
+	hides := slices.ContainsFunc(q.Prefixes, func(prefix string) bool { return !n.policy.MayReadPath(n.s.self, prefix) })
+	hides = hides && !q.OnlyReadable
+	switch {
+	case n.settled && !n.judge && !hides:
+		return nil, true, nil
+	case q.Exact:
+		for _, path := range q.Prefixes {
+			paths = append(paths, n.s.network.PathKey(path))
+		}
+	case n.judge || hides:
+		return nil, false, nil
+	default:
+		paths, few, err = n.awaitedPaths()
+		if err != nil || !few {
+			return nil, false, err
+		}
+	}
+	slices.SortFunc(paths, func(a, b record.Tag) int { return bytes.Compare(a[:], b[:]) })
+	return slices.Compact(paths), true, nil
+}
+
+// awaitedPaths returns the paths of the writes that wait, and those of which a value is wanted, as after a right was granted.
+func (n *Snapshot) awaitedPaths() (paths []record.Tag, few bool, err error) {
+	paths, few = n.s.loop.Wants.Paths(fewPaths)
+	if !few {
+		return nil, false, nil
+	}
+	err = n.view.Scan([]byte{schema.UnreadyPrefix}, nil, false, func(k, value []byte) (bool, error) {
+		w, err := missing.DecodeWrite(record.ID(k[1:]), value)
+		if err != nil {
+			return false, err
+		}
+		paths = append(paths, w.Paths...)
+		return len(paths) <= fewPaths, nil
+	})
+	// The wants are those of now. If none is left, the snapshot may lack values that have come since.
+	return paths, len(paths) > 0 && len(paths) <= fewPaths, err
+}
+
+// gapCounter counts the gaps of one list.
+type gapCounter struct {
+	n          *Snapshot
+	query      GapQuery
+	tags       map[record.Tag]bool // of the prefixes
+	everything bool                // one of them is the root
+	reserved   record.Tag          // of the prefix that the root does not cover
+	rules      *view.Rules
+	failed     error // of rules
+	gaps       Gaps
+}
+
+// scan counts the gaps among the paths whose keys begin with some bytes.
+func (c *gapCounter) scan(ctx context.Context, paths []byte) error {
+	var decided record.Tag
+	return schema.ScanSlots(c.n.view, paths, nil, true, func(_ []byte, s *view.Slot) (more bool, err error) {
+		if s.PathKey() == decided || !c.covers(s.Tags) || !c.rules.Decides(s) { // the highest slot of a path comes first
+			return true, ctx.Err()
+		}
+		decided = s.PathKey()
+		if err := c.add(s); err != nil {
+			return false, err
+		}
+		return paths == nil, c.failed
+	})
+}
+
+func (c *gapCounter) covers(tags []record.Tag) bool {
+	if c.query.Exact {
+		return c.tags[tags[len(tags)-1]]
+	}
+	if c.everything && tags[0] != c.reserved {
+		return true
+	}
+	return slices.ContainsFunc(tags, func(t record.Tag) bool { return c.tags[t] })
+}
+
+// add counts a path by the slot that decides it.
+func (c *gapCounter) add(latest *view.Slot) error {
+	changes := !c.query.Since.IsZero()
+	if changes && latest.Version.HLC.Milli() <= c.query.Since.UnixMilli() {
+		return nil
+	}
+	switch c.rules.WhyNotShown(latest) {
+	case NotReadable:
+		if c.query.OnlyReadable {
+			return nil
+		}
+		ended, err := c.n.ended(latest)
+		if !ended || changes || c.query.Deletes {
+			c.gaps.NotReadable++
+		}
+		return err
+	case NotArrived:
+		return c.addAwaited(latest.PathKey())
+	}
+	return nil
+}
+
+func (c *gapCounter) addAwaited(path record.Tag) error {
+	shown, err := c.n.next(path)
+	ended := shown == nil
+	if err == nil && !ended {
+		ended, err = c.n.ended(shown)
+	}
+	if ended {
+		c.gaps.NotArrived++
+	} else {
+		c.gaps.Outdated++
+	}
+	return err
+}

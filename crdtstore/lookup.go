@@ -1,0 +1,138 @@
+package crdtstore
+
+import (
+	"errors"
+	"slices"
+
+	"syncagent/crdtstore/internal/apply"
+	"syncagent/crdtstore/internal/view"
+	"syncagent/crdtstore/record"
+)
+
+type (
+	// Reason says why this agent cannot tell what a path holds.
+	Reason = view.Reason
+	// UnknownError is the error for an answer that this agent does not have. It names the path and the Reason.
+	UnknownError = apply.UnknownError
+)
+
+// The reasons.
+const (
+	Known       = view.Known       // no reason: the agent can tell
+	NotReadable = view.NotReadable // the policy hides the path from this agent
+	NotArrived  = view.NotArrived  // the newest version, or another part of its write, is still being fetched
+	HistoryGone = view.HistoryGone // the agent no longer has what the path held at the time that was asked for
+)
+
+// Lookup is what a path holds on a host with all rights and every value whose write is known here. There are three answers: present,
+// absent and unknown. The fields are private, so a caller gets the first two only together with the third.
+type Lookup struct {
+	path    string
+	version record.Version
+	present bool
+	unknown Reason
+}
+
+// Present reports whether the path has a value. If this agent cannot tell, it fails with an *UnknownError.
+func (l Lookup) Present() (bool, error) {
+	if l.unknown != Known {
+		return false, &UnknownError{Path: l.path, Reason: l.unknown}
+	}
+	return l.present, nil
+}
+
+// Unknown returns why this agent cannot tell what the path holds, or Known.
+func (l Lookup) Unknown() Reason { return l.unknown }
+
+// Version returns the version that decides, which may be a delete. Every host knows it, whatever the answer. It is zero if no
+// write of the path counts.
+func (l Lookup) Version() record.Version { return l.version }
+
+// Lookup finds out whether a path has a value. A path that this agent may not read is known to be absent if nobody has written it, or
+// if the agent has its delete.
+func (n *Snapshot) Lookup(path string) (Lookup, error) {
+	slots, err := n.slots(n.s.network.PathKey(path))
+	if err != nil {
+		return Lookup{}, n.corrupt(path, err)
+	}
+	var failed error
+	rules := n.lookupRules(&failed)
+	latest := view.Latest(slots, rules)
+	l := Lookup{path: path, unknown: rules.WhyNotShown(latest)}
+	if latest == nil || failed != nil {
+		return l, failed
+	}
+	l.version = latest.Version
+	ended, err := n.ended(latest)
+	if ended && l.unknown == NotReadable {
+		l.unknown = Known
+	}
+	l.present = !ended
+	return l, err
+}
+
+// lookupRules is viewRules for view.Latest.
+func (n *Snapshot) lookupRules(failed *error) *view.Rules {
+	rules := n.viewRules(failed)
+	rules.Unobtainable = n.s.loop.Unobtainable(n.policy)
+	return rules
+}
+
+// ended reports whether a slot is known to be a delete, or to have expired.
+func (n *Snapshot) ended(s *view.Slot) (bool, error) {
+	if !s.Has() {
+		return false, nil
+	}
+	err := s.Load(n.read)
+	if errors.Is(err, ErrCorrupt) {
+		return false, nil // a damaged entry counts as a value
+	}
+	return err == nil && !s.Visible(n.now), err
+}
+
+// UnknownModes returns those of some paths whose mode this agent cannot know: a put would keep that of a version which the agent may
+// not read, or which has not arrived.
+func (s *Store) UnknownModes(paths []string) (unknown []string, err error) {
+	if policy := s.Policy(); s.settled() && !s.loop.Stats().Judging {
+		paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return policy.MayReadPath(s.self, path) })
+	}
+	if len(paths) == 0 {
+		return nil, nil
+	}
+	n, err := s.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer n.Close()
+	for _, path := range paths {
+		known, err := n.knowsMode(path)
+		if err != nil {
+			return nil, err
+		}
+		if !known {
+			unknown = append(unknown, path)
+		}
+	}
+	return unknown, nil
+}
+
+func (n *Snapshot) knowsMode(path string) (bool, error) {
+	slots, err := n.slots(n.s.network.PathKey(path))
+	if err != nil {
+		return false, err
+	}
+	var failed error
+	rules := n.lookupRules(&failed)
+	for i, s := range slices.DeleteFunc(slots, func(s *view.Slot) bool { return !rules.Decides(s) }) {
+		if !s.Has() {
+			return i > 0 && rules.Reads(s), nil // below a delete, the mode has ended with the history
+		}
+		if err := s.Load(n.read); err != nil || s.Kind != record.KindDelete {
+			return err == nil, nil //nolint:nilerr // the mode of a damaged entry is unknown
+		}
+	}
+	return true, nil
+}
+
+// settled reports whether this agent waits for no value.
+func (s *Store) settled() bool { return s.loop.Wants.Empty() && s.loop.Stats().Unready == 0 }
