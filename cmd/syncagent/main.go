@@ -1,6 +1,6 @@
 // Command syncagent runs an agent and talks to one.
 //
-// root.go has the command tree. Each group of commands is a package below internal, with a file for each command:
+// Package commands has the command tree. Each group of commands is a package below internal, with a file for each command:
 //
 //	valuecmd    put, get, ls, rm, watch, history, batch, restore
 //	datacmd     import, export, backup, restore-backup, compact
@@ -21,7 +21,11 @@ import (
 	"runtime"
 
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/commands"
 )
+
+// version is set by the linker; a plain `go install` leaves it to the build information.
+var version = ""
 
 // The first thread only waits. Linux gives it the signals of the process, also while it hangs in a file system that does not answer, and
 // SIGTERM would then stay undelivered. Only during init is a goroutine sure to be on that thread.
@@ -34,4 +38,4 @@ func main() {
 }
 
 // program returns syncagent with all its commands.
-func program() cli.Program { return cli.Program{Version: version, AddCommands: addCommands} }
+func program() cli.Program { return cli.Program{Version: version, AddCommands: commands.Add} }

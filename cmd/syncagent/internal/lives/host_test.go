@@ -13,15 +13,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"syncagent/agent"
-	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/datacmd"
-	"syncagent/cmd/syncagent/internal/hostcmd"
-	"syncagent/cmd/syncagent/internal/statuscmd"
-	"syncagent/cmd/syncagent/internal/valuecmd"
+	"syncagent/cmd/syncagent/internal/commands"
 	"syncagent/p2p"
 	"syncagent/test/wire"
 )
@@ -113,7 +107,7 @@ func (r result) String() string {
 // try runs a command on the machine.
 func (m *machine) try(args ...string) result {
 	var stdout, stderr bytes.Buffer
-	program := cli.Program{AddCommands: addCommands, Transport: m}
+	program := cli.Program{AddCommands: commands.Add, Transport: m}
 	code := program.Run(context.Background(), append([]string{"--config", m.config()}, args...), strings.NewReader(""), &stdout, &stderr)
 	line := filepath.Base(m.dir) + "$ syncagent " + strings.ReplaceAll(strings.Join(args, " "), filepath.Dir(m.dir)+"/", "")
 	return result{line, strings.TrimSpace(stdout.String()), stderr.String(), code}
@@ -127,16 +121,6 @@ func (m *machine) run(args ...string) result {
 		m.t.Fatal(r)
 	}
 	return r
-}
-
-func addCommands(env *cli.Env, root *cobra.Command) {
-	acl, id := aclcmd.ACL(), hostcmd.ID(env)
-	acl.AddCommand(aclcmd.Admit(env), aclcmd.Invite(env), aclcmd.Retire(env), aclcmd.Revoke(env), aclcmd.Handover(env),
-		aclcmd.Show(env), aclcmd.Can(env), aclcmd.Apply(env), aclcmd.Log(env), aclcmd.Revert(env))
-	id.AddCommand(hostcmd.IDNew(env))
-	root.AddCommand(acl, id, hostcmd.Init(env), hostcmd.Join(env), hostcmd.Token(env), hostcmd.Leave(env),
-		valuecmd.Put(env), valuecmd.Rm(env), valuecmd.Ls(env), statuscmd.Status(env), statuscmd.Hosts(env),
-		datacmd.Backup(env), datacmd.RestoreBackup(env))
 }
 
 // decode returns the objects that a command printed with -o json.

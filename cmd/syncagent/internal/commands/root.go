@@ -1,4 +1,5 @@
-package main
+// Package commands has the command tree, and the commands that are about the program itself: completion, manpage and version.
+package commands
 
 import (
 	"github.com/spf13/cobra"
@@ -14,8 +15,8 @@ import (
 	"syncagent/cmd/syncagent/internal/valuecmd"
 )
 
-// addCommands builds the command tree. The sections appear in the help in this order; within one, the help sorts the commands.
-func addCommands(env *cli.Env, root *cobra.Command) {
+// Add builds the command tree. The sections appear in the help in this order; within one, the help sorts the commands.
+func Add(env *cli.Env, root *cobra.Command) {
 	acl := aclcmd.ACL()
 	section(acl, "hosts", "Hosts:",
 		aclcmd.Pending(env),

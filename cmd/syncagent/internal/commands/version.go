@@ -1,4 +1,4 @@
-package main
+package commands
 
 import (
 	"context"
@@ -7,9 +7,6 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 )
-
-// version is set by the linker; a plain `go install` leaves it to the build information.
-var version = ""
 
 // versionCommand returns the command `syncagent version`.
 func versionCommand(env *cli.Env) *cobra.Command {
