@@ -24,6 +24,7 @@ import (
 	"syncagent/agent/index"
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/host"
+	"syncagent/agent/internal/renewal"
 	"syncagent/agent/keys"
 	"syncagent/agent/mirrors"
 	"syncagent/agent/server"
@@ -157,6 +158,7 @@ type running struct {
 
 	caughtUp *mirrors.CatchUp
 	rollouts *staging.Taken
+	renewals *renewal.Table
 
 	invited    bool   // this host has an invitation
 	savedAlias string // see saveAlias
@@ -169,6 +171,7 @@ func (r *running) open() error {
 		return &api.Error{Code: api.CodeBadConfig, Message: fmt.Sprintf("make data_dir: %v", err), Err: err,
 			Hint: "the agent's user must be able to write " + filepath.Dir(c.DataDir)}
 	}
+	r.renewals = renewal.Open(c.DataDir, a.log)
 	r.rollouts = staging.OpenTaken(c.DataDir)
 	r.rollouts.Log = a.log
 	if err := r.rollouts.Err(); err != nil {
@@ -388,7 +391,8 @@ func (r *running) serveFront(ctx context.Context) error {
 func (r *running) newServer(ctx context.Context) *server.Server {
 	a, c := r.agent, &r.config
 	s := server.New(ctx, server.Options{
-		Members: r.responder(), Name: c.AgentName(), Version: a.options.Version, Files: r.ownStore().Files(), Indexes: r.indexes,
+		Members: r.responder(), Name: c.AgentName(), Version: a.options.Version, Indexes: r.indexes,
+		Files: r.ownStore().Files(), Steady: r.ownStore().Steady(),
 		DiskHangs: r.disk().Hangs, Now: r.store.AgentTime, Reload: a.reload, JoinToken: c.TokenFile(), PeersFile: c.PeersFile(),
 		Page: server.PageOptions{Socket: c.API.Socket, DataDir: c.DataDir, Token: r.api.Token},
 		Log:  a.log.With("part", "api"), Registry: r.metrics.registry,
@@ -408,7 +412,7 @@ func (r *running) responder() fleet.Responder {
 }
 
 func (r *running) ownStore() staging.Store {
-	return staging.New(r.store, record.KeyOf(r.agent.key), r.caughtUp.Synced, r.rollouts)
+	return staging.New(r.store, record.KeyOf(r.agent.key), r.caughtUp.Synced, r.rollouts).WithRenewals(r.renewals)
 }
 
 func (r *running) disk() alarm.Disk {

@@ -26,6 +26,9 @@ const (
 	WholeValues = "values" // fail only if such paths exist at present
 )
 
+// RenewalsHeader, with any value, has the agent show a renewed value under the first version that it saw. FilesHeader includes that.
+const RenewalsHeader = "Syncagent-Renewals"
+
 // CompleteHeader says, with true or false, whether the write of a Put, Upload, Delete or Batch is complete: no other write belongs with it, so
 // the default debounce does not delay commands. Without it only a small Batch is. It is no field because older agents would refuse that.
 const CompleteHeader = "Syncagent-Complete"

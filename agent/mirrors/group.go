@@ -105,7 +105,7 @@ func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
 		open.Owner, open.Group, open.FileMode, open.Include, open.Exclude = "", "", 0, nil, nil
 		mc = &open
 	}
-	store := s.o.Store
+	store := s.o.Store.Steady()
 	if takesRollouts(mc.Mode) {
 		store = store.Files()
 	}

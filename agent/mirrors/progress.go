@@ -32,7 +32,7 @@ func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visibl
 	if _, _, staged := record.CutRollout(placed.Path); staged {
 		return s.rolloutProgress(placed)
 	}
-	return s.progress(question{PathVersion: placed, shown: shown, visible: visible})
+	return s.progress(question{PathVersion: s.firstVersion(placed), shown: shown, visible: visible})
 }
 
 // progress returns how far the last of all mirrors is that hold a path.
@@ -176,7 +176,7 @@ func (s *Set) targetsOf(list []progress.PathVersion) (targets []progress.PathVer
 		if target, ok := rollout.Target(p.Path); ok {
 			p.Path = target
 		}
-		targets = append(targets, p)
+		targets = append(targets, s.firstVersion(p))
 		for _, path := range s.removedBy(p.Path) {
 			targets = append(targets, progress.PathVersion{Path: path})
 		}

@@ -23,6 +23,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/internal/kv"
+	"syncagent/agent/internal/renewal"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
@@ -134,6 +135,7 @@ func (h *simHost) start() {
 	h.w.must(os.MkdirAll(h.top, 0o700))
 	c, log := h.configure(), h.w.log.With("host", h.name)
 	store, caughtUp := staging.New(h.w.store, h.key, func() bool { return true }, staging.OpenTaken(c.DataDir)), NewCatchUp()
+	store = store.WithRenewals(renewal.Open(c.DataDir, log))
 	var service *Mirror
 	if h.service {
 		service = h.newService(c, store, log)
@@ -164,6 +166,7 @@ func (h *simHost) start() {
 
 // newService makes what `syncagent mirror` or `syncagent render --follow` runs.
 func (h *simHost) newService(c *config.Config, store staging.Store, log *slog.Logger) (service *Mirror) {
+	store = store.Steady()
 	if !h.both && !h.push {
 		store = store.Files()
 	}

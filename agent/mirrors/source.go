@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
@@ -113,10 +114,7 @@ func (s Source) Fetch(ctx context.Context, versions map[string]record.Version, f
 
 // Absences implements mirror.Source.
 func (s Source) Absences(ctx context.Context, versions map[string]record.Version) (map[string]mirror.Absence, error) {
-	var asked []*apiv1.KnownRequest_Version
-	for path, v := range versions {
-		asked = append(asked, &apiv1.KnownRequest_Version{Path: path, Version: v.String()})
-	}
+	asked := knownRequest(versions)
 	answers, err := s.agent().Known(ctx, asked)
 	if err != nil {
 		return nil, err
@@ -129,6 +127,34 @@ func (s Source) Absences(ctx context.Context, versions map[string]record.Version
 		}
 	}
 	return absences, err
+}
+
+// Lifetimes implements mirror.Renewer. An agent of an earlier release names none.
+func (s Source) Lifetimes(ctx context.Context, versions map[string]record.Version) (map[string]mirror.Lifetime, error) {
+	asked := knownRequest(versions)
+	answers, err := s.agent().Known(ctx, asked)
+	lifetimes := map[string]mirror.Lifetime{}
+	for i, a := range answers {
+		if a.GetExpires() != nil {
+			lifetimes[asked[i].GetPath()] = mirror.Lifetime{Expires: timeOf(a.GetExpires()), Renewed: timeOf(a.GetRenewed())}
+		}
+	}
+	return lifetimes, err
+}
+
+func knownRequest(versions map[string]record.Version) (asked []*apiv1.KnownRequest_Version) {
+	for path, v := range versions {
+		asked = append(asked, &apiv1.KnownRequest_Version{Path: path, Version: v.String()})
+	}
+	return asked
+}
+
+// timeOf returns the zero time for a field that is absent.
+func timeOf(t *timestamppb.Timestamp) time.Time {
+	if t == nil {
+		return time.Time{}
+	}
+	return t.AsTime()
 }
 
 // absenceOf returns the reason that counts in an answer about a version. Deleted is Confirmed or Gone.
@@ -212,9 +238,7 @@ func (s Source) Watch(ctx context.Context, prefix, cursor string, fn func(mirror
 // fileOf converts an entry. An entry that a policy change removed has no version.
 func fileOf(e *apiv1.Entry) (f mirror.File, err error) {
 	f = mirror.File{Path: e.GetPath(), Mode: uint16(e.GetMode() & record.MaxMode), Size: e.GetSize(), Repeats: e.GetRepeats()}
-	if e.GetExpires() != nil {
-		f.Expires = e.GetExpires().AsTime()
-	}
+	f.Expires, f.Renewed = timeOf(e.GetExpires()), timeOf(e.GetRenewed())
 	if e.GetVersion() == "" {
 		return f, nil
 	}

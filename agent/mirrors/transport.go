@@ -53,15 +53,23 @@ func (c overHTTP) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*api
 }
 
 // ForFiles has the agent answer a client from now on with what files of its host show: see package staging.
-func ForFiles(c *client.Client) {
+func ForFiles(c *client.Client) { addHeader(c, api.FilesHeader) }
+
+// ForPublishing is ForFiles for a mirror that publishes, and so takes no rollouts.
+func ForPublishing(c *client.Client) { addHeader(c, api.RenewalsHeader) }
+
+func addHeader(c *client.Client, name string) {
 	h := c.HTTP()
-	h.Transport = withFilesHeader{h.Transport}
+	h.Transport = withHeader{h.Transport, name}
 }
 
-type withFilesHeader struct{ http.RoundTripper }
+type withHeader struct {
+	http.RoundTripper
+	name string
+}
 
-func (t withFilesHeader) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t withHeader) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	r.Header.Set(api.FilesHeader, "1")
+	r.Header.Set(t.name, "1")
 	return t.RoundTripper.RoundTrip(r)
 }

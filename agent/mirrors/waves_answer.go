@@ -115,6 +115,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	if err := proto.Unmarshal(question, q); err != nil {
 		return nil, err
 	}
+	s.waves.fromOtherHost(q.GetChange()[:min(len(q.GetChange()), wavesPaths)])
 	change, err := waitingOf(q.GetChange())
 	if err != nil || max(len(change), len(q.GetPrefixes()), len(q.GetWhy())) > wavesPaths {
 		return nil, cmp.Or(err, errors.New("too many paths"))
@@ -126,7 +127,9 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		return messageOf(wave.Answer{Kind: wave.Waits, Fault: s.whyWaiting(q.GetWhy(), mayRead)}), nil
 	}
 	if len(q.GetPrefixes()) > 0 {
-		return s.waves.withStop(answerFill(s.witnesses(q.GetWaves(), nil), q, mayRead), q, mayRead)
+		runs := answerFill(s.witnesses(q.GetWaves(), nil), q, mayRead)
+		runs.Behind = s.waves.forOtherHosts(runs.GetBehind())
+		return s.waves.withStop(runs, q, mayRead)
 	}
 	change = slices.DeleteFunc(change, func(p mirror.Planned) bool { return record.Reserved(p.Path) || !mayRead(p.Path) })
 	if q.GetStopped() || q.GetWorks() {

@@ -73,6 +73,7 @@ func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirr
 
 // send sends a question. The report of an earlier release has no answer in it.
 func (w *waves) send(ctx context.Context, host record.PublicKey, q *apiv1.WaveQuestion) (*apiv1.HostReport, error) {
+	q.Change = w.forOtherHosts(q.GetChange())
 	question, err := proto.Marshal(q)
 	if err != nil {
 		return nil, err

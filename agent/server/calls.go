@@ -34,15 +34,19 @@ func (s *Server) services() map[string]http.Handler {
 	own := s.handlerOptions(ruleOf)
 	prefix, values := apiv1connect.NewKVHandler(s.kvService(s.values), own)
 	_, files := apiv1connect.NewKVHandler(s.kvService(s.files), own)
+	_, steady := apiv1connect.NewKVHandler(s.kvService(s.steady), own)
 	add(prefix, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if whole := r.Header.Get(api.WholeHeader); whole != "" {
 			r = r.WithContext(kv.WithWhole(r.Context(), whole))
 		}
-		if r.Header.Get(api.FilesHeader) != "" {
+		switch {
+		case r.Header.Get(api.FilesHeader) != "":
 			files.ServeHTTP(w, r)
-			return
+		case r.Header.Get(api.RenewalsHeader) != "":
+			steady.ServeHTTP(w, r)
+		default:
+			values.ServeHTTP(w, r)
 		}
-		values.ServeHTTP(w, r)
 	}))
 	add(apiv1connect.NewWritesHandler(writes{s}, own))
 	add(apiv1connect.NewAgentHandler(s.service, own))

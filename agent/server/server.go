@@ -34,6 +34,7 @@ type Options struct {
 	Version string // of the program
 
 	Files   kv.Store // shows what the files of this host show
+	Steady  kv.Store // shows a renewed value under one version
 	Indexes *index.Set
 
 	DiskHangs func() bool      // reports whether writes wait for the disk of the store
@@ -62,6 +63,7 @@ type Server struct {
 	service  *service
 	values   *kv.Service
 	files    *kv.Service // shows the values as the files of this host show them
+	steady   *kv.Service // see Options.Steady
 	page     *statusPage
 	stop     context.Context //nolint:containedctx // ends all streams when the agent stops; it is no request's context
 
@@ -81,7 +83,7 @@ func New(stop context.Context, o Options) *Server {
 	}
 	s := &Server{
 		log: o.Log, registry: o.Registry, metrics: newMetrics(o.Registry), timeout: requestTimeout,
-		values: valuesOf(o.Store, false), files: valuesOf(o.Files, true), stop: stop,
+		values: valuesOf(o.Store, false), files: valuesOf(o.Files, true), steady: valuesOf(o.Steady, true), stop: stop,
 	}
 	s.service = &service{Options: o, Querier: fleet.NewQuerier(o.Members, o.Name, o.Version, s.values), started: time.Now(), branch: rand.Text(), busy: s.busy}
 	s.challenges.set(maxChallenges)

@@ -2,13 +2,14 @@
 // though they do not lie at their paths yet.
 //
 // Store is the store as it is. Store.Files is the other view, for all that keep files of this host: mirrors and templates. A host
-// takes each rollout once, see Taken.
+// takes each rollout once, see Taken. That view also shows a renewed value under one version, see renewed.go.
 package staging
 
 import (
 	"sync/atomic"
 
 	"syncagent/agent/internal/kv"
+	"syncagent/agent/internal/renewal"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 )
@@ -20,6 +21,9 @@ type Store struct {
 	self   record.PublicKey
 	taken  *Taken
 	files  *atomic.Pointer[[]string] // see Files and Listed; nil: the store as it is
+
+	renewals *renewal.Table // nil: every version is a change
+	steady   bool           // see Steady
 }
 
 // New returns the store of an agent as it is. Synced reports whether the agent has synced with another member since its start. Taken may
@@ -28,11 +32,23 @@ func New(s *crdtstore.Store, self record.PublicKey, synced func() bool, taken *T
 	return Store{Store: s, self: self, synced: synced, taken: taken}
 }
 
-// Files returns the store as the files of this host show it: with the changes of rollouts that have reached the host. Its snapshots
-// are a *View.
+// WithRenewals returns the store with the table of its host, which Steady and Files need to recognise renewals.
+func (s Store) WithRenewals(t *renewal.Table) Store {
+	s.renewals = t
+	return s
+}
+
+// Steady returns the store with each renewed value under its first version. It is for mirrors that publish: they take no rollouts.
+func (s Store) Steady() Store {
+	s.steady = true
+	return s
+}
+
+// Files returns the store as the files of this host show it: steady, and with the changes of rollouts that have reached the host. Its
+// snapshots are a *View.
 func (s Store) Files() Store {
 	s.files = new(atomic.Pointer[[]string])
-	return s
+	return s.Steady()
 }
 
 // Listed returns the prefixes whose rollout was in the last list of this result of Files.
@@ -53,20 +69,21 @@ func (s Store) Snapshot() (kv.Snapshot, error) {
 		return nil, err
 	}
 	if s.files != nil {
-		return newView(snapshot{n, s.synced}, s), nil
+		return newView(snapshot{n, s}), nil
 	}
-	return snapshot{n, s.synced}, nil
+	return snapshot{n, s}, nil
 }
 
 type snapshot struct {
 	*crdtstore.Snapshot
-	synced func() bool
+	store Store
 }
 
 // Outcome is that of the store. What this agent knows of any version of a path is incomplete before it has synced with others.
 func (n snapshot) Outcome(path string, v record.Version, reads bool) (crdtstore.Outcome, error) {
-	outcome, err := n.Snapshot.Outcome(path, v, reads)
-	if v.IsZero() && outcome != crdtstore.OutcomeWithdrawn && !n.synced() {
+	stored, _ := n.stored(path, v)
+	outcome, err := n.Snapshot.Outcome(path, stored, reads)
+	if v.IsZero() && outcome != crdtstore.OutcomeWithdrawn && !n.store.synced() {
 		outcome = crdtstore.OutcomePending
 	}
 	return outcome, err

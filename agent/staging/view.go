@@ -14,7 +14,6 @@ import (
 // View is one state of the store as the files of this host show it.
 type View struct {
 	snapshot
-	store   Store
 	changes map[string]pathChange // by path
 	taken   []string              // prefixes whose rollout has reached this host
 	loaded  map[string]bool       // prefixes whose rollout was looked for; true: there was one within a day
@@ -26,8 +25,8 @@ type pathChange struct {
 	replaces record.Version // zero: nothing
 }
 
-func newView(n snapshot, s Store) *View {
-	return &View{snapshot: n, store: s, loaded: map[string]bool{}, changes: map[string]pathChange{}}
+func newView(n snapshot) *View {
+	return &View{snapshot: n, loaded: map[string]bool{}, changes: map[string]pathChange{}}
 }
 
 // load takes in the rollout of a prefix, if there is one that has reached this host.
@@ -94,7 +93,7 @@ func (n *View) load(prefix string) error {
 
 // absent notes that this state has no rollout of a prefix for this host, unless its store may lack it yet.
 func (n *View) absent(prefix string, err error) {
-	if err == nil && n.synced() {
+	if err == nil && n.store.synced() {
 		n.store.taken.leave(prefix, n.Number())
 	}
 }
@@ -130,7 +129,7 @@ func (n *View) replaced(path string) (s pathChange, ok bool, err error) {
 	if !ok {
 		return s, false, nil
 	}
-	shown, visible, err := n.Shown(path)
+	shown, visible, err := n.Snapshot.Shown(path) // a plan names true versions
 	if !visible {
 		shown = record.Version{}
 	}

@@ -16,7 +16,7 @@ var errRestart = errors.New("a rollout changed")
 // Watch is that of the store. When a rollout changes, the present state comes anew, after an EventReset.
 func (s Store) Watch(ctx context.Context, o crdtstore.WatchOptions, fn func(crdtstore.Event) error) error {
 	if s.files == nil {
-		return s.Store.Watch(ctx, o, fn)
+		return s.watchRenewed(ctx, o, fn)
 	}
 	inner := o
 	inner.Rollouts, inner.Prefixes = true, slices.Clone(o.Prefixes)
@@ -36,7 +36,7 @@ func (s Store) Watch(ctx context.Context, o crdtstore.WatchOptions, fn func(crdt
 			}
 		}
 		begun := false // a write whose last event has not come
-		err := s.Store.Watch(ctx, inner, func(e crdtstore.Event) error {
+		err := s.watchRenewed(ctx, inner, func(e crdtstore.Event) error {
 			_, _, ofRollout := record.CutRollout(e.Item.Path)
 			switch {
 			case e.Type == crdtstore.EventReset, rollout.Steers(e.Item.Path), ofRollout && begun && !e.More:

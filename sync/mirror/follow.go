@@ -220,6 +220,8 @@ func (s *session) receive(c Change) error {
 		s.inbox.Wake()
 	case c.Path == "":
 		s.inbox.Reach(c.Reached)
+	case s.renewals.absorb(c):
+		s.inbox.Skip(c.More)
 	default:
 		if c.Complete {
 			s.m.o.Triggers.Hurry(c.Version.WriteString())

@@ -36,6 +36,8 @@ type session struct {
 	tree    *tree.Tree // of the files: the same, or that of the live generation
 	desired *desired.State
 
+	renewals *renewals
+
 	dirty     map[string]record.Version // paths to look at, with the version that made them so, if known
 	full      bool                      // everything is dirty
 	retired   bool                      // there may be old generations to remove
@@ -124,7 +126,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, once bool) (s *se
 }
 
 func (m *Mirror) newSession(j *journal.Journal, once bool) *session {
-	s := &session{m: m, j: j, dirty: map[string]record.Version{}}
+	s := &session{m: m, j: j, dirty: map[string]record.Version{}, renewals: newRenewals()}
 	s.stepper = s.newStepper(once)
 	s.owner = &ownership{s: s}
 	s.owner.ids, s.owner.unknown = m.lookUpOwner()
@@ -149,7 +151,7 @@ func (s *session) close() error {
 	s.closeDirs()
 	s.generations.closeLive()
 	s.m.unmarked.Store(s.root.Unmarked)
-	return s.root.Close()
+	return errors.Join(s.saveExpiries(), s.root.Close())
 }
 
 func (s *session) closeDirs() {
@@ -162,6 +164,7 @@ func (s *session) list(ctx context.Context) (cursor string, err error) {
 	s.desired = desired.New(s.m.o.Prefix, s.m.filter)
 	cursor, err = s.m.src.List(ctx, s.m.o.Prefix, func(f File) error {
 		s.m.work.Step()
+		s.renewals.absorb(Change{File: f})
 		s.show(f, s.mark)
 		return nil
 	})
@@ -229,6 +232,7 @@ func (s *session) sweep() error {
 // pass compares and repairs what is dirty. Errors end the session.
 func (s *session) pass(ctx context.Context) (err error) {
 	s.outdated = 0
+	s.moveExpiries()
 	defer s.closeDirs()
 	defer s.notify()
 	if err := errors.Join(s.root.Check(), s.generations.checkLive()); err != nil {
@@ -292,6 +296,9 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 		return fmt.Errorf("a file system below %s was mounted or unmounted: %w", s.m.o.Dir, errStartAgain)
 	}
 	if err := s.release(p.Foreign); err != nil {
+		return err
+	}
+	if err := s.adoptEqual(ctx, p); err != nil {
 		return err
 	}
 	for _, path := range p.InSync {

@@ -38,6 +38,15 @@ func (s *Source) Explain(ctx context.Context, versions map[string]record.Version
 	return s.store.Absences(ctx, versions)
 }
 
+// Lifetimes implements mirror.Renewer, for the values in the text.
+func (s *Source) Lifetimes(ctx context.Context, versions map[string]record.Version) (map[string]mirror.Lifetime, error) {
+	store, ok := s.store.(mirror.Renewer)
+	if !ok {
+		return map[string]mirror.Lifetime{}, nil
+	}
+	return store.Lifetimes(ctx, versions)
+}
+
 // Compose implements mirror.Composer.
 func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.File, ok bool, err error) {
 	earlier, ok := s.store.(archive)

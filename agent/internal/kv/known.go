@@ -3,8 +3,10 @@ package kv
 import (
 	"context"
 	"errors"
+	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -69,15 +71,38 @@ func (s *Service) answer(snap Snapshot, l *Labels, path string, v record.Version
 			answer.Deleted, answer.Expired = l.Entry(&item), !item.Expires.IsZero()
 		}
 	}
-	if err == nil && answer.Known && !answer.Expired && !v.IsZero() && v != shown {
-		var item crdtstore.Item
-		item, err = heldVersion(snap, path, v)
-		answer.Expired = item.Deleted && !item.Expires.IsZero()
-	}
 	if err != nil {
 		return nil, err
 	}
+	if answer.Known && !v.IsZero() {
+		if err := addLifetime(snap, answer, path, v, v == shown); err != nil {
+			return nil, err
+		}
+	}
 	return answer, explain(snap, answer, path, v, shown, visible)
+}
+
+// addLifetime adds to an answer when the version expires, and whether it has.
+func addLifetime(snap Snapshot, answer *apiv1.KnownResponse_Answer, path string, v record.Version, shown bool) error {
+	if !shown && !answer.GetExpired() {
+		item, err := heldVersion(snap, path, v)
+		if err != nil {
+			return err
+		}
+		answer.Expired = item.Deleted && !item.Expires.IsZero()
+	}
+	r, ok := snap.(renewals)
+	if !ok {
+		return nil
+	}
+	expires, renewed := r.Lifetime(path, v)
+	if !expires.IsZero() {
+		answer.Expires = timestamppb.New(expires)
+	}
+	if !renewed.IsZero() {
+		answer.Renewed = timestamppb.New(renewed)
+	}
+	return nil
 }
 
 // heldVersion returns a version of a path, or the zero item if the agent does not hold it.
@@ -93,6 +118,9 @@ func heldVersion(snap Snapshot, path string, v record.Version) (crdtstore.Item, 
 type (
 	revocations interface {
 		Revoked(path string, v record.Version) (bool, error)
+	}
+	renewals interface {
+		Lifetime(path string, v record.Version) (expires, renewed time.Time)
 	}
 	rollouts interface {
 		ByRollout(path string, v record.Version) (bool, error)

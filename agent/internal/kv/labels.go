@@ -74,6 +74,9 @@ func (l *Labels) Entry(i *crdtstore.Item) *apiv1.Entry {
 	if !i.Expires.IsZero() {
 		e.Expires = timestamppb.New(i.Expires)
 	}
+	if !i.Renewed.IsZero() {
+		e.Renewed = timestamppb.New(i.Renewed)
+	}
 	return e
 }
 

@@ -122,6 +122,8 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	}
 	if f.settings.Mode == "pull" {
 		mirrors.ForFiles(client)
+	} else {
+		mirrors.ForPublishing(client)
 	}
 	if !f.once && !f.dryRun && f.service == "" {
 		return followPrefix(ctx, env, client, prefix, dir, f, nil)

@@ -2,6 +2,8 @@
 package desired
 
 import (
+	"time"
+
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/layout"
@@ -71,6 +73,14 @@ func (w *State) Set(rel string, d plan.Desired, dirty func(string)) {
 		w.Spellings.Add(rel)
 	}
 	w.updateShadowed(rel)
+}
+
+// Renew moves the expiry of a file that has a version. Nothing has to be compared again.
+func (w *State) Renew(rel string, v record.Version, expires time.Time) {
+	if d, ok := w.Files[rel]; ok && d.Version == v {
+		d.Expires = expires
+		w.Files[rel] = d
+	}
 }
 
 // Remove removes a path that the source does not show any more.

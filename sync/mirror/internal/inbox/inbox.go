@@ -42,7 +42,18 @@ func (b *Box[C]) Put(path string, c C, more bool) {
 		b.open = map[string]C{}
 	}
 	b.open[path], b.whole = c, false
-	if more {
+	b.endWrite(more)
+}
+
+// Skip is Put for a change that needs no work. It may be the last of a write whose other changes do.
+func (b *Box[C]) Skip(more bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.endWrite(more)
+}
+
+func (b *Box[C]) endWrite(more bool) {
+	if more || len(b.open) == 0 {
 		return
 	}
 	maps.Copy(b.ready, b.open)

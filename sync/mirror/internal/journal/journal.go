@@ -62,6 +62,7 @@ type Journal struct {
 	broken  bool  // the end of the file is not what size says: rewrite before the next line
 	pending bool  // the last line may not be synced
 	state   *state
+	renewed layout.Set // see Renew
 }
 
 // Open reads the journal at path, or begins an empty one. fsys.ErrBusy: another process has it.

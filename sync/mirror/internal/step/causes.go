@@ -44,17 +44,24 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 	if err := s.forgetRollouts(ctx); err != nil {
 		return err
 	}
-	all, versions := s.mayStayBehind() && !s.fills, map[string]record.Version{}
-	var overdue []string
+	all := s.mayStayBehind() && !s.fills
+	versions, expiring := map[string]record.Version{}, map[string]record.Version{}
 	for _, path := range paths {
 		b, based := s.Journal.Base(path)
 		w, wanted := s.Dir.Desired(path)
-		if based && (!wanted || b.Adopted() || w.Version.Compare(b.Version) < 0) || all && wanted && w.Version != b.Version {
-			versions[s.absolute(path)] = b.Version
-			if s.Direction != plan.Push && !b.Expires.IsZero() && !b.Expires.After(time.Now()) {
-				overdue = append(overdue, path)
-			}
+		goesBack := based && (!wanted || b.Adopted() || w.Version.Compare(b.Version) < 0)
+		changes := wanted && w.Version != b.Version
+		if !goesBack && !(all && changes) {
+			continue
 		}
+		versions[s.absolute(path)] = b.Version
+		if s.Direction != plan.Push && !b.Expires.IsZero() {
+			expiring[s.absolute(path)] = b.Version
+		}
+	}
+	overdue, err := s.overdue(ctx, expiring)
+	if err != nil {
+		return err
 	}
 	absences, err := s.Dir.Causes(ctx, versions)
 	if err == nil && s.Composer == nil {
@@ -71,6 +78,30 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 	}
 	s.causes = causes
 	return err
+}
+
+// overdue returns the relative paths of those files whose time is over. The journal may lack their last renewals.
+func (s *Stepper) overdue(ctx context.Context, files map[string]record.Version) (paths []string, err error) {
+	expiries, err := s.Dir.Expiries(ctx, files)
+	for abs, v := range files {
+		path := s.relative(abs)
+		b, _ := s.Journal.Base(path)
+		if expiries[abs].After(b.Expires) {
+			b.Expires = expiries[abs]
+			s.Journal.Renew(path, v, b.Expires)
+		}
+		if !b.Expires.After(time.Now()) {
+			paths = append(paths, path)
+		}
+	}
+	return paths, err
+}
+
+// expectExpiry has the next pass come when a value in the last good state expires.
+func (s *Stepper) expectExpiry(at time.Time) {
+	if at.After(time.Now()) && (s.NextExpiry.IsZero() || at.Before(s.NextExpiry)) {
+		s.NextExpiry = at
+	}
 }
 
 // Learn records when files expire and what they are made of, where their bases lack that. Journals of earlier releases have neither,

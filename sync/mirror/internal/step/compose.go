@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"time"
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/plan"
@@ -103,6 +104,16 @@ func (s *Stepper) onTopOf(ctx context.Context, had Values) (top onTop, err error
 	if err != nil {
 		return top, fmt.Errorf("ask why values have changed: %w", err)
 	}
+	expiries, err := s.Dir.Expiries(ctx, Values(differs).Shown())
+	if err != nil {
+		return top, err
+	}
+	for path, at := range expiries {
+		s.expectExpiry(at)
+		if causes[path] == Cause(plan.Gone) && !at.After(time.Now()) { // the history has dropped it
+			causes[path] = Expired
+		}
+	}
 	if err := s.noteRollouts(ctx, causes); err != nil {
 		return top, err
 	}
@@ -115,9 +126,9 @@ func (s *Stepper) onTopOf(ctx context.Context, had Values) (top onTop, err error
 		case undone:
 			values[path], moved = earlier, true
 			no++
-		case partOf(why, was, now[path]) != partChange, why == Expired: // the next version of one that expired is its renewal
+		case partOf(why, was, now[path]) != partChange:
 			values[path], moved = now[path], true
-		case why == Revoked:
+		case why.void():
 			values[path], moved = record.Version{}, true
 			no++
 		case why == Accepted:

@@ -40,6 +40,8 @@ type Directory interface {
 	Pin(path string, d plan.Desired)
 	// Causes returns why the source does not show these versions, by the source's paths. The caller may add to the result.
 	Causes(ctx context.Context, versions map[string]record.Version) (map[string]Cause, error)
+	// Expiries returns when versions with a TTL expire, with all their renewals, by the source's paths. It leaves out what is not known.
+	Expiries(ctx context.Context, versions map[string]record.Version) (map[string]time.Time, error)
 	// Present lists the source anew, and returns the versions by the source's paths.
 	Present(ctx context.Context) (Values, error)
 	// Describe returns those of the versions that the source still has.
@@ -326,7 +328,7 @@ func (s *Stepper) isLost(i plan.Item) bool {
 }
 
 // keepLastGood returns the duties for paths whose next version may not go live. A file whose version expired or was revoked goes,
-// unless the next version only renews it. A lost file is written again with the version that it had, if the source still has that.
+// unless the next one has the same bytes. A lost file is written again with the version that it had, if the source still has that.
 func (s *Stepper) keepLastGood(ctx context.Context, items []plan.Item) (duties []plan.Item, err error) {
 	var void []plan.Item
 	lost := map[string]record.Version{}
@@ -341,12 +343,12 @@ func (s *Stepper) keepLastGood(ctx context.Context, items []plan.Item) (duties [
 			lost[i.Path] = i.Base.Version
 		}
 	}
-	renewed, err := s.Dir.SameContent(ctx, void)
+	same, err := s.Dir.SameContent(ctx, void)
 	if err != nil {
 		return nil, err
 	}
 	for _, i := range void {
-		i.HasDesired = renewed[i.Path]
+		i.HasDesired = same[i.Path]
 		duties = append(duties, i)
 	}
 	had, err := s.Dir.Describe(ctx, lost)
@@ -420,9 +422,7 @@ func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
 		}
 	}
 	for _, i := range slices.Concat(all.change, all.exempt) {
-		if at := i.Base.Expires; at.After(time.Now()) && (s.NextExpiry.IsZero() || at.Before(s.NextExpiry)) {
-			s.NextExpiry = at
-		}
+		s.expectExpiry(i.Base.Expires)
 	}
 	restored := make(map[string]bool, len(all.lastGood))
 	for _, i := range all.lastGood {

@@ -1,0 +1,46 @@
+package mirrors
+
+import (
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+)
+
+// The mirrors and gates of a host know a renewed value by the first version that the host saw, see package staging. Other hosts and
+// --wait know it by other versions. These functions translate where a version enters or leaves.
+
+// forOtherHosts returns values with their last renewals, which is how earlier releases know them, and with the hashes of their contents.
+func (w *waves) forOtherHosts(values []*apiv1.WaitingValue) (sent []*apiv1.WaitingValue) {
+	last := func(path, text string) (string, []byte) {
+		v, _, _ := record.ParseVersion(text) // empty is none
+		v, content := w.Store.LastVersion(path, v)
+		if content == (record.ID{}) {
+			return text, nil
+		}
+		return v.String(), content[:]
+	}
+	for _, v := range values {
+		out := &apiv1.WaitingValue{Path: v.GetPath()}
+		out.Version, out.Content = last(v.GetPath(), v.GetVersion())
+		out.Had, _ = last(v.GetPath(), v.GetHad())
+		sent = append(sent, out)
+	}
+	return sent
+}
+
+// fromOtherHost undoes forOtherHosts, in place. It leaves an invalid version as it is.
+func (w *waves) fromOtherHost(values []*apiv1.WaitingValue) {
+	for _, value := range values {
+		var content record.ID
+		copy(content[:], value.GetContent())
+		if v, _, err := record.ParseVersion(value.GetVersion()); err == nil {
+			value.Version = w.Store.FirstVersion(value.GetPath(), v, content).String()
+		}
+	}
+}
+
+// firstVersion returns a version of the store as the files of this host know it.
+func (s *Set) firstVersion(p progress.PathVersion) progress.PathVersion {
+	p.Version = s.o.Store.FirstVersion(p.Path, p.Version, record.ID{})
+	return p
+}
