@@ -4069,7 +4069,9 @@ type Mirror struct {
 	// What its commands have made of the files that it has. Absent from earlier agents. In a ReportMirrorRequest: revision 4.
 	Verdict *Verdict `protobuf:"bytes,23,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	// Of a template: last_error for those who may read its prefix, but perhaps not the template. In a ReportMirrorRequest: revision 4.
-	PublicError   string `protobuf:"bytes,24,opt,name=public_error,json=publicError,proto3" json:"public_error,omitempty"`
+	PublicError string `protobuf:"bytes,24,opt,name=public_error,json=publicError,proto3" json:"public_error,omitempty"`
+	// How long its probe may take for a good change. 0: it has none. In a ReportMirrorRequest: revision 4.
+	ProbeMs       int64 `protobuf:"varint,30,opt,name=probe_ms,json=probeMs,proto3" json:"probe_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4235,6 +4237,13 @@ func (x *Mirror) GetPublicError() string {
 		return x.PublicError
 	}
 	return ""
+}
+
+func (x *Mirror) GetProbeMs() int64 {
+	if x != nil {
+		return x.ProbeMs
+	}
+	return 0
 }
 
 // Verdict is what check, command, triggers and probe of a mirror have made of one change.
@@ -8783,7 +8792,10 @@ func (x *MirrorFault) GetMessage() string {
 type MirrorPreparation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The mirror fills its directory from these prefixes, and wants to know what other hosts with its waves run.
-	Fill          []string `protobuf:"bytes,1,rep,name=fill,proto3" json:"fill,omitempty"`
+	Fill []string `protobuf:"bytes,1,rep,name=fill,proto3" json:"fill,omitempty"`
+	// In place of that, and answered at once: values with a TTL that a template has listed, and the store does not list any more. Which
+	// of them stay in the list? At most 1000.
+	Missing       []*ListedValue `protobuf:"bytes,30,rep,name=missing,proto3" json:"missing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8825,6 +8837,93 @@ func (x *MirrorPreparation) GetFill() []string {
 	return nil
 }
 
+func (x *MirrorPreparation) GetMissing() []*ListedValue {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+// ListedValue is a value with a TTL in a list of a template.
+type ListedValue struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Only in a question.
+	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	// Of its last renewal, in Unix milliseconds; 0: not known.
+	RenewedMs int64 `protobuf:"varint,3,opt,name=renewed_ms,json=renewedMs,proto3" json:"renewed_ms,omitempty"`
+	// Only in an answer: the members that the host was in touch with then, and how many of them it has heard since the expiry.
+	Members       uint32 `protobuf:"varint,4,opt,name=members,proto3" json:"members,omitempty"`
+	Heard         uint32 `protobuf:"varint,5,opt,name=heard,proto3" json:"heard,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListedValue) Reset() {
+	*x = ListedValue{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListedValue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListedValue) ProtoMessage() {}
+
+func (x *ListedValue) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
+func (*ListedValue) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+}
+
+func (x *ListedValue) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ListedValue) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *ListedValue) GetRenewedMs() int64 {
+	if x != nil {
+		return x.RenewedMs
+	}
+	return 0
+}
+
+func (x *ListedValue) GetMembers() uint32 {
+	if x != nil {
+		return x.Members
+	}
+	return 0
+}
+
+func (x *ListedValue) GetHeard() uint32 {
+	if x != nil {
+		return x.Heard
+	}
+	return 0
+}
+
 // WaitingValue is a value that waits before it may go into a file.
 type WaitingValue struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8843,7 +8942,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8855,7 +8954,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8868,7 +8967,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -8919,7 +9018,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8931,7 +9030,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8944,7 +9043,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -8980,15 +9079,17 @@ type ReportMirrorResponse struct {
 	// To prepare: a second has passed, and the agent is still catching up. Ask again.
 	CatchingUp bool `protobuf:"varint,5,opt,name=catching_up,json=catchingUp,proto3" json:"catching_up,omitempty"`
 	// To prepare with fill: the values whose files stay at the version in had on other hosts, if one of those has answered.
-	Behind        []*WaitingValue `protobuf:"bytes,6,rep,name=behind,proto3" json:"behind,omitempty"`
-	BehindKnown   bool            `protobuf:"varint,7,opt,name=behind_known,json=behindKnown,proto3" json:"behind_known,omitempty"`
+	Behind      []*WaitingValue `protobuf:"bytes,6,rep,name=behind,proto3" json:"behind,omitempty"`
+	BehindKnown bool            `protobuf:"varint,7,opt,name=behind_known,json=behindKnown,proto3" json:"behind_known,omitempty"`
+	// To prepare with missing: those that have expired and stay. The template asks again.
+	Kept          []*ListedValue `protobuf:"bytes,30,rep,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9000,7 +9101,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9013,7 +9114,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -9065,6 +9166,13 @@ func (x *ReportMirrorResponse) GetBehindKnown() bool {
 	return false
 }
 
+func (x *ReportMirrorResponse) GetKept() []*ListedValue {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
 // MirrorCommand is what somebody wants of a mirror that runs in a process of its own: one of the fields after the ID.
 type MirrorCommand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -9080,7 +9188,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9092,7 +9200,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9105,7 +9213,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -9151,7 +9259,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9163,7 +9271,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9176,7 +9284,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -9236,7 +9344,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9248,7 +9356,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9261,7 +9369,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -9323,7 +9431,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9335,7 +9443,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9348,7 +9456,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -9450,7 +9558,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9462,7 +9570,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9475,7 +9583,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 type WaitingResponse struct {
@@ -9488,7 +9596,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9500,7 +9608,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9513,7 +9621,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -9538,7 +9646,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9550,7 +9658,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9563,7 +9671,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -9604,7 +9712,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9616,7 +9724,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9677,7 +9785,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9689,7 +9797,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10104,7 +10212,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x11follows_handovers\x18\x0e \x01(\bR\x10followsHandoversB\x0e\n" +
 	"\f_last_sync_sB\t\n" +
 	"\a_rtt_msB\x10\n" +
-	"\x0e_clock_skew_ms\"\x81\x04\n" +
+	"\x0e_clock_skew_ms\"\x9c\x04\n" +
 	"\x06Mirror\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x12\n" +
@@ -10127,7 +10235,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aservice\x18\x15 \x01(\tR\aservice\x12\x14\n" +
 	"\x05waits\x18\x16 \x01(\tR\x05waits\x12/\n" +
 	"\averdict\x18\x17 \x01(\v2\x15.syncagent.v1.VerdictR\averdict\x12!\n" +
-	"\fpublic_error\x18\x18 \x01(\tR\vpublicError\"\xd4\x02\n" +
+	"\fpublic_error\x18\x18 \x01(\tR\vpublicError\x12\x19\n" +
+	"\bprobe_ms\x18\x1e \x01(\x03R\aprobeMs\"\xd4\x02\n" +
 	"\aVerdict\x124\n" +
 	"\x06result\x18\x01 \x01(\x0e2\x1c.syncagent.v1.Verdict.ResultR\x06result\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x18\n" +
@@ -10490,9 +10599,17 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bcommands\x18\b \x03(\tR\bcommands\";\n" +
 	"\vMirrorFault\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"'\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\\\n" +
 	"\x11MirrorPreparation\x12\x12\n" +
-	"\x04fill\x18\x01 \x03(\tR\x04fill\"\x82\x01\n" +
+	"\x04fill\x18\x01 \x03(\tR\x04fill\x123\n" +
+	"\amissing\x18\x1e \x03(\v2\x19.syncagent.v1.ListedValueR\amissing\"\x8a\x01\n" +
+	"\vListedValue\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1d\n" +
+	"\n" +
+	"renewed_ms\x18\x03 \x01(\x03R\trenewedMs\x12\x18\n" +
+	"\amembers\x18\x04 \x01(\rR\amembers\x12\x14\n" +
+	"\x05heard\x18\x05 \x01(\rR\x05heard\"\x82\x01\n" +
 	"\fWaitingValue\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
@@ -10504,7 +10621,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"MirrorTurn\x12\x12\n" +
 	"\x04take\x18\x01 \x01(\bR\x04take\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\bR\x04held\x12\x10\n" +
-	"\x03why\x18\x03 \x01(\tR\x03why\"\xcb\x02\n" +
+	"\x03why\x18\x03 \x01(\tR\x03why\"\xfa\x02\n" +
 	"\x14ReportMirrorResponse\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.syncagent.v1.MirrorQuestionR\tquestions\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.syncagent.v1.MirrorCommandR\acommand\x12,\n" +
@@ -10513,7 +10630,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\vcatching_up\x18\x05 \x01(\bR\n" +
 	"catchingUp\x122\n" +
 	"\x06behind\x18\x06 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12!\n" +
-	"\fbehind_known\x18\a \x01(\bR\vbehindKnown\"\x97\x01\n" +
+	"\fbehind_known\x18\a \x01(\bR\vbehindKnown\x12-\n" +
+	"\x04kept\x18\x1e \x03(\v2\x19.syncagent.v1.ListedValueR\x04kept\"\x97\x01\n" +
 	"\rMirrorCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tlist_held\x18\x02 \x01(\bR\blistHeld\x12\x18\n" +
@@ -10670,7 +10788,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 123)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 124)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -10793,29 +10911,30 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*MirrorState)(nil),                // 118: syncagent.v1.MirrorState
 	(*MirrorFault)(nil),                // 119: syncagent.v1.MirrorFault
 	(*MirrorPreparation)(nil),          // 120: syncagent.v1.MirrorPreparation
-	(*WaitingValue)(nil),               // 121: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 122: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 123: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 124: syncagent.v1.MirrorCommand
-	(*MirrorResult)(nil),               // 125: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 126: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 127: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 128: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 129: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 130: syncagent.v1.WaitingHost
-	nil,                                // 131: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 132: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Answer)(nil),       // 133: syncagent.v1.KnownResponse.Answer
-	(*timestamppb.Timestamp)(nil),      // 134: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 135: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 136: google.protobuf.MethodOptions
+	(*ListedValue)(nil),                // 121: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 122: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 123: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 124: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 125: syncagent.v1.MirrorCommand
+	(*MirrorResult)(nil),               // 126: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 127: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 128: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 129: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 130: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 131: syncagent.v1.WaitingHost
+	nil,                                // 132: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 133: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Answer)(nil),       // 134: syncagent.v1.KnownResponse.Answer
+	(*timestamppb.Timestamp)(nil),      // 135: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 136: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 137: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	134, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	134, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	134, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	135, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	135, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	135, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	135, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	136, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	13,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	14,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	15,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -10824,14 +10943,14 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	17,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	102, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	12,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	131, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	132, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	133, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	135, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	132, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	133, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	134, // 15: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	136, // 16: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 17: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	27,  // 18: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 19: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	135, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	136, // 20: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	27,  // 21: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	107, // 22: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	34,  // 23: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
@@ -10848,21 +10967,21 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	57,  // 34: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
 	52,  // 35: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	47,  // 36: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	134, // 37: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	135, // 37: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	47,  // 38: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	134, // 39: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	135, // 39: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	56,  // 40: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	9,   // 41: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	54,  // 42: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	135, // 43: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	134, // 44: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	136, // 43: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	135, // 44: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	82,  // 45: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	85,  // 46: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	83,  // 47: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	84,  // 48: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	90,  // 49: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	85,  // 50: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	134, // 51: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	135, // 51: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	98,  // 52: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	97,  // 53: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	93,  // 54: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -10873,7 +10992,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	97,  // 59: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	12,  // 60: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	12,  // 61: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	134, // 62: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	135, // 62: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	101, // 63: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	12,  // 64: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	105, // 65: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -10883,131 +11002,133 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	33,  // 69: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	107, // 70: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	12,  // 71: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	135, // 72: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	136, // 72: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	112, // 73: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 74: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	113, // 75: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 76: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
 	53,  // 77: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	130, // 78: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	131, // 78: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
 	115, // 79: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	121, // 80: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	122, // 80: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
 	10,  // 81: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
 	116, // 82: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	121, // 83: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	122, // 83: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
 	55,  // 84: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
 	57,  // 85: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	127, // 86: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	125, // 87: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	121, // 88: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	121, // 89: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	128, // 86: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	126, // 87: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	122, // 88: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	122, // 89: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
 	120, // 90: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	121, // 91: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	122, // 91: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
 	118, // 92: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
 	119, // 93: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
 	56,  // 94: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
 	56,  // 95: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	126, // 96: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	124, // 97: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	122, // 98: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	121, // 99: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	64,  // 100: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 101: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	102, // 102: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 103: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 104: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	130, // 105: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	134, // 106: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 107: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	134, // 108: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	134, // 109: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	136, // 110: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 111: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 112: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 113: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 114: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 115: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 116: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 117: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 118: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 119: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 120: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 121: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 122: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 123: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	106, // 124: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	108, // 125: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 126: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 127: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 128: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 129: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 130: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 131: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 132: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 133: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 134: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	103, // 135: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 136: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 137: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 138: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 139: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	117, // 140: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 141: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 142: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 143: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	110, // 144: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	128, // 145: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 146: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 147: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 148: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 149: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 150: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	99,  // 151: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 152: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 153: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 154: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 155: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 156: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 157: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 158: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 159: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 160: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 161: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 162: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 163: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 164: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	109, // 165: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 166: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 167: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 168: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 169: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 170: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 171: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 172: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 173: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 174: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	104, // 175: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 176: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 177: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 178: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 179: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	123, // 180: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 181: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 182: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 183: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	111, // 184: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	129, // 185: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 186: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 187: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 188: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 189: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 190: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	100, // 191: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	152, // [152:192] is the sub-list for method output_type
-	112, // [112:152] is the sub-list for method input_type
-	111, // [111:112] is the sub-list for extension type_name
-	110, // [110:111] is the sub-list for extension extendee
-	0,   // [0:110] is the sub-list for field type_name
+	121, // 96: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	127, // 97: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	125, // 98: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	123, // 99: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	122, // 100: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	121, // 101: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	64,  // 102: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 103: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	102, // 104: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 105: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 106: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	131, // 107: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	135, // 108: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 109: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	135, // 110: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	135, // 111: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	137, // 112: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 113: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 114: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 115: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 116: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 117: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 118: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 119: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 120: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 121: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 122: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 123: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 124: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 125: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	106, // 126: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	108, // 127: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 128: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 129: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 130: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 131: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 132: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 133: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 134: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 135: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 136: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	103, // 137: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 138: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 139: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 140: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 141: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	117, // 142: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 143: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 144: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 145: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	110, // 146: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	129, // 147: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 148: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 149: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 150: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 151: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 152: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	99,  // 153: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 154: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 155: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 156: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 157: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 158: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 159: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 160: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 161: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 162: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 163: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 164: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 165: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 166: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	109, // 167: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 168: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 169: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 170: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 171: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 172: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 173: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 174: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 175: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 176: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	104, // 177: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 178: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 179: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 180: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 181: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	124, // 182: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 183: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 184: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 185: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	111, // 186: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	130, // 187: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 188: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 189: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 190: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 191: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 192: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	100, // 193: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	154, // [154:194] is the sub-list for method output_type
+	114, // [114:154] is the sub-list for method input_type
+	113, // [113:114] is the sub-list for extension type_name
+	112, // [112:113] is the sub-list for extension extendee
+	0,   // [0:112] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -11036,7 +11157,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   123,
+			NumMessages:   124,
 			NumExtensions: 1,
 			NumServices:   9,
 		},
