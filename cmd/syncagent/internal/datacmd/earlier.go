@@ -38,7 +38,7 @@ func checkReplaces(name string, last *apiv1.BackupResponse, ended error) error {
 // lackingError returns the error for values that have not arrived. The error that ended the stream may name some of them.
 func lackingError(last *apiv1.BackupResponse, ended error, outcome string) error {
 	what := "the newest version of " + api.Counted(last.GetMissingEntries(), "path") + " has not arrived at this host"
-	if api.CodeOf(ended) == api.CodePrecondition {
+	if api.CodeOf(ended) == api.CodeNotArrived {
 		what = api.ErrorOf(ended).Message
 	}
 	return api.Errorf("partly", "%s; %s", what, outcome).
