@@ -60,9 +60,10 @@ type Options struct {
 	// Supervised says that a service manager starts the process again when Run fails. Run then fails if only that can repair a mirror.
 	Supervised bool
 
-	// These two are for tests in virtual time, which stands still while anything waits for a real socket.
+	// These are for tests in virtual time, which stands still while anything waits for a real socket or for inotify.
 	Network func(*p2p.Options) // changes the options of the node; may be nil
 	API     net.Listener       // is served in place of api.socket, to callers with the agent's rights; may be nil
+	Poll    time.Duration      // mirrors look for local changes so often, in place of inotify; may be 0
 }
 
 // Agent is one agent. Make it with New; its methods are safe for concurrent use.
@@ -194,6 +195,7 @@ func (r *running) open() error {
 	r.mirrors, err = mirrors.NewSet(c, mirrors.Options{
 		Store: r.ownStore(), CatchUp: r.caughtUp, Alarms: a.alarms, Log: a.log.With("part", "mirrors"),
 		Network: a.network, Peers: r.node.Peers, Follow: r.node.Follow, Report: r.node.Report, Ask: r.node.Ask, Paused: r.node.Paused,
+		Poll: a.options.Poll,
 	})
 	if err != nil {
 		return err

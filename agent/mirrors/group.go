@@ -95,7 +95,7 @@ func badConfig(list string, i int, err error) error {
 }
 
 func (s *Set) setup(c *config.Config, round *trigger.Round, kind, title string) Setup {
-	return Setup{StateDir: filepath.Join(c.DataDir, "mirrors"), Host: c.AgentName(), Round: round, Log: s.o.Log.With(kind, title), poll: s.o.poll}
+	return Setup{StateDir: filepath.Join(c.DataDir, "mirrors"), Host: c.AgentName(), Round: round, Log: s.o.Log.With(kind, title), poll: s.o.Poll}
 }
 
 func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {

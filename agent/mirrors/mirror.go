@@ -71,7 +71,7 @@ type Setup struct {
 	// why a file is not in place. It may be nil.
 	Amend func(*mirror.Status)
 
-	poll time.Duration // see Options.poll
+	poll time.Duration // see Options.Poll
 }
 
 // New makes a mirror of its settings. It touches nothing before it runs; errors concern the settings.

@@ -52,7 +52,7 @@ type Options struct {
 	Ask     func(ctx context.Context, peer record.PublicKey, question []byte) ([]byte, error) // nil: Report
 	Paused  func() bool                                                                       // reports whether all connections are closed on purpose; may be nil
 
-	poll time.Duration // for simulations, whose clock inotify would stop: mirrors look for local changes so often instead
+	Poll time.Duration // for simulations, whose clock inotify would stop: mirrors look for local changes so often instead
 }
 
 // Set has all mirrors of a host: those of the present configuration, which it runs, and those that report from processes of their own.

@@ -141,7 +141,7 @@ func (h *simHost) start() {
 		service = h.newService(c, store, log)
 		c.Mirrors, c.Templates = nil, nil
 	}
-	set, err := NewSet(c, Options{Store: store, CatchUp: caughtUp, Alarms: alarm.New(log), Log: log, Peers: h.peers, Ask: h.ask, Follow: h.follow, poll: simPoll})
+	set, err := NewSet(c, Options{Store: store, CatchUp: caughtUp, Alarms: alarm.New(log), Log: log, Peers: h.peers, Ask: h.ask, Follow: h.follow, Poll: simPoll})
 	h.w.must(err)
 	h.mu.Lock()
 	h.set = set
