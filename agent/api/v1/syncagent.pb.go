@@ -5033,7 +5033,9 @@ func (x *IDResponse) GetMembers() []string {
 type LeaveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 10 minutes; absent: one minute.
-	Timeout       *durationpb.Duration `protobuf:"bytes,1,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	Timeout *durationpb.Duration `protobuf:"bytes,1,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// Leave even if values or the policy may be on no other host.
+	Drop          bool `protobuf:"varint,2,opt,name=drop,proto3" json:"drop,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5075,16 +5077,29 @@ func (x *LeaveRequest) GetTimeout() *durationpb.Duration {
 	return nil
 }
 
+func (x *LeaveRequest) GetDrop() bool {
+	if x != nil {
+		return x.Drop
+	}
+	return false
+}
+
 type LeaveResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Values of this host, and older versions of them, that other members hold.
 	HandedOver int64 `protobuf:"varint,1,opt,name=handed_over,json=handedOver,proto3" json:"handed_over,omitempty"`
-	// Those that no other member may read. They go with this host.
+	// Live values that no other member may read. They go with this host. Only with drop.
 	Private int64 `protobuf:"varint,2,opt,name=private,proto3" json:"private,omitempty"`
 	// The host came by an invitation, and its place is free.
-	Invited       bool `protobuf:"varint,3,opt,name=invited,proto3" json:"invited,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Invited bool `protobuf:"varint,3,opt,name=invited,proto3" json:"invited,omitempty"`
+	// Values and deletes, whoever wrote them, that a host that stays has confirmed.
+	Confirmed int64 `protobuf:"varint,4,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	// Those that none has confirmed, without the private ones. Only with drop.
+	Unconfirmed int64 `protobuf:"varint,5,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// No host that stays has confirmed the policy. Only with drop.
+	PolicyUnconfirmed bool `protobuf:"varint,6,opt,name=policy_unconfirmed,json=policyUnconfirmed,proto3" json:"policy_unconfirmed,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *LeaveResponse) Reset() {
@@ -5134,6 +5149,27 @@ func (x *LeaveResponse) GetPrivate() int64 {
 func (x *LeaveResponse) GetInvited() bool {
 	if x != nil {
 		return x.Invited
+	}
+	return false
+}
+
+func (x *LeaveResponse) GetConfirmed() int64 {
+	if x != nil {
+		return x.Confirmed
+	}
+	return 0
+}
+
+func (x *LeaveResponse) GetUnconfirmed() int64 {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return 0
+}
+
+func (x *LeaveResponse) GetPolicyUnconfirmed() bool {
+	if x != nil {
+		return x.PolicyUnconfirmed
 	}
 	return false
 }
@@ -6730,9 +6766,9 @@ type Stranded struct {
 	Values int64                  `protobuf:"varint,1,opt,name=values,proto3" json:"values,omitempty"`
 	// A few of their paths, as far as this agent may read them.
 	Paths []string `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty"`
-	// A few of the readers that are away, or still lack values.
+	// A few of the hosts that could have confirmed them.
 	Readers []string `protobuf:"bytes,3,rep,name=readers,proto3" json:"readers,omitempty"`
-	// All readers of one of the values have answered, and each of them lacks values.
+	// All hosts that would keep one of the values have answered, and each of them lacks it.
 	Confirmed     bool `protobuf:"varint,4,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7917,7 +7953,9 @@ type HostReport struct {
 	// Its configuration says that it follows no handover.
 	AdminsFixed bool `protobuf:"varint,21,opt,name=admins_fixed,json=adminsFixed,proto3" json:"admins_fixed,omitempty"`
 	// It knows that the asking member has stopped. Only between members.
-	AskerStopped  bool `protobuf:"varint,22,opt,name=asker_stopped,json=askerStopped,proto3" json:"asker_stopped,omitempty"`
+	AskerStopped bool `protobuf:"varint,22,opt,name=asker_stopped,json=askerStopped,proto3" json:"asker_stopped,omitempty"`
+	// Of the policy in force there. Empty: it has none, or its release does not say.
+	PolicyHash    string `protobuf:"bytes,30,opt,name=policy_hash,json=policyHash,proto3" json:"policy_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8055,6 +8093,13 @@ func (x *HostReport) GetAskerStopped() bool {
 		return x.AskerStopped
 	}
 	return false
+}
+
+func (x *HostReport) GetPolicyHash() string {
+	if x != nil {
+		return x.PolicyHash
+	}
+	return ""
 }
 
 // WaveQuestion asks a member whether its mirrors have run a change. Only between members.
@@ -10292,14 +10337,18 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x14\n" +
 	"\x05addrs\x18\x03 \x03(\tR\x05addrs\x12\x18\n" +
-	"\amembers\x18\x04 \x03(\tR\amembers\"C\n" +
+	"\amembers\x18\x04 \x03(\tR\amembers\"W\n" +
 	"\fLeaveRequest\x123\n" +
-	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"d\n" +
+	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x12\n" +
+	"\x04drop\x18\x02 \x01(\bR\x04drop\"\xd3\x01\n" +
 	"\rLeaveResponse\x12\x1f\n" +
 	"\vhanded_over\x18\x01 \x01(\x03R\n" +
 	"handedOver\x12\x18\n" +
 	"\aprivate\x18\x02 \x01(\x03R\aprivate\x12\x18\n" +
-	"\ainvited\x18\x03 \x01(\bR\ainvited\"\x0f\n" +
+	"\ainvited\x18\x03 \x01(\bR\ainvited\x12\x1c\n" +
+	"\tconfirmed\x18\x04 \x01(\x03R\tconfirmed\x12 \n" +
+	"\vunconfirmed\x18\x05 \x01(\x03R\vunconfirmed\x12-\n" +
+	"\x12policy_unconfirmed\x18\x06 \x01(\bR\x11policyUnconfirmed\"\x0f\n" +
 	"\rReloadRequest\"z\n" +
 	"\x0eReloadResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x03(\tR\aapplied\x12\x18\n" +
@@ -10501,7 +10550,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04echo\x18\t \x01(\x0e2\x12.syncagent.v1.EchoR\x04echo\x12\x18\n" +
 	"\astopped\x18\n" +
 	" \x01(\bR\astopped\x12+\n" +
-	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\"\xfa\x03\n" +
+	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\"\x9b\x04\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -10520,7 +10569,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04wave\x18\f \x01(\v2\x18.syncagent.v1.WaveAnswerR\x04wave\x12\x16\n" +
 	"\x06admins\x18\x14 \x03(\tR\x06admins\x12!\n" +
 	"\fadmins_fixed\x18\x15 \x01(\bR\vadminsFixed\x12#\n" +
-	"\rasker_stopped\x18\x16 \x01(\bR\faskerStopped\"\xe8\x01\n" +
+	"\rasker_stopped\x18\x16 \x01(\bR\faskerStopped\x12\x1f\n" +
+	"\vpolicy_hash\x18\x1e \x01(\tR\n" +
+	"policyHash\"\xe8\x01\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +

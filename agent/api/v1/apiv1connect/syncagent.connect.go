@@ -1420,8 +1420,8 @@ func (UnimplementedFleetHandler) Waiting(context.Context, *connect.Request[v1.Wa
 
 // MembershipClient is a client for the syncagent.v1.Membership service.
 type MembershipClient interface {
-	// Leave waits until other members hold what this host wrote. A host that came by an invitation then frees its place, until its agent
-	// starts again. It fails if that is not confirmed in time.
+	// Leave waits until members that stay hold the values and the policy of this host. A host that came by an invitation then frees its
+	// place, until its agent starts again. It fails if that is not confirmed in time.
 	Leave(context.Context, *connect.Request[v1.LeaveRequest]) (*connect.Response[v1.LeaveResponse], error)
 }
 
@@ -1457,8 +1457,8 @@ func (c *membershipClient) Leave(ctx context.Context, req *connect.Request[v1.Le
 
 // MembershipHandler is an implementation of the syncagent.v1.Membership service.
 type MembershipHandler interface {
-	// Leave waits until other members hold what this host wrote. A host that came by an invitation then frees its place, until its agent
-	// starts again. It fails if that is not confirmed in time.
+	// Leave waits until members that stay hold the values and the policy of this host. A host that came by an invitation then frees its
+	// place, until its agent starts again. It fails if that is not confirmed in time.
 	Leave(context.Context, *connect.Request[v1.LeaveRequest]) (*connect.Response[v1.LeaveResponse], error)
 }
 
