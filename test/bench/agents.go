@@ -122,10 +122,6 @@ func costsOf(h *process.Host) (c costs, err error) {
 	if err != nil {
 		return c, err
 	}
-	io, err := os.ReadFile(proc + "io")
-	if err != nil {
-		return c, err
-	}
 	_, afterName, _ := strings.Cut(string(stat), ") ")
 	for _, field := range strings.Fields(afterName)[11:13] { // in user mode and in the kernel, 100 a second
 		ticks, err := strconv.ParseInt(field, 10, 64)
@@ -134,7 +130,24 @@ func costsOf(h *process.Host) (c costs, err error) {
 		}
 		c.processor += time.Duration(ticks) * time.Second / 100
 	}
-	_, line, _ := strings.Cut(string(io), "\nwrite_bytes: ")
-	_, err = fmt.Sscan(line, &c.written)
+	c.written, err = writtenBy(h.Agent.Process.Pid)
 	return c, err
+}
+
+// writtenBy returns the bytes that a process has sent to the disk. The kernel counts a whole folio when it becomes dirty.
+func writtenBy(pid int) (n int64, err error) {
+	io, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	if err != nil {
+		return 0, err
+	}
+	_, line, _ := strings.Cut(string(io), "\nwrite_bytes: ")
+	_, err = fmt.Sscan(line, &n)
+	return n, err
+}
+
+func pidsOf(hosts ...*process.Host) (pids []int) {
+	for _, h := range hosts {
+		pids = append(pids, h.Agent.Process.Pid)
+	}
+	return pids
 }

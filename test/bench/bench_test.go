@@ -38,20 +38,26 @@ func TestFiguresRun(t *testing.T) {
 	}
 }
 
-// The jobs of the reload table that need no servers, with next to no work.
+// Jobs of the page that need no servers, with next to no work.
 func TestReloadTableRuns(t *testing.T) {
-	some := regexp.MustCompile(`^many files|no network`)
-	jobs := slices.DeleteFunc(reloadJobs(), func(j job) bool { return !some.MatchString(j.name) })
-	n := sizes{few: 1, many: 2, files: 10, changes: 1, rest: time.Millisecond}
+	*scale = 0.001
+	some := regexp.MustCompile(`^many files|no network|^renewals of 500$|^bytes of a put, sync|^mirror at rest`)
+	jobs := slices.DeleteFunc(jobsOf(pageStages()), func(j job) bool { return !some.MatchString(j.name) })
+	n := sizes{few: 1, many: 2, files: 10, changes: 1, window: 100 * time.Millisecond, recheck: time.Millisecond}
 	r := results{}
 	for _, j := range jobs {
 		if err := j.runHere(n, r); err != nil {
 			t.Fatalf("%s: %v", j.name, err)
 		}
 	}
-	for _, cell := range []string{"fill", "local fill", "plain", "check", "swap", "links", noStore + " many"} {
+	for _, cell := range []string{"fill", "local fill", "plain", "check", "swap", "links", noStore + " many", "renewals processor 500"} {
 		if r[cell] <= 0 || !strings.Contains(r.tables(n), r.show("", cell)) {
 			t.Errorf("%s is %g in\n%s", cell, r[cell], r.tables(n))
+		}
+	}
+	for _, cell := range []string{"put bytes, syncagent", "renewals disk 500", "mirror rest disk"} { // zero on a file system in memory
+		if r.show("", cell) == unmeasured {
+			t.Errorf("%s is missing", cell)
 		}
 	}
 }

@@ -43,13 +43,13 @@ func (c *crowd) Ingest(ctx context.Context, from record.PublicKey, parcels []rec
 // crowded measures a real agent that is the bootstrap address of many members. It fails if the agent loses a connection.
 func crowded(dir string, _ sizes, r results) error {
 	const puts = 10
-	members, rest := scaled(crowdMembers), time.Duration(scaled(20_000))*time.Millisecond
+	members, rest := scaled(crowdMembers), time.Duration(scaled(10_000))*time.Millisecond
 	hub, err := startHub(members)
 	check(err)
 	var c *crowd
 	connecting, err := processorFor(hub, func() (err error) {
 		c, err = startCrowd(dir, hub, members)
-		time.Sleep(rest / 4) // greetings follow the connection
+		time.Sleep(rest / 2) // greetings follow the connection
 		return err
 	})
 	check(err)

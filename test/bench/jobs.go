@@ -30,9 +30,6 @@ type job struct {
 	run   func(dir string, n sizes, r results) error
 }
 
-// pageJobs together must take less than ten minutes on two cores. Slower measurements are figures of `make bench-all`.
-func pageJobs() []job { return slices.Concat(reloadJobs(), sizingJobs()) }
-
 // outcome is what the process of a job leaves behind, also if the job has failed halfway.
 type outcome struct {
 	Results results
@@ -40,41 +37,7 @@ type outcome struct {
 	Absent  bool // the job needs a program that is not installed
 }
 
-// gap is a job that has not given all of its figures.
-type gap struct{ job, reason string }
-
 var errOverrun = errors.New("overran its time limit")
-
-// runJobs runs all jobs, and returns an error if one of them failed. A program that is not installed only makes a gap.
-func runJobs(ctx context.Context, jobs []job) (r results, gaps []gap, err error) {
-	r = results{}
-	start := time.Now()
-	for i, j := range jobs {
-		began := time.Now()
-		fmt.Fprintf(os.Stderr, "%6s %2d/%d %s: ", began.Sub(start).Round(time.Second), i+1, len(jobs), j.name)
-		failed := j.runApart(ctx, r)
-		took := time.Since(began).Round(time.Second)
-		if failed == nil {
-			fmt.Fprintln(os.Stderr, took)
-			continue
-		}
-		fmt.Fprintf(os.Stderr, "%s, %v\n", took, failed)
-		reason := "failed" // the error itself can name files of this machine
-		switch {
-		case ctx.Err() != nil:
-			return r, gaps, ctx.Err()
-		case errors.Is(failed, errAbsent):
-			gaps = append(gaps, gap{j.name, "not installed"})
-			continue
-		case errors.Is(failed, errOverrun):
-			reason = errOverrun.Error()
-		}
-		gaps = append(gaps, gap{j.name, reason})
-		err = errors.Join(err, fmt.Errorf("%s: %w", j.name, failed))
-	}
-	fmt.Fprintf(os.Stderr, "%6s in all\n", time.Since(start).Round(time.Second))
-	return r, gaps, err
-}
 
 // runApart runs the job in a second process, and adds its figures to r. The agents and servers of that process end with it.
 func (j job) runApart(ctx context.Context, r results) (err error) {
@@ -123,7 +86,7 @@ func (j job) runApart(ctx context.Context, r results) (err error) {
 // playJob is the second process of runApart.
 func playJob(name string) error {
 	flag.Parse()
-	jobs := pageJobs()
+	jobs := jobsOf(pageStages())
 	i := slices.IndexFunc(jobs, func(j job) bool { return j.name == name })
 	if i < 0 {
 		return fmt.Errorf("there is no job %q", name)

@@ -35,13 +35,19 @@ func runPage(wanted *regexp.Regexp) error {
 			}
 		}
 	}
+	s := newSeries() // the build is a part of its time
 	if err := buildProgram(); err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	r, gaps, err := runJobs(ctx, slices.DeleteFunc(pageJobs(), func(j job) bool { return !wanted.MatchString(j.name) }))
-	figures := r.machine() + gapsText(gaps) + r.tables(fullSizes())
+	stages := pageStages()
+	for i := range stages {
+		stages[i].jobs = slices.DeleteFunc(stages[i].jobs, func(j job) bool { return !wanted.MatchString(j.name) })
+	}
+	err := s.run(ctx, stages, *repeat, *within)
+	r := s.medians()
+	figures := r.machine() + s.roundsText() + gapsText(s.gaps) + r.tables(fullSizes())
 	fmt.Printf("%s\n%s", figures, r.verdicts(goals))
 	if *write && ctx.Err() == nil {
 		err = errors.Join(err, writeFigures(".", figures))

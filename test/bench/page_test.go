@@ -59,10 +59,34 @@ func TestWriteFiguresReplacesOnlyTheMarkedParts(t *testing.T) {
 func TestFailedJobsKeepTheOthers(t *testing.T) {
 	*scale = 0.001
 	jobs := []job{{name: "unknown", limit: time.Hour}, {name: "disk syncs"}, {name: "many files, locally", limit: time.Hour}}
-	r, gaps, err := runJobs(t.Context(), jobs)
+	s := newSeries()
+	err := s.run(t.Context(), []stage{{jobs, inTurns}}, 2, time.Hour)
 	want := []gap{{"unknown", "failed"}, {"disk syncs", errOverrun.Error()}}
-	if !errors.Is(err, errOverrun) || !slices.Equal(gaps, want) || r["links"] <= 0 {
-		t.Errorf("%v, %v, %v", r, gaps, err)
+	if !errors.Is(err, errOverrun) || !slices.Equal(s.gaps, want) || len(s.samples["links"]) != 2 {
+		t.Errorf("%v, %v, %v", s.samples, s.gaps, err)
+	}
+}
+
+func TestOnlyStagesInTurnsAreRepeatedAndOnlyInTime(t *testing.T) {
+	*scale = 0.001
+	jobs := []job{{name: "many files, locally", limit: time.Hour}}
+	for _, c := range []struct {
+		order  order
+		within time.Duration
+		want   int
+	}{{inTurns, time.Hour, 2}, {inTurns, 0, 1}, {once, time.Hour, 1}} {
+		s := newSeries()
+		err := s.run(t.Context(), []stage{{jobs, c.order}}, 2, c.within)
+		if got := len(s.samples["links"]); err != nil || got != c.want {
+			t.Errorf("%+v: %d runs, %v", c, got, err)
+		}
+	}
+}
+
+func TestFiguresAreMedians(t *testing.T) {
+	s := &series{samples: map[string][]float64{"odd": {9, 1, 2}, "even": {9, 1, 2, 4}}}
+	if r := s.medians(); r["odd"] != 2 || r["even"] != 3 {
+		t.Error(r)
 	}
 }
 

@@ -15,28 +15,29 @@ type sizes struct {
 	files     int
 	values    int // of a template
 	changes   int // whose median is taken; a fifth of that where each is slow
-	rest      time.Duration
+
+	window  time.Duration // in which costs are counted
+	recheck time.Duration // longer than a mirror waits between two checks of all files
 }
 
 func fullSizes() sizes {
-	return sizes{few: 5, many: 20, files: scaled(10_000), values: scaled(5000), changes: scaled(50), rest: 5 * time.Second}
+	return sizes{
+		few: 5, many: 20, files: scaled(10_000), values: scaled(5000), changes: scaled(20),
+		window: time.Duration(scaled(20_000)) * time.Millisecond, recheck: time.Duration(scaled(70_000)) * time.Millisecond,
+	}
 }
 
-func reloadJobs() []job {
-	jobs := []job{
-		{"one value, syncagent", 3 * time.Minute, agentsOneValue},
-		{"many files, syncagent", 3 * time.Minute, agentsManyFiles},
-		{"many files, locally", time.Minute, localManyFiles},
-		{"template, syncagent", time.Minute, agentsTemplate},
-		single("watches", 1, 1, besideWatches),
-	}
+func reloadStages() []stage {
+	oneValue := []job{{"one value, syncagent", 3 * time.Minute, agentsOneValue}}
+	template := []job{{"template, syncagent", time.Minute, agentsTemplate}}
 	for _, p := range peers {
-		jobs = append(jobs, job{"one value, " + p.name, 2 * time.Minute, p.oneValue})
+		oneValue = append(oneValue, job{"one value, " + p.name, 2 * time.Minute, p.oneValue})
 		if p.name != noStore {
-			jobs = append(jobs, job{"template, " + p.name, time.Minute, p.template})
+			template = append(template, job{"template, " + p.name, time.Minute, p.template})
 		}
 	}
-	return jobs
+	files := []job{{"many files, syncagent", 3 * time.Minute, agentsManyFiles}, {"many files, locally", time.Minute, localManyFiles}}
+	return []stage{{oneValue, inTurns}, {template, inTurns}, {files, inTurns}, {[]job{single("watches", 1, 1, besideWatches)}, once}}
 }
 
 // localManyFiles does what a mirror of many files cannot avoid, in the plainest way.
@@ -49,7 +50,7 @@ func localManyFiles(dir string, n sizes, r results) error {
 	}
 	r["local fill"] = milliseconds(time.Since(began))
 	var took []time.Duration
-	for i := range 5 {
+	for i := range 3 {
 		to := filepath.Join(dir, fmt.Sprint("links", i))
 		began := time.Now()
 		for d := range fileDirs {

@@ -40,6 +40,18 @@ func mirrorOfM(c *changer, dir, settings string) string {
 	return fmt.Sprintf("mirrors: [{prefix: /m, dir: %q, on_change: [/bin/sh, -c, %q], %s}]\n", dir, c.command(dir), settings)
 }
 
+// templateOfM returns the configuration of listTemplate with its file in dir and the command of c.
+func templateOfM(c *changer, dir, settings string) string {
+	return fmt.Sprintf("templates: [{source: %q, destination: %q, on_change: [/bin/sh, -c, %q], %s}]\n",
+		listSource(dir), filepath.Join(dir, hot), c.command(dir), settings)
+}
+
+// listSource writes listTemplate beside a directory, and returns the file's name.
+func listSource(dir string) string {
+	check(os.WriteFile(dir+".tmpl", []byte(listTemplate), 0o600))
+	return dir + ".tmpl"
+}
+
 func mirrorOnAll(hosts []*process.Host, c *changer, settings string) {
 	for _, h := range hosts {
 		reconfigure(h, mirrorOfM(c, mirrored(h), settings))
@@ -86,28 +98,23 @@ func agentsOneValue(dir string, n sizes, r results) error {
 	writer := hosts[0]
 	c := newChanger(dir, putCertificate(writer))
 	mirrorOnAll(hosts, c, noDebounce)
-	r["few"] = c.median(n.few, n.changes)
+	pids := pidsOf(hosts...)
+	r["few"], r["few processor"] = c.measure(pids, n.changes)
 
 	mirrorOnAll(hosts, c, "mode: pull")
-	r["default"] = c.median(n.few, n.changes/5)
+	r["default"] = c.median(pids, n.changes/5)
 	c.prepare, c.put = importCertificate(writer)
-	r["import"] = c.median(n.few, n.changes)
+	r["import"] = c.median(pids, n.changes)
 	c.prepare, c.put = func() {}, func(word string) error { return putAndWait(writer, certificate(word)) }
-	r["awaited"] = c.median(n.few, n.changes)
-
-	var pids []int
+	r["awaited"] = c.median(pids, n.changes)
 	for _, h := range hosts {
-		pids = append(pids, h.Agent.Process.Pid)
-	}
-	r["rest"], r["wakes"] = atRest(pids, n.rest)
-	for _, h := range hosts {
-		h.Stop()
+		h.Kill()
 	}
 
 	hosts = processes(n.many)
 	c.put = putCertificate(hosts[0])
 	mirrorOnAll(hosts, c, noDebounce)
-	r["many"] = c.median(n.many, n.changes)
+	r["many"] = c.median(pidsOf(hosts...), n.changes)
 	return nil
 }
 
@@ -144,11 +151,11 @@ func agentsManyFiles(dir string, n sizes, r results) error {
 			return err
 		}
 	}
-	r["plain"] = c.median(1, n.changes)
+	r["plain"] = c.median(pidsOf(to), n.changes)
 	mirrorOnAll(hosts[1:], c, noDebounce+", check: [/bin/true]")
-	r["check"] = c.median(1, n.changes/5)
+	r["check"] = c.median(pidsOf(to), n.changes/5)
 	mirrorOnAll(hosts[1:], c, noDebounce+", swap: directory")
-	r["swap"] = c.median(1, n.changes/5)
+	r["swap"] = c.median(pidsOf(to), n.changes/5)
 	return nil
 }
 
@@ -168,21 +175,19 @@ func agentsTemplate(dir string, n sizes, r results) error {
 	c := newChanger(dir, func(word string) error { return from.Put("/m/"+hot, word) })
 	loadBelowM(from, addresses(n.values))
 	check(wait(func() error { return process.Equal(hosts...) }))
-	source, own, service := filepath.Join(dir, "list.tmpl"), filepath.Join(dir, "own"), filepath.Join(dir, "service")
-	check(os.WriteFile(source, []byte(listTemplate), 0o600))
+	own, service := filepath.Join(dir, "own"), filepath.Join(dir, "service")
 	check(os.Mkdir(own, 0o755))
 	check(os.Mkdir(service, 0o755))
 
-	reconfigure(to, fmt.Sprintf("templates: [{source: %q, destination: %q, on_change: [/bin/sh, -c, %q], %s}]\n",
-		source, filepath.Join(own, hot), c.command(own), noDebounce))
+	reconfigure(to, templateOfM(c, own, noDebounce))
 	to.Must("reload")
-	r["template"] = c.median(1, n.changes/2)
+	r["template"] = c.median(pidsOf(to), n.changes/2)
 	checkList(own, n.values)
 
 	reconfigure(to, "templates: []\n")
 	to.Must("reload")
-	to.Background("render", source, filepath.Join(service, hot), "--follow", "--on-change", c.command(service), "--debounce", "1ms:1ms")
-	r["render"] = c.median(1, n.changes/2)
+	render, _ := to.Background("render", listSource(own), filepath.Join(service, hot), "--follow", "--on-change", c.command(service), "--debounce", "1ms:1ms")
+	r["render"] = c.median([]int{render.Process.Pid}, n.changes/2)
 	checkList(service, n.values)
 	return nil
 }

@@ -49,10 +49,13 @@ func manyFiles(count int) map[string]string {
 func addresses(count int) map[string]string {
 	values := map[string]string{}
 	for i := range count {
-		values[fmt.Sprintf("k%05d", i)] = fmt.Sprintf("10.0.%d.%d:8080", i/250, i%250)
+		values[addressName(i)] = address(i)
 	}
 	return values
 }
+
+func addressName(i int) string { return fmt.Sprintf("k%05d", i) }
+func address(i int) string     { return fmt.Sprintf("10.0.%d.%d:8080", i/250, i%250) }
 
 // changer changes the hot value, and learns from the commands of the hosts when they have seen that. All systems run the same
 // command, which writes the first word of the file to a pipe.
@@ -114,22 +117,44 @@ func (c *changer) await(hosts int) (last time.Time) {
 	return last
 }
 
-// median returns the milliseconds from the call of a put until all hosts have run their command. A first change does not count: it
-// waits for hosts that are still starting.
-func (c *changer) median(hosts, changes int) float64 {
+// median returns the milliseconds from the call of a put until the hosts with these processes have run their commands.
+func (c *changer) median(pids []int, changes int) float64 {
+	took, _ := c.measure(pids, changes)
+	return took
+}
+
+// measure is median, and also returns the milliseconds of processor time of a host for a change, without its command. A first change does
+// not count: it waits for hosts that are still starting.
+func (c *changer) measure(pids []int, changes int) (median, processor float64) {
 	c.prepare()
 	c.write()
-	c.await(hosts)
+	c.await(len(pids))
+	awaitQuiet(pids)
 	flushDisk(filepath.Dir(c.pipe))
+	before, _ := scheduled(pids)
 	var took []time.Duration
 	for range max(changes, 1) {
 		c.prepare()
 		time.Sleep(changeGap)
 		began := time.Now()
 		c.write()
-		took = append(took, c.await(hosts).Sub(began))
+		took = append(took, c.await(len(pids)).Sub(began))
 	}
-	return medianMilliseconds(took)
+	after, _ := scheduled(pids)
+	return medianMilliseconds(took), milliseconds(after-before) / float64(len(took)*len(pids))
+}
+
+// awaitQuiet waits until processes have ended their earlier work, such as connecting to each other, but at most five seconds.
+func awaitQuiet(pids []int) {
+	const look, busyShare = 200 * time.Millisecond, 40 // a process that runs for more than one part in so many is busy
+	for range 25 {
+		before, _ := scheduled(pids)
+		time.Sleep(look)
+		after, _ := scheduled(pids)
+		if after-before < look*time.Duration(len(pids))/busyShare {
+			return
+		}
+	}
 }
 
 func medianMilliseconds(took []time.Duration) float64 {

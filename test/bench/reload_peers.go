@@ -26,10 +26,12 @@ var peers = []peerSystem{{"etcd", etcdServers}, {"Consul", consulServers}, {noSt
 
 // servers are those of a peer that runs.
 type servers struct {
-	urls   []string // for watchers
-	pids   []int
-	put    func(name, value string) error // below /m
-	inputs []io.Writer                    // of the watchers
+	urls []string // for watchers
+	pids []int
+	put  func(name, value string) error // below /m
+
+	inputs   []io.Writer // of the watchers
+	watchers []int       // their processes
 }
 
 func etcdServers(dir string) (*servers, error) {
@@ -81,6 +83,7 @@ func (p peerSystem) addHost(s *servers, dir string, c *changer, list bool) strin
 	check(err)
 	s.inputs = append(s.inputs, input)
 	startProcess(cmd)
+	s.watchers = append(s.watchers, cmd.Process.Pid)
 	return dir
 }
 
@@ -93,14 +96,11 @@ func (p peerSystem) oneValue(dir string, n sizes, r results) error {
 	for range n.few {
 		p.addHost(s, dir, c, false)
 	}
-	r[p.name+" few"] = c.median(n.few, n.changes)
-	if len(s.pids) > 0 {
-		r[p.name+" rest"], r[p.name+" wakes"] = atRest(s.pids, n.rest)
-	}
+	r[p.name+" few"], r[p.name+" few processor"] = c.measure(s.watchers, n.changes)
 	for range n.many - n.few {
 		p.addHost(s, dir, c, false)
 	}
-	r[p.name+" many"] = c.median(n.many, n.changes)
+	r[p.name+" many"] = c.median(s.watchers, n.changes)
 	return nil
 }
 
@@ -120,7 +120,7 @@ func (p peerSystem) template(dir string, n sizes, r results) error {
 	}
 	c := newChanger(dir, func(word string) error { return s.put(hot, word) })
 	files := p.addHost(s, dir, c, true)
-	r[p.name+" template"] = c.median(1, n.changes/2)
+	r[p.name+" template"] = c.median(s.watchers, n.changes/2)
 	checkList(files, n.values)
 	return nil
 }

@@ -10,28 +10,25 @@ import (
 // storeSizes are the numbers of values for which the page says what a host needs.
 var storeSizes = []int{0, 100_000, 1_000_000}
 
-// sizingJobs measure what operators need to choose their hosts.
-func sizingJobs() []job {
+// sizingStages measure what operators need to choose their hosts.
+func sizingStages() []stage {
 	const milli = 1000
-	jobs := []job{
-		single("disk syncs", 1, 1, rawSync),
-		single("puts of 1, syncagent", 0.3, 1, apiRate(1, 1)),
-		single("puts of 1, etcd", 0.3, 1, etcdRate(3, 1)),
-		single("puts of 64, syncagent", 0.5, 1, apiRate(64, 1)),
-		single("puts of 64, etcd", 0.5, 1, etcdRate(3, 64)),
-		single("put to watch, syncagent", 0.5, milli, apiLatency),
-		single("put to watch, etcd", 0.5, milli, etcdLatency(3)),
-		single("reads", 1, 1, readAPI(rawGet)),
-		single("put to 20 agents", 0.5, milli, propagate(20, 20)),
-		single("first sync of 200 MB", 1, 1, catchUpValues(4<<10, 1000)),
-		{"members by TCP", 3 * time.Minute, crowded},
-		{"past hosts", 2 * time.Minute, pastHosts},
-		{"remote readers", 2 * time.Minute, remoteReaders},
+	return []stage{
+		{[]job{single("puts of 1, syncagent", 0.15, 1, apiRate(1, 1)), single("puts of 1, etcd", 0.15, 1, etcdRate(3, 1))}, inTurns},
+		{[]job{single("puts of 64, syncagent", 0.2, 1, apiRate(64, 1)), single("puts of 64, etcd", 0.2, 1, etcdRate(3, 64))}, inTurns},
+		{[]job{single("put to watch, syncagent", 0.15, milli, apiLatency), single("put to watch, etcd", 0.15, milli, etcdLatency(3))}, inTurns},
+		{[]job{
+			single("disk syncs", 1, 1, rawSync),
+			single("reads", 0.5, 1, readAPI(rawGet)),
+			single("put to 20 agents", 0.3, milli, propagate(20, 20)),
+			single("first sync of 200 MB", 1, 1, catchUpValues(4<<10, 1000)),
+			{"members by TCP", 3 * time.Minute, crowded},
+			{"past hosts", 2 * time.Minute, pastHosts},
+			{"remote readers", 2 * time.Minute, remoteReaders},
+		}, once},
+		// The mirror is filled while the stores are, which nobody times, and then only waits.
+		{[]job{{"stores", 6 * time.Minute, stores}, {"mirror at rest", 4 * time.Minute, mirrorAtRest}}, together},
 	}
-	for _, values := range storeSizes {
-		jobs = append(jobs, job{fmt.Sprint("store of ", values), 4 * time.Minute, storeOf(values)})
-	}
-	return jobs
 }
 
 // single makes a job of a figure. It does a share of the figure's work, and multiplies the value by a factor for the page's unit.
@@ -49,16 +46,20 @@ func single(name string, share, factor float64, measure func(string) (float64, s
 // settle waits until an agent has given back the memory that its last work needed.
 func settle() { time.Sleep(time.Duration(25 * min(*scale, 1) * float64(time.Second))) }
 
-// storeOf measures a host that has imported so many values, and a new host that fetches them.
-func storeOf(values int) func(string, sizes, results) error {
-	return func(_ string, _ sizes, r results) error {
+// stores measures hosts that have imported storeSizes values, and a new host for each that fetches them.
+func stores(_ string, _ sizes, r results) error {
+	var pairs [][]*process.Host
+	for _, values := range storeSizes {
 		hosts := processes(2)
-		old, late := hosts[0], hosts[1]
-		late.Kill()
+		hosts[1].Kill()
 		if values > 0 {
-			check(importKeys(old, scaled(values)))
+			check(importKeys(hosts[0], scaled(values)))
 		}
-		settle()
+		pairs = append(pairs, hosts)
+	}
+	settle()
+	for i, values := range storeSizes {
+		old, late := pairs[i][0], pairs[i][1]
 		r[fmt.Sprint("memory ", values)] = memoryOf(old, "VmRSS")
 		disk, err := diskUse(old.Data())
 		check(err)
@@ -75,6 +76,7 @@ func storeOf(values int) func(string, sizes, results) error {
 		began = time.Now()
 		old.Start()
 		r[fmt.Sprint("start ", values)] = time.Since(began).Seconds()
-		return nil
+		old.Kill()
 	}
+	return nil
 }

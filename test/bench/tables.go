@@ -30,26 +30,37 @@ func (r results) tables(n sizes) string {
 	files, values := commas(n.files), commas(n.values)
 
 	table("From a change to a reloaded service", "work", "syncagent", "etcd", "Consul", "no network")
-	row(fmt.Sprintf("one value of 2 KB to %d hosts, a put that somebody waits for", n.few), ms("awaited"), ms("etcd few"), ms("Consul few"), ms(noStore+" few"))
+	row(fmt.Sprintf("one value of 2 KB to %d hosts, a put that somebody waits for", n.few), ms("awaited"), "", "", "")
 	row("the same as an import", ms("import"), "", "", "")
 	row("the same, a put that nobody waits for", ms("default"), "", "", "")
-	row("the same with `debounce` 1 ms, as in all rows below", ms("few"), "", "", "")
-	row(fmt.Sprintf("the same to %d hosts", n.many), ms("many"), ms("etcd many"), ms("Consul many"), ms(noStore+" many"))
+	row("the same with `debounce` 1 ms, as in all rows below", ms("few"), ms("etcd few"), ms("Consul few"), ms(noStore+" few"))
+	row("processor time of a host for it, without the command",
+		ms("few processor"), ms("etcd few processor"), ms("Consul few processor"), ms(noStore+" few processor"))
+	row(fmt.Sprintf("one value to %d hosts", n.many), ms("many"), ms("etcd many"), ms("Consul many"), ms(noStore+" many"))
 	row("one of "+files+" files", ms("plain"), "", "", "")
 	row("the same with `check` (no network: a hard link for each file)", ms("check"), "", "", ms("links"))
 	row("the same with `swap: directory`", ms("swap"), "", "", "")
 	row("a template over "+values+" values", ms("template"), ms("etcd template"), ms("Consul template"), "")
 	row("the same as a service", ms("render"), "", "", "")
-	row(files+" files to a new host (no network: synced one by one)", ms("fill"), "", "", ms("local fill"))
+	row(files+" files to a new host (no network: eight synced at a time)", ms("fill"), "", "", ms("local fill"))
 	row("processor time of an import beside "+commas(scaled(2000))+" watches of other paths, against one", r.show("times", "watches"), "", "", "")
-	row("at rest: processor time a second, of one agent or server", ms("rest"), ms("etcd rest"), ms("Consul rest"), "")
-	row("at rest: wake-ups a second", r.show("", "wakes"), r.show("", "etcd wakes"), r.show("", "Consul wakes"), "")
 
 	table("Writes and reads", "three agents or servers, one client", "syncagent", "etcd")
 	row("durable puts a second, 1 caller", r.show("", "puts of 1, syncagent"), r.show("", "puts of 1, etcd"))
 	row(putsRow, r.show("", "puts of 64, syncagent"), r.show("", "puts of 64, etcd"))
 	row(watchRow, ms("put to watch, syncagent"), ms("put to watch, etcd"))
 	row("reads a second from one agent, 16 callers", r.show("", "reads"), "")
+
+	table("What work costs", "one agent or server", "syncagent", "etcd", "Consul")
+	row("a put of 100 bytes, to disk", r.show("KB", "put bytes, syncagent"), r.show("KB", "put bytes, etcd"), "")
+	for _, count := range backendCounts {
+		work := fmt.Sprintf("%d renewals a second from another host, a template over %s backends", renewalRate, commas(scaled(count)))
+		row(work+": share of a core", r.show("%", fmt.Sprint("renewals processor ", count)), "", "")
+		row("the same, to disk", r.show("GB a day", fmt.Sprint("renewals disk ", count)), "", "")
+	}
+	row("a mirror of "+files+" files at rest, to disk", r.show("bytes a second", "mirror rest disk"), "", "")
+	row("at rest: processor time a second", ms("rest"), ms("etcd rest"), ms("Consul rest"))
+	row("at rest: wake-ups a second", r.show("", "wakes"), r.show("", "etcd wakes"), r.show("", "Consul wakes"))
 
 	table("What a host needs", "store", "memory at rest", "disk", "start after kill -9", "first sync of a new host", "its peak memory")
 	for _, size := range storeSizes {
@@ -78,6 +89,8 @@ func (r results) show(unit, name string) string {
 	}
 	var number string
 	switch {
+	case v == 0:
+		number = "0"
 	case v < 0.995:
 		number = fmt.Sprintf("%.2f", v)
 	case v < 9.95:

@@ -14,6 +14,7 @@ import (
 	"text/template"
 
 	"connectrpc.com/connect"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
@@ -65,25 +66,18 @@ func watcher(system, url, dir, command string, list bool) error {
 	}
 }
 
-// placeFiles writes, syncs and renames files one by one, and then syncs their directories.
+// placeFiles writes, syncs and renames files, eight at a time, and then syncs their directories.
 func placeFiles(root string, files map[string]string) error {
+	var placing errgroup.Group
+	placing.SetLimit(8)
 	dirs := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		path := filepath.Join(root, name)
-		if dir := filepath.Dir(path); !dirs[dir] {
-			dirs[dir] = true
-			if err := os.MkdirAll(dir, 0o755); err != nil {
-				return err
-			}
-		}
-		f, err := os.Create(path + ".new")
-		if err != nil {
-			return err
-		}
-		_, err = f.WriteString(files[name])
-		if err := errors.Join(err, f.Sync(), f.Close(), os.Rename(f.Name(), path)); err != nil {
-			return err
-		}
+		dirs[filepath.Dir(path)] = true
+		placing.Go(func() error { return placeFile(path, files[name]) })
+	}
+	if err := placing.Wait(); err != nil {
+		return err
 	}
 	for dir := range dirs {
 		f, err := os.Open(dir)
@@ -95,6 +89,18 @@ func placeFiles(root string, files map[string]string) error {
 		}
 	}
 	return nil
+}
+
+func placeFile(path, content string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	f, err := os.Create(path + ".new")
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(content)
+	return errors.Join(err, f.Sync(), f.Close(), os.Rename(f.Name(), path))
 }
 
 // followEtcd calls fn with the values below /m, and then with those that change. It reads them first, and watches from there.
