@@ -20,8 +20,11 @@ import (
 
 const (
 	maxPlaces = 8 // IP addresses of a name that one attempt asks
-	// knockFor allows two round trips over a satellite, and ends before QUIC sends its first packets for the fourth time.
-	knockFor = 1300 * time.Millisecond
+
+	// QUIC repeats its first 2.6 KB after 0.2, 0.6 and 1.4 seconds. A knock ends before one of these.
+	knockBriefly = 550 * time.Millisecond
+	knockLonger  = 1300 * time.Millisecond // two round trips over a satellite
+	briefKnocks  = 3                       // in an outage; later ones are rare enough to take longer
 
 	leaveBurst = 4 // see mayLeaveQUIC
 	leaveEvery = time.Minute
@@ -49,17 +52,21 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 		return r
 	}
 	r.err = d.connectOnlyAt(ctx, r.id, byTCP)
-	if r.err != nil && a.ways == tcpAndKnock && len(byQUIC) > 0 && d.knock(ctx, r.id, byQUIC[a.knocks%len(byQUIC)]) {
+	if r.err != nil && a.ways == tcpAndKnock && len(byQUIC) > 0 && d.knock(ctx, r.id, byQUIC, a.knocks) {
 		r.err = nil
 	}
 	return r
 }
 
-// knock reports whether a peer connects at once at an address.
-func (d *Dialer) knock(ctx context.Context, id peer.ID, at ma.Multiaddr) bool {
-	ctx, cancel := context.WithTimeout(ctx, knockFor)
+// knock reports whether a peer connects at once. The number of the knock chooses one of its addresses.
+func (d *Dialer) knock(ctx context.Context, id peer.ID, addrs []ma.Multiaddr, number int) bool {
+	patience := knockBriefly
+	if number > briefKnocks {
+		patience = knockLonger
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return d.connectOnlyAt(ctx, id, []ma.Multiaddr{at}) == nil
+	return d.connectOnlyAt(ctx, id, []ma.Multiaddr{addrs[number%len(addrs)]}) == nil
 }
 
 // connectOnlyAt is Connect without the other addresses that the library still knows.
