@@ -32,8 +32,9 @@ const (
 	paceMost  = 500
 )
 
-// busyWithin is the time between two own messages below which an agent counts as busy.
-const busyWithin = 20 * time.Millisecond
+// busyWithin is the time between two blocks, of any agent, below which the network counts as busy. Members then send their digests
+// all the time, and soon notice a message that they have missed.
+const busyWithin = hintEvery
 
 // Large entries must reach a slow host once. Gossip would bring them from several neighbours, and during a long push the host would
 // ask for them, too. So they stay off the topic, and are pushed only over a line that has just proved fast. Other hosts fetch them.
@@ -76,9 +77,9 @@ func newBroadcaster(n *Node) *broadcaster {
 	return &broadcaster{n: n, outbox: mailbox.New[record.Outgoing](maxOutbox, maxOutboxBytes), seen: dedup.New()}
 }
 
-// needsForwarding reports whether members should forward an own message that follows the last one after so long. A busy agent that
-// is connected to all members does without: the copies would at least double the work of gossip. For a quiet agent they cost
-// little, and bridge a connection that has just died.
+// needsForwarding reports whether members should forward an own message that follows the last block after so long. In a busy
+// network, an agent that is connected to all members does without: the copies would at least double the work of gossip. In a quiet one
+// they cost little, and bridge a connection that has just died.
 func (br *broadcaster) needsForwarding(rights record.Rights, sinceLast time.Duration) bool {
 	return sinceLast >= busyWithin || len(br.n.members()) < len(rights.Members())-1
 }
@@ -110,8 +111,8 @@ func (n *Node) Publish(o record.Outgoing) {
 func (br *broadcaster) run(ctx context.Context, topic *pubsub.Topic) {
 	sent := rate.NewLimiter(paceMost, paceBurst)
 	var serial uint64
-	var last time.Time // of the message before
 	for br.outbox.Ready.Wait(ctx) {
+		quiet := br.n.syncer.quietFor()
 		br.n.syncer.noteBlocks()
 		queue := br.outbox.Take()
 		rights := br.n.replica.Rights()
@@ -131,10 +132,10 @@ func (br *broadcaster) run(ctx context.Context, topic *pubsub.Topic) {
 			if sent.Wait(ctx) != nil {
 				return
 			}
-			if !br.needsForwarding(rights, time.Since(last)) {
+			if !br.needsForwarding(rights, quiet) {
 				copy(message, codec.SentToAll)
 			}
-			last = time.Now()
+			quiet = 0
 			if err := topic.Publish(ctx, message); err != nil && !errors.Is(err, ctx.Err()) {
 				br.n.log.Debug("blocks not published", "err", err)
 			}

@@ -63,6 +63,8 @@ func (p *SyncPool) Sync(path string, f File) {
 	case p.first != nil && sameDevice(p.first, f):
 		p.joined = append(p.joined, path)
 		p.note(f.Close(), path)
+	case p.files == 1: // to wake another thread would cost more than the call
+		p.note(errors.Join(f.Sync(), f.Close()), path)
 	default:
 		p.single.Go(func() error {
 			p.note(errors.Join(f.Sync(), f.Close()), path)
