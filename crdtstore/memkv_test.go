@@ -87,6 +87,8 @@ func applyRows(t *btree.BTreeG[memRow], r map[string][]byte) {
 	}
 }
 
+func (m *memKV) Size() int64 { return 0 }
+
 func (m *memKV) Reclaim(context.Context) error { return nil }
 
 // Room is what the test sets, or all that is wanted.

@@ -218,6 +218,14 @@ func (db *DB) Verify(ctx context.Context) error { return db.guard.verify(ctx) }
 // Damaged returns a channel that is closed when a read, a merge or Verify has found a damaged table. Verify returns the error.
 func (db *DB) Damaged() <-chan struct{} { return db.guard.damaged }
 
+// Size returns the bytes of all tables.
+func (db *DB) Size() (bytes int64) {
+	for _, level := range db.badger.Levels() {
+		bytes += level.Size
+	}
+	return bytes
+}
+
 // Reclaim merges all tables, so that the space of deleted rows goes back to the file system. It takes as long as writing the
 // rest anew. badger cannot break off a merge: if ctx ends first, Reclaim returns and the merge continues; Close waits for it.
 func (db *DB) Reclaim(ctx context.Context) error {

@@ -66,8 +66,9 @@ type Compactor struct {
 	doubt   func() string           // compares the clocks, and says why this agent's is in doubt
 	last    atomic.Pointer[History] // of the own chains
 
-	compacting sync.Mutex
-	swept      map[chain.ID]uint64 // the last replaced block of chains of which no such block is here; compacting guards it
+	compacting  sync.Mutex          // guards the next two
+	swept       map[chain.ID]uint64 // the last replaced block of chains of which no such block is here
+	unreclaimed int64               // bytes of blocks that were dropped since space was last given back
 
 	counting sync.Mutex // guards progress
 	progress Progress
@@ -121,12 +122,17 @@ func (c *Compactor) Compact(ctx context.Context, now bool) (dropped int64, err e
 	if err != nil {
 		return dropped, err
 	}
-	if dropped > historyKept/4 || now && dropped > 0 {
+	c.unreclaimed += dropped
+	if worthReclaiming(c.unreclaimed, c.loop.DB.Size()) || now && c.unreclaimed > 0 {
 		c.begin(Progress{Doing: "freeing disk space"})
-		err = c.loop.DB.Reclaim(ctx)
+		c.unreclaimed, err = 0, c.loop.DB.Reclaim(ctx)
 	}
 	return dropped, cmp.Or(err, stays)
 }
+
+// worthReclaiming reports whether the space of dropped blocks pays for writing a store of this size anew. Their rows take about twice
+// their bytes.
+func worthReclaiming(dropped, size int64) bool { return dropped > max(historyKept/4, size/8) }
 
 // replace replaces the own chains, if that frees enough or, with now set, anything.
 func (c *Compactor) replace(ctx context.Context, do Run, now bool) error {
