@@ -74,12 +74,11 @@ func (sy *syncer) digestNote(ask bool) codec.DigestNote {
 	return codec.DigestNote{Ask: ask, Serial: sy.n.replica.Rights().Serial(), Digest: sy.n.replica.BlockDigest()}
 }
 
-// noteDigest takes what a peer says it holds, and requests a sync if that differs from ours. Ask reports that the peer wants to know
-// what we hold.
-func (sy *syncer) noteDigest(s *session, payload []byte) (ask bool, err error) {
+// noteDigest takes what a peer says it holds, and requests a sync if that differs from ours.
+func (sy *syncer) noteDigest(s *session, payload []byte) (codec.DigestNote, error) {
 	d, err := codec.ParseDigestNote(payload)
 	if err != nil {
-		return false, err
+		return d, err
 	}
 	lacksNothing := sy.holdsAllOf(d.Digest)
 	serial := sy.n.replica.Rights().Serial()
@@ -100,7 +99,7 @@ func (sy *syncer) noteDigest(s *session, payload []byte) (ask bool, err error) {
 	if d.Serial > serial {
 		s.policySignal.Notify()
 	}
-	return d.Ask, nil
+	return d, nil
 }
 
 // requestSync makes a sync with the peer due. The caller holds the session's lock.
@@ -138,7 +137,11 @@ func (sy *syncer) run(ctx context.Context) {
 		running.Go(func() {
 			defer sy.wake.Notify()
 			defer t.End()
+			began := sy.n.replica.AgentTime()
 			r, err := sy.sync(ctx, s, t, gaps)
+			if err == nil && gaps == nil {
+				s.noteHeard(began)
+			}
 			if ctx.Err() == nil {
 				sy.noteSync(s, r, err)
 			}
