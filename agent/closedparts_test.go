@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -207,4 +208,39 @@ func TestReloadWarnsOfTriggersThatDoNotRun(t *testing.T) {
 	if w := r.Msg.GetWarnings(); len(w) != 1 || !strings.Contains(w[0], dir) {
 		t.Errorf("warnings %q", w)
 	}
+}
+
+func TestReloadLeavesTheCommandOfAnUnchangedMirrorAlone(t *testing.T) {
+	a, dir := newWritingAgent(t, "one", "two"), t.TempDir()
+	runs, proceed := filepath.Join(dir, "runs"), filepath.Join(dir, "proceed")
+	script := `echo stop >> "$0"; until [ -e "$1" ]; do sleep 0.02; done; echo start >> "$0"`
+	a.config.Mirrors[0].OnChange = []string{"/bin/sh", "-c", script, runs, proceed}
+	next := a.config
+	a.config.Mirrors = a.config.Mirrors[:1]
+	a.start()
+	a.agent.Options().Load = func() (agent.Config, error) { return next, nil }
+	await := func(what, file, want string) {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+			got, _ := os.ReadFile(file)
+			if string(got) == want {
+				return
+			}
+			if time.Now().After(end) || len(got) > len(want) {
+				t.Fatalf("%s: got %q, want %q", what, got, want)
+			}
+		}
+	}
+	for _, path := range []string{"/one/conf", "/two/conf"} {
+		if _, err := a.client.Client().Put(t.Context(), path, []byte("1")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	await("the command begins", runs, "stop\n")
+	a.agent.ReloadFile()
+	await("the new mirror runs", filepath.Join(next.Mirrors[1].Dir, "conf"), "1")
+	if err := os.WriteFile(proceed, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	await("the command ends", runs, "stop\nstart\n")
 }

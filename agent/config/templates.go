@@ -30,6 +30,8 @@ type TemplateConfig struct {
 	RightDelim string `yaml:"right_delimiter" example:"'>>'" flag:"<TEXT> that ends an action"`
 	// default: that of an existing file, else 0644; stricter if a value or the template is
 	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"<MODE> of FILE (default: unchanged, or 0644 for a new one; stricter if a value or the template is)"`
+	// renewed values leave lists at their expiry even if this host hears nobody
+	StrictExpiry bool `yaml:"strict_expiry" example:"true" flag:"drop renewed values from lists at their expiry, even if this host is cut off"`
 	// this and the following as for mirrors
 	Owner string `yaml:"owner" example:"haproxy" flag:"<USER> who owns FILE (default: unchanged)"`
 	Group string `yaml:"group" example:"haproxy" flag:"<GROUP> of FILE (default: unchanged)"`

@@ -183,6 +183,9 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 		} else {
 			r.Removals = int64(one.Mirror.Confirm())
 		}
+		if one.template != nil {
+			r.Removals += int64(one.template.Release())
+		}
 	case c.GetStartAnew() != nil:
 		r.StartAnew, err = one.startOver(ctx, c.GetStartAnew().GetDryRun())
 	}

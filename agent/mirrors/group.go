@@ -1,13 +1,11 @@
 package mirrors
 
 import (
-	"context"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
-
-	"golang.org/x/sync/errgroup"
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
@@ -17,18 +15,37 @@ import (
 	"syncagent/sync/trigger"
 )
 
-// group are the mirrors and templates of one configuration. They start and end together.
-type group struct {
-	list     []*Mirror
-	settings groupSettings
+// group are the mirrors and templates of one configuration.
+type group struct{ list []*Mirror }
+
+// recipe is all that a mirror of the configuration is made of, beside settings that need a restart of the agent.
+type recipe struct {
+	mirror   *config.MirrorConfig
+	template *config.TemplateConfig
+	target   string
+	exclude  []string
+	triggers []trigger.Spec
+	lacks    string
 }
 
-// groupSettings is what a group is made of, beside settings that need a restart of the agent.
-type groupSettings struct {
-	mirrors   []config.MirrorConfig
-	templates []config.TemplateConfig
-	triggers  []config.TriggerConfig
-	files     map[string][]trigger.Spec // by triggers_dir
+func (one *Mirror) recipe() recipe {
+	r := one.madeOf
+	r.target, r.lacks = one.target, one.lacks()
+	return r
+}
+
+// keepUnchanged replaces each mirror by the one of an earlier group that is made of the same, so that this one runs on.
+func (g *group) keepUnchanged(earlier *group) {
+	byTitle := make(map[string]*Mirror, len(earlier.list))
+	for _, one := range earlier.list {
+		byTitle[one.title] = one
+	}
+	for i, one := range g.list {
+		if old := byTitle[one.title]; old != nil && reflect.DeepEqual(old.recipe(), one.recipe()) {
+			g.list[i] = old
+			delete(byTitle, one.title)
+		}
+	}
 }
 
 // build makes the mirrors of a configuration, and touches nothing. If this host lacks something that one of them needs, only that one
@@ -37,13 +54,12 @@ func (s *Set) build(c *config.Config) (*group, error) {
 	files, hung := s.disk.survey(c)
 	answering := *c
 	answering.Templates = slices.DeleteFunc(slices.Clone(c.Templates), func(t config.TemplateConfig) bool { return hung[t.Destination] })
-	g := &group{settings: groupSettings{c.Mirrors, c.Templates, c.Triggers, map[string][]trigger.Spec{}}}
+	g := &group{}
 	roots, taken := []string{}, c.OwnFiles()
-	for dir, read := range files {
+	for dir := range files {
 		if !hung[dir] {
 			taken = append(taken, dir)
 		}
-		g.settings.files[dir] = read.specs
 	}
 	var configured []trigger.Spec
 	for i := range c.Triggers {
@@ -53,11 +69,10 @@ func (s *Set) build(c *config.Config) (*group, error) {
 		}
 		configured = append(configured, spec)
 	}
-	round := trigger.NewRound()
 	var ofRoots []*Mirror
 	for i := range c.Mirrors {
 		mc := &c.Mirrors[i]
-		setup := s.setup(c, round, "mirror", mc.Title())
+		setup := s.setup(c, "mirror", mc.Title())
 		setup.Exclude = answering.RenderedBelow(mc.Dir)
 		setup.Triggers = slices.Concat(overlapping(mc.Prefix, configured), files[mc.TriggersDir].specs)
 		if err := files[mc.TriggersDir].err; err != nil {
@@ -67,6 +82,7 @@ func (s *Set) build(c *config.Config) (*group, error) {
 		if err != nil {
 			return nil, badConfig("mirrors", i, err)
 		}
+		one.madeOf = recipe{mirror: mc, exclude: setup.Exclude, triggers: setup.Triggers}
 		one.hung = hangsBelow(mc.Dir, hung) // it would not know which files a template there renders
 		if !one.hung {
 			roots, ofRoots = append(roots, mc.Dir), append(ofRoots, one)
@@ -81,10 +97,11 @@ func (s *Set) build(c *config.Config) (*group, error) {
 	}
 	for i := range c.Templates {
 		tc := &c.Templates[i]
-		one, err := s.newTemplate(tc, c, s.setup(c, round, "template", tc.Title()), hung[tc.Destination])
+		one, err := s.newTemplate(tc, c, s.setup(c, "template", tc.Title()), hung[tc.Destination])
 		if err != nil {
 			return nil, badConfig("templates", i, err)
 		}
+		one.madeOf = recipe{template: tc}
 		g.list = append(g.list, one)
 	}
 	return g, nil
@@ -94,8 +111,8 @@ func badConfig(list string, i int, err error) error {
 	return &api.Error{Code: api.CodeBadConfig, Message: fmt.Sprintf("%s[%d]: %v", list, i, err), Err: err}
 }
 
-func (s *Set) setup(c *config.Config, round *trigger.Round, kind, title string) Setup {
-	return Setup{StateDir: filepath.Join(c.DataDir, "mirrors"), Host: c.AgentName(), Round: round, Log: s.o.Log.With(kind, title), poll: s.o.Poll}
+func (s *Set) setup(c *config.Config, kind, title string) Setup {
+	return Setup{StateDir: filepath.Join(c.DataDir, "mirrors"), Host: c.AgentName(), Round: s.round, Log: s.o.Log.With(kind, title), poll: s.o.Poll}
 }
 
 func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
@@ -154,33 +171,21 @@ func overlapping(prefix string, specs []trigger.Spec) (some []trigger.Spec) {
 	return some
 }
 
-// run keeps all files until ctx ends.
-func (g *group) run(ctx context.Context, prepare preparer, disk *paths) error {
-	all, ctx := errgroup.WithContext(ctx)
-	running := slices.DeleteFunc(slices.Clone(g.list), func(one *Mirror) bool { return !one.runs() })
-	for _, one := range running { // before the first one starts: no command may run before the files of all are in place
-		one.triggers.Changing(ctx)
-	}
-	for _, one := range running {
-		one.prepare = prepare
-		all.Go(func() error { return one.runUnlessHung(ctx, disk) })
-		if one.gate != nil {
-			all.Go(func() error { one.gate.run(ctx, one); return nil })
-		}
-	}
-	return all.Wait()
-}
-
 // missing returns what keeps mirrors closed or triggers from running; empty: nothing.
 func (g *group) missing() string {
 	var all strings.Builder
 	for _, one := range g.list {
-		all.WriteString(one.closed + one.triggerErr)
-		if one.hung {
-			all.WriteString(one.title + " hangs")
-		}
+		all.WriteString(one.lacks())
 	}
 	return all.String()
+}
+
+// lacks returns what keeps the mirror closed or its triggers from running; empty: nothing.
+func (one *Mirror) lacks() string {
+	if one.hung {
+		return one.closed + one.triggerErr + one.title + " hangs"
+	}
+	return one.closed + one.triggerErr
 }
 
 // newlyClosed returns an error if a mirror is closed for a reason that none had before.

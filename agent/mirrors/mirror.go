@@ -41,6 +41,7 @@ type Mirror struct {
 	prepare     preparer  // nil: it has no agent on this host
 	disk        stall.Probe[fileState]
 
+	madeOf recipe                // in the agent
 	target string                // its directory, or the file of its template
 	paths  atomic.Pointer[paths] // of the process; nil: it has not been started
 
@@ -98,6 +99,9 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 	}
 	one, o, err := build(tc.AsMirror(file), s, kind)
 	if err == nil {
+		if !s.Once && !tc.StrictExpiry {
+			source.Keep = one.keep
+		}
 		o.File, one.target = filepath.Base(file), file
 		one.mode, one.rendered, one.template = api.ModeTemplate, tc, template.NewSource(store, source)
 		one.Mirror, err = mirror.New(one.template, o)

@@ -18,7 +18,8 @@ import (
 )
 
 // Before a mirror reads the store it may need two things of its agent: that the store has caught up, and what other hosts run. A
-// mirror in the agent and a service ask by the same message, and Set.prepare answers both.
+// template also asks whether expired values may leave its lists. Mirrors in the agent and services ask by the same message, and
+// Set.prepare answers both.
 
 // preparer carries that message to the agent.
 type preparer func(context.Context, *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error)
@@ -90,11 +91,19 @@ func (s *Set) prepareService(ctx context.Context, r *apiv1.ReportMirrorRequest) 
 	if slices.ContainsFunc(r.GetPrepare().GetFill(), func(p string) bool { return p != "/" && record.CheckPath(p) != nil }) {
 		return nil, &api.Error{Code: api.CodeBadRequest, Message: "fill: want prefixes"}
 	}
+	if n := len(r.GetPrepare().GetMissing()); n > api.MaxKnown {
+		return nil, kv.BadRequest("missing: want at most %d, not %d", api.MaxKnown, n)
+	}
 	return s.prepare(ctx, r)
 }
 
-// prepare answers when the store has caught up, or after a second with CatchingUp. For a fill it asks other hosts first.
+// prepare answers when the store has caught up, or after a second with CatchingUp. For a fill it asks other hosts first. A
+// question about expired values is answered at once.
 func (s *Set) prepare(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
+	if missing := r.GetPrepare().GetMissing(); len(missing) > 0 {
+		kept, err := s.silence.keep(ctx, missing)
+		return &apiv1.ReportMirrorResponse{Kept: kept}, err
+	}
 	select {
 	case <-s.o.CatchUp.done:
 	case <-time.After(reportHeld):

@@ -14,7 +14,6 @@ import (
 	"context"
 	"log/slog"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -29,6 +28,7 @@ import (
 	"syncagent/internal/progress"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
+	"syncagent/sync/trigger"
 )
 
 const (
@@ -52,15 +52,20 @@ type Options struct {
 	Ask     func(ctx context.Context, peer record.PublicKey, question []byte) ([]byte, error) // nil: Report
 	Paused  func() bool                                                                       // reports whether all connections are closed on purpose; may be nil
 
+	Hearing Hearing // for templates; may be nil
+
 	Poll time.Duration // for simulations, whose clock inotify would stop: mirrors look for local changes so often instead
 }
 
 // Set has all mirrors of a host: those of the present configuration, which it runs, and those that report from processes of their own.
-// It replaces the first after a reload, and when the host has got something that some of them lacked. It implements fleet.Mirrors.
+// It replaces those of the first kind that a reload changes, or that lacked something which the host has got. It implements fleet.Mirrors.
 type Set struct {
 	o        Options
 	waves    *waves
 	services *services
+	silence  *silence
+	round    *trigger.Round
+	replaced pause.Signal // there is a next group
 	stateDir string
 	disk     paths
 	raised   alarmTexts // at the last look
@@ -70,7 +75,6 @@ type Set struct {
 
 	mu        sync.Mutex
 	now, next *group
-	stop      func() // ends now; nil: it does not run yet
 }
 
 // NewSet makes the mirrors of a configuration, which start with Run.
@@ -78,8 +82,9 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	if o.Ask == nil {
 		o.Ask = func(ctx context.Context, peer record.PublicKey, _ []byte) ([]byte, error) { return o.Report(ctx, peer) }
 	}
-	s := &Set{o: o, stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
+	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
 	s.waves = &waves{Options: o, memory: openWaveMemory(filepath.Join(c.DataDir, "waves.json"), o.Log)}
+	s.silence = newSilence(o, filepath.Join(c.DataDir, "contacts.json"))
 	var err error
 	s.services, err = newServices(s.waves, filepath.Join(c.DataDir, "services.json"), o.Log)
 	if err != nil {
@@ -90,9 +95,9 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	return s, err
 }
 
-// Replace makes the mirrors of another configuration. They start as soon as those that run have stopped; a command that this
-// interrupts runs again. On an error, for instance if the change would close a mirror, those that run stay. They also stay if
-// nothing that they are made of has changed: the settings, the files of triggers, and what the host lacks.
+// Replace makes the mirrors of another configuration. A mirror runs on if nothing that it is made of has changed: its settings, its
+// triggers, and what the host lacks. The others start as soon as those that they replace have stopped; a command that this interrupts
+// runs again. On an error, for instance if the change would close a mirror, all that run stay.
 func (s *Set) Replace(c *config.Config) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -100,7 +105,9 @@ func (s *Set) Replace(c *config.Config) error {
 	if err != nil {
 		return err
 	}
-	if last := s.last(); next.missing() == last.missing() && reflect.DeepEqual(next.settings, last.settings) {
+	last := s.last()
+	next.keepUnchanged(last)
+	if slices.Equal(next.list, last.list) {
 		s.config = c
 		return nil
 	}
@@ -125,15 +132,16 @@ func (s *Set) TriggerFaults() (faults []string) {
 	return faults
 }
 
-// Retry replaces the mirrors if the host has got something that they or their triggers lacked.
+// Retry replaces the mirrors for which the host has got something that they or their triggers lacked.
 func (s *Set) Retry() {
 	s.changing.Lock()
 	defer s.changing.Unlock()
-	before := s.current().missing()
-	if before == "" {
+	last := s.last()
+	if last.missing() == "" {
 		return
 	}
-	if next, err := s.build(s.config); err == nil && next.missing() != before {
+	if next, err := s.build(s.config); err == nil && next.missing() != last.missing() {
+		next.keepUnchanged(last)
 		s.schedule(s.config, next)
 	}
 }
@@ -143,9 +151,7 @@ func (s *Set) schedule(c *config.Config, next *group) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.next = next
-	if s.stop != nil {
-		s.stop()
-	}
+	s.replaced.Notify()
 }
 
 // last returns the mirrors that run, or those that are about to.
@@ -170,13 +176,14 @@ func (s *Set) titles() (titles []string) {
 
 // Run keeps the files until ctx ends or a mirror fails.
 func (s *Set) Run(ctx context.Context) error {
+	defer s.silence.contacts.save()
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return s.runGroups(ctx) })
 	all.Go(func() error { s.waves.run(ctx); return nil })
 	for _, look := range []struct {
 		every time.Duration
 		do    func()
-	}{{alarmInterval, s.updateAlarms}, {retryInterval, s.Retry}, {dropInterval, s.dropReplaced}} {
+	}{{alarmInterval, s.updateAlarms}, {alarmInterval, s.silence.tick}, {retryInterval, s.Retry}, {dropInterval, s.dropReplaced}} {
 		all.Go(func() error {
 			for pause.For(ctx, look.every) {
 				look.do()
@@ -189,22 +196,20 @@ func (s *Set) Run(ctx context.Context) error {
 
 // runGroups runs the present mirrors, and then the next ones.
 func (s *Set) runGroups(ctx context.Context) error {
-	for ctx.Err() == nil {
-		own, stop := context.WithCancel(ctx)
+	all, ctx := errgroup.WithContext(ctx)
+	r := runner{all: all, prepare: s.prepare, disk: &s.disk, running: map[*Mirror]run{}}
+	for more := true; more; more = s.replaced.Wait(ctx) {
+		g := s.last()
+		r.stopOthers(g)
 		s.mu.Lock()
-		s.now, s.next, s.stop = cmp.Or(s.next, s.now), nil, stop
-		now := s.now
+		s.now = g
+		if s.next == g {
+			s.next = nil
+		}
 		s.mu.Unlock()
-		err := now.run(own, s.prepare, &s.disk)
-		if err == nil {
-			<-own.Done() // none are configured
-		}
-		stop()
-		if err != nil {
-			return err
-		}
+		r.start(ctx, g)
 	}
-	return nil
+	return all.Wait()
 }
 
 // dropReplaced removes replaced files after a month. A mirror that is no longer configured cannot remove its own. It does not

@@ -94,7 +94,7 @@ func TestEverySettingReachesItsTemplate(t *testing.T) {
 			made := makeOfSettings(t, tc.AsMirror(tc.Destination), s)
 			made.template = templateOptions(tc, tc.Destination)
 			return made
-		}, nil)
+		}, map[string]string{"StrictExpiry": "NewTemplate"})
 	}
 }
 

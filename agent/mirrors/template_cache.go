@@ -91,9 +91,11 @@ func (c *valueCache) set(v template.Value) (changed bool) {
 	if old, ok := c.values[v.Path]; ok {
 		c.values[v.Path], changed = v, old != v
 	}
+	name := v
+	name.Text = ""
 	for prefix := range record.Prefixes(v.Path) {
 		changed = c.setIn(listing{prefix, true}, v) || changed
-		changed = c.setIn(listing{prefix, false}, template.Value{Path: v.Path, Version: v.Version, Mode: v.Mode}) || changed
+		changed = c.setIn(listing{prefix, false}, name) || changed
 	}
 	return changed
 }

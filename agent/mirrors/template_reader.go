@@ -99,7 +99,7 @@ func newReader(ctx context.Context, s Source) *reader {
 }
 
 func valueOf(f mirror.File, text []byte) template.Value {
-	return template.Value{Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text)}
+	return template.Value{Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text), Expires: !f.Expires.IsZero()}
 }
 
 // Get implements template.Reader.

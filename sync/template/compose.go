@@ -55,9 +55,9 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 	}
 	limited, cancel := context.WithTimeout(ctx, maxTime)
 	defer cancel()
-	next := &rendering{}
+	next, kept := &rendering{}, s.expiring.stillKept()
 	_, err = s.store.View(limited, func(now Reader) error {
-		next.Result, next.err = s.from(limited, earlierReader{limited, earlier, values, now})
+		next.Result, next.err = s.from(limited, earlierReader{limited, earlier, values, newKeepingReader(now, kept)})
 		return ctx.Err()
 	})
 	if err != nil {

@@ -200,6 +200,11 @@ func objectOf(versions map[string]record.Version) []byte {
 
 // remember writes the file anew.
 func remember(file string, versions map[string]record.Version) error {
+	return writePrivate(file, objectOf(versions))
+}
+
+// writePrivate replaces a file, which only this user may read.
+func writePrivate(file string, text []byte) error {
 	if err := safepath.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
@@ -207,7 +212,7 @@ func remember(file string, versions map[string]record.Version) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(atomicfile.WriteIn(dir, filepath.Base(file), objectOf(versions), 0o600), dir.Close())
+	return errors.Join(atomicfile.WriteIn(dir, filepath.Base(file), text, 0o600), dir.Close())
 }
 
 // rememberChanges appends to the file. The directory needs no sync: remember has made the name durable.

@@ -48,10 +48,17 @@ func (r *run) get(key string) (Value, bool, error) {
 // need reads a value without which there is nothing to render.
 func (r *run) need(key string) (Value, error) {
 	v, there, err := r.get(key)
-	if err == nil && !there {
-		r.addMissing(v.Path)
+	if err != nil || there {
+		return v, err
 	}
-	return v, err
+	if lists, ok := r.from.(*keepingReader); ok {
+		if kept, inList := lists.keptInList(v.Path); inList {
+			r.used.versions[v.Path] = kept.Version
+			return kept, r.take(kept)
+		}
+	}
+	r.addMissing(v.Path)
+	return v, nil
 }
 
 // addMissing records what is missing. The template continues, to name all of it.

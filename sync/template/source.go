@@ -52,6 +52,9 @@ type Options struct {
 	Mode uint16
 	// Memory is a file for what the last text was made of; empty: it is forgotten with the Source.
 	Memory string
+	// Keep is asked about values with a TTL that the last text has listed, and the store does not. It returns those that have expired and
+	// stay in the lists for now, see expired.go. If it is nil, none do.
+	Keep func(ctx context.Context, missing []Listed) ([]Kept, error)
 	// Once says that the caller renders now, and does not follow. So its files are complete, even if they are open or empty.
 	Once bool
 	// Log gets errors that do not stop a rendering; nil: they are not logged.
@@ -68,6 +71,8 @@ type Source struct {
 	tracks atomic.Bool // see TrackValues
 	work   stall.Timer // runs while Watch does, except while it waits for a change
 
+	expiring *expiring
+
 	mu       sync.Mutex
 	last     *rendering
 	composed *rendering // of earlier values, see Compose
@@ -81,7 +86,7 @@ func (s *Source) Path() string { return s.o.Path }
 // NewSource returns a Source.
 func NewSource(store Store, o Options) *Source {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	return &Source{store: store, o: o, last: &rendering{}, composed: &rendering{}}
+	return &Source{store: store, o: o, expiring: newExpiring(o.Memory), last: &rendering{}, composed: &rendering{}}
 }
 
 // rendering is the outcome of one Render.
@@ -94,15 +99,20 @@ type rendering struct {
 	file   mirror.File
 	at     time.Time // when it was finished
 	took   time.Duration
+
+	listed []listedValue // with a TTL, by path
+	added  []listedValue // those of them that have expired
 }
 
-// view renders one state of the store.
-func (s *Source) view(ctx context.Context) (*rendering, error) {
+// view renders one state of the store, with the candidates in place of listed values that it lacks.
+func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering, error) {
 	limited, cancel := context.WithTimeoutCause(ctx, maxTime, fmt.Errorf("it takes longer than %s", maxTime))
 	defer cancel()
 	next := &rendering{}
 	cursor, err := s.store.View(limited, func(r Reader) error {
-		next.Result, next.err = s.from(limited, r)
+		lists := newKeepingReader(r, candidates)
+		next.Result, next.err = s.from(limited, lists)
+		next.listed, next.added = lists.result()
 		return ctx.Err()
 	})
 	if err != nil {
@@ -116,12 +126,12 @@ func (s *Source) view(ctx context.Context) (*rendering, error) {
 func (s *Source) render(ctx context.Context) (*rendering, error) {
 	start := time.Now()
 	waits := !s.o.Once && !s.latest().Used.awaitsWriter() // once for each writer
-	next, err := s.view(ctx)
+	next, err := s.viewKeeping(ctx)
 	for end := start.Add(maxWriting); waits && err == nil && next.Used.awaitsWriter() && time.Now().Before(end); {
 		s.work.Step()
 		pause.For(ctx, max(writingPoll, time.Since(start)))
 		start = time.Now()
-		next, err = s.view(ctx)
+		next, err = s.viewKeeping(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -132,6 +142,9 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	}
 	if next.err == nil {
 		next.err = s.checkMissing(ctx, &next.Used)
+	}
+	if next.err == nil {
+		s.rememberListed(next)
 	}
 	next.file, next.at = s.fileOf(next), time.Now()
 	next.took = next.at.Sub(start)
@@ -348,6 +361,9 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 				}
 				used, uses := r.Used.Version(c.Path)
 				renewal := !c.Deleted && c.Version == used
+				if renewal {
+					s.expiring.noteRenewal(c.Path)
+				}
 				concerned = concerned || uses && !renewal
 				if concerned && !c.More {
 					last = c
@@ -360,9 +376,23 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 		return false, err
 	}
 	every := max(pollEvery, 20*r.took) // what cannot be rendered may take long to say so
+	askAfter := askKeepMin
+	var askKeep <-chan time.Time
+	if len(r.added) > 0 {
+		askKeep = time.After(askAfter)
+	}
 	for {
 		s.work.Allow(every)
 		select {
+		case <-s.expiring.released:
+			return false, nil
+		case <-askKeep:
+			gone, err := s.askKeep(ctx, r.added)
+			if err != nil || len(gone) > 0 {
+				return false, err
+			}
+			askAfter = min(2*askAfter, askKeepMax)
+			askKeep = time.After(askAfter)
 		case <-ctx.Done():
 			return false, ctx.Err()
 		case err := <-watch:

@@ -57,6 +57,7 @@ type Value struct {
 	Version record.Version
 	Mode    uint16 // permission bits; 0: none were given
 	Text    string
+	Expires bool // it has a TTL
 }
 
 // Reader reads one state of a store.

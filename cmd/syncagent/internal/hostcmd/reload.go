@@ -25,7 +25,7 @@ These settings take effect at once, also if only a file has changed that they na
   ` + strings.Join(cli.Wrap(strings.Join(config.Reloadable(), ", "), 90), "\n  ") + `
 
 The output names other changed settings, which need a restart, and the mirrors, triggers and local
-rules that were removed.
+rules that were removed. A mirror or template that has not changed runs on, and so does its command.
 
 If the new configuration has an error or another network, nothing changes, and an alarm stays
 until a reload succeeds.`,

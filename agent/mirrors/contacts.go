@@ -1,0 +1,153 @@
+package mirrors
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/atomicfile"
+)
+
+const (
+	// maxSpans is how many connections are remembered of one member. Beyond that, its oldest two count as one.
+	maxSpans = 16
+	// saveContactsEvery keeps a line that comes and goes from wearing the disk.
+	saveContactsEvery = 3 * time.Second
+)
+
+// contacts remembers when this host was in touch with which members, also over restarts, and when it last heard from each. All times
+// are agent time. It is safe for concurrent use.
+type contacts struct {
+	file string
+	log  *slog.Logger
+
+	mu      sync.Mutex
+	spans   map[record.PublicKey][]span // the oldest first; only the last one may be open
+	heard   map[record.PublicKey]time.Time
+	looked  time.Time // when note was last called
+	changed bool      // the file has other spans
+
+	savedAt time.Time // only save uses these
+	failing bool
+}
+
+// span is a time in which a member was connected. One that was open when the agent ended lasts until its next start, so renewals from
+// that time count as seen among the same members.
+type span struct {
+	From  time.Time `json:"from"`
+	Until time.Time `json:"until,omitzero"` // zero: it is open
+}
+
+func (s span) has(t time.Time) bool {
+	return !t.Before(s.From) && (s.Until.IsZero() || !t.After(s.Until))
+}
+
+// openContacts reads the file. What cannot be read is forgotten, and values of that time expire without a delay.
+func openContacts(file string, log *slog.Logger) *contacts {
+	c := &contacts{file: file, log: log, spans: map[record.PublicKey][]span{}, heard: map[record.PublicKey]time.Time{}}
+	var saved map[string][]span
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = json.Unmarshal(text, &saved)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("it is not known any more which members this host was in touch with", "file", file, "error", err)
+	}
+	for id, spans := range saved {
+		member, err := record.ParsePublicKey(id)
+		if err == nil && len(spans) > 0 {
+			c.spans[member] = spans
+		}
+	}
+	return c
+}
+
+// note takes the members that are connected now, with when they were heard. It forgets hosts that are no members any more.
+func (c *contacts) note(connected map[record.PublicKey]time.Time, isMember func(record.PublicKey) bool, now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.looked.IsZero() {
+		c.looked = now.Add(-alarmInterval)
+	}
+	for member, spans := range c.spans {
+		last := &spans[len(spans)-1]
+		_, there := connected[member]
+		switch {
+		case !isMember(member):
+			delete(c.spans, member)
+			delete(c.heard, member)
+			c.changed = true
+		case !there && last.Until.IsZero():
+			last.Until, c.changed = now, true
+		}
+	}
+	for member, heard := range connected {
+		if heard.After(c.heard[member]) {
+			c.heard[member] = heard
+		}
+		spans := c.spans[member]
+		if len(spans) > 0 && spans[len(spans)-1].Until.IsZero() {
+			continue
+		}
+		if len(spans) >= maxSpans {
+			spans[1].From = spans[0].From
+			spans = spans[1:]
+		}
+		c.spans[member], c.changed = append(spans, span{From: c.looked}), true // it has connected since then
+	}
+	c.looked = now
+}
+
+// since divides the members that were in touch at one of some moments into those that were heard since a time, and the others.
+func (c *contacts) since(t time.Time, moments ...time.Time) (heard, silent []record.PublicKey) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for member, spans := range c.spans {
+		inTouch := slices.ContainsFunc(spans, func(s span) bool { return slices.ContainsFunc(moments, s.has) })
+		switch {
+		case !inTouch:
+		case c.heard[member].Before(t):
+			silent = append(silent, member)
+		default:
+			heard = append(heard, member)
+		}
+	}
+	return heard, silent
+}
+
+// saveSoon is save, unless that has just written the file.
+func (c *contacts) saveSoon() {
+	if time.Since(c.savedAt) >= saveContactsEvery {
+		c.save()
+	}
+}
+
+// save writes the file if the spans have changed. One goroutine at a time calls it.
+func (c *contacts) save() {
+	c.mu.Lock()
+	if !c.changed && !c.failing {
+		c.mu.Unlock()
+		return
+	}
+	saved := make(map[string][]span, len(c.spans))
+	for member, spans := range c.spans {
+		saved[member.String()] = slices.Clone(spans)
+	}
+	c.changed = false
+	c.mu.Unlock()
+	text, err := json.Marshal(saved)
+	if err == nil {
+		err = atomicfile.Write(c.file, text, 0o600)
+	}
+	if err != nil && !c.failing {
+		c.log.Warn("cannot record which members this host is in touch with: after a restart, renewed values may leave templates too early",
+			"error", err)
+	}
+	c.savedAt, c.failing = time.Now(), err != nil
+}

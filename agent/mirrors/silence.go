@@ -1,0 +1,167 @@
+package mirrors
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/kv"
+	"syncagent/agent/staging"
+	"syncagent/crdtstore/record"
+	"syncagent/sync/template"
+)
+
+// Silence is not death: a host that hears nobody cannot tell whether a backend has stopped renewing its value. So a template asks its
+// agent before it drops an expired value from a list. A value that was renewed stays until the host has heard, since the expiry, from
+// half of the members that it was in touch with at the last renewal.
+
+// fetchWait is how long a value stays after that if a later version has been announced, but not sent: a member that may not read
+// a path passes on its blocks without the values.
+const fetchWait = 5 * time.Second
+
+// Hearing is what a p2p.Node knows and asks about members.
+type Hearing interface {
+	Heard() map[record.PublicKey]time.Time
+	Hear(member record.PublicKey)
+}
+
+// silence answers that question. It is safe for concurrent use.
+type silence struct {
+	store    staging.Store
+	network  Hearing // nil: this host is in touch with nobody
+	contacts *contacts
+
+	mu       sync.Mutex
+	fetching map[string]time.Time // by the version that has expired: since when only a later one is waited for
+}
+
+func newSilence(o Options, file string) *silence {
+	return &silence{
+		store: o.Store, network: o.Hearing, contacts: openContacts(file, o.Log), fetching: map[string]time.Time{},
+	}
+}
+
+// look notes which members are connected, and returns them.
+func (s *silence) look() (connected map[record.PublicKey]time.Time) {
+	rights := s.store.Policy()
+	if s.network == nil || rights == nil {
+		return nil
+	}
+	connected = s.network.Heard()
+	s.contacts.note(connected, rights.Member, s.store.AgentTime())
+	return connected
+}
+
+// keep returns those of the values that stay in their lists, and asks the members that have not been heard yet.
+func (s *silence) keep(ctx context.Context, asked []*apiv1.ListedValue) (kept []*apiv1.ListedValue, err error) {
+	connected := s.look() // before the store is read, which then has all that these members have said
+	had, later := make([]*apiv1.KnownRequest_Version, len(asked)), make([]*apiv1.KnownRequest_Version, len(asked))
+	for i, v := range asked {
+		had[i] = &apiv1.KnownRequest_Version{Path: v.GetPath(), Version: v.GetVersion()}
+		later[i] = &apiv1.KnownRequest_Version{Path: v.GetPath(), Version: record.Version{}.String()}
+	}
+	answers, err := kv.NewDirect(s.store.Files()).Known(ctx, slices.Concat(had, later))
+	if err != nil {
+		return nil, err
+	}
+	rights := s.store.Policy()
+	hasLeft := func(member record.PublicKey) bool {
+		_, there := connected[member]
+		return !there && rights.Stopped(member)
+	}
+	awaited := map[record.PublicKey]bool{}
+	for i, v := range asked {
+		e, renewed := expiryOf(v, answers[i])
+		if !renewed {
+			continue
+		}
+		heard, silent := s.contacts.since(e.at, e.written, e.seen)
+		heard, silent = slices.DeleteFunc(heard, hasLeft), slices.DeleteFunc(silent, hasLeft)
+		members, announced := len(heard)+len(silent), !answers[len(asked)+i].GetKnown()
+		if len(heard) >= len(silent) && (members == 0 || !announced || s.fetchedLongEnough(e.version)) {
+			continue
+		}
+		for _, member := range silent {
+			awaited[member] = true
+		}
+		kept = append(kept, &apiv1.ListedValue{Path: v.GetPath(), RenewedMs: e.written.UnixMilli(), Heard: uint32(len(heard)), Members: uint32(members)})
+	}
+	for member := range awaited {
+		s.network.Hear(member)
+	}
+	return kept, nil
+}
+
+// expiry is the end of a value that was renewed.
+type expiry struct {
+	version string // that has expired
+	at      time.Time
+	// The last renewal was written, and seen by the template; the second is zero if it is not known. A renewal can be written while
+	// the host is cut off and arrive later, and a service that was paused can see it when the host is cut off. So both count.
+	written, seen time.Time
+}
+
+// expiryOf returns false if a listed value is gone for another reason than its expiry, or was never renewed.
+func expiryOf(v *apiv1.ListedValue, known *apiv1.KnownResponse_Answer) (e expiry, renewed bool) {
+	last := known.GetDeleted()
+	version, _, err := record.ParseVersion(last.GetVersion())
+	if err != nil || last.GetExpires() == nil || known.GetRevoked() || known.GetRollout() {
+		return e, false
+	}
+	e = expiry{version: last.GetVersion(), at: last.GetExpires().AsTime(), written: version.HLC.Time()}
+	if known.GetRenewed() != nil && known.GetRenewed().AsTime().After(e.written) { // files know a value by its first version
+		e.written = known.GetRenewed().AsTime()
+	}
+	if v.GetRenewedMs() > 0 {
+		e.seen = time.UnixMilli(v.GetRenewedMs())
+	}
+	return e, known.GetRenewed() != nil || !e.seen.IsZero()
+}
+
+// fetchedLongEnough reports whether fetchWait has passed since the first call for a version.
+func (s *silence) fetchedLongEnough(version string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	since, known := s.fetching[version]
+	if !known {
+		s.fetching[version] = time.Now()
+	}
+	return known && time.Since(since) >= fetchWait
+}
+
+// tick does what is due every second.
+func (s *silence) tick() {
+	s.look()
+	s.contacts.saveSoon()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.fetching, func(_ string, since time.Time) bool { return time.Since(since) > time.Minute })
+}
+
+// keep implements template.Options.Keep. Without an agent on this host, or with one of an earlier release, nothing stays.
+func (one *Mirror) keep(ctx context.Context, listed []template.Listed) (kept []template.Kept, err error) {
+	for some := range slices.Chunk(listed, api.MaxKnown) {
+		question := &apiv1.MirrorPreparation{}
+		for _, v := range some {
+			asked := &apiv1.ListedValue{Path: v.Path, Version: v.Version.String()}
+			if !v.Renewed.IsZero() {
+				asked.RenewedMs = v.Renewed.UnixMilli()
+			}
+			question.Missing = append(question.Missing, asked)
+		}
+		answer, err := one.ask(ctx, &apiv1.ReportMirrorRequest{Prepare: question})
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range answer.GetKept() {
+			kept = append(kept, template.Kept{
+				Path: v.GetPath(), Renewed: time.UnixMilli(v.GetRenewedMs()), Members: int(v.GetMembers()), Heard: int(v.GetHeard()),
+			})
+		}
+	}
+	return kept, nil
+}

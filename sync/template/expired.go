@@ -1,0 +1,311 @@
+package template
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+)
+
+// A backend that renews a value seems dead to a host that is cut off from it. So a value that was renewed stays in the lists of a
+// template after its expiry, for as long as Options.Keep says so. The store has dropped its text by then:
+//
+//  1. A rendering notes the values with a TTL that it lists, and they are saved beside Options.Memory.
+//  2. The next rendering adds those of them that the store does not list any more, see keepingReader.
+//  3. Keep is asked about these. If it lets some go, the template is rendered again without them.
+//  4. While values are kept, Watch repeats the question.
+//
+// A kept value has the version that it had, so mirrors and waves see no change before it goes.
+
+const (
+	// keptQuietly is how long a value may be kept without a report: an ordinary expiry waits for the answers of other hosts, too.
+	keptQuietly = 5 * time.Second
+	// askKeepMin and askKeepMax bound the growing pauses between the questions of Watch.
+	askKeepMin = 25 * time.Millisecond
+	askKeepMax = time.Second
+)
+
+// Listed is a value with a TTL that the last text has listed.
+type Listed struct {
+	Path    string
+	Version record.Version
+	Renewed time.Time // when a renewal was last seen; zero: not known
+}
+
+// Kept is a value that has expired and stays.
+type Kept struct {
+	Path    string
+	Renewed time.Time // as far as the agent knows
+	Members int       // that the host was in touch with then
+	Heard   int       // of these, since the expiry
+}
+
+// listedValue is what is needed to list a value again.
+type listedValue struct {
+	Value
+	hasText  bool // the template has read it, and not only its name
+	returned bool // it was renewed too late, so the agent takes it for a new value
+}
+
+// expiring has the values with a TTL of the last text. It is safe for concurrent use.
+type expiring struct {
+	file     string       // empty: they are forgotten with the Source
+	released pause.Signal // somebody has confirmed that the kept values go
+
+	mu      sync.Mutex
+	loaded  bool
+	values  []listedValue // by path; never changed in place
+	unsaved bool          // the file has others
+	renewed map[string]time.Time
+	kept    map[string]keptValue // by the last answer
+}
+
+type keptValue struct {
+	Kept
+	since time.Time
+}
+
+func newExpiring(memory string) *expiring {
+	e := &expiring{released: pause.NewSignal(), renewed: map[string]time.Time{}}
+	if memory != "" {
+		e.file = memory + "-ttl"
+	}
+	return e
+}
+
+// all returns the values of the last text.
+func (e *expiring) all() []listedValue {
+	e.mu.Lock()
+	loaded := e.loaded
+	e.mu.Unlock()
+	var saved []listedValue
+	if !loaded {
+		saved = readListed(e.file) // without the lock: a status must not wait for the disk
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.loaded {
+		e.values, e.loaded = saved, true
+	}
+	return e.values
+}
+
+// stillKept returns the values that stay by the last answer.
+func (e *expiring) stillKept() []listedValue {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(e.values), func(v listedValue) bool { return !e.keeps(v.Path) })
+}
+
+func (e *expiring) keeps(path string) bool {
+	_, kept := e.kept[path]
+	return kept
+}
+
+func (e *expiring) noteRenewal(path string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if _, listed := findListed(e.values, path); listed {
+		e.renewed[path] = time.Now()
+	}
+}
+
+// question returns what to ask Options.Keep about some values.
+func (e *expiring) question(values []listedValue) []Listed {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	asked := make([]Listed, len(values))
+	for i, v := range values {
+		asked[i] = Listed{Path: v.Path, Version: v.Version, Renewed: e.renewed[v.Path]}
+		if v.returned && asked[i].Renewed.IsZero() {
+			asked[i].Renewed = v.Version.HLC.Time()
+		}
+	}
+	return asked
+}
+
+// noteAnswer takes the answer about the values that a text has added, and returns the paths of those that go.
+func (e *expiring) noteAnswer(added []listedValue, answer []Kept) (gone map[string]bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	now, kept := time.Now(), make(map[string]keptValue, len(answer))
+	for _, k := range answer {
+		if _, listed := findListed(e.values, k.Path); !listed { // it was released meanwhile
+			continue
+		}
+		since := now
+		if e.keeps(k.Path) {
+			since = e.kept[k.Path].since
+		}
+		kept[k.Path] = keptValue{k, since}
+		if e.renewed[k.Path].IsZero() { // later answers may be about renewals that arrive after their expiry
+			e.renewed[k.Path] = k.Renewed
+		}
+	}
+	e.kept, gone = kept, map[string]bool{}
+	for _, v := range added {
+		if !e.keeps(v.Path) {
+			gone[v.Path] = true
+		}
+	}
+	return gone
+}
+
+// commit takes the values of a new text, and saves them.
+func (e *expiring) commit(values []listedValue) error {
+	e.mu.Lock()
+	renewed := make(map[string]time.Time, len(e.renewed))
+	for i := range values {
+		v := &values[i]
+		old, listed := findListed(e.values, v.Path)
+		sameContent := old.Mode == v.Mode && old.hasText && v.hasText && old.Text == v.Text
+		switch {
+		case listed && old.Version == v.Version:
+			v.returned, renewed[v.Path] = old.returned, e.renewed[v.Path]
+		case listed && sameContent:
+			v.returned, renewed[v.Path] = true, time.Now()
+		}
+	}
+	same := !e.unsaved && slices.Equal(values, e.values)
+	e.values, e.renewed = values, renewed
+	e.mu.Unlock()
+	if same || e.file == "" {
+		return nil
+	}
+	err := saveListed(e.file, values)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.unsaved = err != nil
+	return err
+}
+
+// release lets all kept values go, and returns their number.
+func (e *expiring) release() int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	n := len(e.kept)
+	if n == 0 {
+		return 0
+	}
+	e.values = slices.DeleteFunc(slices.Clone(e.values), func(v listedValue) bool { return e.keeps(v.Path) })
+	e.kept, e.unsaved = nil, true
+	e.released.Notify()
+	return n
+}
+
+// Kept returns the values that have stayed in the text for some seconds after their expiry, by path.
+func (s *Source) Kept() (values []Kept) {
+	e := s.expiring
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, path := range slices.Sorted(maps.Keys(e.kept)) {
+		if k := e.kept[path]; time.Since(k.since) >= keptQuietly {
+			values = append(values, k.Kept)
+		}
+	}
+	return values
+}
+
+// Release lets the values go that stay after their expiry, and returns their number. Watch renders the text anew.
+func (s *Source) Release() int { return s.expiring.release() }
+
+// viewKeeping is view with the expired values that stay.
+func (s *Source) viewKeeping(ctx context.Context) (*rendering, error) {
+	var candidates []listedValue
+	if s.o.Keep != nil {
+		candidates = s.expiring.all()
+	}
+	for { // each round has fewer candidates
+		next, err := s.view(ctx, candidates)
+		if err != nil {
+			return nil, err
+		}
+		gone, err := s.askKeep(ctx, next.added)
+		if err != nil || len(gone) == 0 {
+			return next, err
+		}
+		candidates = slices.DeleteFunc(slices.Clone(candidates), func(v listedValue) bool { return gone[v.Path] })
+	}
+}
+
+// askKeep returns which of the values that a text has added must go.
+func (s *Source) askKeep(ctx context.Context, added []listedValue) (gone map[string]bool, err error) {
+	var answer []Kept
+	if len(added) > 0 {
+		answer, err = s.o.Keep(ctx, s.expiring.question(added))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("ask whether expired values leave %s: %w", s.o.Path, err)
+	}
+	return s.expiring.noteAnswer(added, answer), nil
+}
+
+// rememberListed notes the values with a TTL of a text that may go live. Without Options.Keep it removes what an earlier run has saved.
+func (s *Source) rememberListed(r *rendering) {
+	if s.o.Once {
+		return
+	}
+	s.expiring.all() // so that commit knows what the file has
+	listed := r.listed
+	if s.o.Keep == nil {
+		listed = nil
+	}
+	if err := s.expiring.commit(listed); err != nil {
+		s.o.Log.Warn("cannot record the values with a TTL that the template lists: after a restart they leave it at their expiry",
+			"template", s.o.From, "error", err)
+	}
+}
+
+// savedValue is a listedValue in the file.
+type savedValue struct {
+	Path     string `json:"path"`
+	Version  string `json:"version"`
+	Mode     uint16 `json:"mode,omitempty"`
+	Text     []byte `json:"text,omitempty"`
+	HasText  bool   `json:"has_text,omitempty"`
+	Returned bool   `json:"returned,omitempty"`
+}
+
+func saveListed(file string, values []listedValue) error {
+	if len(values) == 0 {
+		if err := os.Remove(file); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	saved := make([]savedValue, len(values))
+	for i, v := range values {
+		saved[i] = savedValue{Path: v.Path, Version: v.Version.String(), Mode: v.Mode, Text: []byte(v.Text), HasText: v.hasText, Returned: v.returned}
+	}
+	text, err := json.Marshal(saved)
+	if err != nil {
+		return err
+	}
+	return writePrivate(file, text)
+}
+
+// readListed returns nothing if the file cannot be read: the values then expire on time.
+func readListed(file string) (values []listedValue) {
+	f, err := readFile(file, maxMemory)
+	var saved []savedValue
+	if err != nil || json.Unmarshal([]byte(f.text), &saved) != nil {
+		return nil
+	}
+	for _, s := range saved {
+		version, _, err := record.ParseVersion(s.Version)
+		if err == nil && record.CheckPath(s.Path) == nil {
+			v := Value{Path: s.Path, Version: version, Mode: s.Mode, Text: string(s.Text), Expires: true}
+			values = append(values, listedValue{Value: v, hasText: s.HasText, returned: s.Returned})
+		}
+	}
+	return sortListed(values)
+}

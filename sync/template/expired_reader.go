@@ -1,0 +1,110 @@
+package template
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"syncagent/crdtstore/record"
+)
+
+// keepingReader adds to each list the candidates that the store lacks, and notes the values that the next rendering may have to add.
+// Get is that of the store: a value that is read by its name vanishes on time.
+type keepingReader struct {
+	store      Reader
+	candidates []listedValue // by path
+
+	listed map[string]listedValue
+	added  map[string]listedValue // of the candidates
+	texts  map[string]string      // that Get has read
+}
+
+func newKeepingReader(store Reader, candidates []listedValue) *keepingReader {
+	return &keepingReader{
+		store: store, candidates: candidates,
+		listed: map[string]listedValue{}, added: map[string]listedValue{}, texts: map[string]string{},
+	}
+}
+
+// mayStay reports whether a value may outlast its expiry. One whose mode keeps other users out is taken for a secret.
+func mayStay(v Value) bool {
+	const othersRead = 0o004
+	public := v.Mode == 0 || v.Mode&othersRead != 0
+	return v.Expires && public
+}
+
+// Get implements Reader.
+func (r *keepingReader) Get(path string) (Value, bool, error) {
+	v, there, err := r.store.Get(path)
+	if there && mayStay(v) {
+		r.texts[path] = v.Text
+	}
+	return v, there, err
+}
+
+// List implements Reader.
+func (r *keepingReader) List(prefix string, texts bool, fn func(Value) error) error {
+	first, _ := slices.BinarySearchFunc(r.candidates, prefix, comparePath)
+	missing := map[string]listedValue{}
+	for _, c := range r.candidates[first:] {
+		if !strings.HasPrefix(c.Path, prefix) {
+			break
+		}
+		if record.Covers(prefix, c.Path) && (c.hasText || !texts) {
+			missing[c.Path] = c
+		}
+	}
+	err := r.store.List(prefix, texts, func(v Value) error {
+		delete(missing, v.Path)
+		if mayStay(v) && !r.listed[v.Path].hasText {
+			r.listed[v.Path] = listedValue{Value: v, hasText: texts}
+		}
+		return fn(v)
+	})
+	if err != nil {
+		return err
+	}
+	for path, c := range missing {
+		r.listed[path], r.added[path] = c, c
+		if !texts {
+			c.Text = ""
+		}
+		if err := fn(c.Value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keptInList returns a value that a list of this rendering has added. Templates list names and then need their values, above all
+// those of confd. Without the value they would fail, and the whole file would stay as it is, with the value in it.
+func (r *keepingReader) keptInList(path string) (Value, bool) {
+	v, added := r.added[path]
+	return v.Value, added && v.hasText
+}
+
+// result returns all values with a TTL that were listed, and those of them that were added, by path.
+func (r *keepingReader) result() (listed, added []listedValue) {
+	for path, v := range r.listed {
+		if text, read := r.texts[path]; read {
+			v.Text, v.hasText = text, true
+		}
+		listed = append(listed, v)
+	}
+	return sortListed(listed), sortListed(slices.Collect(maps.Values(r.added)))
+}
+
+func comparePath(v listedValue, path string) int { return strings.Compare(v.Path, path) }
+
+func sortListed(values []listedValue) []listedValue {
+	slices.SortFunc(values, func(a, b listedValue) int { return comparePath(a, b.Path) })
+	return values
+}
+
+func findListed(values []listedValue, path string) (listedValue, bool) {
+	i, found := slices.BinarySearchFunc(values, path, comparePath)
+	if !found {
+		return listedValue{}, false
+	}
+	return values[i], true
+}

@@ -1,0 +1,191 @@
+package template
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
+	"syncagent/sync/mirror"
+)
+
+// lease puts a value with a TTL.
+func (s *fakeStore) lease(path, text string, mode uint16) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v := record.Version{HLC: record.HLC(len(s.log)+1) << 32, Write: record.ID{1}}
+	s.now[path] = Value{Path: path, Text: text, Version: v, Mode: mode, Expires: true}
+	s.report(mirror.Change{File: mirror.File{Path: path, Version: v}})
+}
+
+// renew reports a value again, under its version.
+func (s *fakeStore) renew(path string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.report(mirror.Change{File: mirror.File{Path: path, Version: s.now[path].Version}})
+}
+
+func (s *fakeStore) report(c mirror.Change) {
+	s.log = append(s.log, c)
+	close(s.wake)
+	s.wake = make(chan struct{})
+}
+
+// deafAgent keeps all values that a template has seen renewed, until it hears again.
+type deafAgent struct {
+	hears     atomic.Bool
+	remembers bool // that all values were renewed
+}
+
+func (a *deafAgent) keep(_ context.Context, missing []Listed) (kept []Kept, err error) {
+	for _, v := range missing {
+		if !a.hears.Load() && (a.remembers || !v.Renewed.IsZero()) {
+			kept = append(kept, Kept{Path: v.Path, Members: 2})
+		}
+	}
+	return kept, nil
+}
+
+const backends = `[{{ keyOrDefault "max" "1" }}:{{ range ls "web" }} {{ .Key }}={{ .Value }}{{ end }}]`
+
+// cutOff returns a template whose value /web/a was renewed, and has expired.
+func cutOff(t *testing.T, o Options) (*watched, *deafAgent) {
+	agent := &deafAgent{}
+	o.Keep = agent.keep
+	w := watch(t, o, "/other", "1")
+	w.store.lease("/web/a", "A", 0)
+	synctest.Wait()
+	w.store.renew("/web/a")
+	synctest.Wait()
+	w.store.write("/web/a", "")
+	synctest.Wait()
+	return w, agent
+}
+
+func TestRenewedValueStaysInAListUntilTheHostHearsOthers(t *testing.T) {
+	file := source(t, backends)
+	bubble.Test(t, func(t *testing.T) {
+		w, agent := cutOff(t, Options{From: file})
+		w.expect(t, "[1: a=A]", 1)
+		if kept := w.Kept(); len(kept) > 0 {
+			t.Errorf("an ordinary expiry would be reported: %v", kept)
+		}
+		time.Sleep(time.Hour)
+		w.store.write("/max", "2")
+		w.expect(t, "[2: a=A]", 2)
+		if kept := w.Kept(); !slices.Equal(kept, []Kept{{Path: "/web/a", Members: 2}}) {
+			t.Errorf("kept are %v", kept)
+		}
+		agent.hears.Store(true)
+		time.Sleep(askKeepMax)
+		w.expect(t, "[2:]", 3)
+		if kept := w.Kept(); len(kept) > 0 {
+			t.Errorf("kept are still %v", kept)
+		}
+	})
+}
+
+func TestConfirmationReleasesKeptValues(t *testing.T) {
+	file := source(t, backends)
+	bubble.Test(t, func(t *testing.T) {
+		w, _ := cutOff(t, Options{From: file})
+		if n := w.Release(); n != 1 {
+			t.Errorf("it releases %d values", n)
+		}
+		w.expect(t, "[1:]", 2)
+		w.store.write("/max", "2")
+		w.expect(t, "[2:]", 3)
+	})
+}
+
+// On a line that comes and goes, a value may be renewed only once between two cuts, after its expiry.
+func TestKeptValueThatReturnsCountsAsRenewed(t *testing.T) {
+	file := source(t, backends)
+	for text, want := range map[string]string{"A": "[1: a=A]", "changed": "[1:]"} {
+		bubble.Test(t, func(t *testing.T) {
+			w, _ := cutOff(t, Options{From: file})
+			w.store.lease("/web/a", text, 0)
+			synctest.Wait()
+			w.store.write("/web/a", "")
+			synctest.Wait()
+			if got := string(w.latest().Text); got != want {
+				t.Errorf("after it came back as %q: %s, want %s", text, got, want)
+			}
+		})
+	}
+}
+
+func TestWhatStaysAfterItsExpiry(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		text      string
+		functions Functions
+		mode      uint16
+		want      string
+	}{
+		"ls":            {text: `{{ range ls "web" }}{{ .Value }}{{ end }}`, want: "A"},
+		"tree":          {text: `{{ range safeTree "/" }}{{ .Key }}{{ end }}`, want: "web/a"},
+		"a public mode": {text: `{{ range ls "web" }}{{ .Value }}{{ end }}`, mode: 0o644, want: "A"},
+		"a private one": {text: `{{ range ls "web" }}{{ .Value }}{{ end }}`, mode: 0o640},
+		"key":           {text: `{{ key "web/a" }}`, want: "no value at /web/a"},
+		"key and list":  {text: `{{ range ls "web" }}{{ .Key }}{{ end }} {{ keyOrDefault "web/a" "gone" }} {{ keyExists "web/a" }}`, want: "a gone false"},
+		"a longer name": {text: `{{ range ls "web" }}{{ .Key }}{{ end }}{{ range ls "we" }}!{{ end }}`, want: "a"},
+		"gets":          {text: `{{ range gets "/web/*" }}{{ .Value }}{{ end }}`, functions: Confd, want: "A"},
+		"names":         {text: `{{ range ls "/web" }}{{ . }}{{ end }}`, functions: Confd, want: "a"},
+		"names, values": {text: `{{ range ls "/web" }}{{ getv (print "/web/" .) }}{{ end }}`, functions: Confd, want: "A"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store, agent := newFakeStore(), &deafAgent{remembers: true}
+			o := Options{From: source(t, c.text), Template: Template{Functions: c.functions}, Keep: agent.keep, Memory: filepath.Join(t.TempDir(), "used")}
+			store.lease("/web/a", "A", c.mode)
+			s := NewSource(store, o)
+			if _, err := s.Render(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			store.write("/web/a", "")
+			for when, s := range map[string]*Source{"while it runs": s, "after a restart": NewSource(store, o)} {
+				text, err := s.Render(t.Context())
+				if err != nil {
+					text = []byte(err.Error())
+				}
+				if string(text) != c.want {
+					t.Errorf("%s: got %q, want %q", when, text, c.want)
+				}
+			}
+		})
+	}
+}
+
+func TestTextOfAnExpiredValueLeavesTheDisk(t *testing.T) {
+	t.Parallel()
+	for _, why := range []string{"heard", "strict"} {
+		store, agent, state := newFakeStore(), &deafAgent{remembers: true}, t.TempDir()
+		o := Options{From: source(t, backends), Keep: agent.keep, Memory: filepath.Join(state, "used")}
+		saved := func() bool {
+			if _, err := NewSource(store, o).Render(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			files, _ := os.ReadDir(state)
+			return slices.ContainsFunc(files, func(f os.DirEntry) bool { return strings.HasSuffix(f.Name(), "-ttl") })
+		}
+		store.lease("/web/a", "A", 0)
+		if !saved() {
+			t.Fatal("nothing is saved")
+		}
+		store.write("/web/a", "")
+		agent.hears.Store(why == "heard")
+		if why == "strict" {
+			o.Keep = nil
+		}
+		if saved() {
+			t.Errorf("%s: the text is still saved", why)
+		}
+	}
+}
