@@ -17,7 +17,8 @@ const UnknownField = "the request has a field that this agent does not know"
 const FilesHeader = "Syncagent-Files"
 
 // WholeHeader is the header of a caller that can choose among agents. With it, a list, count or watch fails with CodeReadsLess instead
-// of leaving out what the caller may read and the agent may not. It is no field because older agents would refuse that.
+// of leaving out what the caller may read and the agent may not. The answer then has the header, too, as has a denied read of one
+// path. It is no field because older agents would refuse that.
 const WholeHeader = "Syncagent-Whole"
 
 // The values of WholeHeader.

@@ -123,9 +123,10 @@ type Error = api.Error
 
 // The errors to compare with, by errors.Is. For rarer ones compare with an &Error{Code: ...} of package api's codes.
 var (
-	ErrNotFound     error = &Error{Code: api.CodeNotFound}     // nothing is shown at the path
+	ErrNotFound     error = &Error{Code: api.CodeNotFound}     // the path has no value
 	ErrDenied       error = &Error{Code: api.CodeDenied}       // the policy forbids it, whether or not the path exists
 	ErrPrecondition error = &Error{Code: api.CodePrecondition} // IfVersion or IfAbsent does not hold
+	ErrNotArrived   error = &Error{Code: api.CodeNotArrived}   // the answer depends on a value that the agent does not have yet
 	ErrTooLarge     error = &Error{Code: api.CodeTooLarge}
 	ErrBadPath      error = &Error{Code: api.CodeBadPath}
 	ErrBusy         error = &Error{Code: api.CodeBusy}        // too many requests at once

@@ -160,7 +160,7 @@ func TestDialNetworkTakesOnlyHTTPS(t *testing.T) {
 	}
 	defer c.Close()
 	var hosts []string
-	for _, e := range c.http.Transport.(*failover).all {
+	for _, e := range c.from.all {
 		hosts = append(hosts, e.base.String())
 	}
 	slices.Sort(hosts[1:])

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -43,6 +44,10 @@ func (c *Client) Follow(ctx context.Context, r *apiv1.WatchRequest, fn func(*api
 	}
 	for wait := followRetry; ; wait = min(2*wait, followRetryMax) {
 		err := f.stream(ctx)
+		if f.connected && api.CodeOf(err) == api.CodeReadsLess { // the agent that had all of it may come back
+			f.less = api.Errorf(api.CodeDenied, "%w", api.ErrorOf(err))
+			f.lessSince = cmp.Or(f.lessSince, time.Now())
+		}
 		switch {
 		case f.failed != nil:
 			return f.failed

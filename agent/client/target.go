@@ -107,7 +107,8 @@ func (t Target) certificate() (*tls.Certificate, error) {
 // any address, and a public authority signs certificates for anyone.
 //
 // The client stays with the agent of a socket. Otherwise it begins with any of the agents, so that many clients spread over them
-// while each reads what it wrote.
+// while each reads what it wrote. It leaves an agent that may not read all that the client asks for and may read. If no agent has all
+// of a list or a watch, that fails with the code reads_less.
 func DialNetwork(ctx context.Context, targets ...Target) (*Client, error) {
 	asked, err := DialTargets(targets...)
 	if err != nil {
@@ -135,5 +136,9 @@ func DialNetwork(ctx context.Context, targets ...Target) (*Client, error) {
 		others = all[1:]
 	}
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	return DialTargets(all...)
+	c, err := DialTargets(all...)
+	if err == nil {
+		c.http.Transport = wholeAnswers{c.from}
+	}
+	return c, err
 }

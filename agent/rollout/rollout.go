@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
@@ -119,7 +120,22 @@ func Check(ctx context.Context, c *client.Client, prefix string, changes []Chang
 		}
 		break
 	}
+	if err := checkKnown(ctx, c, prefix, changes); err != nil {
+		return err
+	}
 	return checkOthers(ctx, c, changes)
+}
+
+// checkKnown returns an error unless the agent shows the newest version of every path that changes. The plan names the versions that it
+// replaces, and hosts that have another one would not take the change.
+func checkKnown(ctx context.Context, c *client.Client, prefix string, changes []Change) error {
+	r := &apiv1.ListRequest{Prefix: prefix, Check: apiv1.Check_CHECK_ALL}
+	for _, change := range changes {
+		r.Paths = append(r.Paths, change.Path)
+	}
+	complete := func(gaps *apiv1.Gaps) error { return api.IncompleteError(prefix, gaps) }
+	_, err := c.CheckedEntries(ctx, r, complete, func(*apiv1.Entry) error { return nil })
+	return err
 }
 
 // checkOthers returns an error if a rollout of another prefix changes one of the same paths: hosts show the change of only one.
@@ -132,7 +148,7 @@ func checkOthers(ctx context.Context, c *client.Client, changes []Change) error 
 			if !known {
 				var err error
 				other, err = Get(ctx, c, prefix)
-				if errors.Is(err, client.ErrUnreachable) || ctx.Err() != nil {
+				if errors.Is(err, client.ErrUnreachable) || errors.Is(err, client.ErrNotArrived) || ctx.Err() != nil {
 					return err
 				}
 				others[prefix] = other // nil also where the caller may not read

@@ -37,7 +37,7 @@ func (s *Server) services() map[string]http.Handler {
 	_, steady := apiv1connect.NewKVHandler(s.kvService(s.steady), own)
 	add(prefix, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if whole := r.Header.Get(api.WholeHeader); whole != "" {
-			r = r.WithContext(kv.WithWhole(r.Context(), whole))
+			r = r.WithContext(kv.WithWhole(r.Context(), whole, func() { w.Header().Set(api.WholeHeader, whole) }))
 		}
 		switch {
 		case r.Header.Get(api.FilesHeader) != "":

@@ -30,8 +30,7 @@ func (s *Server) serveList(w http.ResponseWriter, r *http.Request) error {
 		if !started {
 			awaited := m.GetGaps().GetNotArrived() + m.GetGaps().GetOutdated()
 			if request.GetCheck() == apiv1.Check_CHECK_ALL {
-				prefix := cmp.Or(request.GetPrefix(), "/")
-				if err := cmp.Or(api.HiddenError(prefix, m.GetGaps()), api.NotArrivedError(prefix, awaited)); err != nil {
+				if err := api.IncompleteError(cmp.Or(request.GetPrefix(), "/"), m.GetGaps()); err != nil {
 					return err
 				}
 			}

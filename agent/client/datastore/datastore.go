@@ -3,6 +3,7 @@
 //
 // The key /a of the namespace /app is the path /app/a. A key has to make a valid path; otherwise every call fails with
 // client.ErrBadPath. Errors of the agent are those of package client, except that a missing value is ErrNotFound of go-datastore.
+// A value that the agent knows of and does not have yet is client.ErrNotArrived, also for Has.
 //
 // It differs from go-ds-crdt in three ways:
 //   - Of two writes of one key the later one wins, also if it is a delete.

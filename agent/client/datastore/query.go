@@ -1,17 +1,20 @@
 package datastore
 
 import (
+	"cmp"
 	"context"
 
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 )
 
 // Query returns values as they are at one moment. The agent selects by the prefix; filters, orders, offset and limit are applied
-// here. Errors of the agent come with the results.
+// here. Errors of the agent come with the results. If keys are missing because their values have not arrived, the last result is
+// client.ErrNotArrived.
 func (d *Datastore) Query(ctx context.Context, q query.Query) (query.Results, error) {
 	prefix := d.root
 	if below := ds.NewKey(q.Prefix); below.String() != "/" {
@@ -34,7 +37,13 @@ func (d *Datastore) Query(ctx context.Context, q query.Query) (query.Results, er
 				return open.Err()
 			}
 		}
-		_, err := d.client.Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Values: !q.KeysOnly}, func(e *apiv1.Entry) (err error) {
+		var missing error
+		note := func(gaps *apiv1.Gaps) error {
+			missing = api.NotArrivedError(cmp.Or(prefix, "/"), gaps.GetNotArrived())
+			return nil
+		}
+		request := &apiv1.ListRequest{Prefix: prefix, Values: !q.KeysOnly, Check: apiv1.Check_CHECK_ARRIVED}
+		_, err := d.client.CheckedEntries(ctx, request, note, func(e *apiv1.Entry) (err error) {
 			k, ok := d.key(e.GetPath())
 			if !ok {
 				return nil
@@ -51,6 +60,7 @@ func (d *Datastore) Query(ctx context.Context, q query.Query) (query.Results, er
 			}
 			return send(query.Result{Entry: found})
 		})
+		err = cmp.Or(err, missing)
 		if err != nil {
 			_ = send(query.Result{Error: client.ErrorOf(err)}) // it fails only if nobody reads any more
 		}

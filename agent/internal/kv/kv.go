@@ -141,6 +141,9 @@ func (s *Service) readable(ctx context.Context, path string) (Snapshot, error) {
 		return nil, crdtstore.ErrNoPolicy
 	}
 	if record.Reserved(path) || !s.reads(ctx, p, path) {
+		if c, chooses := choiceOf(ctx); chooses && access.CallerOf(ctx).MayRead(p, path) {
+			c.refused()
+		}
 		return nil, access.CallerOf(ctx).Denied("read " + path)
 	}
 	return s.Store.Snapshot()

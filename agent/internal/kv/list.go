@@ -61,6 +61,9 @@ func (s *Service) Open(ctx context.Context, prefix string) (*Reading, error) {
 		return b, nil
 	}
 	err = b.Names(b.Prefix, b.seen(ctx, func(crdtstore.Item) error { return errFound }))
+	if c, chooses := choiceOf(ctx); chooses && err == nil && b.all {
+		c.refused() // to this agent, an empty prefix is a denied one
+	}
 	if errors.Is(err, errFound) {
 		return b, nil
 	}

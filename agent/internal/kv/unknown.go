@@ -3,14 +3,12 @@ package kv
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
@@ -126,31 +124,4 @@ func (b *Reading) readableParts(p *acl.Policy) (parts []string) {
 		}
 	}
 	return parts
-}
-
-type wholeKey struct{}
-
-// WithWhole returns the context for a request with a value of api.WholeHeader.
-func WithWhole(ctx context.Context, value string) context.Context {
-	return context.WithValue(ctx, wholeKey{}, value)
-}
-
-// checkWhole refuses a caller that can ask another agent, if this one may read less of the prefix than the caller.
-func (s *Service) checkWhole(ctx context.Context, b *Reading, p *acl.Policy) error {
-	whole, _ := ctx.Value(wholeKey{}).(string)
-	if whole == "" || access.CallerOf(ctx).Unrestricted() {
-		return nil
-	}
-	beyond := slices.DeleteFunc(b.readableParts(p), func(part string) bool { return p.MayReadPath(s.Self, part) })
-	if len(beyond) == 0 {
-		return nil
-	}
-	if whole == api.WholeValues {
-		found, err := b.gaps(ctx, crdtstore.GapQuery{Prefixes: beyond})
-		if err != nil || found.NotReadable == 0 {
-			return err
-		}
-	}
-	return &api.Error{Code: api.CodeReadsLess, Hint: api.CodeReadsLess.Hint(),
-		Message: fmt.Sprintf("read %s: the agent may read less of it than the client", b.Prefix)}
 }

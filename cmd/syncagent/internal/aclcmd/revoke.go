@@ -153,6 +153,11 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 		return err
 	}
 	slices.SortStableFunc(written, func(a, b *apiv1.WrittenEntry) int { return cmp.Compare(a.GetEntry().GetPath(), b.GetEntry().GetPath()) })
+	versions := make([]*apiv1.Entry, len(written))
+	for i, w := range written {
+		versions[i] = w.GetEntry()
+	}
+	timeOf := cli.TimesOf(versions)
 	cli.ShowEach(env, written, func(w *apiv1.WrittenEntry) any { return writtenJSON{api.NewEntryJSON(w.GetEntry()), w.GetShown()} }, func() {
 		for _, w := range written {
 			e, state := w.GetEntry(), "superseded"
@@ -161,7 +166,7 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 			} else if w.GetShown() {
 				state = "shown"
 			}
-			fmt.Fprintf(env.Stdout, "%s  %s  %s  %s\n", e.GetVersion(), cli.TimeOf(e.GetHlc()), state, cmp.Or(e.GetPath(), "(hidden)"))
+			fmt.Fprintf(env.Stdout, "%s  %s  %s  %s\n", e.GetVersion(), timeOf(e), state, cmp.Or(e.GetPath(), "(hidden)"))
 		}
 	})
 	env.Note("%d versions by %s; nothing is revoked yet", len(written), key)

@@ -46,7 +46,9 @@ or tar file it is left out and reported, and the exit code is 8.
 --format env writes NAME="VALUE" for EnvironmentFile= of systemd, or for a shell. In the names,
 / . and - become _. What cannot be a variable is left out and reported in the same way.
 
-An export is not a backup: it has no history, authors or expiry times.
+An export is not a backup: it has no history, authors or expiry times. It warns if this host may not
+read all of PREFIX, and writes nothing if values have not arrived yet (exit code 9); --partial accepts
+both. A file keeps its owner, and its content if PREFIX never had a value (exit code 3).
 
 With --backup, read the values from a backup instead of the agent. This works on any host,
 whatever its rights. Use it to restore older values: export them, check them, and import them
@@ -94,10 +96,19 @@ func zipped(name string) bool {
 // It is nil if it is damaged.
 type lister func(ctx context.Context, prefix string, values bool, fn func(e *apiv1.Entry, value io.Reader) error) error
 
-// listAgent lists what the agent shows.
-func listAgent(env *cli.Env) lister {
+// listAgent lists what the agent shows. Unless a part is enough, it fails before the first entry if values have not arrived.
+func listAgent(env *cli.Env, partial bool) lister {
 	return func(ctx context.Context, prefix string, values bool, fn func(*apiv1.Entry, io.Reader) error) error {
-		_, err := env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Values: values}, func(e *apiv1.Entry) error {
+		request := &apiv1.ListRequest{Prefix: prefix, Values: values}
+		switch {
+		case partial:
+		case values:
+			request.Check = apiv1.Check_CHECK_ALL
+		default: // one warning is enough, and the values follow
+			request.Check = apiv1.Check_CHECK_ARRIVED
+		}
+		judge := func(gaps *apiv1.Gaps) error { return judgeExport(env, request, gaps) }
+		_, err := env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
 			if !values || !e.GetLarge() {
 				return fn(e, bytes.NewReader(e.GetValue()))
 			}
@@ -133,7 +144,7 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	if err := cli.CheckOrder("export", prefix, dest); err != nil {
 		return err
 	}
-	list := listAgent(env)
+	list := listAgent(env, o.partial)
 	if o.backup == "-" {
 		return cli.Usagef("--backup -: want a file, because the backup is read more than once")
 	}
@@ -167,7 +178,7 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 			return cli.Usagef("%s is one value, not a prefix", prefix).WithHint("`syncagent get %s > FILE` writes it to a file", shell.Quote(prefix))
 		}
 	}
-	out, finish, err := openExport(env, dest, as)
+	out, err := openExport(env, dest, as)
 	if err != nil {
 		return err
 	}
@@ -207,13 +218,24 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	})
 	bar.End()
 	if err != nil && faulty == nil {
-		_ = finish(err) // the agent's error is the one that counts
+		_ = out.finish(err) // the agent's error is the one that counts
 		return err
 	}
 	if faulty == nil {
 		faulty = out.Close()
 	}
-	err = finish(faulty)
+	if faulty == nil && written == 0 && out.file != nil && out.file.Erases() {
+		if left > 0 {
+			err = api.Errorf("partly", "left out %s, and nothing else is there, so %s stays as it is", api.Counted(left, "path"), dest)
+		} else {
+			err = checkEmptyExport(ctx, env, o, prefix, dest)
+		}
+		if err != nil {
+			_ = out.finish(err) // it removes the new file
+			return err
+		}
+	}
+	err = out.finish(faulty)
 	if err != nil {
 		return api.Errorf("file", "write %s: %w", dest, convert.Reason(err))
 	}
@@ -258,35 +280,45 @@ func directories(ctx context.Context, list lister, prefix string) (above map[str
 	return above, total, err
 }
 
-// openExport opens a destination. Finish gives a file its name, if it is complete; a directory keeps what was written.
-func openExport(env *cli.Env, dest, as string) (out convert.Writer, finish func(error) error, err error) {
+// destination is where an export writes.
+type destination struct {
+	convert.Writer
+	finish func(error) error // gives a file its name, if it is complete; a directory keeps what was written
+	file   *userfile.File    // nil for a directory or standard output
+}
+
+// openExport opens a destination.
+func openExport(env *cli.Env, dest, as string) (destination, error) {
 	to := io.Writer(env.Stdout)
-	finish = func(err error) error { return err }
+	out := destination{finish: func(err error) error { return err }}
 	switch as {
 	case formatDir:
 		root, err := emptyDir(dest)
 		if err != nil {
-			return nil, nil, err
+			return out, err
 		}
-		return convert.ToDir(root), func(err error) error { return errors.Join(err, root.Close()) }, nil
+		return destination{Writer: convert.ToDir(root), finish: func(err error) error { return errors.Join(err, root.Close()) }}, nil
 	case formatTar, formatJSON, formatEnv:
 	default:
-		return nil, nil, cli.Usagef("format %q: want dir, tar, json or env", as)
+		return out, cli.Usagef("format %q: want dir, tar, json or env", as)
 	}
 	if dest != "-" {
 		f, err := userfile.Create(dest, 0o600)
 		if err != nil {
-			return nil, nil, cli.CreateFailure("destination", dest, err)
+			return out, cli.CreateFailure("destination", dest, err)
 		}
-		to, finish = f, f.Finish
+		f.KeepOwner()
+		to, out.finish, out.file = f, f.Finish, f
 	}
 	switch as {
 	case formatTar:
-		return convert.ToTar(to, zipped(dest)), finish, nil
+		out.Writer = convert.ToTar(to, zipped(dest))
 	case formatEnv:
-		return convert.ToEnv(to), finish, nil
+		out.Writer = convert.ToEnv(to)
+	default:
+		out.Writer = convert.ToLines(to)
 	}
-	return convert.ToLines(to), finish, nil
+	return out, nil
 }
 
 // emptyDir opens a directory that is new or empty.

@@ -21,7 +21,8 @@ import (
 )
 
 var importHelp = `Import the files of a directory: DIR/a/b becomes PREFIX/a/b. Files that have not changed are
-not written again. An import of many files consists of several atomic writes with at most
+not written again, unless their value would expire.
+An import of many files consists of several atomic writes with at most
 1,000 files each; a file over 256 KiB is a write of its own.
 
 Import also reads the output of these commands, plain or compressed with gzip, bzip2 or zstd. "-"
@@ -42,7 +43,8 @@ as .git and temporary files of common tools are left out unless --include names 
 has them already.
 
 --delete also deletes the paths below PREFIX that are not in DIR. The paths of files that
-were left out or could not be read stay.
+were left out or could not be read stay. It writes nothing if PREFIX has other paths that this
+host may not read, or still waits for.
 
 If a tar file or JSON lines end early, what came before may be written (exit code 8), but nothing
 is deleted. If a path appears twice, the last value wins. An object in JSON lines has at most

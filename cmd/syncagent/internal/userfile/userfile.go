@@ -1,6 +1,7 @@
 package userfile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -82,6 +83,34 @@ func linked(name string) string {
 
 // Replaces reports whether Finish will replace a file that exists.
 func (f *File) Replaces() bool { return f.name != "" && IsRegular(f.name) }
+
+// KeepOwner gives the file the owner and group of the one that it replaces, if this user may do that.
+func (f *File) KeepOwner() {
+	info, err := os.Stat(f.name)
+	if err != nil {
+		return
+	}
+	dir, err := os.Stat(filepath.Dir(f.name))
+	if err != nil || dir.Mode()&0o002 != 0 {
+		return // in a directory such as /tmp, anybody may have made the file to get the new content
+	}
+	owner := info.Sys().(*syscall.Stat_t)
+	_ = f.Chown(int(owner.Uid), int(owner.Gid)) // otherwise it belongs to this user, like a new file
+}
+
+// Erases reports whether Finish would replace a file that has content by another content. It is for small files.
+func (f *File) Erases() bool {
+	old, err := os.Stat(f.name)
+	if err != nil || old.Size() == 0 {
+		return false
+	}
+	written, err := os.ReadFile(f.File.Name())
+	if err != nil || int64(len(written)) != old.Size() {
+		return true
+	}
+	content, err := os.ReadFile(f.name)
+	return err != nil || !bytes.Equal(content, written)
+}
 
 // Finish syncs the file and gives it its name. If err is not nil, it removes the file and returns err.
 func (f *File) Finish(err error) error {

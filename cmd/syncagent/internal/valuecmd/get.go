@@ -33,8 +33,10 @@ spelled out. With -o json, print the entry with its metadata; the value is in va
 
 With VERSION, print an earlier value that "syncagent history" lists. With --at, print the value
 that "syncagent restore --at" would bring back. TIME is an age such as 10m or 2d, a time of today
-such as 10:30, or one such as 2026-12-18T10:30:00Z. The exit code is 3 if there was no value, or
-if this agent no longer has it.`,
+such as 10:30, or one such as 2026-12-18T10:30:00Z, which includes the writes of that second.
+
+The exit code is 3 if there is or was no value, or if this agent no longer has it. It is 9 if the
+value has not arrived on this host yet.`,
 		Example:     "  diff <(syncagent get /conf/app --at 1h) <(syncagent get /conf/app)",
 		Annotations: map[string]string{"formats": "raw"},
 		RunE:        cli.RunWith(env, runGet, &o),
@@ -80,7 +82,7 @@ func earlierVersion(ctx context.Context, env *cli.Env, args []string, at string)
 	case len(args) > 1:
 		return "", cli.Usagef("name a VERSION or --at TIME, not both")
 	}
-	moment, err := cli.ParseMoment("--at", at, time.Now())
+	moment, err := cli.ParseAt("--at", at, time.Now())
 	if err != nil {
 		return "", err
 	}
@@ -93,35 +95,66 @@ func earlierVersion(ctx context.Context, env *cli.Env, args []string, at string)
 	case then == nil, then.GetDeleted():
 		why = "%s had no value at %s, or it has expired since"
 	case then.GetDropped():
-		why = "this agent no longer has the value that %s had at %s"
+		why = "this agent no longer has the value that %s had at %s, if it had one"
 	default:
 		return then.GetVersion(), nil
 	}
-	return "", api.Errorf(api.CodeNotFound, why, args[0], moment.UTC().Format(time.RFC3339)).
+	return "", api.Errorf(api.CodeNotFound, why, args[0], cli.FormatAt(moment)).
 		WithHint("`syncagent history %s` lists the versions", shell.Quote(args[0]))
 }
 
-// entryAt returns what a path showed at a time, without the value, or nil. The agent lists only what has changed since then. The
+// entryAt returns what a path held at a time, without the value, or nil. The agent lists only what has changed since then. The
 // current entry is read first: if it changes in between, the list has the earlier one.
 func entryAt(ctx context.Context, env *cli.Env, at string, moment time.Time) (*apiv1.Entry, error) {
 	r, err := cli.Ask(ctx, env, env.Agent().KV.Get, &apiv1.GetRequest{Path: at, WithoutValue: true})
-	if err != nil && api.CodeOf(err) != api.CodeNotFound {
+	if code := api.CodeOf(err); err != nil && code != api.CodeNotFound && code != api.CodeNotArrived {
 		return nil, err
 	}
 	then := r.GetEntry()
-	ctx, cancel := env.WithShortTimeout(ctx)
+	listing, cancel := env.WithShortTimeout(ctx)
 	defer cancel()
-	since := max(moment.UnixMilli(), 1) // 0 would list the present
-	_, err = env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: at, ChangedSince: since}, func(e *apiv1.Entry) error {
+	forgotten := false
+	note := func(gaps *apiv1.Gaps) error {
+		forgotten = gaps.GetHistoryGone()
+		return nil
+	}
+	request := &apiv1.ListRequest{Prefix: at, ChangedSince: changedSince(moment), Check: apiv1.Check_CHECK_ARRIVED}
+	_, err = env.Agent().CheckedEntries(listing, request, note, func(e *apiv1.Entry) error {
 		if e.GetPath() == at { // it sorts before the paths below it
 			then = e
 		}
 		return errFirst
 	})
-	if errors.Is(err, errFirst) {
-		err = nil
+	if err != nil && !errors.Is(err, errFirst) {
+		return nil, err
 	}
-	return then, err
+	if then == nil && forgotten {
+		then = &apiv1.Entry{Path: at, Dropped: true}
+	}
+	return then, checkArrived(ctx, env, at, moment)
+}
+
+// changedSince returns a time for ListRequest.changed_since, where 0 would list the present.
+func changedSince(moment time.Time) int64 { return max(moment.UnixMilli(), 1) }
+
+// checkArrived returns an error if the version that a path had at a time is still on its way.
+func checkArrived(ctx context.Context, env *cli.Env, at string, moment time.Time) error {
+	r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: at, Limit: 1000})
+	if err != nil && api.CodeOf(err) != api.CodeNotFound {
+		return err
+	}
+	for _, e := range r.GetEntries() { // the newest first
+		hlc, err := record.ParseHLC(e.GetHlc())
+		if err != nil || hlc.Milli() > moment.UnixMilli() {
+			continue
+		}
+		if !e.GetAwaited() {
+			break
+		}
+		return api.Errorf(api.CodeNotArrived, "the value that %s had at %s has not arrived on this host", at, cli.FormatAt(moment)).
+			WithHint("%s", api.CodeNotArrived.Hint())
+	}
+	return nil
 }
 
 // download prints a version of any size while it is received. The empty version is the current one.

@@ -44,7 +44,8 @@ itself, end it with a slash.
 Replaced values are kept for seven days, or longer if store.history says so. Versions whose
 value is gone are marked "dropped", and those that this host is still fetching "not-arrived".
 "syncagent restore PATH VERSION" brings an earlier value back, and "syncagent get PATH VERSION"
-prints it.
+prints it. A time in the list selects its version with --at; it has milliseconds if others share
+its second.
 
 ` + valuesHelp,
 		RunE: cli.RunWith(env, runHistory, &o),
@@ -114,10 +115,11 @@ func historyBelow(ctx context.Context, env *cli.Env, prefix string, none error, 
 	latest()
 	bar.End()
 	env.Ignored("the list of a prefix has no versions", "long")
+	timeOf := cli.TimesOf(changes)
 	cli.ShowTable(env, changes, func(e *apiv1.Entry) any {
 		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), e.GetAwaited(), ""}
 	}, withValue([]string{"WRITTEN", "AUTHOR", "BYTES", "PATH"}, o.values, nil), func(e *apiv1.Entry) []string {
-		return withValue([]string{cli.TimeOf(e.GetHlc()), cli.AuthorOf(e), cli.ContentOf(e), e.GetPath()}, o.values, e)
+		return withValue([]string{timeOf(e), cli.AuthorOf(e), cli.ContentOf(e), e.GetPath()}, o.values, e)
 	})
 	if total > o.limit {
 		env.Note("%d more paths changed earlier; use --limit to list more", total-o.limit)
@@ -142,6 +144,7 @@ func printHistory(env *cli.Env, r *apiv1.HistoryResponse, long, values bool) {
 	if len(r.GetHosts()) > 0 {
 		head = append(head, "HOST")
 	}
+	timeOf := cli.TimesOf(r.GetEntries())
 	cli.ShowTable(env, r.GetEntries(), func(e *apiv1.Entry) any {
 		return versionJSON{api.NewEntryJSON(e), e.GetDropped(), e.GetAwaited(), r.GetHosts()[e.GetVersion()]}
 	}, withValue(head, values, nil), func(e *apiv1.Entry) []string {
@@ -149,7 +152,7 @@ func printHistory(env *cli.Env, r *apiv1.HistoryResponse, long, values bool) {
 		if !long {
 			version = cli.ShortVersion(version)
 		}
-		row := []string{cli.TimeOf(e.GetHlc()), cli.AuthorOf(e), cli.ContentOf(e), version, r.GetHosts()[e.GetVersion()]}
+		row := []string{timeOf(e), cli.AuthorOf(e), cli.ContentOf(e), version, r.GetHosts()[e.GetVersion()]}
 		return withValue(row[:len(head)], values, e)
 	})
 	if slices.ContainsFunc(r.GetEntries(), (*apiv1.Entry).GetAwaited) {

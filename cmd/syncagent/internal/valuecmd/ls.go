@@ -63,7 +63,7 @@ func runLs(ctx context.Context, env *cli.Env, args []string, o lsOptions) error 
 	if err != nil {
 		return err
 	}
-	r := &apiv1.ListRequest{Prefix: prefix, Values: o.values, Deleted: o.deleted}
+	r := &apiv1.ListRequest{Prefix: prefix, Values: o.values, Deleted: o.deleted, Check: apiv1.Check_CHECK_ARRIVED}
 	if o.index != "" {
 		var ok bool
 		r.Index, r.IndexValue, ok = strings.Cut(o.index, "=")
@@ -75,8 +75,15 @@ func runLs(ctx context.Context, env *cli.Env, args []string, o lsOptions) error 
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
 	out := &listing{env: env, lsOptions: o, prefix: prefix, out: bufio.NewWriter(env.Stdout)}
-	_, err = env.Agent().Entries(ctx, r, out.add)
+	var missing error
+	_, err = env.Agent().CheckedEntries(ctx, r, func(gaps *apiv1.Gaps) error {
+		missing = api.NotArrivedError(prefix, gaps.GetNotArrived())
+		return nil
+	}, out.add)
 	out.flush()
+	if err == nil && missing != nil {
+		env.Warn("the list is incomplete: %v", missing)
+	}
 	if err == nil && out.lines == 0 && env.Stdout.IsTerminal() {
 		env.Note("no such paths at or below %s", prefix)
 	}

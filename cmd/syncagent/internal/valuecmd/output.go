@@ -54,7 +54,7 @@ func explainMissing(ctx context.Context, env *cli.Env, path string, err error, c
 	if err != nil {
 		return e
 	}
-	before := hlc.Time().Add(-time.Millisecond).UTC().Format(time.RFC3339Nano)
+	before := cli.FormatAt(hlc.Time().Add(-time.Millisecond))
 	return e.WithHint("%s deleted it at %s; `syncagent restore %s --at %s` brings it back", cli.AuthorOf(last), cli.TimeOf(last.GetHlc()), shell.Quote(path), shell.Quote(before))
 }
 

@@ -47,7 +47,8 @@ If the path has no mode and other users cannot read FILE, the path gets the mode
 
 --if-version and --if-absent check the current state on this agent. They keep programs on the
 same host from overwriting each other. If two hosts write at the same time, both can succeed,
-and the later write wins.`,
+and the later write wins. If this host cannot tell what the path holds, nothing is written: the
+exit code is 4 if it may not read the path, and 9 if the value has not arrived yet.`,
 		Example: "  syncagent put /certs/web/tls.key @tls.key --mode 0600\n  date | syncagent put /hosts/web1/seen - --ttl 1h",
 		RunE:    cli.RunWith(env, runPut, &o),
 	}

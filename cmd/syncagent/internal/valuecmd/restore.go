@@ -37,14 +37,16 @@ restore PATH VERSION restores one version that "syncagent history" lists.
 restore PREFIX --at TIME brings everything at and below PREFIX back to its state at TIME. Values
 that were deleted or changed since then come back. Paths that were added since then are deleted,
 after a question; in a script, pass -y. TIME is an age such as 10m or 2d, a time of today such
-as 10:30, or one such as 2026-12-18T10:30:00Z.
+as 10:30, or one such as 2026-12-18T10:30:00Z, which includes the writes of that second. A path
+whose history is gone stays as it is, and the exit code is 8.
 
 restore PREFIX --deleted brings back what was deleted at and below PREFIX, with its last value.
 "syncagent ls --deleted" lists it. Other paths do not change.
 
 --dry-run prints what would change. A restore is an ordinary write: it creates new versions and
 needs the right to write. It changes up to 1,000 paths at once. Restored values do not expire.
-Old values are kept for seven days, or longer if store.history says so.`,
+Old values are kept for seven days, or longer if store.history says so. With --at and --deleted,
+nothing is written if this host may not read all that has changed, or still waits for some of it.`,
 		Example: "  syncagent restore /conf --at 10m --dry-run\n  syncagent restore /conf --at 10m",
 		Args:    cli.Args(2, "PATH"),
 		RunE:    cli.RunWith(env, runRestore, &o),
@@ -120,7 +122,7 @@ func restoreTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix str
 	now := time.Now()
 	at := now
 	if !o.deleted {
-		at, err = cli.ParseMoment("--at", o.at, now)
+		at, err = cli.ParseAt("--at", o.at, now)
 		if err != nil {
 			return err
 		}
@@ -131,11 +133,14 @@ func restoreTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix str
 	if o.deleted {
 		err = r.restoreDeleted(ctx, prefix)
 	} else {
-		when = ", as it was at " + at.UTC().Format(time.RFC3339)
+		when = ", as it was at " + cli.FormatAt(at)
 		err = r.restoreSince(ctx, prefix, at, o.yes)
 	}
 	if err == nil {
 		err = r.Finish(ctx)
+	}
+	if err == nil {
+		err = r.expectRestored(ctx, prefix, at, o.deleted)
 	}
 	if err != nil {
 		return r.Failure(err, "restored")
@@ -146,11 +151,14 @@ func restoreTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix str
 	}
 	env.Note("%s%d paths restored, %d deleted%s", unless, r.restored, r.deleted, when)
 	if r.restored+r.deleted > 0 && !o.dryRun {
-		env.Note("to undo this: syncagent restore %s --at %s", shell.Quote(prefix), shell.Quote(now.UTC().Format(time.RFC3339Nano)))
+		env.Note("to undo this: syncagent restore %s --at %s", shell.Quote(prefix), shell.Quote(cli.FormatAt(now)))
 	}
-	if r.lost > 0 {
-		return api.Errorf("partly", "%d paths stay as they are: this agent no longer has what they were", r.lost).
-			WithHint("another agent may keep more (store.history), or a backup has it")
+	const hint = "another agent may keep more (store.history), or a backup has it"
+	switch {
+	case r.lost > 0:
+		return api.Errorf("partly", "%d paths stay as they are: this agent no longer has what they were", r.lost).WithHint(hint)
+	case r.forgotten:
+		return api.Errorf("partly", "paths may be missing: deletes of that age are forgotten (store.deletes)").WithHint(hint)
 	}
 	return nil
 }
@@ -161,6 +169,31 @@ type restorer struct {
 	env                     *cli.Env
 	bar                     *cli.Progress
 	restored, deleted, lost int
+	forgotten               bool // the list may lack paths that were deleted long ago
+}
+
+// list calls fn for the entries of a list. It fails before the first one if this host does not know all that has changed.
+func (r *restorer) list(ctx context.Context, request *apiv1.ListRequest, fn func(*apiv1.Entry) error) error {
+	request.Check = apiv1.Check_CHECK_ALL
+	_, err := r.env.Agent().CheckedEntries(ctx, request, func(gaps *apiv1.Gaps) error {
+		r.forgotten = gaps.GetHistoryGone()
+		return writer.Unchanged(api.IncompleteError(request.GetPrefix(), gaps))
+	}, fn)
+	return err
+}
+
+// expectRestored makes --wait wait for what an earlier run may have restored: all that was written after a time, or with deleted set,
+// all values.
+func (r *restorer) expectRestored(ctx context.Context, prefix string, at time.Time, deleted bool) error {
+	covers := func(e *apiv1.Entry) bool {
+		hlc, err := record.ParseHLC(e.GetHlc())
+		return deleted || err != nil || hlc.Milli() > at.UnixMilli()
+	}
+	err := r.ExpectListed(ctx, &apiv1.ListRequest{Prefix: prefix}, covers)
+	if err != nil || deleted {
+		return err
+	}
+	return r.ExpectListed(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: true}, covers)
 }
 
 // restoreSince restores what has changed since a time. It asks before it deletes what is newer.
@@ -176,17 +209,16 @@ func (r *restorer) restoreSince(ctx context.Context, prefix string, at time.Time
 	r.bar = r.NewProgress("restoring", "paths")
 	defer r.bar.End()
 	r.bar.Set(0, changed)
-	_, err := r.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: at.UnixMilli(), Values: true}, func(e *apiv1.Entry) error {
+	return r.list(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: changedSince(at), Values: true}, func(e *apiv1.Entry) error {
 		return r.restoreEntry(ctx, e) // the list is of one state: what is written meanwhile does not change it
 	})
-	return err
 }
 
 // confirmDeletes asks before a restore that would delete what is newer. It returns how many paths have changed.
 func (r *restorer) confirmDeletes(ctx context.Context, prefix string, at time.Time) (changed int, err error) {
 	newer := 0
 	bar := r.env.NewProgress("comparing", "changed paths")
-	_, err = r.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: at.UnixMilli()}, func(e *apiv1.Entry) error {
+	err = r.list(ctx, &apiv1.ListRequest{Prefix: prefix, ChangedSince: changedSince(at)}, func(e *apiv1.Entry) error {
 		changed++
 		bar.Step()
 		if e.GetDeleted() {
@@ -198,14 +230,14 @@ func (r *restorer) confirmDeletes(ctx context.Context, prefix string, at time.Ti
 	if err != nil || newer == 0 {
 		return changed, err
 	}
-	return changed, r.env.Confirm(false, fmt.Sprintf("delete %d paths at and below %s that were not there at %s", newer, prefix, at.UTC().Format(time.RFC3339)))
+	return changed, r.env.Confirm(false, fmt.Sprintf("delete %d paths at and below %s that were not there at %s", newer, prefix, cli.FormatAt(at)))
 }
 
 // restoreDeleted restores what was deleted. What has expired stays away.
 func (r *restorer) restoreDeleted(ctx context.Context, prefix string) error {
 	r.bar = r.NewProgress("restoring", "paths")
 	defer r.bar.End()
-	_, err := r.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, BeforeDelete: true, Values: true}, func(e *apiv1.Entry) error {
+	err := r.list(ctx, &apiv1.ListRequest{Prefix: prefix, BeforeDelete: true, Values: true}, func(e *apiv1.Entry) error {
 		return r.restoreEntry(ctx, e)
 	})
 	if e := api.ErrorOf(err); e != nil && e.Message == api.UnknownField && r.restored+r.lost == 0 {

@@ -14,6 +14,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 type rmOptions struct {
@@ -33,7 +34,10 @@ func Rm(env *cli.Env) *cobra.Command {
 
 rm -r asks for confirmation; in a script, pass -y. It deletes the paths that exist when it
 starts, in atomic writes of up to 1,000 paths. Deleted values can be restored for seven days:
-see syncagent history and syncagent restore.`,
+see syncagent history and syncagent restore.
+
+On a host that may not read the path, or still waits for its value, use -f: it deletes whatever is
+there. rm -r deletes nothing unless this host knows all paths below the prefix.`,
 		RunE: cli.RunWith(env, runRm, &o),
 	}
 	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "delete all paths at and below the prefix")
@@ -74,26 +78,57 @@ func removeOne(ctx context.Context, env *cli.Env, w *writer.Writer, path string,
 		return err
 	}
 	if o.dryRun || o.Key != "" { // the agent may read what a key may only write
-		_, err := cli.Ask(ctx, env, env.Agent().KV.Get, &apiv1.GetRequest{Path: path, WithoutValue: true})
-		if o.dryRun && err == nil {
-			fmt.Fprintln(env.Stdout, path)
-		}
-		if o.dryRun || err != nil && api.CodeOf(err) != api.CodeDenied {
+		_, err = cli.Ask(ctx, env, env.Agent().KV.Get, &apiv1.GetRequest{Path: path, WithoutValue: true})
+		if o.dryRun {
+			if err == nil {
+				fmt.Fprintln(env.Stdout, path)
+			}
 			return explainMissing(ctx, env, path, o.ignoreNotFound(err), "syncagent rm -r")
+		}
+		if api.CodeOf(err) == api.CodeDenied {
+			err = nil
 		}
 		r.AllowMissing = true
 	}
-	ops := []*apiv1.Op{{Op: &apiv1.Op_Delete{Delete: r}}}
-	done, err := w.Write(ctx, ops, nil)
-	if o.force && r.IfVersion == "" && api.CodeOf(err) == api.CodeDenied { // perhaps to see whether it is there
-		r.AllowMissing = true
-		done, err = w.Write(ctx, ops, nil)
+	var done *apiv1.WriteResponse
+	if err == nil {
+		done, err = w.Write(ctx, []*apiv1.Op{{Op: &apiv1.Op_Delete{Delete: r}}}, nil)
+	}
+	unconditional := o.force && r.IfVersion == ""
+	switch code := api.CodeOf(err); {
+	case unconditional && (code == api.CodeDenied || code == api.CodeNotArrived): // it may be there
+		done, err = w.Write(ctx, []*apiv1.Op{writer.DeleteOp(path)}, nil)
+	case o.force && code == api.CodeNotFound && w.Waits():
+		return expectAbsent(ctx, env, w, path, unconditional)
+	case code == api.CodeNotArrived:
+		e := api.ErrorOf(err)
+		return e.WithHint("`syncagent rm -f %s` deletes whatever is there\n%s", shell.Quote(path), e.Hint)
 	}
 	if err != nil {
 		return explainMissing(ctx, env, path, o.ignoreNotFound(err), "syncagent rm -r")
 	}
 	printWrite(env, done, path+" deleted")
 	return nil
+}
+
+// expectAbsent makes --wait wait for the delete of a path that has no value here. If there is no delete it writes one, if it may: other
+// hosts may have a value that this one has not heard of.
+func expectAbsent(ctx context.Context, env *cli.Env, w *writer.Writer, path string, mayWrite bool) error {
+	r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 1})
+	if code := api.CodeOf(err); err != nil && code != api.CodeNotFound && code != api.CodeDenied {
+		return err
+	}
+	for _, last := range r.GetEntries() {
+		if last.GetDeleted() && last.GetExpires() == nil {
+			w.Expect(path, last.GetVersion())
+			return nil
+		}
+	}
+	if !mayWrite {
+		return nil
+	}
+	_, err = w.Write(ctx, []*apiv1.Op{writer.DeleteOp(path)}, nil)
+	return err
 }
 
 // ignoreNotFound drops a "not found" error with --force.
@@ -112,12 +147,17 @@ func removeTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix stri
 	var paths writer.Spool // those that the user confirms: a path that is added in the meantime stays
 	defer paths.Close()
 	bar := env.NewProgress("listing", "paths")
-	_, err = env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: prefix, Names: true}, func(e *apiv1.Entry) error {
+	request := &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ALL}
+	judge := func(gaps *apiv1.Gaps) error { return writer.CannotDelete(prefix, gaps) }
+	_, err = env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
 		bar.Step()
 		paths.Add(e.GetPath())
 		return nil
 	})
 	bar.End()
+	if err == nil && !o.dryRun { // an earlier run may have deleted some
+		err = w.ExpectListed(ctx, &apiv1.ListRequest{Prefix: prefix, Deleted: true}, func(*apiv1.Entry) bool { return true })
+	}
 	switch {
 	case err != nil:
 		return err

@@ -53,7 +53,10 @@ type manyPathsAgent struct {
 	heap            atomic.Uint64 // the largest
 }
 
-func (a *manyPathsAgent) List(_ context.Context, _ *connect.Request[apiv1.ListRequest], stream *connect.ServerStream[apiv1.ListResponse]) error {
+func (a *manyPathsAgent) List(_ context.Context, r *connect.Request[apiv1.ListRequest], stream *connect.ServerStream[apiv1.ListResponse]) error {
+	if r.Msg.GetDeleted() {
+		return nil
+	}
 	for first := 0; first < a.count; first += 1000 {
 		r := &apiv1.ListResponse{}
 		for i := range 1000 {

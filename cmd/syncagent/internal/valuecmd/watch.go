@@ -96,6 +96,9 @@ func printEvent(env *cli.Env, e *apiv1.Event) {
 	if entry.GetHlc() != "" {
 		when = cli.TimeOf(entry.GetHlc())
 	}
+	if entry.GetHlc() != "" && env.Stdout.IsTerminal() { // another version may follow within the second
+		when = cli.ExactTimeOf(entry.GetHlc())
+	}
 	name := api.EventName(e.GetType())
 	switch e.GetType() {
 	case apiv1.EventType_EVENT_TYPE_PUT:

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
@@ -40,7 +41,11 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 		return "", nil, err
 	}
 	have := map[string]bool{}
-	if err := i.below(ctx, func(path string) { have[path], i.rest[hashOf(path)] = true, struct{}{} }); err != nil {
+	var judge func(*apiv1.Gaps) error
+	if remove {
+		judge = func(gaps *apiv1.Gaps) error { return CannotDelete(prefix, gaps) }
+	}
+	if err := i.below(ctx, judge, func(path string) { have[path], i.rest[hashOf(path)] = true, struct{}{} }); err != nil {
 		return "", nil, err
 	}
 	take := func(v *convert.Value) error { return i.take(ctx, v) }

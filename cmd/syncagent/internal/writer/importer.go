@@ -21,8 +21,10 @@ import (
 
 // shown describes the current value of a path, as far as an import compares it. The zero value means that the path has none.
 type shown struct {
-	sum  [sha256.Size]byte
-	mode uint32
+	sum     [sha256.Size]byte
+	mode    uint32
+	version string
+	passing bool // it will expire, or a newer version is on its way: even the same content has to be written
 }
 
 // ImportOptions say which files an Importer takes, and what it does with the other paths below its prefix.
@@ -101,7 +103,8 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	}
 	var err error
 	if i.Delete {
-		err = i.below(ctx, func(path string) { i.rest[hashOf(path)] = struct{}{} })
+		judge := func(gaps *apiv1.Gaps) error { return i.checkDelete(ctx, in, gaps) }
+		err = i.below(ctx, judge, func(path string) { i.rest[hashOf(path)] = struct{}{} })
 	}
 	if err == nil {
 		err = in.Read(func(v *convert.Value) error { return i.take(ctx, v) })
@@ -115,10 +118,14 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	if err == nil {
 		err = i.sendPending(ctx, true)
 	}
-	if err != nil {
+	if err == nil {
+		err = i.writer.Finish(ctx)
+	}
+	if err != nil || !i.Delete {
 		return err
 	}
-	return i.writer.Finish(ctx)
+	deleted := &apiv1.ListRequest{Prefix: i.prefix, Deleted: true} // perhaps by an earlier run
+	return i.writer.ExpectListed(ctx, deleted, func(e *apiv1.Entry) bool { return i.covers(e.GetPath()) })
 }
 
 // ask returns what the store shows of paths. Changes of them that were collected are written first.
@@ -135,8 +142,10 @@ func (i *Importer) ask(ctx context.Context, paths []string) (map[string]shown, e
 			break
 		}
 	}
-	_, err := i.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: i.prefix, Paths: paths, Values: true}, func(e *apiv1.Entry) error {
-		s := shown{sha256.Sum256(e.GetValue()), e.GetMode()}
+	request := &apiv1.ListRequest{Prefix: i.prefix, Paths: paths, Values: true, Check: apiv1.Check_CHECK_ARRIVED}
+	_, err := i.env.Agent().Entries(ctx, request, func(e *apiv1.Entry) error {
+		s := shown{sum: sha256.Sum256(e.GetValue()), mode: e.GetMode(), version: e.GetVersion()}
+		s.passing = e.GetExpires() != nil || e.GetOutdated()
 		if e.GetLarge() {
 			copy(s.sum[:], e.GetLargeId())
 		}
@@ -219,10 +228,17 @@ func (i *Importer) has(ctx context.Context, name string) bool {
 // after sets the mode of a put to a path that shows old, and returns what the path shows afterwards.
 func after(put *apiv1.PutRequest, v *convert.Value, old shown, sum [sha256.Size]byte) shown {
 	put.Mode = modeFor(v, old.mode)
-	if put.Mode == nil {
-		return shown{sum, old.mode}
+	next := shown{sum: sum, mode: old.mode, version: old.version}
+	if put.Mode != nil {
+		next.mode = put.GetMode()
 	}
-	return shown{sum, put.GetMode()}
+	return next
+}
+
+// keep counts a value that the store has already.
+func (i *Importer) keep(path, version string) {
+	i.report.Unchanged++
+	i.writer.Expect(path, version)
 }
 
 // put takes a value, which is written unless the store has the same content and mode.
@@ -259,7 +275,7 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 		put := &apiv1.PutRequest{Path: path, Value: v.content}
 		next := after(put, v.Value, old, sha256.Sum256(v.content))
 		if next == old {
-			i.report.Unchanged++
+			i.keep(path, old.version)
 			continue
 		}
 		if err := i.sendPending(ctx, false); err != nil {
@@ -314,11 +330,21 @@ func (i *Importer) unreadable(path string, v *convert.Value, err error) error {
 	return i.skip(path, v.Name, convert.Reason(err))
 }
 
-// below calls fn for the paths of the store that an import can replace. What stands at the prefix itself is no file below DIR.
-func (i *Importer) below(ctx context.Context, fn func(path string)) error {
-	_, err := i.env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: i.prefix, Names: true}, func(e *apiv1.Entry) error {
-		name := cli.NameBelow(i.prefix, e.GetPath())
-		if name != "" && i.filter.Takes(name) {
+// covers reports whether an import can replace a path. What stands at the prefix itself is no file below DIR.
+func (i *Importer) covers(path string) bool {
+	name := cli.NameBelow(i.prefix, path)
+	return name != "" && i.filter.Takes(name)
+}
+
+// below calls fn for the paths of the store that an import can replace. Before that it calls judge, unless that is nil, with what the
+// list lacks.
+func (i *Importer) below(ctx context.Context, judge func(*apiv1.Gaps) error, fn func(path string)) error {
+	request := &apiv1.ListRequest{Prefix: i.prefix, Names: true}
+	if judge != nil {
+		request.Check = apiv1.Check_CHECK_ALL
+	}
+	_, err := i.env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
+		if i.covers(e.GetPath()) {
 			fn(e.GetPath())
 		}
 		return nil
@@ -329,7 +355,7 @@ func (i *Importer) below(ctx context.Context, fn func(path string)) error {
 // deleteRest deletes the paths that the store had at the start and the input does not have.
 func (i *Importer) deleteRest(ctx context.Context) error {
 	var gone []string
-	err := i.below(ctx, func(path string) {
+	err := i.below(ctx, nil, func(path string) {
 		if _, rest := i.rest[hashOf(path)]; rest {
 			gone = append(gone, path)
 		}

@@ -48,13 +48,13 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 		}
 	}
 	if errors.Is(err, errUnchanged) {
-		i.report.Unchanged++
+		i.keep(path, old.version)
 		return nil
 	}
 	if err := i.sendPending(ctx, false); err != nil {
 		return err
 	}
-	l := &largePut{put: put, value: v, oldMode: old.mode, mode: next.mode}
+	l := &largePut{put: put, value: v, old: old, mode: next.mode}
 	l.file = duplicate(content)
 	if l.file == nil {
 		return i.sendLarge(ctx, l, content, false)
@@ -65,10 +65,11 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 
 // largePut is the write of a value over 256 KiB.
 type largePut struct {
-	put           *apiv1.PutRequest
-	value         *convert.Value
-	oldMode, mode uint32
-	file          *os.File // its content, while it is pending
+	put   *apiv1.PutRequest
+	value *convert.Value
+	old   shown
+	mode  uint32
+	file  *os.File // its content, while it is pending
 }
 
 // duplicate returns a file that stays open after the input has closed content. It returns nil if content is no file, or on an error.
@@ -109,9 +110,9 @@ func (i *Importer) sendLarge(ctx context.Context, l *largePut, content io.Reader
 	switch {
 	case err == nil:
 		i.report.Written++
-		i.modes.add(path, l.value, l.oldMode, l.mode)
+		i.modes.add(path, l.value, l.old.mode, l.mode)
 	case errors.Is(err, errUnchanged):
-		i.report.Unchanged++
+		i.keep(path, l.old.version)
 		return nil
 	case api.CodeOf(err) == api.CodeTooLarge:
 		return i.skip(path, l.value.Name, api.ErrorOf(err))

@@ -73,8 +73,22 @@ const maxNamedPaths = 10
 type modeWarnings map[string]namedPaths
 
 type namedPaths struct {
-	first []string // up to maxNamedPaths, each with its mode
+	first []string // up to maxNamedPaths
 	count int
+}
+
+func (p *namedPaths) add(path string) {
+	p.count++
+	if p.count <= maxNamedPaths {
+		p.first = append(p.first, path)
+	}
+}
+
+func (p namedPaths) String() string {
+	if p.count > maxNamedPaths {
+		return fmt.Sprintf("%s and %d more", strings.Join(p.first, ", "), p.count-maxNamedPaths)
+	}
+	return strings.Join(p.first, ", ")
 }
 
 // add notes the put of a value to a path whose mode goes from old to now.
@@ -84,23 +98,16 @@ func (w modeWarnings) add(path string, v *convert.Value, old, now uint32) {
 		return
 	}
 	paths := w[text]
-	paths.count++
 	if old != now {
 		path = fmt.Sprintf("%s (%04o to %04o)", path, old, now)
 	}
-	if paths.count <= maxNamedPaths {
-		paths.first = append(paths.first, path)
-	}
+	paths.add(path)
 	w[text] = paths
 }
 
 func (w modeWarnings) print(env *cli.Env) {
 	for _, text := range slices.Sorted(maps.Keys(w)) {
-		paths, more := w[text], ""
-		if paths.count > maxNamedPaths {
-			more = fmt.Sprintf(" and %d more", paths.count-maxNamedPaths)
-		}
-		env.Warn("%s: %s%s", text, strings.Join(paths.first, ", "), more)
+		env.Warn("%s: %s", text, w[text])
 	}
 	if len(w) > 0 {
 		env.Hint("`syncagent put PATH @FILE --mode MODE` sets the mode of a path")

@@ -3,6 +3,7 @@ package writer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -26,7 +27,7 @@ const (
 // WaitHelp ends the help of every command with --wait.
 const WaitHelp = `
 
-With --wait, the command returns when these hosts have the write:
+With --wait, the command returns when these hosts have the result, also if there was nothing to write:
 
   N           N hosts, including this one
   all         all hosts that may read it
@@ -100,60 +101,64 @@ func findHosts(ctx context.Context, env *cli.Env, names []string) (ids []string,
 	return ids, nil
 }
 
-// write records the paths that one atomic write changed.
-type write struct {
-	version string
-	paths   []string
-}
-
-// remember keeps a write for Await.
-func (w *Writer) remember(version string, ops []*apiv1.Op) {
-	for _, op := range ops {
-		w.writes.Add(cmp.Or(op.GetDelete().GetPath(), op.GetPut().GetPath()))
-	}
-	w.writes.Add(version)
-	w.waits++
-}
-
-// Await returns when the hosts of --wait have all writes of this command.
+// Await ends a command: it prints the warnings about its writes, and returns when the hosts of --wait have all that it has written or expects.
 func (w *Writer) Await(ctx context.Context) error {
-	defer w.writes.Close()
+	w.printWarnings()
+	defer w.expected.lines.Close()
 	deadline := time.Now().Add(cmp.Or(w.env.Timeout, waitTime))
-	var paths []string
 	n := 0
-	return w.writes.Each(func(line string) error {
-		if strings.HasPrefix(line, "/") {
-			paths = append(paths, line)
-			return nil
-		}
-		one := write{line, paths}
-		paths = nil
+	return w.expected.eachPart(func(part []pathVersion) error {
 		n++
-		return w.awaitWrite(ctx, one, n, deadline)
+		what := ""
+		if parts := w.expected.parts(); parts > 1 {
+			what = fmt.Sprintf("write %d of %d: ", n, parts)
+		}
+		return w.awaitPart(ctx, part, what, deadline)
 	})
 }
 
-// awaitWrite waits for write number n of the command.
-func (w *Writer) awaitWrite(ctx context.Context, one write, n int, deadline time.Time) error {
+// awaitPart waits for some versions. What names them in an error.
+func (w *Writer) awaitPart(ctx context.Context, part []pathVersion, what string, deadline time.Time) error {
+	question := proto.CloneOf(w.wait)
+	for _, p := range part {
+		question.Paths = append(question.Paths, p.path)
+		question.Versions = append(question.Versions, p.version)
+	}
+	switch {
+	case !w.expected.found:
+		question.Version, question.Versions = part[0].write(), nil
+	case len(part) == 1:
+		question.Version, question.Versions = part[0].version, nil
+	}
 	left := max(time.Until(deadline), time.Millisecond)
 	if w.env.Timeout == 0 && w.wait.GetStage() == apiv1.Stage_STAGE_TRIGGERED {
 		left = 0 // the agent knows how long the hosts delay their commands
 	}
-	r, err := w.askWait(ctx, one, left)
+	r, err := w.askWait(ctx, question, left)
+	if errors.Is(err, errOneWriteOnly) {
+		return w.awaitEach(ctx, part, what, deadline)
+	}
 	if err != nil || r.GetDone() {
 		return err
-	}
-	what := ""
-	if w.waits > 1 {
-		what = fmt.Sprintf("write %d of %d: ", n, w.waits)
 	}
 	return w.waitFailure(ctx, r, what)
 }
 
-// askWait waits for one write. With a timeout of 0 the agent chooses one.
-func (w *Writer) askWait(ctx context.Context, one write, timeout time.Duration) (*apiv1.WaitResponse, error) {
-	question := proto.CloneOf(w.wait)
-	question.Paths, question.Version = one.paths, one.version
+// errOneWriteOnly says that the agent is of a release that waits for one write at a time.
+var errOneWriteOnly = errors.New("the agent cannot wait for several writes")
+
+// awaitEach is awaitPart for such an agent.
+func (w *Writer) awaitEach(ctx context.Context, part []pathVersion, what string, deadline time.Time) error {
+	for one := range slices.Chunk(part, 1) {
+		if err := w.awaitPart(ctx, one, what, deadline); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// askWait asks the agent to wait. With a timeout of 0 the agent chooses one.
+func (w *Writer) askWait(ctx context.Context, question *apiv1.WaitRequest, timeout time.Duration) (*apiv1.WaitResponse, error) {
 	if timeout > 0 {
 		question.Timeout = durationpb.New(timeout)
 	}
@@ -161,6 +166,9 @@ func (w *Writer) askWait(ctx context.Context, one write, timeout time.Duration) 
 	if e := api.ErrorOf(err); e != nil {
 		if ctx.Err() != nil {
 			return nil, err // interrupted
+		}
+		if e.Message == api.UnknownField && len(question.GetVersions()) > 0 {
+			return nil, errOneWriteOnly
 		}
 		return nil, api.Errorf("replicas", "stored on this agent, but the state of the others is unknown: %w", e).WithHint("%s", e.Hint)
 	}

@@ -22,13 +22,13 @@ func TestWaitForAnAgentThatFallsSilent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = w.askWait(t.Context(), write{"v", []string{"/a"}}, 50*time.Millisecond-cli.WaitSlack)
+	_, err = w.askWait(t.Context(), &apiv1.WaitRequest{Path: "/a", Version: "v"}, 50*time.Millisecond-cli.WaitSlack)
 	if f := cli.Classify(t.Context(), err); cli.ExitCode(f) != cli.ExitReplicas {
 		t.Errorf("exit code %d: %v", cli.ExitCode(f), err)
 	}
 	interrupted, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err = w.askWait(interrupted, write{"v", []string{"/a"}}, time.Minute)
+	_, err = w.askWait(interrupted, &apiv1.WaitRequest{Path: "/a", Version: "v"}, time.Minute)
 	if f := cli.Classify(interrupted, err); cli.ExitCode(f) != cli.ExitInterrupted {
 		t.Errorf("exit code %d: %v", cli.ExitCode(f), err)
 	}

@@ -55,9 +55,9 @@ type Writer struct {
 	ops              []*apiv1.Op // collected, and not sent yet
 	bytes, slotBytes int         // of ops
 
-	wait   *apiv1.WaitRequest // nil without --wait
-	waits  int                // writes that --wait is for
-	writes Spool              // of each of them the paths, then the version
+	wait     *apiv1.WaitRequest // nil without --wait
+	expected expected
+	warnings warnings
 }
 
 // New returns a Writer. It checks the options first, so a wrong one fails before anything is written.
@@ -201,8 +201,9 @@ func (w *Writer) flush(ctx context.Context, last bool) error {
 func (w *Writer) wrote(r *apiv1.WriteResponse, ops []*apiv1.Op) {
 	w.Written += len(ops)
 	if w.wait != nil {
-		w.remember(r.GetVersion(), ops)
+		w.expected.addWrite(r.GetVersion(), ops)
 	}
+	w.warnings.add(r, ops)
 	if w.OnWrite != nil {
 		w.OnWrite(r)
 	}
@@ -213,6 +214,7 @@ func (w *Writer) Failure(err error, done string) error {
 	if err == nil || w.Written == 0 {
 		return err
 	}
+	w.printWarnings()
 	return api.Errorf("partly", "%s %s, then: %w", done, api.Counted(w.Written, "path"), api.ErrorOf(err))
 }
 

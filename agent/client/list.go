@@ -1,0 +1,141 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"iter"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+)
+
+// List returns what the agent shows at and below a prefix, as it is at one moment, in the order of paths. It leaves out what may not be
+// read or has not arrived. An error is the last that the iterator yields.
+func (c *Client) List(ctx context.Context, prefix string, options ...ReadOption) iter.Seq2[*Entry, error] {
+	return c.list(ctx, prefix, apiv1.Check_CHECK_UNSPECIFIED, options)
+}
+
+// ListAll is List for programs that act on what a prefix lacks. Unless the list is complete it yields nothing but ErrDenied, if the
+// policy may hide paths, or ErrNotArrived. An agent of an earlier release cannot tell, and its list counts as complete.
+func (c *Client) ListAll(ctx context.Context, prefix string, options ...ReadOption) iter.Seq2[*Entry, error] {
+	return c.list(ctx, prefix, apiv1.Check_CHECK_ALL, options)
+}
+
+func (c *Client) list(ctx context.Context, prefix string, check apiv1.Check, options []ReadOption) iter.Seq2[*Entry, error] {
+	return func(yield func(*Entry, error) bool) {
+		r := readRequest(prefix, options)
+		if r.GetSince() != "" || r.GetDurable() {
+			yield(nil, api.Errorf(api.CodeBadRequest, "Since and Durable are for Watch"))
+			return
+		}
+		complete := func(gaps *apiv1.Gaps) error { return api.IncompleteError(cmp.Or(prefix, "/"), gaps) }
+		_, err := c.CheckedEntries(ctx, &apiv1.ListRequest{Prefix: prefix, Values: r.GetValues(), Check: check}, complete, func(e *apiv1.Entry) error {
+			out := entryOf(e)
+			if !yield(&out, nil) {
+				return errStopped
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, errStopped) {
+			yield(nil, failed(err))
+		}
+	}
+}
+
+// Entries calls fn for what a request of KV.List returns, in the order of paths. All of it is of one state of the agent's store: a watch
+// from the cursor returns the changes after it. An error of fn ends it and is returned. Fn may take as long as it likes: the rest of the
+// list then waits in memory.
+func (c *Client) Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*apiv1.Entry) error) (cursor string, err error) {
+	return c.CheckedEntries(ctx, r, func(*apiv1.Gaps) error { return nil }, fn)
+}
+
+// CheckedEntries is Entries for a request with a check. It calls judge with what the list lacks before the first entry, and ends if
+// that fails. An agent of an earlier release cannot tell: then judge is not called.
+func (c *Client) CheckedEntries(ctx context.Context, r *apiv1.ListRequest, judge func(*apiv1.Gaps) error, fn func(*apiv1.Entry) error) (cursor string, err error) {
+	cursor, err = c.receiveList(ctx, r, judge, fn)
+	if !errors.Is(err, errOlderAgent) {
+		return cursor, err
+	}
+	older := proto.CloneOf(r)
+	switch {
+	case r.GetCheck() != apiv1.Check_CHECK_UNSPECIFIED:
+		older.Check = apiv1.Check_CHECK_UNSPECIFIED
+	case r.GetNames():
+		older.Names = false
+	default:
+		return "", c.oneByOne(ctx, r, fn)
+	}
+	return c.CheckedEntries(ctx, older, judge, fn)
+}
+
+// errOlderAgent says that the agent does not know a field of a list, and that there is a way without it.
+var errOlderAgent = errors.New("the agent is older than the request")
+
+// receiveList makes one call of KV.List.
+func (c *Client) receiveList(ctx context.Context, r *apiv1.ListRequest, judge func(*apiv1.Gaps) error, fn func(*apiv1.Entry) error) (cursor string, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := c.KV.List(ctx, connect.NewRequest(r))
+	if err != nil {
+		return "", err
+	}
+	messages := readAhead(ctx, func() (*apiv1.ListResponse, bool) {
+		more := stream.Receive()
+		return stream.Msg(), more
+	})
+	defer func() {
+		cancel()             // fn may need only the first
+		for range messages { // until nothing reads the stream any more
+		}
+		_ = stream.Close() // its error is stream.Err
+	}()
+	for m := range messages {
+		cursor = cmp.Or(cursor, m.GetCursor())
+		if m.GetGaps() != nil {
+			if err := judge(m.GetGaps()); err != nil {
+				return cursor, err
+			}
+		}
+		for _, e := range m.GetEntries() {
+			if err := fn(e); err != nil {
+				return cursor, err
+			}
+		}
+	}
+	replaceable := r.GetCheck() != apiv1.Check_CHECK_UNSPECIFIED || r.GetNames() || len(r.GetPaths()) > 0
+	replaceable = replaceable && r.GetChangedAfter() == "" // no other call can tell what has changed
+	if e := api.ErrorOf(stream.Err()); e != nil && e.Message == api.UnknownField && replaceable {
+		return "", errOlderAgent
+	}
+	return cursor, cmp.Or(stream.Err(), ctx.Err()) // messages that were read ahead are dropped when ctx ends
+}
+
+// oneByOne is Entries for named paths with an agent that cannot list them.
+func (c *Client) oneByOne(ctx context.Context, r *apiv1.ListRequest, fn func(*apiv1.Entry) error) error {
+	for _, path := range r.GetPaths() {
+		e, content, err := c.Download(ctx, path, "")
+		switch api.CodeOf(err) {
+		case "":
+		case api.CodeNotFound, api.CodeDenied, api.CodeCorrupt:
+			continue
+		default:
+			return err
+		}
+		if r.GetValues() && !e.GetLarge() {
+			e.Value, err = io.ReadAll(content)
+		}
+		_ = content.Close() // it is only read
+		if err == nil {
+			err = fn(e)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

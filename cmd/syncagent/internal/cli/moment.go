@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"regexp"
+	"time"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+)
+
+// A time that a command prints selects the same version when it is typed back. Versions are dated to the millisecond, so a whole
+// second stands for its last millisecond, and milliseconds are printed where that would select another version.
+
+const (
+	withMillis = "2006-01-02T15:04:05.000Z07:00"
+	lastMilli  = time.Second - time.Millisecond
+)
+
+var wholeSecond = regexp.MustCompile(`:\d\d:\d\d($|[^.,])`)
+
+// ParseAt is ParseMoment for a flag that selects the state at a time: a whole second includes its writes.
+func ParseAt(what, s string, now time.Time) (time.Time, error) {
+	t, err := ParseMoment(what, s, now)
+	if err == nil && wholeSecond.MatchString(s) {
+		t = t.Add(lastMilli)
+	}
+	return t, err
+}
+
+// FormatAt returns the text for which ParseAt returns the millisecond of t.
+func FormatAt(t time.Time) string {
+	if time.Duration(t.Nanosecond()) >= lastMilli {
+		return t.UTC().Format(time.RFC3339)
+	}
+	return t.UTC().Format(withMillis)
+}
+
+// ExactTimeOf is TimeOf with milliseconds.
+func ExactTimeOf(hlc string) string {
+	h, err := record.ParseHLC(hlc)
+	if err != nil {
+		return "-"
+	}
+	return h.Time().UTC().Format(withMillis)
+}
+
+// TimesOf returns TimeOf for the rows of a table of versions. Where several times fall into one second, they have milliseconds.
+func TimesOf(versions []*apiv1.Entry) func(*apiv1.Entry) string {
+	first, shared := map[string]string{}, map[string]bool{} // by second
+	for _, e := range versions {
+		second, exact := TimeOf(e.GetHlc()), ExactTimeOf(e.GetHlc())
+		if first[second] == "" {
+			first[second] = exact
+		}
+		shared[second] = shared[second] || first[second] != exact
+	}
+	return func(e *apiv1.Entry) string {
+		second := TimeOf(e.GetHlc())
+		if shared[second] {
+			return ExactTimeOf(e.GetHlc())
+		}
+		return second
+	}
+}

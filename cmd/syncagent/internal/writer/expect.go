@@ -1,0 +1,92 @@
+package writer
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	apiv1 "syncagent/agent/api/v1"
+)
+
+// --wait is for the state that the user asked for, whoever has written it. A command that is repeated writes nothing, and must still
+// fail for as long as hosts lack that state.
+
+// expected is the versions that --wait is for.
+type expected struct {
+	lines  Spool           // "VERSION PATH"; the paths of one write follow each other
+	writes map[string]bool // the versions of this command's writes, without an index
+	found  bool            // some lines are of versions that were there already
+}
+
+// pathVersion is a line of expected.
+type pathVersion struct{ path, version string }
+
+// write returns the version without its index.
+func (p pathVersion) write() string { return p.version[:max(0, strings.LastIndexByte(p.version, '-'))] }
+
+// addWrite adds the paths of a write of this command.
+func (e *expected) addWrite(version string, ops []*apiv1.Op) {
+	if e.writes == nil {
+		e.writes = map[string]bool{}
+	}
+	e.writes[version] = true
+	for i, op := range ops {
+		e.lines.Add(fmt.Sprintf("%s-%03x %s", version, i, op.GetDelete().GetPath()+op.GetPut().GetPath()))
+	}
+}
+
+// parts returns how often eachPart calls its function.
+func (e *expected) parts() int {
+	if e.found {
+		return (e.lines.Count + maxBatchPaths - 1) / maxBatchPaths
+	}
+	return len(e.writes)
+}
+
+// eachPart calls fn for each write of this command. If other versions are expected too, it cuts all of them into parts of that size.
+func (e *expected) eachPart(fn func([]pathVersion) error) error {
+	var part []pathVersion
+	err := e.lines.Each(func(line string) error {
+		var next pathVersion
+		next.version, next.path, _ = strings.Cut(line, " ")
+		full := e.found && len(part) == maxBatchPaths
+		otherWrite := !e.found && len(part) > 0 && part[0].write() != next.write()
+		if full || otherWrite {
+			if err := fn(part); err != nil {
+				return err
+			}
+			part = nil
+		}
+		part = append(part, next)
+		return nil
+	})
+	if err != nil || len(part) == 0 {
+		return err
+	}
+	return fn(part)
+}
+
+// Waits reports whether Await will wait for other hosts.
+func (w *Writer) Waits() bool { return w.wait != nil && !w.DryRun }
+
+// Expect makes Await wait for a version that the command need not write, because the path has it already.
+func (w *Writer) Expect(path, version string) {
+	if w.Waits() && !w.expected.writes[pathVersion{path, version}.write()] {
+		w.expected.lines.Add(version + " " + path)
+		w.expected.found = true
+	}
+}
+
+// ExpectListed is Expect for the entries of a list that the command covers. Values that expire, or have, are no lasting state.
+func (w *Writer) ExpectListed(ctx context.Context, r *apiv1.ListRequest, covers func(*apiv1.Entry) bool) error {
+	if !w.Waits() {
+		return nil
+	}
+	_, err := w.env.Agent().Entries(ctx, r, func(e *apiv1.Entry) error {
+		if e.GetExpires() == nil && covers(e) {
+			w.Expect(e.GetPath(), e.GetVersion())
+		}
+		return nil
+	})
+	return err
+}

@@ -1,0 +1,38 @@
+package writer
+
+import (
+	"slices"
+
+	apiv1 "syncagent/agent/api/v1"
+)
+
+// warnings collects what the agent says about the puts of a command, so that a million of them cost one message.
+type warnings struct{ modeUnknown, noReader namedPaths }
+
+func (w *warnings) add(r *apiv1.WriteResponse, ops []*apiv1.Op) {
+	for _, path := range r.GetModeUnknown() {
+		// In a write that a client has signed, the agent cannot see that the user has asked for no mode.
+		chosen := slices.ContainsFunc(ops, func(op *apiv1.Op) bool {
+			return op.GetPut().GetDefaultMode() && !op.GetPut().GetNarrow() && op.GetPut().GetPath() == path
+		})
+		if !chosen {
+			w.modeUnknown.add(path)
+		}
+	}
+	for _, path := range r.GetNoReader() {
+		w.noReader.add(path)
+	}
+}
+
+// printWarnings prints the warnings about the writes so far.
+func (w *Writer) printWarnings() {
+	if paths := w.warnings.modeUnknown; paths.count > 0 {
+		w.env.Warn("this host cannot know the earlier mode, so more users may be able to read the files: %s", paths)
+		w.env.Hint("`syncagent put PATH @FILE --mode MODE` sets the mode of a path")
+	}
+	if paths := w.warnings.noReader; paths.count > 0 {
+		w.env.Warn("no host may read %s: the value stays on this host, and reaches no mirror", paths)
+		w.env.Hint("check the path; `syncagent acl show` lists the rights")
+	}
+	w.warnings = warnings{}
+}
