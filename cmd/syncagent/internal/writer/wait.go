@@ -167,7 +167,7 @@ func (w *Writer) askWait(ctx context.Context, question *apiv1.WaitRequest, timeo
 		if ctx.Err() != nil {
 			return nil, err // interrupted
 		}
-		if e.Message == api.UnknownField && len(question.GetVersions()) > 0 {
+		if e.Code == api.CodeBadRequest && len(question.GetVersions()) > 0 {
 			return nil, errOneWriteOnly
 		}
 		return nil, api.Errorf("replicas", "stored on this agent, but the state of the others is unknown: %w", e).WithHint("%s", e.Hint)
