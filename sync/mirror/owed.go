@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"syncagent/internal/startlimit"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -60,6 +61,9 @@ func (rb *rollback) runOwed(ctx context.Context) error {
 	}
 	if r.Err != nil {
 		rb.failure = r.Err.Error()
+		if advice := startlimit.Advice(rb.s.m.o.Trial, r.Output); advice != "" {
+			rb.failure += " (" + advice + ")"
+		}
 		return nil //nolint:nilerr // the run stays owed, and the status shows the failure
 	}
 	rb.failure = ""

@@ -18,6 +18,7 @@ import (
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/pause"
 	"syncagent/internal/shell"
+	"syncagent/internal/startlimit"
 	"syncagent/sync/mirror"
 )
 
@@ -39,6 +40,7 @@ func startService(env *cli.Env, f fileFlags, from, to, target string) error {
 	if err := unit.CheckVisible(files...); err != nil {
 		return err
 	}
+	warnOfStartLimit(env, cmd)
 	text, err := serviceText(&s, cmd)
 	if err != nil {
 		return err
@@ -160,4 +162,15 @@ func variableText(f *pflag.Flag) string {
 		}
 	}
 	return f.Value.String()
+}
+
+// warnOfStartLimit says so if the restart after a rollback may be one too many for systemd.
+func warnOfStartLimit(env *cli.Env, cmd *cobra.Command) {
+	flag := func(name string) string { return cmd.Flags().Lookup(name).Value.String() }
+	restarted := startlimit.Exposed(flag("on-change"))
+	rollsBack := flag("rollback") == "true" || cmd.Flags().Changed("probe")
+	if restarted != "" && rollsBack {
+		env.Warn("after several changes, systemd's start limit may refuse to restart %s for a rollback", restarted)
+		env.Hint("begin --on-change with: systemctl reset-failed %s;", restarted)
+	}
 }
