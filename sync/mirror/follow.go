@@ -108,8 +108,12 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 	var retry retries
 	s.generations.unshareLater() // the last session may not have finished that
 	for waits := 0; ; {
+		refused := s.j.Summary().Refusals.Whole.Change
 		if err := s.pass(ctx); err != nil {
 			return synced, err
+		}
+		if s.j.Summary().Refusals.Whole.Change != refused {
+			retry.startOver()
 		}
 		synced = true
 		if s.outdated == 0 {
@@ -160,8 +164,10 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 			}
 			s.m.o.Triggers.Changing(ctx)
 			s.take()
-			s.stepper.Retry = true // it may be the repair
-			retry.startOver()
+			if !s.stepper.IsStopped() { // else a repair is a new state, and a value with a TTL must cause no retry
+				s.stepper.Retry = true
+				retry.startOver()
+			}
 		case <-s.m.wake:
 			// the next plan looks at what was confirmed, or has its turn
 		case <-s.local.Wake():

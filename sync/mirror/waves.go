@@ -16,6 +16,7 @@ type Turn struct {
 	Confirmed bool
 	Held      bool   // nothing changes by waiting alone: the state is StateHeld
 	Why       string // empty with Take
+	Culprit   string // with Held: a path of the write that was refused; empty: not known
 }
 
 // Planned is a file that a change would write or remove.
@@ -73,7 +74,10 @@ func (m *Mirror) Commands() (check, run bool) {
 }
 
 // WaitNoMore has changes go live at once from now on, as nobody can decide about them.
-func (m *Mirror) WaitNoMore() { m.gate.Open() }
+func (m *Mirror) WaitNoMore() {
+	m.gate.Open()
+	m.gate.Aside.Open()
+}
 
 // Decide says what to do about a change that Waiting or Refused returned. It does nothing if the mirror has another change by now.
 // Only a confirmation overrides a refusal, or an earlier decision to take the change.
@@ -83,6 +87,25 @@ func (m *Mirror) Decide(change []Planned, t Turn) {
 		files[record.Relative(m.o.Prefix, p.Path)] = step.Planned(p)
 	}
 	m.gate.Decide(files, step.Turn(t))
+}
+
+// WaitingAside is Waiting for the values with a TTL that are tried on top of the last good state while a change is stopped. For a Composer
+// they are values, too.
+func (m *Mirror) WaitingAside() []Planned { return planned(m.gate.Aside.Pending().Waiting()) }
+
+// DecideAside is Decide for values that WaitingAside returned.
+func (m *Mirror) DecideAside(values []Planned, t Turn) {
+	byPath := make(map[string]step.Planned, len(values))
+	for _, p := range values {
+		byPath[p.Path] = step.Planned(p)
+	}
+	m.gate.Aside.Decide(byPath, step.Turn(t))
+}
+
+// IsAside reports whether a value that is not live is tried without the stopped change.
+func (m *Mirror) IsAside(path string) bool {
+	_, aside := m.gate.SetAside()[path]
+	return aside
 }
 
 // LastGood returns the paths at which the last good state of the directory differs from the source, with their versions in that
@@ -107,6 +130,9 @@ func (m *Mirror) LastGood() (versions map[string]record.Version, known bool) {
 	versions = map[string]record.Version{}
 	for _, p := range m.gate.Unproven() {
 		versions[p.Path] = p.Had
+	}
+	for path, a := range m.gate.SetAside() {
+		versions[path] = a.Had
 	}
 	for path, g := range good {
 		versions[record.Join(m.o.Prefix, path)] = g.Version

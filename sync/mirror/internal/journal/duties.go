@@ -20,6 +20,10 @@ type Refusal struct {
 	Why    string `json:"why"`
 	Retry  bool   `json:"retry,omitempty"` // the cause may lie outside the files
 
+	// With these digests the refusal moves to the next state if only values with a TTL have come or gone.
+	Commands string `json:"commands,omitempty"`
+	MadeOf   string `json:"made_of,omitempty"` // of the values in the text of a template
+
 	Kind progress.FailureKind `json:"grounds,omitempty"`
 }
 
@@ -240,6 +244,9 @@ func (l *state) applyDuties(n Record, good map[string]Good) {
 	if n.Refused != nil {
 		l.Refusals = *n.Refused
 	}
+	if n.Stop != nil {
+		l.stop = *n.Stop
+	}
 	if n.Blind != nil {
 		l.Blind = *n.Blind
 	}
@@ -271,6 +278,9 @@ func parseGood(files []goodFile) (map[string]Good, error) {
 func (l *state) writeDuties(add func(Record)) {
 	if l.Refusals != (Refusals{}) {
 		add(Record{Refused: &l.Refusals})
+	}
+	if l.stop.On {
+		add(Record{Stop: &l.stop})
 	}
 	if l.Blind != (Blind{}) {
 		add(Record{Blind: &l.Blind})

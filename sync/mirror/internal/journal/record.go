@@ -30,6 +30,7 @@ type Record struct {
 	Mounts  *[]string `json:"mounts,omitempty"` // all mount points below the root, when they change
 
 	Refused *Refusals          `json:"refused,omitempty"` // all refusals, when they change
+	Stop    *Stop              `json:"stop,omitempty"`    // when it changes
 	Blind   *Blind             `json:"blind,omitempty"`   // when the check starts or ceases to see new files
 	Fill    *Fill              `json:"fill,omitempty"`    // before and after the first fill
 	GaveUp  map[string]Failure `json:"gave_up,omitempty"` // rewritten journal: by trigger

@@ -17,6 +17,7 @@ type state struct {
 	due    map[string]map[string]Mark // trigger -> path -> what it has to see
 	gaveUp map[string]Failure         // by trigger
 	good   map[string]Good            // see Journal.LastGood
+	stop   Stop
 
 	rollouts map[string]Rollout // see Journal.SetRollouts; it is replaced, never changed
 }

@@ -87,10 +87,11 @@ func (v Values) differ(now Values) map[string]record.Version {
 
 // onTop are the values of a last good text, with those steps to the present ones that wait for nobody.
 type onTop struct {
-	values   Values
-	moved    bool // there was such a step
-	back     bool // one of them undoes a rollout, and does not lead to the present value
-	accepted bool // an operator accepted all other steps
+	values  Values
+	expired bool         // there was such a step, for a value that has expired
+	moved   bool         // there was another one
+	back    bool         // one of them undoes a rollout, and does not lead to the present value
+	rest    []difference // the steps that wait
 }
 
 // onTopOf returns what applies on top of the values had.
@@ -118,26 +119,43 @@ func (s *Stepper) onTopOf(ctx context.Context, had Values) (top onTop, err error
 		return top, err
 	}
 	before := s.beforeRollouts(func(path string) Cause { return causes[path] })
-	values, moved := maps.Clone(had), false
-	yes, no := 0, 0
+	top = onTop{values: maps.Clone(had), back: len(before) > 0}
 	for path, was := range differs {
+		why, next := causes[path], now[path]
 		earlier, undone := before[path]
-		switch why := causes[path]; {
+		waits := undone || partOf(why, was, next) == partChange
+		switch {
 		case undone:
-			values[path], moved = earlier, true
-			no++
-		case partOf(why, was, now[path]) != partChange:
-			values[path], moved = now[path], true
+			top.values[path] = earlier
+		case !waits:
+			top.values[path] = next
 		case why.void():
-			values[path], moved = record.Version{}, true
-			no++
-		case why == Accepted:
-			yes++
-		default:
-			no++
+			top.values[path] = record.Version{}
+		}
+		if top.values[path] != was {
+			top.expired, top.moved = top.expired || why == Expired, top.moved || why != Expired
+		}
+		if waits {
+			_, hadTTL := expiries[path]
+			top.rest = append(top.rest, difference{Planned{path, next, was}, hadTTL && next.IsZero(), why == Accepted && !undone})
 		}
 	}
-	return onTop{values: values, moved: moved, back: len(before) > 0, accepted: yes > 0 && no == 0}, nil
+	return top, s.findTTLs(ctx, top.rest)
+}
+
+// findTTLs notes which of the next values of a composed file have a TTL.
+func (s *Stepper) findTTLs(ctx context.Context, all []difference) error {
+	next := make(Values, len(all))
+	for _, d := range all {
+		next[d.Path] = d.Version
+	}
+	expiries, err := s.Dir.Expiries(ctx, next.Shown())
+	for i, d := range all {
+		if _, hasTTL := expiries[d.Path]; hasTTL {
+			all[i].expires = true
+		}
+	}
+	return err
 }
 
 // divideComposed finds the step on top of the last good state for a composed file whose change may not go live. Commands can refuse
@@ -148,15 +166,18 @@ func (s *Stepper) divideComposed(ctx context.Context, all *parts) error {
 	}
 	i := all.change[0]
 	top, err := s.onTopOf(ctx, ParseValues(i.Base.MadeOf))
-	all.accepted = top.accepted
-	if err != nil || !top.moved && !s.isLost(i) {
+	all.top, all.moves = top.values, all.moves || top.moved
+	if len(top.rest) > 0 { // else the template itself has changed
+		all.differences = top.rest
+	}
+	if err != nil || !top.moved && !top.expired && !s.isLost(i) {
 		return err
 	}
 	f, ok, err := s.Composer.Compose(ctx, top.values)
 	switch {
 	case err != nil || !ok:
 	case f.Version == i.Desired.Version:
-		all.change, all.exempt = nil, all.change
+		all.change, all.differences, all.exempt = nil, nil, all.change
 	case f.Version != i.Base.Version || s.isLost(i):
 		i.Desired = f
 		all.lastGood = append(all.lastGood, i)

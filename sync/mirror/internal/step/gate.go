@@ -14,6 +14,7 @@ type Turn struct {
 	Confirmed bool
 	Held      bool
 	Why       string
+	Culprit   string
 }
 
 // Planned is mirror.Planned.
@@ -46,6 +47,7 @@ func (p Pending) is(files map[string]Planned) bool {
 // Gate is where a change waits until somebody decides about it. It outlives the sessions of a mirror.
 type Gate struct {
 	Changed chan struct{} // receives after Pending has other files, or they were refused
+	Aside   *Gate         // for the values that are set aside, by the source's paths; it has no Aside of its own
 	decided chan struct{}
 	behind  map[string]bool // see Stepper.noteBehind; only steppers use it, one after the other
 
@@ -56,11 +58,33 @@ type Gate struct {
 	final   bool               // an operator has confirmed it
 	partial bool               // see Partial
 	asked   map[string]Planned // see Unproven
+	aside   map[string]Aside   // see SetAside
 }
 
 // NewGate returns a Gate that wakes decided after each decision.
 func NewGate(decided chan struct{}) *Gate {
-	return &Gate{Changed: make(chan struct{}, 1), decided: decided}
+	g := &Gate{Changed: make(chan struct{}, 1), decided: decided}
+	g.Aside = &Gate{Changed: g.Changed, decided: decided}
+	return g
+}
+
+// SetAside returns the values that are set aside, by the source's paths. Nobody may change the map.
+func (g *Gate) SetAside() map[string]Aside {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.aside
+}
+
+func (g *Gate) setAside(values map[string]Aside) {
+	if len(values) == 0 {
+		g.Aside.clear()
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !maps.Equal(g.aside, values) {
+		pause.Wake(g.Changed)
+	}
+	g.aside = values
 }
 
 // Pending returns the change that is not live.

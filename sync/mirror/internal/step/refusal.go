@@ -13,7 +13,7 @@ import (
 
 // A command refuses a state of the directory, not a path: it cannot say which file is at fault. So the journal names a refusal by
 // a digest of all versions in that state, and of the commands. Any change of the source or of the commands leads to another state,
-// which is tried at once. A restart does not.
+// which is tried at once. A restart does not, and neither does a value with a TTL that comes or goes: see keepRefusal.
 
 // digest is a hash of a set of versions, whatever their order.
 type digest [sha256.Size]byte
@@ -43,15 +43,60 @@ func (s *Stepper) digestState(items []plan.Item) string {
 }
 
 // digestChange names a change; it is empty for none.
-func digestChange(items []plan.Item) string {
-	if len(items) == 0 {
+func (s *Stepper) digestChange(change []difference) string {
+	if len(change) == 0 {
 		return ""
 	}
 	var d digest
-	for _, i := range items {
-		d.toggle(i.Path, nextVersion(i))
+	for _, c := range change {
+		path := c.Path
+		if s.Composer == nil || path == s.absolute(s.File) { // as in the journals of all releases
+			path = s.relative(path)
+		}
+		d.toggle(path, c.Version)
 	}
 	return hex.EncodeToString(d[:])
+}
+
+func digestText(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:])
+}
+
+func (s *Stepper) digestCommands() string { return digestText(s.Commands) }
+
+// keepRefusal moves the refusal of the change to the state that the whole step leads to now, if that differs only by values with a TTL.
+// Otherwise each backend that comes or goes would have the service load the refused files again.
+func (s *Stepper) keepRefusal(all parts, whole step) error {
+	before := s.Journal.Summary().Refusals
+	r := before.Whole
+	if all.inherited.Why != "" {
+		r, r.Change = all.inherited, whole.change
+	}
+	if r.Change == "" || whole.change == "" {
+		return nil
+	}
+	state, madeOf := s.digestState(whole.items), ""
+	if s.Composer != nil {
+		madeOf = digestText(whole.items[0].Desired.MadeOf)
+	}
+	sameChange := r.Change == whole.change && r.Commands == s.digestCommands() && !all.moves
+	edited := s.Composer != nil && r.MadeOf == madeOf // the same values give another text
+	next := before
+	if r.State == state || sameChange && !edited {
+		if next.Attempt.Change == before.Whole.Change && next.Attempt.Change != "" {
+			next.Attempt.Change = whole.change
+		}
+		r.State, r.Change, r.Commands, r.MadeOf = state, whole.change, s.digestCommands(), madeOf
+		next.Whole = r
+	}
+	if all.moves { // that may be the repair
+		next.Whole.Commands = ""
+	}
+	if next == before {
+		return nil
+	}
+	return s.Journal.Append(journal.Record{Refused: &next})
 }
 
 // recordedRefusal returns the refusal of the state that a step leads to; false if there is none.
@@ -84,7 +129,8 @@ func (s *Stepper) NoteAttempt(isDown func() bool) error {
 	}
 	before := s.Journal.Summary().Refusals
 	all := before
-	if s.step.change == "" || s.fills {
+	s.step.down = s.step.aside && isDown()
+	if s.step.change == "" || s.step.aside || s.fills {
 		all.Attempt.Last = false
 	} else {
 		all.Attempt = journal.Attempt{Change: s.step.change, Down: downBefore(s.step.change, before, isDown), Last: true}
@@ -117,7 +163,14 @@ func (s *Stepper) NewRefusal(why string, kind progress.FailureKind) journal.Refu
 	if a := s.Journal.Summary().Refusals.Attempt; a.Change == s.step.change && a.Down.WasDown() {
 		kind = a.Down
 	}
-	return journal.Refusal{State: s.digestState(s.step.items), Change: s.step.change, Why: why, Retry: true, Kind: kind}
+	if s.step.down {
+		kind = progress.FailureDownBefore
+	}
+	r := journal.Refusal{State: s.digestState(s.step.items), Change: s.step.change, Why: why, Retry: true, Kind: kind}
+	if before := s.Journal.Summary().Refusals.Whole; before.State == r.State { // a retry needs no new record
+		r.Commands, r.MadeOf = before.Commands, before.MadeOf
+	}
+	return r
 }
 
 // Refuse records that the step under way was refused, in one line with n.
@@ -139,8 +192,8 @@ func (s *Stepper) Refuse(r journal.Refusal, n journal.Record) error {
 
 // clearRefusals forgets what was refused.
 func (s *Stepper) clearRefusals() error {
-	if s.Journal.Summary().Refusals == (journal.Refusals{}) {
+	if s.Journal.Summary().Refusals == (journal.Refusals{}) && !s.IsStopped() {
 		return nil
 	}
-	return s.Journal.Append(journal.Record{Refused: &journal.Refusals{}})
+	return s.Journal.Append(journal.Record{Refused: &journal.Refusals{}, Stop: &journal.Stop{}})
 }

@@ -4,12 +4,13 @@
 //
 //	part     what is in it                                              waits for waves  commands can refuse it
 //	change   all other differences from the source; never split         yes              yes
+//	aside    values with a TTL behind a stopped change, see aside.go    yes              yes
 //	exempt   rollouts, confirmed removals, the value before a           no               yes
 //	         revoked one
 //	duties   expired and revoked files go, lost files come back, a      no               no
 //	         rollout that was taken back is undone
 //
-// A step includes the parts below its own. Duties lead to a state that is known to be good, or remove what must not stay on any
+// A step includes the duties, and a change includes what is exempt. Duties lead to a state that is known to be good, or remove what must not stay on any
 // disk. No command can refuse them, nor a change that an operator accepted.
 //
 // A Stepper decides, and keeps its decisions in the journal. It reaches source and disk only through Directory, and blocks as that
@@ -170,27 +171,43 @@ func partOf(why Cause, had, next record.Version) part {
 // parts are the writes and removals of a plan, by part.
 type parts struct {
 	change, exempt, duties []plan.Item
-	accepted               bool // an operator accepted all of change for all hosts
+	differences            []difference // of change
+	moves                  bool         // exempt or duties change a value, other than by its expiry
 	// lastGood are steps for paths that stay at their last good state, in place of their items in change and exempt. They are
 	// duties, except for a composed file.
 	lastGood []plan.Item
 	// back undoes a rollout that had replaced other versions than the source shows. It comes before any decision about the change.
 	back step
+
+	// See aside.go. What is set aside is not in change and differences.
+	aside      []difference
+	asideItems []plan.Item
+	inherited  journal.Refusal // of values that have become the change; zero: none
+	top        Values          // of a composed file: its last good values, with the steps that wait for nobody
+	text       plan.Desired    // of a composed file: the change without what is set aside
+}
+
+// accepted reports whether an operator has accepted all of the change for all hosts.
+func (all *parts) accepted() bool {
+	return len(all.differences) > 0 && !slices.ContainsFunc(all.differences, func(d difference) bool { return !d.accepted })
 }
 
 // step is what one call of apply is meant to do.
 type step struct {
 	items  []plan.Item
 	forced bool   // no command can refuse it
-	whole  bool   // it ends at the state of the source
+	whole  bool   // it ends at the state of the source, apart from what is set aside
+	aside  bool   // it adds values that are set aside
+	down   bool   // with aside: the service did not work before it
 	change string // digest of the change in it
+	values Values // of its text, if another one may have been composed since
 }
 
 // attempts is what one pass has tried so far. It tries each kind of step once.
 type attempts struct {
-	whole, exempt, back bool
-	refusal             string // why the whole step was refused
-	stopped             bool   // the pass left something undone because of a refusal
+	whole, aside, exempt, back bool
+	refusal                    string // why the whole step was refused
+	stopped                    bool   // the pass left something undone because of a refusal
 }
 
 // mayStayBehind reports whether the next step may be less than the whole plan. Only then is the source asked why paths have changed.
@@ -212,7 +229,14 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 		tried.back = true
 		return true, s.applyPart(ctx, p, all.back)
 	}
-	whole := step{whole: true, change: digestChange(all.change), items: p.Changes()}
+	if err := s.setAside(ctx, &all); err != nil {
+		return false, err
+	}
+	s.publishAside(all.aside)
+	whole := s.wholeStep(p, all)
+	if err := s.keepRefusal(all, whole); err != nil {
+		return false, err
+	}
 	refusal := tried.refusal
 	if refusal == "" {
 		refusal = s.refusalOf(whole)
@@ -223,6 +247,9 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	}
 	turn := s.turn(all, whole.change, refusal != "")
 	s.noteBehind()
+	if more, err := s.noteStop(all, whole, turn); more || err != nil {
+		return more, err
+	}
 	whole.forced = turn.Confirmed || len(all.change)+len(all.exempt) == 0
 	goes := whole.forced || turn.Take && refusal == "" && !tried.whole
 
@@ -235,14 +262,19 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 		return true, s.applyPart(ctx, p, exempt)
 	}
 	if goes {
-		tried.whole = true
 		tried.refusal, err = s.applyWhole(ctx, p, whole)
-		return tried.refusal != "", err
+		asideIsNext := len(all.aside) > 0 && !s.IsStopped()
+		tried.whole = !asideIsNext
+		return tried.refusal != "" || asideIsNext, err
+	}
+	if more, err := s.advanceAside(ctx, p, all, duties); more || err != nil {
+		return more, err
 	}
 	if err := s.applyPart(ctx, p, duties); err != nil {
 		return false, err
 	}
 	s.leaveBehind(all, refusal, exempt)
+	s.leaveAside(all.asideItems)
 	return false, nil
 }
 
@@ -261,7 +293,7 @@ func (s *Stepper) Held() string {
 func (all *parts) partialSteps(composed bool) (exempt, duties step) {
 	duties = step{forced: true, items: slices.Concat(all.duties, all.lastGood)}
 	if composed { // its text may be one that no command has seen
-		return step{items: duties.items}, step{forced: true, items: all.duties}
+		return step{items: duties.items, values: all.top}, step{forced: true, items: all.duties}
 	}
 	if len(all.exempt) == 0 {
 		return step{}, duties
@@ -276,7 +308,6 @@ func (all *parts) partialSteps(composed bool) (exempt, duties step) {
 
 // divide sorts the writes and removals of a plan into parts.
 func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err error) {
-	accepted := 0
 	before := s.beforeRollouts(func(path string) Cause { return s.causes[s.relative(path)] })
 	for _, i := range items {
 		in := partOf(s.causes[i.Path], i.Base.Version, nextVersion(i))
@@ -286,16 +317,14 @@ func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err
 		switch {
 		case i.HasBase && i.Base.Version == nextVersion(i) && (i.HasDesired || i.Base.Left != nil), in == partDuty:
 			all.duties = append(all.duties, i)
+			all.moves = all.moves || in == partDuty && s.causes[i.Path] != Expired
 		case in == partExempt, s.confirmed[i.Path]:
-			all.exempt = append(all.exempt, i)
+			all.exempt, all.moves = append(all.exempt, i), true
 		default:
 			all.change = append(all.change, i)
-			if s.causes[i.Path] == Accepted {
-				accepted++
-			}
 		}
 	}
-	all.accepted = accepted > 0 && accepted == len(all.change)
+	all.differences = s.itemDifferences(all.change)
 	var back []plan.Item
 	if len(before) > 0 && !s.tried.back {
 		back, err = s.undo(ctx, all.change, before)
@@ -303,7 +332,7 @@ func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err
 	switch {
 	case err != nil:
 	case len(back) > 0:
-		all.back = step{forced: true, items: append(back, all.duties...)}
+		all.back, all.moves = step{forced: true, items: append(back, all.duties...)}, true
 	case !s.mayStayBehind(), s.fills:
 	case s.Composer != nil:
 		err = s.divideComposed(ctx, &all)
@@ -368,7 +397,11 @@ func (s *Stepper) applyWhole(ctx context.Context, p plan.Plan, whole step) (refu
 			return "", err
 		}
 	}
-	if err := s.applyStep(ctx, p, whole); err != nil || s.Refused != "" {
+	apply := s.applyStep
+	if len(s.Gate.SetAside()) > 0 {
+		apply = s.applyPart
+	}
+	if err := apply(ctx, p, whole); err != nil || s.Refused != "" {
 		return s.Refused, err
 	}
 	s.Pending = Pending{}
@@ -397,6 +430,11 @@ func (s *Stepper) applyPart(ctx context.Context, p plan.Plan, st step) error {
 func (s *Stepper) applyStep(ctx context.Context, p plan.Plan, st step) error {
 	s.step, s.Refused = st, ""
 	defer func() { s.step = step{} }()
+	if st.values != nil && len(s.Gate.SetAside()) > 0 { // the source has only the text that it composed last
+		if _, _, err := s.Composer.Compose(ctx, st.values); err != nil {
+			return err
+		}
+	}
 	return s.Dir.Apply(ctx, p)
 }
 
@@ -442,7 +480,7 @@ func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
 		files[i.Path] = s.planned(i)
 	}
 	switch {
-	case all.accepted:
+	case all.accepted():
 		t = Turn{Take: true, Confirmed: true}
 	case !s.Waves, s.fills, s.Journal.Summary().Refusals.Whole.Change == digest:
 		t = Turn{Take: true}

@@ -1,0 +1,35 @@
+package journal
+
+import "maps"
+
+// Stop says that a change was refused, here or on another host, and which values with a TTL are stopped. Others with a TTL are tried
+// without it. It ends when the change goes live or is gone. The zero value is none.
+type Stop struct {
+	On     bool                    `json:"on,omitempty"`
+	Values map[string]StoppedValue `json:"values,omitempty"` // by the source's paths
+}
+
+// StoppedValue is a value with a TTL that is stopped. The zero value says that its path is part of the stopped change, in any version.
+// Otherwise this version was stopped later, on its own.
+type StoppedValue struct {
+	Version string  `json:"version,omitempty"`
+	Refusal Refusal `json:"refusal,omitzero"` // by this mirror
+	Held    string  `json:"held,omitempty"`   // or why it waits for another host
+}
+
+// Stop returns a copy of what SetStop has recorded. Its map is not nil.
+func (j *Journal) Stop() Stop {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	stop := Stop{On: j.state.stop.On, Values: map[string]StoppedValue{}}
+	maps.Copy(stop.Values, j.state.stop.Values)
+	return stop
+}
+
+// SetStop records a stop, unless it is the same as before. The caller must not change its map afterwards.
+func (j *Journal) SetStop(stop Stop) error {
+	if before := j.Stop(); before.On == stop.On && maps.Equal(before.Values, stop.Values) {
+		return nil
+	}
+	return j.Append(Record{Stop: &stop})
+}

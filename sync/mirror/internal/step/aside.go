@@ -1,0 +1,293 @@
+package step
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// A stopped change may stay for days, and backends that register with a TTL must not wait for it. So from then on, values with a TTL at
+// other paths are set aside, and so are their deletes. They form a second change, with its own gate, on top of the last good state. If
+// that is stopped too, its values wait until they are replaced or the first change ends, and later ones pass again.
+//
+// A write is never split: if one of its values belongs to the stopped change, all do. Paths in this file are those of the source.
+
+// difference is a path at which a change leaves the last good state. For a composed file it is one of its values.
+type difference struct {
+	Planned
+	expires  bool // the next version has a TTL, or it deletes one that has
+	accepted bool // by an operator, for all hosts
+}
+
+// itemDifferences returns the differences of a mirror that shows values as they are.
+func (s *Stepper) itemDifferences(items []plan.Item) (all []difference) {
+	for _, i := range items {
+		expires := i.Base.Expires
+		if i.HasDesired {
+			expires = i.Desired.Expires
+		}
+		all = append(all, difference{s.planned(i), !expires.IsZero(), s.causes[i.Path] == Accepted})
+	}
+	return all
+}
+
+// IsStopped reports whether a change is stopped.
+func (s *Stepper) IsStopped() bool { return s.Journal.Stop().On }
+
+// noteStop records that the change is stopped, if that is new. This mirror refuses all writes that it has tried together. Another host
+// names one, and the others are asked about on their own. It reports whether that may set values aside.
+func (s *Stepper) noteStop(all parts, whole step, turn Turn) (setsAside bool, err error) {
+	if s.Once || s.fills || s.FillHeld != "" || len(all.differences) == 0 || s.IsStopped() {
+		return false, nil
+	}
+	named := all.differences
+	if _, refused := s.recordedRefusal(whole); !refused {
+		if !turn.Held {
+			return false, nil
+		}
+		named = writeOf(named, turn.Culprit)
+	}
+	stop := journal.Stop{On: true, Values: map[string]journal.StoppedValue{}}
+	for _, d := range named {
+		if d.expires {
+			stop.Values[d.Path] = journal.StoppedValue{}
+		}
+	}
+	return len(named) < len(all.differences), s.Journal.SetStop(stop)
+}
+
+// writeOf returns the differences that came with one write with a path; all if the path is not among them.
+func writeOf(change []difference, path string) []difference {
+	i := slices.IndexFunc(change, func(d difference) bool { return d.Path == path })
+	if i < 0 {
+		return change
+	}
+	v := change[i].Version
+	return slices.DeleteFunc(slices.Clone(change), func(d difference) bool {
+		return d.Path != path && (v.IsZero() || d.Version.Write != v.Write)
+	})
+}
+
+// separate returns the differences that belong to the stopped change, and those that are set aside.
+func separate(change []difference, stop journal.Stop) (stopped, aside []difference) {
+	belongs := func(d difference) bool {
+		v, named := stop.Values[d.Path]
+		return !d.expires || named && v.Version == ""
+	}
+	writes := map[record.ID]bool{}
+	for _, d := range change {
+		if belongs(d) && !d.Version.IsZero() {
+			writes[d.Version.Write] = true
+		}
+	}
+	for _, d := range change {
+		if belongs(d) || writes[d.Version.Write] {
+			stopped = append(stopped, d)
+		} else {
+			aside = append(aside, d)
+		}
+	}
+	return stopped, aside
+}
+
+// stoppedAlone returns why a value that was set aside is stopped; false if it is not.
+func stoppedAlone(stop journal.Stop, d difference) (journal.StoppedValue, bool) {
+	v := stop.Values[d.Path]
+	return v, v.Version == d.Version.String()
+}
+
+// setAside takes the values out of the change that do not wait for it.
+func (s *Stepper) setAside(ctx context.Context, all *parts) error {
+	stop := s.Journal.Stop()
+	if !stop.On {
+		return nil
+	}
+	if !s.mayStayBehind() || s.Once || s.fills || s.FillHeld != "" {
+		return s.Journal.SetStop(journal.Stop{})
+	}
+	stopped, aside := separate(all.differences, stop)
+	if len(stopped) == 0 {
+		stop, all.inherited = s.succeed(stop, aside)
+		stopped, aside = separate(all.differences, stop)
+	}
+	current := pathsOf(all.differences)
+	maps.DeleteFunc(stop.Values, func(path string, _ journal.StoppedValue) bool { return !current[path] })
+	if err := s.Journal.SetStop(stop); err != nil || !stop.On || len(aside) == 0 {
+		return err
+	}
+	if s.Composer != nil {
+		f, ok, err := s.Composer.Compose(ctx, all.valuesWithout(ParseValues(all.change[0].Desired.MadeOf), aside))
+		if err != nil || !ok { // the store lacks an earlier version, so all is one change
+			return err
+		}
+		all.text = f
+	} else {
+		isAside := pathsOf(aside)
+		all.change, all.asideItems = partition(all.change, func(i plan.Item) bool { return !isAside[s.absolute(i.Path)] })
+	}
+	all.differences, all.aside = stopped, aside
+	return nil
+}
+
+// succeed returns the stop after the stopped change has gone: the values that were stopped on their own take its place. If this mirror
+// has refused them all and nothing else has changed, it also returns their refusal.
+func (s *Stepper) succeed(before journal.Stop, aside []difference) (stop journal.Stop, refusal journal.Refusal) {
+	stop.Values = map[string]journal.StoppedValue{}
+	stands := true
+	for _, d := range aside {
+		if v, ok := stoppedAlone(before, d); ok {
+			stop.On, stop.Values[d.Path] = true, journal.StoppedValue{}
+			refusal, stands = v.Refusal, stands && v.Refusal.Commands == s.digestCommands()
+		}
+	}
+	if !stands {
+		return stop, journal.Refusal{}
+	}
+	return stop, refusal
+}
+
+func pathsOf(some []difference) map[string]bool {
+	paths := make(map[string]bool, len(some))
+	for _, d := range some {
+		paths[d.Path] = true
+	}
+	return paths
+}
+
+func partition[T any](all []T, first func(T) bool) (yes, no []T) {
+	for _, one := range all {
+		if first(one) {
+			yes = append(yes, one)
+		} else {
+			no = append(no, one)
+		}
+	}
+	return yes, no
+}
+
+// valuesWithout returns the present values of a composed file, with the last good ones in place of some.
+func (all *parts) valuesWithout(now Values, some []difference) Values {
+	for _, d := range some {
+		now[d.Path] = all.top[d.Path]
+	}
+	return now
+}
+
+// wholeStep returns the step to the state of the source, less what is set aside.
+func (s *Stepper) wholeStep(p plan.Plan, all parts) step {
+	whole := step{whole: true, change: s.digestChange(all.differences), items: p.Changes()}
+	if len(all.aside) == 0 {
+		return whole
+	}
+	if s.Composer != nil {
+		whole.items[0].Desired, whole.values = all.text, ParseValues(all.text.MadeOf)
+		return whole
+	}
+	isAside := pathsOf(all.aside)
+	whole.items = slices.DeleteFunc(whole.items, func(i plan.Item) bool { return isAside[s.absolute(i.Path)] })
+	return whole
+}
+
+// asideStep returns the step that adds values to the last good state; false if no such text can be made.
+func (s *Stepper) asideStep(ctx context.Context, all parts, duties step, values []difference) (st step, ok bool, err error) {
+	st = step{aside: true, change: s.digestChange(values)}
+	if s.Composer != nil {
+		next := maps.Clone(all.top)
+		for _, d := range values {
+			next[d.Path] = d.Version
+		}
+		i := all.change[0]
+		i.Desired, ok, err = s.Composer.Compose(ctx, next)
+		st.items = []plan.Item{i}
+		return st, ok, err
+	}
+	adds := pathsOf(values)
+	added := func(i plan.Item) bool { return adds[s.absolute(i.Path)] }
+	st.items, _ = partition(all.asideItems, added)
+	_, others := partition(duties.items, added)
+	st.items = append(st.items, others...)
+	return st, true, nil
+}
+
+// advanceAside tries the values that are set aside, if it is their turn. It reports whether it has changed anything.
+func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duties step) (more bool, err error) {
+	stop := s.Journal.Stop()
+	stopped, values := partition(all.aside, func(d difference) bool { _, ok := stoppedAlone(stop, d); return ok })
+	retry := len(values) == 0 && s.Retry && !s.tried.aside
+	if retry {
+		values, _ = partition(stopped, func(d difference) bool { return stop.Values[d.Path].Refusal.Retry })
+	}
+	files := make(map[string]Planned, len(values))
+	for _, d := range values {
+		files[d.Path] = d.Planned
+	}
+	turn, _ := s.Gate.Aside.ask(files, false, Turn{Take: retry || !s.Waves})
+	switch {
+	case len(values) == 0:
+		return false, nil
+	case turn.Held:
+		return true, s.stopAlone(writeOf(values, turn.Culprit), journal.StoppedValue{Held: turn.Why})
+	case !turn.Take, s.tried.aside:
+		return false, nil
+	}
+	s.tried.aside = true
+	st, ok, err := s.asideStep(ctx, all, duties, values)
+	if err != nil || !ok {
+		return false, err
+	}
+	if _, refused := s.recordedRefusal(st); retry || !refused { // else a crash came before stopAlone
+		if err := s.applyPart(ctx, p, st); err != nil || s.Refused == "" {
+			return true, err
+		}
+	}
+	refusal := s.Journal.Summary().Refusals.Part
+	refusal.Commands = s.digestCommands()
+	return true, s.stopAlone(values, journal.StoppedValue{Refusal: refusal})
+}
+
+// stopAlone records that values which were set aside are stopped, too.
+func (s *Stepper) stopAlone(values []difference, why journal.StoppedValue) error {
+	stop := s.Journal.Stop()
+	for _, d := range values {
+		why.Version = d.Version.String()
+		stop.Values[d.Path] = why
+	}
+	return s.Journal.SetStop(stop)
+}
+
+// Aside is a value that does not wait for the stopped change, and is not live yet.
+type Aside struct {
+	Planned
+	journal.StoppedValue // zero: it waits for its turn, or is being tried
+}
+
+// publishAside tells the gate what is set aside.
+func (s *Stepper) publishAside(aside []difference) {
+	stop, all := s.Journal.Stop(), make(map[string]Aside, len(aside))
+	for _, d := range aside {
+		a := Aside{Planned: d.Planned}
+		if v, stopped := stoppedAlone(stop, d); stopped {
+			a.StoppedValue = v
+		}
+		all[d.Path] = a
+	}
+	s.Gate.setAside(all)
+}
+
+// leaveAside is leaveBehind for the files that are set aside.
+func (s *Stepper) leaveAside(items []plan.Item) {
+	aside := s.Gate.SetAside()
+	for _, i := range items {
+		s.expectExpiry(i.Base.Expires)
+		switch a := aside[s.absolute(i.Path)]; {
+		case a.Held != "":
+			s.Dir.Fail(i.Path, HeldBack+a.Held)
+		case a.Refusal.Why != "":
+			s.Dir.Fail(i.Path, a.Refusal.Why)
+		}
+	}
+}
