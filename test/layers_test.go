@@ -52,7 +52,7 @@ var below = map[string][]string{
 	"agent/internal/fake":    {"agent/internal/fleet", "agent/internal/kv", "agent/api", "acl", "crdtstore", "crdtstore/record", "p2p"},
 	"agent/keys":             {"agent/api", "crdtstore/record", "configs/usertext"},
 	"agent/index":            {"agent/api", "crdtstore", "acl", "crdtstore/record"},
-	"agent/mirrors":          {"acl", "agent/alarm", "agent/api", "agent/client", "agent/config", "agent/keys", "agent/rollout", "agent/internal/fleet", "agent/internal/kv", "agent/server/access", "agent/staging", "crdtstore", "p2p", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave"},
+	"agent/mirrors":          {"acl", "agent/alarm", "agent/api", "agent/client", "agent/config", "agent/keys", "agent/rollout", "agent/internal/fleet", "agent/internal/kv", "agent/internal/renewal", "agent/server/access", "agent/staging", "crdtstore", "p2p", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave"},
 	"agent/rollout":          {"agent/api", "agent/client", "crdtstore/record", "sync/wave"},
 	"agent/staging":          {"agent/rollout", "agent/internal/kv", "agent/internal/renewal", "crdtstore", "crdtstore/record"},
 	"agent/internal/renewal": {"crdtstore", "crdtstore/record"},

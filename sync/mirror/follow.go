@@ -207,6 +207,7 @@ func (s *session) take() {
 	for p := range s.retained { // the right to read them may be back
 		s.mark(p)
 	}
+	s.lasting.Store(false)
 	for _, c := range s.inbox.Take() {
 		dirty := func(path string) { s.dirty[path] = c.Version }
 		if c.Deleted && record.Confirms(c.Path) {
@@ -233,6 +234,9 @@ func (s *session) receive(c Change) error {
 			s.m.o.Triggers.Hurry(c.Version.WriteString())
 		}
 		s.inbox.Put(c.Path, c, c.More)
+		if !c.Expiring {
+			s.lasting.Store(true)
+		}
 	}
 	return nil
 }

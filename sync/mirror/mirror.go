@@ -66,7 +66,7 @@
 //	sandbox    shows a check the new files under their real names
 //	check      runs checks and probes, and says whether a check could see the change
 //
-// ignore.go finds the paths that a mirror leaves alone, and owner.go follows owner and group.
+// renewal.go keeps renewals away from all of them. ignore.go finds the paths that a mirror leaves alone, and owner.go follows owner and group.
 //
 // Features that only some mirrors use have files of their own: publishing (push*.go, local.go), checks (check*.go), rollback
 // (rollback.go, owed.go, probe.go), directory swaps (swap*.go) and waves (waves.go).

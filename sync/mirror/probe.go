@@ -49,13 +49,14 @@ const probeNote = "the probe runs"
 
 func isProbeNote(note string) bool { return note == probeNote }
 
-// overtaken reports whether a later change may wait. After a crash the trial is finished before the source is watched.
-func (rb *rollback) overtaken() bool {
+// overtaken implements check.Probe.Overtaken. After a crash the trial is finished before the source is watched.
+func (rb *rollback) overtaken() (waits, mayRepair bool) {
 	s := rb.s
 	if s.inbox == nil {
-		return !s.stepper.Once
+		return !s.stepper.Once, !s.stepper.Once
 	}
-	return s.inbox.Has(func(path string) bool { return s.m.filter.Takes(record.Relative(s.m.o.Prefix, path)) })
+	waits = s.inbox.Has(func(path string) bool { return s.m.filter.Takes(record.Relative(s.m.o.Prefix, path)) })
+	return waits, waits && s.lasting.Load()
 }
 
 // yield takes a change back whose probe was overtaken. Nothing is refused.

@@ -2,11 +2,16 @@ package mirror
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"syncagent/sync/trigger"
 )
 
 // renew moves the expiry of a value, as an agent reports a renewal. Others are written with it, before it.
@@ -47,9 +52,8 @@ func TestRenewalStartsNoPassAndWritesNothing(t *testing.T) {
 
 func TestStoppedValueLeavesTheFileUntilItsLastRenewalExpires(t *testing.T) {
 	eachGuard(t, func(t *testing.T, g *guardedBench) {
-		first := time.Now().Add(300 * time.Millisecond)
+		first := time.Now().Add(time.Second)
 		g.src.write(put("/p/one", "1").until(first), put("/p/site", "good"))
-		g.src.renew("/p/one", first)
 		g.restart()
 		g.awaitInTurn("one=1 site=good")
 		g.src.renew("/p/one", time.Now().Add(time.Hour))
@@ -149,6 +153,32 @@ func TestG14_StoppedBackendStaysStoppedWhenAnotherOneIsGone(t *testing.T) {
 	g.src.write(backend("two", "2"))
 	g.await("one=1 two=2")
 	if first, second := g.timesLoaded("first=bad"), g.timesLoaded("second=bad"); first != 1 || second != 1 {
+		t.Errorf("the command saw %q", g.runs())
+	}
+}
+
+func TestBackendThatComesMeanwhileLeavesTheProbeItsVerdict(t *testing.T) {
+	t.Parallel()
+	g := newGuardedBench(t, "rollback")
+	g.opt.Probe, g.opt.Hold = []string{"probe"}, 200*time.Millisecond
+	g.src.write(put("/p/site", "good"))
+	g.m = g.mirror()
+	register := sync.OnceFunc(func() { g.src.write(backend("one", "1")) })
+	g.m.run = func(ctx context.Context, c trigger.Command, in []byte, env []string) trigger.Result {
+		if c.Args[0] == "probe" && strings.Contains(stateOf(g.dir), "broken") {
+			register()
+			return trigger.Result{Exit: 1, Err: errors.New("exit status 1")}
+		}
+		if c.Args[0] == "probe" {
+			return trigger.Result{}
+		}
+		return g.command(ctx, c, in, env)
+	}
+	g.start(g.m)
+	g.awaitInTurn("site=good")
+	g.src.write(put("/p/site", "broken"))
+	g.await("one=1 site=good")
+	if g.timesLoaded("broken") != 1 {
 		t.Errorf("the command saw %q", g.runs())
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -37,6 +38,7 @@ type session struct {
 	desired *desired.State
 
 	renewals *renewals
+	lasting  atomic.Bool // the inbox has a change that is not Change.Expiring
 
 	dirty     map[string]record.Version // paths to look at, with the version that made them so, if known
 	full      bool                      // everything is dirty

@@ -36,6 +36,8 @@ type Change struct {
 	More    bool // further changes of the same write follow; nothing is done before the last of them has come
 	// Complete says that no other write belongs with this one: see trigger.Runner.Hurry.
 	Complete bool
+	// Expiring says that only a value with a TTL has come, changed or expired. For a Composer that may be one of its values.
+	Expiring bool
 	// Reached, in a message without a path, is a state of the source whose changes have all come: see trigger.Round. It is 0 if
 	// the states have no numbers.
 	Reached uint64

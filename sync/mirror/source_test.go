@@ -92,7 +92,7 @@ func (s *fakeSource) writeLocked(ops ...op) record.Version {
 			s.files[o.path], s.past[v] = f, f
 			s.history[o.path] = append(s.history[o.path], string(o.value))
 		}
-		s.log = append(s.log, Change{File: f.File, Deleted: o.value == nil, More: i < len(ops)-1})
+		s.log = append(s.log, Change{File: f.File, Deleted: o.value == nil, More: i < len(ops)-1, Expiring: !o.expires.IsZero()})
 	}
 	close(s.wake)
 	s.wake = make(chan struct{})

@@ -302,7 +302,7 @@ func (s *Source) Watch(ctx context.Context, _, _ string, fn func(mirror.Change) 
 	defer s.work.End()
 	now := s.latest()
 	for {
-		complete, err := s.changed(ctx, now, fn)
+		cause, err := s.changed(ctx, now, fn)
 		if err != nil {
 			return err
 		}
@@ -313,10 +313,10 @@ func (s *Source) Watch(ctx context.Context, _, _ string, fn func(mirror.Change) 
 			return err
 		}
 		if next.latest > now.latest { // it may be a later write than the one that the watch has reported, such as the end of an import
-			complete = complete || next.latest.Complete()
+			cause.Complete = cause.Complete || next.latest.Complete()
 		}
 		if next.file != now.file {
-			if err := fn(mirror.Change{File: next.file, Complete: complete}); err != nil {
+			if err := fn(mirror.Change{File: next.file, Complete: cause.Complete, Expiring: cause.Expiring}); err != nil {
 				return err
 			}
 		}
@@ -341,8 +341,8 @@ func (s *Source) passConfirmation(r *rendering, c mirror.Change, fn func(mirror.
 var errChanged = errors.New("a used value has changed")
 
 // changed returns nil when something is not as it was for a rendering, or when it is time to try again what failed. It hands on
-// up to which state of the store nothing was. Complete is that of the write that changed a value, see mirror.Change.
-func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.Change) error) (complete bool, err error) {
+// up to which state of the store nothing was. Cause ends the write that changed a value; zero: none did.
+func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.Change) error) (cause mirror.Change, err error) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -351,7 +351,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 	var last mirror.Change // of that write; set before errChanged
 	if prefix := common(r.paths); prefix != "" {
 		watching.Go(func() {
-			concerned := false
+			concerned, lasting := false, false
 			watch <- s.store.Watch(ctx, prefix, r.cursor, func(c mirror.Change) error {
 				if c.Path == "" {
 					return reached(c)
@@ -365,15 +365,17 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 					s.expiring.noteRenewal(c.Path)
 				}
 				concerned = concerned || uses && !renewal
+				lasting = lasting || uses && !c.Expiring
 				if concerned && !c.More {
 					last = c
+					last.Expiring = !lasting
 					return errChanged
 				}
 				return nil
 			})
 		})
 	} else if err := reached(mirror.Change{}); err != nil {
-		return false, err
+		return cause, err
 	}
 	every := max(pollEvery, 20*r.took) // what cannot be rendered may take long to say so
 	askAfter := askKeepMin
@@ -385,27 +387,27 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 		s.work.Allow(every)
 		select {
 		case <-s.expiring.released:
-			return false, nil
+			return cause, nil
 		case <-askKeep:
 			gone, err := s.askKeep(ctx, r.added)
 			if err != nil || len(gone) > 0 {
-				return false, err
+				return cause, err
 			}
 			askAfter = min(2*askAfter, askKeepMax)
 			askKeep = time.After(askAfter)
 		case <-ctx.Done():
-			return false, ctx.Err()
+			return cause, ctx.Err()
 		case err := <-watch:
 			if errors.Is(err, errChanged) {
-				return last.Complete, nil
+				return last, nil
 			}
 			if err == nil {
 				err = errors.New("the watch ended")
 			}
-			return false, err
+			return cause, err
 		case <-pause.Beat(every):
 			if r.err != nil || r.Used.filesChanged() {
-				return false, nil
+				return cause, nil
 			}
 		}
 	}

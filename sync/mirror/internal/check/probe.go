@@ -20,7 +20,8 @@ import (
 const (
 	// DefaultHold is the hold of a mirror that sets none.
 	DefaultHold = 10 * time.Second
-	// patience is how long a later change waits for a probe that succeeds. It is above DefaultHold, so only a long hold is cut short.
+	// patience is how long a later change waits for a probe, unless it may repair one that fails.
+	// It is above DefaultHold, so only a long hold is cut short.
 	patience = 15 * time.Second
 )
 
@@ -33,8 +34,9 @@ type Probe struct {
 	Hold time.Duration
 	// Loaded reports whether the commands that make the service load its files have run. An error counts as a failed run of the probe.
 	Loaded func() (bool, error)
-	// Overtaken reports whether a later change waits.
-	Overtaken func() bool
+	// Overtaken reports whether a later change waits, and whether that may be a repair. Values with a TTL are none: backends that come
+	// and go must not keep a failing probe from its verdict.
+	Overtaken func() (waits, mayRepair bool)
 }
 
 // Holds runs the probe until it has succeeded for all of the hold, or has failed. It returns the last run.
@@ -69,7 +71,8 @@ func (p *Probe) succeedsFor(ctx context.Context, d time.Duration) trigger.Result
 		if !goodSince.IsZero() && start.Sub(goodSince) >= d {
 			return r
 		}
-		if (r.Err != nil || time.Since(began) >= patience) && p.Overtaken() {
+		waits, mayRepair := p.Overtaken()
+		if r.Err != nil && mayRepair || waits && time.Since(began) >= patience {
 			return trigger.Result{Exit: -1, Err: ErrOvertaken}
 		}
 		if !pause.For(ctx, between) {

@@ -37,9 +37,12 @@ func TestProbeJudgesByTheWholeHold(t *testing.T) {
 			began := time.Now()
 			now := func() int { return int(time.Since(began) / time.Second) }
 			p := Probe{
-				Hold:      time.Duration(c.hold) * time.Second,
-				Loaded:    func() (bool, error) { return now() >= c.loads, c.loadErr },
-				Overtaken: func() bool { return c.overtake > 0 && now() >= c.overtake },
+				Hold:   time.Duration(c.hold) * time.Second,
+				Loaded: func() (bool, error) { return now() >= c.loads, c.loadErr },
+				Overtaken: func() (waits, mayRepair bool) {
+					waits = c.overtake > 0 && now() >= c.overtake
+					return waits, waits
+				},
 			}
 			p.Command.Timeout = 30 * time.Second
 			p.Runner = func(context.Context, trigger.Command, []byte, []string) trigger.Result {
