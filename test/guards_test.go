@@ -50,7 +50,7 @@ var guards = []guard{
 		"TestTemplatesThatOthersCanChangeDoNotReadTheHost", "in_a_mirror"},
 	{"a template of another user", `if f.Exposed != "" {`, `if false {`, "TestTemplatesThatOthersCanChangeDoNotReadTheHost", "writable_by_all"},
 	{"an included template", `r.foreign = f.foreign`, ``, "TestIncludedTemplateOfAMirrorDoesNotReadTheHost", ""},
-	{"arguments of a template's call", `r.measureArguments(spread(f.Type(), args), prints); err != nil`, `r.measureArguments(spread(f.Type(), args), prints); err != nil && name != "sprig_concat"`,
+	{"arguments of a template's call", `case isShallow:`, `case isShallow, name == "sprig_concat":`,
 		"TestG10_TemplatesAreRefusedBeforeTheCall", "many_lists"},
 	// How hosts join by an invitation.
 	{"end of an invitation", `s.At.Milli() <= invitations[s.By][0].Until.UnixMilli()`, `true`,
