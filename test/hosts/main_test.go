@@ -2,10 +2,11 @@
 // with the package installed. `make hosts` runs it.
 //
 // The hosts are containers of systemd-nspawn. They share a network that leads nowhere else, and everything that they write is
-// in memory. This process runs in namespaces of its own, so two runs do not see each other, and nothing is left when it ends.
+// in memory. Each test runs in a process with namespaces of its own, so tests do not see each other, and nothing is left when one ends.
 package hosts
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -19,9 +20,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"golang.org/x/sync/errgroup"
 )
 
-var deb = flag.String("deb", "", "the package to install; without it no host is started")
+var (
+	deb    = flag.String("deb", "", "the package to install; without it no host is started")
+	atOnce = flag.Int("at-once", 2, "how many tests run side by side; their hosts wait most of the time")
+)
 
 // packages are on each host, besides the smallest Debian. debootstrap does not find what others provide under another name, so some
 // are here that certbot needs.
@@ -36,12 +42,11 @@ func TestMain(m *testing.M) {
 	if reason := missing(); reason != "" {
 		fmt.Println("no host was started, and no example typed:", reason)
 	} else if base == "" {
-		code, err := inNamespaces()
-		if err != nil {
+		if err := runApart(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
-			code = 1
+			os.Exit(1)
 		}
-		os.Exit(code)
+		os.Exit(0)
 	}
 	os.Exit(m.Run())
 }
@@ -106,29 +111,46 @@ mv -T "$new" "$4" || rm -r "$new" # another run was faster`, "sh", packages, rel
 	return dir, nil
 }
 
-// inNamespaces runs this program again where it has its own processes, mounts and network. They end with it.
-func inNamespaces() (code int, err error) {
-	dir, err := debian()
+// runApart runs each test that -run selects in a process of its own.
+func runApart() error {
+	system, err := debian()
 	if err != nil {
-		return 0, err
+		return err
 	}
-	defer removeGroups()
-	runtime.LockOSThread() // the death of this thread would count as that of the process
-	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
-	cmd.Env = append(os.Environ(), "HOSTS_BASE="+dir, fmt.Sprint("HOSTS_GROUP=syncagent-hosts-", os.Getpid()))
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	err = cmd.Run()
-	if cmd.ProcessState == nil {
-		return 0, err
+	list := exec.Command("/proc/self/exe", "-test.list", cmp.Or(flag.Lookup("test.run").Value.String(), "."), "-deb", *deb)
+	list.Env = append(os.Environ(), "HOSTS_BASE="+system)
+	names, err := list.Output()
+	if err != nil {
+		return fmt.Errorf("list the tests: %w", err)
 	}
-	return cmd.ProcessState.ExitCode(), nil
+	var tests errgroup.Group
+	tests.SetLimit(*atOnce)
+	for name := range strings.FieldsSeq(string(names)) {
+		tests.Go(func() error { return inNamespaces(name, system) })
+	}
+	return tests.Wait()
 }
 
-// removeGroups removes the control groups of the hosts, which have no processes any more.
-func removeGroups() {
-	for _, group := range []string{"", "systemd", "unified"} {
-		group = filepath.Join("/sys/fs/cgroup", group, fmt.Sprint("syncagent-hosts-", os.Getpid()))
+// inNamespaces runs one test where it has its own processes, mounts and network. They end with it.
+func inNamespaces(test, system string) error {
+	group := fmt.Sprintf("syncagent-hosts-%d-%s", os.Getpid(), test)
+	defer removeGroups(group)
+	runtime.LockOSThread() // the death of this thread would count as that of the process
+	cmd := exec.Command("/proc/self/exe", slices.Concat(os.Args[1:], []string{"-test.run", "^" + test + "$"})...)
+	cmd.Env = append(os.Environ(), "HOSTS_BASE="+system, "HOSTS_GROUP="+group)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
+	out, err := cmd.CombinedOutput()
+	fmt.Print(string(out))
+	if err != nil {
+		return fmt.Errorf("%s: %w", test, err)
+	}
+	return nil
+}
+
+// removeGroups removes the control groups of a test's hosts, which have no processes any more.
+func removeGroups(name string) {
+	for _, hierarchy := range []string{"", "systemd", "unified"} {
+		group := filepath.Join("/sys/fs/cgroup", hierarchy, name)
 		var dirs []string
 		_ = filepath.WalkDir(group, func(path string, d fs.DirEntry, err error) error {
 			if err == nil && d.IsDir() {
