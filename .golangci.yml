@@ -4,6 +4,7 @@ version: "2"
 
 run:
   timeout: 9m
+  build-tags: [browser]
 
 linters:
   default: none

@@ -17,38 +17,43 @@ race ?=
 # On a fresh machine, compiling takes longer than the tests. It takes a quarter less without debug information and, outside the standard
 # library, without inlining. GOFLAGS also reaches the programs that tests build. quick= compiles as `go build` and `go test` do.
 quick ?= $(if $(race),,'-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false)
-demo test system: export GOFLAGS := $(shell $(GO) env GOFLAGS) $(quick)
+demo test test-all system: export GOFLAGS := $(shell $(GO) env GOFLAGS) $(quick)
 
 # The race detector needs cgo; the programs that tests build keep the setting of the environment.
 # `make lint` runs vet, which would look at every library here.
 # Without the detector, tests wait more than they compute, so four packages run at once.
-gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(race) -exec 'env CGO_ENABLED=$(CGO_ENABLED)',-p 4) -vet=off -shuffle=on -parallel=6 $(TESTFLAGS)
+gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(race) -exec 'env CGO_ENABLED=$(CGO_ENABLED)',-p 4) -vet=off -timeout 40m -parallel=6 $(TESTFLAGS)
 
 # The program for hosts is static, and the same commit gives the same bytes.
 gobuild = CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -buildid= -X main.version=$(version)'
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test system hosts lint fuzz simulate chaos faults bench bench-all build install deb rpm tar packages proto clean
+.PHONY: help demo test test-all system hosts lint fuzz simulate chaos faults bench bench-all build install deb rpm tar packages proto clean
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z ]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z -]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 demo: ## three agents on this machine, a cut and its healing; leaves nothing behind
 	$(GO) build -ldflags '-s -w -X main.version=$(version)' -o bin/syncagent ./cmd/syncagent
 	@test/demo.sh bin/syncagent
 
-test: ## the tests of all packages; race=-race adds the race detector; `go test -short ./crdtstore/...` takes 10 s
-	$(gotest) $$($(GO) list ./... | grep -v /test/)
+# Go repeats only the packages that a change concerns, unless it is asked to shuffle or count.
+test: ## the quick tests of all packages; race=-race adds the race detector
+	$(gotest) -short $$($(GO) list ./... | grep -v /test/)
 
-system: ## the tests below test/, mostly of whole agents, which take as long again
-	$(gotest) ./test/*/
+# Go cannot see that a change concerns a test which builds the program itself, so these two always run.
+test-all: ## all tests, in random order: the quick ones, the slow ones, and those of `make system`
+	$(gotest) -shuffle=on -tags browser ./...
+
+system: ## the tests below test/, mostly of whole agents
+	$(gotest) -shuffle=on ./test/*/
 
 hosts: deb ## the package on real Debian hosts, where the examples of the documents are typed (root)
 	$(GO) test ./test/hosts -count=1 -timeout 40m -v $(TESTFLAGS) -deb "$$(ls -t $(CURDIR)/dist/*_$(arch).deb | head -n 1)"
 
 lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kubernetes files, generated code up to date
 	@bad=$$(gofmt -l $(sources)); test -z "$$bad" || { echo "gofmt: format $$bad" >&2; exit 1; }
-	$(GO) vet ./...
+	$(GO) vet -tags browser ./...
 	$(GO) -C test/bench/stack vet ./...
 	$(GO) tool -modfile=tools/go.mod golangci-lint run --allow-parallel-runners
 	$(GO) run -modfile=tools/go.mod configs/manifests.go configs/k8s/*.yaml

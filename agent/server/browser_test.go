@@ -1,3 +1,7 @@
+//go:build browser
+
+// The build tag spares `make test` compiling the browser's driver.
+
 package server
 
 import (

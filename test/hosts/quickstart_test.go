@@ -28,7 +28,8 @@ const fetched = "dpkg --purge syncagent; mv syncagent.deb syncagent_1_amd64.deb"
 
 func TestReadme(t *testing.T) {
 	network(t, 2, 0).read("README.md",
-		example{begins: "make build", except: "test/e2e starts the playground"},
+		example{begins: "make demo", except: ".ci/run calls both"},
+		example{begins: "bin/syncagent playground", except: "test/e2e starts the playground"},
 		example{
 			begins: "web1$ apt install", before: "web1: " + fetched + "\nweb2: " + fetched + "; systemctl stop nginx",
 			then: "web2: systemctl is-active nginx",
