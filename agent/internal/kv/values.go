@@ -196,6 +196,9 @@ func (s *Service) version(ctx context.Context, path, version string) (crdtstore.
 		if !sameVersion(*want, item.Version) {
 			continue
 		}
+		if item.Awaited && !s.Files {
+			return crdtstore.Item{}, &crdtstore.UnknownError{Path: path, Reason: crdtstore.NotArrived}
+		}
 		if err := restorable(&item, version); err != nil {
 			return crdtstore.Item{}, err
 		}

@@ -18,9 +18,15 @@ const (
 
 var wholeSecond = regexp.MustCompile(`:\d\d:\d\d($|[^.,])`)
 
+// datedAhead is how far the version that a host shows may be dated in its future, by an author whose clock is ahead.
+const datedAhead = 10 * time.Minute
+
 // ParseAt is ParseMoment for a flag that selects the state at a time: a whole second includes its writes.
 func ParseAt(what, s string, now time.Time) (time.Time, error) {
-	t, err := ParseMoment(what, s, now)
+	t, err := time.Parse(time.RFC3339, s)
+	if err != nil || t.After(now.Add(datedAhead)) {
+		t, err = ParseMoment(what, s, now)
+	}
 	if err == nil && wholeSecond.MatchString(s) {
 		t = t.Add(lastMilli)
 	}

@@ -18,6 +18,7 @@ func TestParseAt(t *testing.T) {
 		"2026-03-04T05:06:07.000Z":  0,
 		"2026-03-04T05:06:07.25Z":   250 * time.Millisecond,
 		"2026-03-04T07:06+02:00":    -7 * time.Second,
+		"2026-03-04T05:07:07Z":      time.Minute + lastMilli, // by a clock that is ahead
 		"0s":                        500 * time.Millisecond,
 	} {
 		got, err := ParseAt("--at", text, someSecond.Add(500*time.Millisecond))

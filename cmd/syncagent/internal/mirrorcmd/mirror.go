@@ -50,11 +50,11 @@ and deletes the paths of removed files. With --mode both, changes go both ways; 
 conflicting changes the later one wins, and the other stays in the history.
 
 The command runs until it is interrupted. With --once, it updates DIR and exits. The exit code is
-8 if some paths cannot be written as files. It is 6 if more than half of the files (and more than
-20) would be removed, or if files disappeared from the store without a known deletion. --dry-run
-prints what --once would do: write, remove, replace (a file of another tool), hold (a removal that
-needs confirmation), keep (a local change), skip (a path that cannot be a file), or put and delete
-(in the store).
+8 if some paths cannot be written as files, and 9 if values have not arrived on this host yet. It
+is 6 if more than half of the files (and more than 20) would be removed, or if files disappeared
+from the store without a known deletion. --dry-run prints what --once would do: write, remove,
+replace (a file of another tool), hold (a removal that needs confirmation), keep (a local
+change), skip (a path that cannot be a file), or put and delete (in the store).
 
 --include and --exclude select paths by patterns such as "*.pem" (a name in any directory) or
 "web/**" (from the top). Other files are left alone.
@@ -131,6 +131,7 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	if f.service != "" {
 		return startMirrorService(ctx, env, client, prefix, dir, f)
 	}
+	selects := len(f.settings.Include)+len(f.settings.Exclude) > 0
 	m, faults, err := openMirror(ctx, env, client, prefix, dir, &f)
 	if err != nil {
 		return err
@@ -141,6 +142,10 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 		return previewMirror(ctx, env, m)
 	}
 	done := env.Busy("updating the files")
+	var missing error
+	if f.settings.Mode != string(mirror.ModePush) {
+		missing = env.NotArrived(ctx, prefix)
+	}
 	err = m.Once(ctx)
 	done()
 	if err != nil {
@@ -148,6 +153,9 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	}
 	if faults != nil {
 		return api.Errorf("partly", "the directory is up to date, but some triggers are invalid: %w", faults)
+	}
+	if missing != nil {
+		return incompleteDirectory(env, missing, selects)
 	}
 	if s := m.Status(); s.Files == 0 && f.settings.Mode == "pull" {
 		env.Note("nothing that this host may read lies below %s, so %s has no files of it", s.Prefix, s.Dir)

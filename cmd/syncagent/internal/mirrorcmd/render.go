@@ -163,6 +163,9 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	}
 	ctx, cancel := env.WithShortTimeout(ctx)
 	defer cancel()
+	if err := checkRendering(ctx, env, t, store); err != nil {
+		return err
+	}
 	text, err := mirrors.TemplateSource(t, t.Destination, store, "").Render(ctx)
 	if err != nil {
 		return renderFailure(err, f)
@@ -213,6 +216,9 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 	}
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
+	if err := checkRendering(ctx, env, t, store); err != nil {
+		return err
+	}
 	text, err := m.Template().Render(ctx)
 	if err != nil {
 		return renderFailure(err, f)
