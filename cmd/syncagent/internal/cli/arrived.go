@@ -4,21 +4,20 @@ import (
 	"context"
 	"errors"
 
-	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 )
 
 var errEnough = errors.New("the gaps come first")
 
-// NotArrived returns an error if paths at or below a prefix show nothing because their values have not arrived. With paths, only these
-// count. It returns nil if the agent cannot be asked: the command's own calls report that.
-func (env *Env) NotArrived(ctx context.Context, prefix string, paths ...string) (missing error) {
+// Awaited returns which values at or below a prefix have not arrived. With paths, only these count. It returns nil if the agent cannot
+// tell: it is of an earlier release, or the command's own calls will fail, too.
+func (env *Env) Awaited(ctx context.Context, prefix string, paths ...string) (awaited *apiv1.Gaps) {
 	ctx, cancel := env.WithShortTimeout(ctx)
 	defer cancel()
-	r := &apiv1.ListRequest{Prefix: prefix, Paths: paths, Names: len(paths) == 0, Check: apiv1.Check_CHECK_ARRIVED}
+	r := &apiv1.ListRequest{Prefix: prefix, Paths: paths, Check: apiv1.Check_CHECK_ARRIVED}
 	_, _ = env.Agent().CheckedEntries(ctx, r, func(gaps *apiv1.Gaps) error {
-		missing = api.NotArrivedError(prefix, gaps.GetNotArrived())
+		awaited = gaps
 		return errEnough
 	}, func(*apiv1.Entry) error { return errEnough })
-	return missing
+	return awaited
 }

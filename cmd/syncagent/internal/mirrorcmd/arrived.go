@@ -13,32 +13,38 @@ import (
 
 // A mirror or template that keeps running gets a value when it arrives. A command that ends does not, so it must not succeed without it.
 
+// checkArrived returns an error unless the newest versions at and below a prefix are here, or those of some paths.
+func checkArrived(ctx context.Context, env *cli.Env, prefix string, paths ...string) error {
+	awaited := env.Awaited(ctx, prefix, paths...)
+	return api.NotArrivedError(prefix, awaited.GetNotArrived()+awaited.GetOutdated())
+}
+
 // incompleteDirectory returns the result of a mirror below whose prefix values are missing. Their paths are not known yet, so patterns
 // that select files may leave them out anyway.
 func incompleteDirectory(env *cli.Env, missing error, selects bool) error {
 	if selects {
-		env.Warn("files may be missing: %v", missing)
+		env.Warn("files may be missing or old: %v", missing)
 		return nil
 	}
 	e := api.ErrorOf(missing)
-	return api.Errorf(e.Code, "files are missing: %w", e).WithHint("%s", e.Hint)
+	return api.Errorf(e.Code, "files are missing or old: %w", e).WithHint("%s", e.Hint)
 }
 
-// checkRendering returns an error if a template reads a path, or lists a prefix, whose value has not arrived: it would take that for none.
+// checkRendering returns an error if a template reads a path, or lists a prefix, whose newest version has not arrived.
 func checkRendering(ctx context.Context, env *cli.Env, t *config.TemplateConfig, store mirrors.Source) error {
-	if env.NotArrived(ctx, t.Prefix) == nil {
+	if checkArrived(ctx, env, t.Prefix) == nil {
 		return nil
 	}
 	reads := &recordedReads{Store: store}
 	_, _ = mirrors.TemplateSource(t, t.Destination, reads, "").Render(ctx) // the rendering that counts reports what is wrong
 	for paths := range slices.Chunk(reads.paths, api.MaxListed) {
-		if err := env.NotArrived(ctx, "/", paths...); err != nil {
+		if err := checkArrived(ctx, env, "/", paths...); err != nil {
 			return err
 		}
 	}
 	slices.Sort(reads.prefixes)
 	for _, prefix := range slices.Compact(reads.prefixes) {
-		if err := env.NotArrived(ctx, prefix); err != nil {
+		if err := checkArrived(ctx, env, prefix); err != nil {
 			return err
 		}
 	}
@@ -61,11 +67,8 @@ type recordingReader struct {
 }
 
 func (r recordingReader) Get(path string) (template.Value, bool, error) {
-	v, there, err := r.Reader.Get(path)
-	if !there {
-		r.reads.paths = append(r.reads.paths, path)
-	}
-	return v, there, err
+	r.reads.paths = append(r.reads.paths, path)
+	return r.Reader.Get(path)
 }
 
 func (r recordingReader) List(prefix string, texts bool, fn func(template.Value) error) error {

@@ -144,7 +144,7 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	done := env.Busy("updating the files")
 	var missing error
 	if f.settings.Mode != string(mirror.ModePush) {
-		missing = env.NotArrived(ctx, prefix)
+		missing = checkArrived(ctx, env, prefix)
 	}
 	err = m.Once(ctx)
 	done()

@@ -195,7 +195,8 @@ func countPaths(ctx context.Context, env *cli.Env, words []string) error {
 		return err
 	}
 	env.Show(map[string]any{"prefix": prefix, "count": r.GetCount()}, func() { fmt.Fprintln(env.Stdout, r.GetCount()) })
-	if missing := env.NotArrived(ctx, prefix); missing != nil {
+	missing := api.NotArrivedError(prefix, env.Awaited(ctx, prefix).GetNotArrived())
+	if missing != nil {
 		env.Warn("the count is incomplete: %v", missing)
 	}
 	return nil
