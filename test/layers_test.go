@@ -90,7 +90,7 @@ var below = map[string][]string{
 	"sync/mirror/internal/plan":      {"sync/mirror/internal/layout", "crdtstore/record"},
 	"sync/mirror/internal/fsys":      {"sync/mirror/internal/layout"},
 	"sync/mirror/internal/tree":      {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "crdtstore/record"},
-	"sync/mirror/internal/journal":   {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "crdtstore/record", "crdtstore/fault"},
+	"sync/mirror/internal/journal":   {"sync/trigger", "sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "crdtstore/record", "crdtstore/fault"},
 	"sync/mirror/internal/rootdir":   {"sync/mirror/internal/filter", "sync/mirror/internal/layout", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "crdtstore/fault"},
 	"sync/mirror/internal/statedir":  {"sync/mirror/internal/layout", "sync/mirror/internal/fsys"},
 	"sync/mirror/internal/backup":    {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "sync/mirror/internal/statedir"},

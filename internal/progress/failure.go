@@ -21,14 +21,3 @@ type LastTry struct {
 	Result  Result
 	Grounds FailureKind // of the refusal, or of the one that an open try would end with
 }
-
-// Result is how a try has ended. Its numbers are in the reports of services.
-type Result byte
-
-// The results.
-const (
-	ResultUnknown Result = iota // the mirror has not started, or is of an earlier release
-	ResultPassed                // no check, rollback or probe has refused anything
-	ResultOpen                  // it is under way, or was cut short
-	ResultRefused
-)

@@ -162,7 +162,7 @@ func (s *session) recordOutcomeBy(write func(journal.Record) error, n journal.Re
 			}
 		}
 	}
-	n.Done = &o
+	n.Done, o.More = &o, s.stepper.Guarded
 	if err := write(n); err != nil {
 		return err
 	}

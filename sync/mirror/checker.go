@@ -107,12 +107,8 @@ func (c *checker) checkPlaced(ctx context.Context, p plan.Plan) error {
 
 // announce hands the withheld changes to the triggers, in one line with n.
 func (c *checker) announce(n journal.Record) error {
-	s, seq := c.s, c.s.j.Summary().Seq
-	for _, ch := range c.withheld {
-		for _, name := range s.m.o.Triggers.Covering(ch.Path) {
-			n.Due = append(n.Due, journal.DueMark{Trigger: name, Path: s.desired.Relative(ch.Path), Seq: seq, Write: ch.Write})
-		}
-	}
+	s := c.s
+	n.Due = s.m.marksFor(c.withheld, s.j.Summary().Seq)
 	if err := s.j.Append(n); err != nil {
 		return err
 	}
@@ -131,6 +127,9 @@ func (c *checker) judge(ctx context.Context, r trigger.Result, blind string) err
 		if err := c.noteBlind(blind); err != nil {
 			return err
 		}
+	}
+	if r.Err == nil && blind == "" {
+		s.passed(progress.TestCheck)
 	}
 	if r.Err == nil {
 		return nil
@@ -164,7 +163,15 @@ func (m *Mirror) digestCheck() string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %t", m.o.Check, m.o.CheckInPlace)))
 }
 
-// showBlind sets Status.Unchecked. What a check with other settings could not see does not count.
+// forgetBlind drops what a check with other settings could not see.
+func (m *Mirror) forgetBlind(j *journal.Journal) error {
+	if b := j.Summary().Blind; b == (journal.Blind{}) || b.Check == m.digestCheck() {
+		return nil
+	}
+	return j.Append(journal.Record{Blind: &journal.Blind{}})
+}
+
+// showBlind sets Status.Unchecked.
 func (m *Mirror) showBlind(j *journal.Journal) {
 	why := ""
 	if b := j.Summary().Blind; b.Check == m.digestCheck() {

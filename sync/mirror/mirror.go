@@ -70,7 +70,7 @@
 //
 // Features that only some mirrors use have files of their own: publishing (push*.go, local.go), checks (check*.go), rollback
 // (rollback.go, owed.go, probe.go), directory swaps (swap*.go) and waves (waves.go).
-// recover.go finishes what a crash interrupted, and
+// verdict.go records and reads the verdict on each change, recover.go finishes what a crash interrupted, and
 // recover_adopt.go takes over a directory whose journal is lost.
 //
 // A file is staged when it is complete under a temporary name. A trial is the run of Options.Trial that decides whether a
@@ -151,6 +151,7 @@ type shared struct {
 	gate     *step.Gate
 	work     stall.Timer   // runs while Run does, except while it waits for something to do
 	filled   atomic.Bool   // a first change is live, although it may be on trial
+	probing  atomic.Bool   // Options.Probe judges a change
 	unmarked atomic.Uint64 // inode of a directory that the last session left because only the marker was gone
 
 	mu        sync.Mutex
@@ -161,7 +162,7 @@ type shared struct {
 	held      layout.Set // paths whose removal is held at present
 	confirmed layout.Set // paths whose removal somebody agreed to
 	reset     bool       // somebody wants it to start anew
-	owedFails string     // why the run of Options.Trial that is owed failed; empty: none did
+	identity  Identity
 }
 
 // State is one word about a mirror.
@@ -190,6 +191,7 @@ type Status struct {
 	Problems    []Problem // at most 20, in order of the paths
 	Replaced    string    // where files are kept that were there before the mirror; empty: nowhere
 	Unchecked   string    // why the check could not see the files that it last judged; empty: it could
+	Waits       string    // why a change waits for other hosts, none of which has stopped it; empty: none waits
 	Notes       []string  // what to know although nothing failed
 	LastChange  time.Time // when files last changed
 	LastCheck   time.Time // when everything was last compared
@@ -204,6 +206,9 @@ func (m *Mirror) Status() Status {
 	defer m.mu.Unlock()
 	s := m.status
 	s.Problems, s.Notes = slices.Clone(s.Problems), slices.Clone(s.Notes)
+	if m.probing.Load() {
+		s.Notes = append(s.Notes, "the probe runs")
+	}
 	return s
 }
 
@@ -320,41 +325,65 @@ func (m *Mirror) Once(ctx context.Context) (err error) {
 
 // begin takes a journal into use, and notifies the triggers of what they had not seen when the process ended.
 func (m *Mirror) begin(j *journal.Journal) {
-	m.mu.Lock()
-	m.journal = j
-	m.mu.Unlock()
+	if err := errors.Join(m.forgetBlind(j), m.restoreTriggers(j), j.RecordVerdicts()); err != nil {
+		m.o.Log.Warn("the mirror journal cannot be written", "dir", m.o.Dir, "error", err)
+	}
+	m.o.Triggers.OnFailure(func(name string, seq uint64, why string) {
+		if err := j.Tried(journal.Ran{Trigger: name, Seq: seq, Failed: why}); err != nil {
+			m.o.Log.Warn("a failed trigger run could not be noted", "trigger", name, "error", err)
+		}
+	})
 	m.showBlind(j)
+	identity := Identity{Journal: j.Summary().ID, Volume: m.volume()}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.journal, m.identity = j, identity
+}
+
+// restoreTriggers hands the triggers what they have yet to see or have given up on, and drops the runs of those that are gone.
+func (m *Mirror) restoreTriggers(j *journal.Journal) (err error) {
+	triggers := m.o.Triggers
 	for name, f := range j.GaveUp() {
 		var changes []trigger.Change
 		for path, write := range f.Paths {
 			changes = append(changes, trigger.Change{Path: record.Join(m.o.Prefix, path), Write: write})
 		}
-		m.o.Triggers.RestoreGaveUp(name, f.Why, changes)
-		if !m.o.Triggers.Has(name) {
-			m.ran(j)(name, 0)
+		triggers.RestoreGaveUp(name, f.Why, changes)
+		if !triggers.Has(name) {
+			err = errors.Join(err, j.Append(journal.Record{Ran: &journal.Ran{Trigger: name, Dropped: true}}))
 		}
-	}
-	if m.o.Triggers.Empty() {
-		return // the marks stay until there are triggers again
 	}
 	for name, marks := range j.Due() {
 		var changes []trigger.Change
-		var last uint64
+		dropped := journal.Ran{Trigger: name, Dropped: true}
 		for path, k := range marks {
 			changes = append(changes, trigger.Change{Path: record.Join(m.o.Prefix, path), Write: k.Write})
-			last = max(last, k.Seq)
+			dropped.Seq = max(dropped.Seq, k.Seq)
 		}
 		switch {
 		case name == owedName && len(m.o.Trial) > 0:
-		case name != owedName && m.o.Triggers.Has(name):
-			m.o.Triggers.Restore(name, last, changes)
+		case triggers.Empty(): // the marks stay until there are triggers again
+			err = errors.Join(err, j.Tried(dropped))
+		case name != owedName && triggers.Has(name):
+			triggers.Restore(name, dropped.Seq, changes)
 		case name == trigger.Unread, name == owedName: // their files can be read now, or the command has become a trigger
-			m.o.Triggers.Notify(last, changes)
-			fallthrough
+			err = errors.Join(err, j.Append(journal.Record{Due: m.marksFor(changes, dropped.Seq), Ran: &dropped}))
+			triggers.Notify(dropped.Seq, changes)
 		default:
-			m.ran(j)(name, last)
+			err = errors.Join(err, j.Append(journal.Record{Ran: &dropped}))
 		}
 	}
+	return err
+}
+
+// marksFor returns the marks that ask all triggers which cover some changes for a run.
+func (m *Mirror) marksFor(changes []trigger.Change, seq uint64) (marks []journal.DueMark) {
+	for _, c := range changes {
+		for _, name := range m.o.Triggers.Covering(c.Path) {
+			marks = append(marks, journal.DueMark{Trigger: name, Path: record.Relative(m.o.Prefix, c.Path), Seq: seq, Write: c.Write})
+		}
+	}
+	return marks
 }
 
 // ran returns the callback that records in the journal what a trigger has seen.

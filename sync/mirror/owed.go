@@ -14,7 +14,7 @@ import (
 // it has to run like a trigger: until it succeeds. The journal has marks for that run before the files change, under the name of a
 // trigger that no file can have. Only a run that succeeds removes them, whatever the source shows by then.
 
-const owedName = "trial/"
+const owedName = journal.Trial
 
 // owe returns a record that asks for a run for these paths.
 func (rb *rollback) owe(paths []string) journal.Record {
@@ -64,7 +64,7 @@ func (rb *rollback) runOwed(ctx context.Context) error {
 		if advice := startlimit.Advice(rb.s.m.o.Trial, r.Output); advice != "" {
 			rb.failure += " (" + advice + ")"
 		}
-		return nil //nolint:nilerr // the run stays owed, and the status shows the failure
+		return rb.s.j.Tried(journal.Ran{Trigger: owedName, Seq: rb.s.j.Summary().Seq, Failed: owedFails(rb.failure)})
 	}
 	rb.failure = ""
 	return rb.s.j.Append(journal.Record{Ran: rb.paid()})

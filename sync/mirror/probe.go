@@ -26,7 +26,8 @@ func (rb *rollback) probes(trial []journal.Undo) bool {
 func (rb *rollback) probe(ctx context.Context, paths []string, judge func(*check.Probe, context.Context) trigger.Result) trigger.Result {
 	s, changed := rb.s, layout.NewSet(paths...)
 	s.m.filled.Store(true)
-	s.m.setStatus(func(st *Status) { st.Notes = append(slices.DeleteFunc(st.Notes, isProbeNote), probeNote) })
+	s.m.probing.Store(true)
+	defer s.m.probing.Store(false)
 	s.notify()
 	s.m.o.Triggers.Ignore()
 	defer s.m.o.Triggers.Changing(ctx)
@@ -44,10 +45,6 @@ func (rb *rollback) isDown(ctx context.Context) bool {
 	job := rb.s.checker.job(rb.s.m.o.Probe, nil)
 	return rb.failure != "" || len(rb.s.m.o.Probe) > 0 && job.Run(ctx).Err != nil
 }
-
-const probeNote = "the probe runs"
-
-func isProbeNote(note string) bool { return note == probeNote }
 
 // overtaken implements check.Probe.Overtaken. After a crash the trial is finished before the source is watched.
 func (rb *rollback) overtaken() (waits, mayRepair bool) {

@@ -114,6 +114,9 @@ func (rb *rollback) resume(ctx context.Context) error {
 			return err
 		}
 	}
+	if now.UndoLive && len(s.m.o.Check) > 0 && now.Blind == (journal.Blind{}) { // it has gone live after its check
+		s.passed(progress.TestCheck)
+	}
 	return rb.conclude(ctx)
 }
 
@@ -145,6 +148,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 		if r.Err != nil {
 			return rb.reject(ctx, trial, r, false)
 		}
+		s.passed(progress.TestCommand)
 	}
 	if rb.probes(trial) {
 		s.generations.unshareBeforeProbe()
@@ -158,6 +162,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 			r.Err = fmt.Errorf("the probe failed: %w", r.Err)
 			return rb.reject(ctx, trial, r, true)
 		}
+		s.passed(progress.TestProbe)
 	}
 	if err := s.j.Append(journal.Record{Decided: true, Ran: rb.paid()}); err != nil {
 		return err
@@ -252,6 +257,7 @@ func (rb *rollback) takeBack(trial []journal.Undo) error {
 
 // undo rolls a change back and ends its trial.
 func (rb *rollback) undo(trial []journal.Undo) (err error) {
+	rb.s.tested.Undone = true
 	if rb.s.j.Summary().Generation != "" {
 		err = rb.s.generations.rollBackSwap(trial)
 	} else {

@@ -50,7 +50,8 @@ type session struct {
 	inbox     *inbox.Box[Change]        // changes that have come since; nil: the source is not watched yet, or at all
 	unwatched string                    // why some local changes are found late
 
-	owner *ownership
+	owner  *ownership
+	tested journal.StepEnd // of the step that is under way
 
 	findings
 	stepper     *step.Stepper
@@ -108,7 +109,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, once bool) (s *se
 		err = s.noteRoot()
 	}
 	for _, next := range []func() error{
-		s.generations.openLive, recovery{s}.run, func() error { return s.rollback.resume(ctx) }, s.generations.convert, s.generations.retireOthers,
+		s.generations.openLive, recovery{s}.run, func() error { return s.endStep(s.rollback.resume(ctx)) }, s.generations.convert, s.generations.retireOthers,
 		func() error { return s.stepper.BeginFill(ctx) },
 	} {
 		if err == nil {

@@ -12,6 +12,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/cause"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/step"
@@ -103,7 +104,12 @@ func (s *session) pathFaults() map[string]pathFault {
 	faults := make(map[string]pathFault, len(reasons)+len(s.held))
 	for p, why := range reasons {
 		if _, drifted := s.drifted[p]; !drifted {
-			faults[p] = pathFault{why, s.desired.Files[p].Version}
+			faults[p] = pathFault{reason: why, version: s.desired.Files[p].Version}
+		}
+	}
+	for p := range s.stepper.Pending.Files {
+		if f, fails := faults[p]; fails && s.stepper.Held() != "" {
+			faults[p] = pathFault{f.reason, f.version, progress.FaultHeld}
 		}
 	}
 	for p, why := range s.retained {
@@ -114,7 +120,7 @@ func (s *session) pathFaults() map[string]pathFault {
 	}
 	for p, next := range s.stepper.Pending.Waiting() {
 		if s.stepper.Pending.Decision.Held {
-			faults[p] = pathFault{HeldBack + s.stepper.Pending.Decision.Why, next.Version}
+			faults[p] = pathFault{HeldBack + s.stepper.Pending.Decision.Why, next.Version, progress.FaultStopped}
 		}
 	}
 	return faults
@@ -162,12 +168,13 @@ func (s *session) report() {
 				s.m.o.Log.Warn("mirror", "dir", s.m.o.Dir, "note", n)
 			}
 		}
-		st.Notes, s.m.faults, s.m.owedFails = notes, faults, s.rollback.failure
+		st.Notes, st.Waits, s.m.faults = notes, "", faults
 		s.m.held = maps.Clone(s.held)
 		for p := range s.retained {
 			s.m.held[p] = true
 		}
 		if waiting > 0 && !turn.Held {
+			st.Waits = cmp.Or(turn.Why, "it has just come")
 			st.Notes = append(st.Notes, WaitsForTurn+turn.Why)
 		}
 		st.Files, st.Pending = files, len(s.dirty)+len(s.failing)+len(s.held)+len(s.retained)
@@ -248,6 +255,10 @@ type Progress struct {
 	Fault string
 	// FaultOf is the version that Fault concerns; zero: any.
 	FaultOf record.Version
+	// Kind is that of Fault.
+	Kind progress.FaultKind
+	// Verdict is on the file as it is, or on its absence. Next is on the version that Fault keeps out of it.
+	Verdict, Next progress.Verdict
 	// Failed says why the run of Options.Trial failed that is owed for the file as it is; empty: none failed.
 	Failed string
 	// MadeOf has the values in the file of a Composer, if the mirror can hold changes back; nil: not known.
@@ -258,6 +269,7 @@ type Progress struct {
 type pathFault struct {
 	reason  string
 	version record.Version
+	kind    progress.FaultKind
 }
 
 // Takes reports whether the mirror keeps a file for a path of the source.
@@ -274,10 +286,10 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		return p, false
 	}
 	m.mu.Lock()
-	j, known, state, owed := m.journal, m.faults[rel], m.status.State, m.owedFails
+	j, known, state := m.journal, m.faults[rel], m.status.State
 	p.Unchecked = m.status.Unchecked != ""
 	m.mu.Unlock()
-	p.Fault, p.FaultOf = known.reason, known.version
+	p.Fault, p.FaultOf, p.Kind = known.reason, known.version, known.kind
 	switch {
 	case p.Fault != "":
 	case layout.CheckName(rel) != "":
@@ -288,9 +300,15 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	if j == nil {
 		return p, true
 	}
-	p.Version, p.Trial, p.Due = j.Progress(rel)
-	if owed != "" && slices.Contains(p.Due, owedName) {
-		p.Failed = owedFails(owed)
+	p.Version, p.Trial, p.Due, p.Verdict = j.Progress(rel)
+	if p.Verdict.Result == progress.ResultRefused && slices.Contains(p.Due, owedName) {
+		p.Failed = p.Verdict.Why
+	}
+	if len(m.o.Trial) == 0 && len(m.o.Triggers.Covering(path)) == 0 { // a trigger has run for other files of the change
+		p.Verdict.Tests &^= progress.TestCommand
+	}
+	if p.Fault != "" {
+		p.Next = verdictOnAbsent(j.Summary().Refusals, p.Unchecked)
 	}
 	if b, _ := j.Base(rel); b.MadeOf != "" {
 		p.MadeOf = step.ParseValues(b.MadeOf).Shown()

@@ -9,6 +9,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/displaced"
+	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
@@ -124,7 +125,10 @@ func (d *directory) Apply(ctx context.Context, p plan.Plan) error {
 	if err := d.saveDisplaced(ctx, p.Changes()); err != nil {
 		return err
 	}
-	err := s.apply(ctx, p)
+	if err := s.j.EndStep(journal.StepEnd{}); err != nil { // what the pass has published is no part of the step
+		return err
+	}
+	err := s.endStep(s.apply(ctx, p))
 	s.keeper.conclude(err == nil)
 	s.rollback.recovered = false
 	if err != nil {

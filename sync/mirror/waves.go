@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/step"
 )
@@ -35,24 +34,6 @@ func (m *Mirror) Refused() []Planned {
 		return planned(p.Files)
 	}
 	return nil
-}
-
-// LastTry returns what has become of the last change that had its turn.
-func (m *Mirror) LastTry() (none progress.LastTry) {
-	m.mu.Lock()
-	j := m.journal
-	m.mu.Unlock()
-	if j == nil {
-		return none
-	}
-	try := j.Summary().Refusals.LastTry()
-	if try.Result == progress.ResultPassed && m.gate.Partial() { // if a trigger fails
-		try.Grounds = progress.FailureUnclear
-	}
-	if try.Result == progress.ResultPassed && m.o.Triggers.MayRecover() {
-		try.Result = progress.ResultOpen
-	}
-	return try
 }
 
 func planned(files map[string]step.Planned) (list []Planned) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -47,6 +48,7 @@ type Runner struct {
 	o        Options
 	triggers []*state
 	slots    chan struct{}
+	failed   atomic.Pointer[Failed] // see OnFailure
 
 	// defaultDebounce reports whether Options set no debounce.
 	defaultDebounce bool
@@ -55,6 +57,12 @@ type Runner struct {
 // Done is called after a run of the named trigger that saw all changes up to seq, if it succeeded or was the last attempt.
 // Runner.GaveUp tells which.
 type Done func(name string, seq uint64)
+
+// Failed is called after a run of the named trigger that saw all changes up to seq, if it failed and will be repeated.
+type Failed func(name string, seq uint64, why string)
+
+// OnFailure has fn called from now on, but only while Run or RunPending runs with a Done.
+func (r *Runner) OnFailure(fn Failed) { r.failed.Store(&fn) }
 
 // DefaultDebounceMin is how long nothing must have changed before commands run, unless they are told otherwise.
 const DefaultDebounceMin = 100 * time.Millisecond

@@ -148,15 +148,20 @@ func (t *state) take() batch {
 // finish records the outcome of a run, and tells the owner of the runner if its changes count as seen. Otherwise they wait again,
 // together with those that came meanwhile. A run that was stopped is no attempt.
 func (t *state) finish(b batch, res Result, stopped, limitAttempts bool) {
-	if !t.record(b, res, stopped, limitAttempts) {
-		pause.Wake(t.wake)
-		return
+	seen := t.record(b, res, stopped, limitAttempts)
+	if !seen {
+		defer pause.Wake(t.wake)
 	}
 	t.doneMu.Lock()
 	defer t.doneMu.Unlock()
-	if t.done != nil {
+	failed := t.runner.failed.Load()
+	switch {
+	case t.done == nil:
+	case seen:
 		t.done(t.spec.Name, b.seq)
 		fault.Point("trigger.noted")
+	case failed != nil && !stopped:
+		(*failed)(t.spec.Name, b.seq, res.Err.Error())
 	}
 }
 

@@ -239,7 +239,7 @@ func (l *state) promoteAll() {
 	}
 }
 
-// applyDuties is the part of apply for this file. It comes last.
+// applyDuties is the part of apply for this file.
 func (l *state) applyDuties(n Record, good map[string]Good) {
 	if n.Refused != nil {
 		l.Refusals = *n.Refused
@@ -274,7 +274,7 @@ func parseGood(files []goodFile) (map[string]Good, error) {
 	return good, nil
 }
 
-// writeDuties is the part of writeLines for this file. It comes last.
+// writeDuties is the part of writeLines for this file.
 func (l *state) writeDuties(add func(Record)) {
 	if l.Refusals != (Refusals{}) {
 		add(Record{Refused: &l.Refusals})

@@ -1,5 +1,5 @@
 // Package journal records what a mirror has done: the files that it wrote, the directories that it made, changes that are under
-// way, trigger runs that are due, what commands refused, and the last good state.
+// way, trigger runs that are due, the verdict on each change, and the last good state.
 //
 // The journal is an append-only file of lines "CRC32C JSON". No line is written before the one before it is synced, so a crash can tear
 // only the last line, which Open cuts off. A file that is damaged elsewhere is set aside: the mirror then knows no file as its own,
@@ -19,6 +19,7 @@ package journal
 import (
 	"bufio"
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ import (
 
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -61,6 +63,7 @@ type Journal struct {
 	compact int64 // size after the last rewriting
 	broken  bool  // the end of the file is not what size says: rewrite before the next line
 	pending bool  // the last line may not be synced
+	unnamed bool  // the file lacks Summary.ID: the next line gets it
 	state   *state
 	renewed layout.Set // see Renew
 }
@@ -82,6 +85,8 @@ func Open(d fsys.FS, path string, log *slog.Logger) (*Journal, error) {
 	if err := j.load(d); err != nil {
 		return nil, errors.Join(fmt.Errorf("open journal %s: %w", path, err), j.Close())
 	}
+	j.unnamed = j.state.ID == ""
+	j.state.identify(rand.Text())
 	return j, nil
 }
 
@@ -228,6 +233,21 @@ func (j *Journal) flush() error {
 func (j *Journal) append(n Record, durable bool) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	return j.write(n, durable)
+}
+
+// write appends a record, and the verdicts that follow from it. The caller holds mu.
+func (j *Journal) write(n Record, durable bool) error {
+	if err := j.writeLine(n, durable); err != nil {
+		return err
+	}
+	if err := j.recordVerdicts(); err != nil { // the record itself counts
+		j.log.Warn("a verdict could not be recorded: its change counts as open until it is", "error", err)
+	}
+	return nil
+}
+
+func (j *Journal) writeLine(n Record, durable bool) error {
 	if err := j.flush(); err != nil {
 		return err
 	}
@@ -249,6 +269,12 @@ func (j *Journal) appendLocked(n Record, durable bool) error {
 	if n.Done != nil {
 		n.Done.Seq = j.state.Seq + 1
 	}
+	if n.Verdicts == nil {
+		n.Verdicts = j.state.verdictsWith(n)
+	}
+	if j.unnamed {
+		n.ID = j.state.ID
+	}
 	b, err := encodeLine(n)
 	if err != nil {
 		return err
@@ -263,7 +289,7 @@ func (j *Journal) appendLocked(n Record, durable bool) error {
 		return err
 	}
 	fault.Point("journal.appended")
-	j.size, j.pending = j.size+int64(len(b)), !durable
+	j.size, j.pending, j.unnamed = j.size+int64(len(b)), !durable, false
 	return j.state.apply(n)
 }
 
@@ -397,6 +423,7 @@ func (j *Journal) startOver(from func(*state) *state) error {
 	old := j.state
 	j.state = from(old)
 	j.state.due, j.state.Seq = old.due, old.Seq
+	j.state.identify(old.ID)
 	if err := j.rewrite(); err != nil {
 		j.state = old
 		return fmt.Errorf("write journal %s: %w", j.path, err)
@@ -436,9 +463,9 @@ func (j *Journal) peek(d fsys.FS, path string) error {
 	return err
 }
 
-// Progress returns, as of one moment, the version of a path, whether it may be rolled back, and the triggers that have not seen
-// it.
-func (j *Journal) Progress(path string) (v record.Version, trial bool, due []string) {
+// Progress returns, as of one moment, the version of a path, whether it may be rolled back, the triggers that have not seen it, and its
+// verdict.
+func (j *Journal) Progress(path string) (v record.Version, trial bool, due []string, verdict progress.Verdict) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for name, paths := range j.state.due {
@@ -450,5 +477,5 @@ func (j *Journal) Progress(path string) (v record.Version, trial bool, due []str
 	for _, t := range j.state.Undo {
 		trial = trial || t.Path == path
 	}
-	return j.state.base[path].Version, trial, due
+	return j.state.base[path].Version, trial, due, j.state.verdictOf(path)
 }

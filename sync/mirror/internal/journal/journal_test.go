@@ -276,13 +276,13 @@ func TestSwapThatGoesBackIsOnTrialUntilItsOutcome(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, trial, _ := j.Progress("site"); !trial || j.LastGood()["site"].Version != version(1) {
+	if _, trial, _, _ := j.Progress("site"); !trial || j.LastGood()["site"].Version != version(1) {
 		t.Errorf("on trial: %t; last good: %v", trial, j.LastGood())
 	}
 	if err := j.Append(Record{Done: &Outcome{}}); err != nil {
 		t.Fatal(err)
 	}
-	if v, trial, _ := j.Progress("site"); trial || v != version(1) || len(j.LastGood()) > 0 {
+	if v, trial, _, _ := j.Progress("site"); trial || v != version(1) || len(j.LastGood()) > 0 {
 		t.Errorf("%s, on trial: %t; last good: %v", v, trial, j.LastGood())
 	}
 }

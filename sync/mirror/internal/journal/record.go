@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -39,6 +40,13 @@ type Record struct {
 	Due     []DueMark          `json:"due,omitempty"`     // runs that are owed; rewritten journal: all changes that triggers have not seen
 
 	Rollouts *[]rolloutFile `json:"rollouts,omitempty"` // all paths that rollouts have changed, when they change
+
+	ID       string             `json:"id,omitempty"`       // once: see Summary.ID
+	End      *StepEnd           `json:"end,omitempty"`      // after the last outcome of a step that has several
+	Tried    *Ran               `json:"attempt,omitempty"`  // see Journal.Tried
+	Verdicts []progress.Verdict `json:"verdicts,omitempty"` // the journal adds them
+	Change   *change            `json:"change,omitempty"`   // rewritten journal: one that is still needed
+	InPlace  progress.Tests     `json:"in_place,omitempty"` // rewritten journal: what the files have passed
 }
 
 // Header identifies the mirror and its directory.
@@ -92,6 +100,7 @@ type Outcome struct {
 	Gone   []Gone   `json:"gone,omitempty"`   // removed, or found missing
 	Unmade []string `json:"unmade,omitempty"` // directories that are no longer ours
 	Due    []string `json:"due,omitempty"`    // triggers that have to see all this
+	More   bool     `json:"more,omitempty"`   // the change continues until a StepEnd
 }
 
 // Gone is a path that has no base any more, with the write that removed it.
@@ -104,7 +113,8 @@ type Gone struct {
 type Ran struct {
 	Trigger string `json:"trigger"`
 	Seq     uint64 `json:"seq"`
-	Failed  string `json:"failed,omitempty"` // why the run failed, if it was the last attempt
+	Failed  string `json:"failed,omitempty"`  // why the run failed, if it was the last attempt
+	Dropped bool   `json:"dropped,omitempty"` // nothing has run: the trigger does not exist any more
 }
 
 // DueMark is a change that a trigger has to see.

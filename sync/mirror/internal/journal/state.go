@@ -20,10 +20,12 @@ type state struct {
 	stop   Stop
 
 	rollouts map[string]Rollout // see Journal.SetRollouts; it is replaced, never changed
+	changes  changes
 }
 
 // Summary is the part of the state that concerns the mirror as a whole.
 type Summary struct {
+	ID             string // names the journal, and so the mirror. Unlike that of the header, it stays when the mirror starts over
 	Header         Header
 	Seq            uint64   // of the last outcome
 	Staged         []File   // staged files whose outcome is not recorded yet
@@ -47,7 +49,7 @@ type Mark struct {
 func newState() *state {
 	return &state{
 		base: map[string]plan.Base{}, dirs: layout.Set{}, due: map[string]map[string]Mark{}, gaveUp: map[string]Failure{}, good: map[string]Good{},
-		rollouts: map[string]Rollout{},
+		rollouts: map[string]Rollout{}, changes: changes{of: map[string]*change{}},
 	}
 }
 
@@ -78,6 +80,7 @@ func (l *state) apply(n Record) error {
 		return err
 	}
 	l.rollouts = rollouts
+	l.identify(n.ID)
 	if n.Mirror != nil {
 		l.Header = *n.Mirror
 	}
@@ -118,6 +121,7 @@ func (l *state) apply(n Record) error {
 		l.seen(*n.Ran)
 	}
 	l.applyDuties(n, good)
+	l.applyVerdicts(n)
 	return nil
 }
 
@@ -128,12 +132,13 @@ func (l *state) conclude(o Outcome) {
 	for _, p := range o.Failed {
 		failed[p] = true
 	}
-	changed := make(map[string]Mark)
+	changed, alters := make(map[string]Mark), false
 	for _, f := range l.Staged {
 		if failed[f.Path] {
 			continue
 		}
 		b, _ := f.Base() // apply has looked at it
+		alters = alters || f.Temp != "" || b.Hash != l.base[f.Path].Hash
 		l.changing(f.Path)
 		l.base[f.Path] = b
 		changed[f.Path] = Mark{o.Seq, b.Version.WriteString()}
@@ -141,6 +146,7 @@ func (l *state) conclude(o Outcome) {
 	swapped := l.Swap != nil
 	l.Staged, l.Swap = nil, nil
 	for _, g := range o.Gone {
+		alters = true
 		l.changing(g.Path)
 		delete(l.base, g.Path)
 		changed[g.Path] = Mark{o.Seq, g.Write}
@@ -155,6 +161,9 @@ func (l *state) conclude(o Outcome) {
 	}
 	for p := range changed {
 		l.promote(p)
+	}
+	if l.ID != "" {
+		l.changes.moved(o, changed, alters)
 	}
 	if swapped { // a run may have ended meanwhile
 		l.promoteAll()
@@ -238,5 +247,6 @@ func writeLines(w io.Writer, l *state) (size int64, err error) {
 		add(Record{Undo: l.Undo, Live: l.UndoLive})
 	}
 	l.writeDuties(add)
+	l.writeVerdicts(add)
 	return size, errors.Join(err, out.Flush())
 }

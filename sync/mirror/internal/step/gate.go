@@ -56,7 +56,6 @@ type Gate struct {
 	pending Pending
 	cleared map[string]Planned // the last change that was let through
 	final   bool               // an operator has confirmed it
-	partial bool               // see Partial
 	asked   map[string]Planned // see Unproven
 	aside   map[string]Aside   // see SetAside
 }
@@ -159,17 +158,9 @@ func (g *Gate) hasCleared(files map[string]Planned) bool {
 func (g *Gate) endTurn(partial bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.partial = partial
 	if partial && !g.final {
 		g.cleared = nil
 	}
-}
-
-// Partial reports whether some files of the last change that went live could not be written.
-func (g *Gate) Partial() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.partial
 }
 
 // clear says that no change is pending.

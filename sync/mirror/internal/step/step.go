@@ -136,6 +136,9 @@ func (s *Stepper) Incomplete() bool {
 	return slices.ContainsFunc(s.step.items, func(i plan.Item) bool { return s.Dir.Failure(i.Path) != "" })
 }
 
+// InTurn reports whether the step that is under way has a change that has waited for its turn.
+func (s *Stepper) InTurn() bool { return s.Waves && s.step.change != "" && !s.step.forced && !s.fills }
+
 // Fills reports whether the step that is under way is the first fill, and has waited for no turn.
 func (s *Stepper) Fills() bool { return s.fills }
 

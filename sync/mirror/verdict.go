@@ -1,0 +1,126 @@
+package mirror
+
+import (
+	"fmt"
+	"slices"
+	"syscall"
+
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror/internal/journal"
+)
+
+// The journal records one verdict for each change; package journal says when. This file tells it how a step has ended, and reads the
+// verdicts for callers.
+
+// Templated is a Source whose file is rendered from a template.
+type Templated interface {
+	// TemplateDigest names the template of the last text. It is the same on hosts that have the same template.
+	TemplateDigest() string
+}
+
+// endStep closes the change of the step that is under way, with the tests that it has passed. Err is what has ended the step, and is
+// returned. A change that is still on trial stays open for the next session.
+func (s *session) endStep(err error) error {
+	end := s.tested
+	s.tested = journal.StepEnd{}
+	if len(s.j.Summary().Undo) > 0 {
+		return err
+	}
+	end.InTurn = s.stepper.InTurn() && !end.Undone
+	end.Incomplete = err != nil || s.outdated > 0 || s.stepper.Incomplete()
+	if t, ok := s.m.src.(Templated); ok {
+		end.Template = t.TemplateDigest()
+	}
+	if failed := s.j.EndStep(end); err == nil {
+		return failed
+	}
+	return err
+}
+
+// passed notes that the step under way has passed a test.
+func (s *session) passed(test progress.Tests) { s.tested.Tests |= test }
+
+// Identity tells mirrors apart whose directories have the same name, as in two containers.
+type Identity struct {
+	Journal string // stays the same for as long as the journal exists
+	Volume  string // names the mounted file system that has the directory, until the host reboots; empty: not known
+}
+
+// Identity returns the zero value until Run has opened the journal.
+func (m *Mirror) Identity() Identity {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.identity
+}
+
+// volume returns Identity.Volume.
+func (m *Mirror) volume() string {
+	var at syscall.Stat_t
+	if top := m.disk.MountPoint(m.o.Dir); top == "" || syscall.Stat(top, &at) != nil {
+		return ""
+	}
+	return fmt.Sprintf("%d:%d", at.Dev, at.Ino)
+}
+
+// opened returns the journal; nil before Run or Once has opened it.
+func (m *Mirror) opened() *journal.Journal {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.journal
+}
+
+// Verdicts returns what has become of the last change that the mirror has tried, and the verdicts of all changes in place that have not
+// passed, the oldest first. Last is a pass only if there are none of those.
+func (m *Mirror) Verdicts() (last progress.Verdict, unsettled []progress.Verdict) {
+	j := m.opened()
+	if j == nil {
+		return last, nil
+	}
+	unsettled = j.Unsettled()
+	if last = attemptOf(j.Summary().Refusals); last.Result != progress.ResultPassed {
+		return last, unsettled
+	}
+	return progress.Overall(unsettled), unsettled
+}
+
+// attemptOf returns the verdict on the last change that had its turn, as far as check, trial and probe go.
+func attemptOf(r journal.Refusals) progress.Verdict {
+	try := r.LastTry()
+	v := progress.Verdict{Result: try.Result, Failure: try.Grounds}
+	if v.Result == progress.ResultRefused {
+		v.Why = r.Whole.Why
+	}
+	return v
+}
+
+// verdictOnAbsent returns the verdict on a version that a fault keeps out of its file.
+func verdictOnAbsent(r journal.Refusals, blind bool) progress.Verdict {
+	v := attemptOf(r)
+	unwritten := v.Result == progress.ResultPassed
+	sawOldFiles := blind && v.Result == progress.ResultRefused && v.Failure == progress.FailureCheck
+	if unwritten || sawOldFiles {
+		return progress.Verdict{Result: progress.ResultUnjudged}
+	}
+	return v
+}
+
+// Commanded returns the prefixes of the source after whose change the mirror runs its trial or a trigger.
+func (m *Mirror) Commanded() (prefixes []string) {
+	if len(m.o.Trial) > 0 {
+		return []string{"/"}
+	}
+	for _, t := range m.o.Triggers.Status() {
+		prefixes = append(prefixes, t.Path)
+	}
+	slices.Sort(prefixes)
+	return slices.Compact(prefixes)
+}
+
+// LastTry returns the first result of Verdicts as earlier releases had it: a trigger refuses nothing there.
+func (m *Mirror) LastTry() progress.LastTry {
+	last, _ := m.Verdicts()
+	if last.Change != 0 && last.Result != progress.ResultOpen {
+		last.Result = progress.ResultPassed
+	}
+	return progress.LastTry{Result: last.Result, Grounds: last.Failure}
+}
