@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"syncagent/internal/cause"
+	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
-	"syncagent/sync/trigger"
 )
 
 // alarmingStates are the states that raise an alarm, whose code has the state at its end.
@@ -23,6 +23,12 @@ const (
 	alarmTriggerFiles  = "trigger-files"
 	alarmTriggerFailed = "trigger-failed"
 )
+
+// faultCodes are the alarms that state.faults raises.
+var faultCodes = []string{alarmUnchecked, alarmServices, alarmTriggerFiles, alarmTriggerFailed}
+
+// restartTime is how long a service may be away before that is an alarm.
+const restartTime = stall.Limit
 
 // alarmTexts are the messages of alarms, by code and name of the mirror. Under causesKey it has the causes of their states.
 type alarmTexts map[string]map[string]string
@@ -61,23 +67,32 @@ func (t alarmTexts) addState(name string, state mirror.State, why, because strin
 	}
 }
 
-// updateHeld has the alarm about a stopped change say what its successor waits for, in place of blaming a value that is gone.
-func (t alarmTexts) updateHeld(name string, notes []string) {
-	code := alarmState + string(mirror.StateHeld)
-	i := slices.IndexFunc(notes, func(note string) bool { return strings.HasPrefix(note, mirror.WaitsForTurn) })
-	if i >= 0 && strings.HasPrefix(t[code][name], mirror.HeldBack) {
-		t[code][name] = mirror.HeldBack + notes[i]
+// alarmsOf returns what is wrong with mirrors. Before is its last result.
+func alarmsOf(mirrors []state, before alarmTexts, now time.Time) alarmTexts {
+	found := alarmTexts{}
+	for _, m := range mirrors {
+		name, why := m.status.GetName(), m.status.GetLastError()
+		if !m.gone.IsZero() && now.Sub(m.gone) > restartTime {
+			found.add(alarmGone, name, why)
+		}
+		found.addState(name, m.word(), why, m.status.GetCause(), before)
+		for code, fault := range m.faults {
+			found.add(code, name, fault)
+		}
+		held, because := alarmState+string(mirror.StateHeld), found[causesKey][name]
+		wasStopped := found[held][name] != "" && (because == cause.Stopped || because == cause.Services)
+		if waits := m.status.GetWaits(); wasStopped && waits != "" { // do not blame a value that is gone
+			found.add(held, name, mirror.HeldBack+mirror.WaitsForTurn+waits)
+		}
 	}
+	return found
 }
 
 // updateAlarms raises and clears the alarms of all mirrors.
 func (s *Set) updateAlarms() {
-	now := alarmTexts{}
-	for _, one := range s.current().list {
-		one.addAlarms(now, s.raised)
-	}
-	s.services.addAlarms(now, s.raised, time.Now())
-	for _, code := range []string{alarmGone, alarmStalled, alarmUnchecked, alarmServices, alarmTriggerFiles, alarmTriggerFailed} {
+	s.services.endSilent(time.Now())
+	now := alarmsOf(s.states(), s.raised, time.Now())
+	for _, code := range slices.Concat(faultCodes, []string{alarmGone, alarmStalled}) {
 		s.o.Alarms.Replace(code, now[code])
 	}
 	for _, bad := range alarmingStates {
@@ -85,18 +100,4 @@ func (s *Set) updateAlarms() {
 		s.o.Alarms.ReplaceFor(now[causesKey], code, now[code])
 	}
 	s.raised = now
-}
-
-// addAlarms adds what is wrong with the mirror. It names the path of a failed command and not the command, which can hold a secret: alarms
-// go to logs, to other hosts and to support.
-func (one *Mirror) addAlarms(now, before alarmTexts) {
-	status := one.Status()
-	now.addState(one.title, status.State, status.LastError, status.Cause, before)
-	now.add(alarmUnchecked, one.title, status.Unchecked)
-	now.updateHeld(one.title, status.Notes)
-	now.add(alarmTriggerFiles, one.title, one.triggerErr)
-	triggers := one.triggers.Status()
-	if i := slices.IndexFunc(triggers, func(t trigger.Status) bool { return t.LastError != "" }); i >= 0 {
-		now.add(alarmTriggerFailed, one.title, "the command after a change of "+triggers[i].Path+": "+triggers[i].LastError)
-	}
 }

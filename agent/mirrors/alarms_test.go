@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"syncagent/agent/alarm"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
@@ -38,8 +39,7 @@ func TestAlarmOfTwoTriggersWithOneCommand(t *testing.T) {
 	if m.triggers.RunPending(context.Background(), nil) == nil {
 		t.Fatal("none failed")
 	}
-	found := alarmTexts{}
-	m.addAlarms(found, nil)
+	found := alarmsOf([]state{m.state()}, nil, time.Now())
 	if why := found[alarmTriggerFailed]["m"]; why == "" || strings.Contains(why, "yes") {
 		t.Errorf("it must be there without the command, which can hold a secret: %q", why)
 	}
@@ -62,10 +62,9 @@ func TestAlarmStaysUntilTheOutcomeIsKnown(t *testing.T) {
 
 func TestAlarmDoesNotBlameAValueThatWasRepaired(t *testing.T) {
 	t.Parallel()
-	before, now := alarmTexts{}, alarmTexts{}
-	before.addState("m", mirror.StateHeld, mirror.HeldBack+"web1 stopped it", "", nil)
-	now.addState("m", mirror.StateSyncing, "", "", before)
-	now.updateHeld("m", []string{mirror.WaitsForTurn + "web1 is trying it"})
+	held := &apiv1.Mirror{Name: "m", State: string(mirror.StateHeld), Cause: cause.Stopped, LastError: mirror.HeldBack + "web1 stopped it"}
+	waits := &apiv1.Mirror{Name: "m", State: string(mirror.StateSyncing), Waits: "web1 is trying it"}
+	now := alarmsOf([]state{{status: waits}}, alarmsOf([]state{{status: held}}, nil, time.Now()), time.Now())
 	if got := now[alarmState+"held"]["m"]; strings.Contains(got, "stopped") || !strings.Contains(got, "web1 is trying it") {
 		t.Errorf("the message is %q", got)
 	}
@@ -181,7 +180,7 @@ func TestAlarmGivesTheAdviceForItsCause(t *testing.T) {
 	} {
 		r := report("/d", "pull")
 		r.Mirror.State, r.Mirror.Cause, r.Mirror.LastError = c.state, c.cause, "why"
-		if _, err := services.take(r, nil, nil, lastGood{}); err != nil {
+		if _, _, err := services.take(r); err != nil {
 			t.Fatal(err)
 		}
 		set.updateAlarms()

@@ -21,15 +21,10 @@ import (
 
 // Status implements fleet.Mirrors.
 func (s *Set) Status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
-	for _, one := range s.current().list {
-		status := mirrorStatus(one.title, one.mode, one.Status())
-		if one.gate != nil {
-			status.WavesMs = one.gate.duration().Milliseconds()
-		}
-		list, triggers = append(list, status), append(triggers, triggerStatus(one.triggers)...)
+	for _, m := range s.states() {
+		list, triggers = append(list, m.status), append(triggers, m.triggers...)
 	}
-	others, theirs := s.services.status()
-	return append(list, others...), append(triggers, theirs...)
+	return list, triggers
 }
 
 // Configured returns how many mirrors and templates the configuration has. They come first in Status.
@@ -69,9 +64,6 @@ func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path stri
 	}
 	done, err := one.do(ctx, &apiv1.MirrorCommand{Confirm: true})
 	r.Removals, r.Changes = done.GetRemovals(), done.GetChanges()
-	if gate := one.waveGate(); gate != nil && r.GetChanges() > 0 {
-		gate.memory.overruled(gate.dir)
-	}
 	if err == nil && r.GetRemovals()+r.GetChanges()+r.GetAllHosts() == 0 {
 		err = &api.Error{Code: api.CodePrecondition, Message: "mirror " + title + " holds no removals, and no change waits there"}
 	}
@@ -129,7 +121,7 @@ func mirrorStatus(title, mode string, s mirror.Status) *apiv1.Mirror {
 	return &apiv1.Mirror{
 		Name: title, Prefix: s.Prefix, Dir: s.Dir, Mode: mode, State: string(s.State),
 		Files: int64(s.Files), Pending: int64(s.Pending), LastError: s.LastError, LastOutput: s.LastOutput, Replaced: s.Replaced,
-		Notes: s.Notes, Unchecked: s.Unchecked, Cause: s.Cause, Rollouts: takesRollouts(mode),
+		Notes: s.Notes, Waits: s.Waits, Unchecked: s.Unchecked, Cause: s.Cause, Rollouts: takesRollouts(mode),
 	}
 }
 
@@ -159,10 +151,7 @@ func triggerStatus(r *trigger.Runner) (all []*apiv1.Trigger) {
 type controlled interface {
 	do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error)
 	waiting() []mirror.Planned // for other hosts, or refused
-	waveGate() *waveGate       // nil: it has no waves
 }
-
-func (one *Mirror) waveGate() *waveGate { return one.gate }
 
 func (one *Mirror) waiting() []mirror.Planned {
 	return one.valuesOf(append(one.Waiting(), one.Refused()...))

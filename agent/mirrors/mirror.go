@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/internal/fleet"
 	"syncagent/internal/cause"
+	"syncagent/internal/progress"
 	"syncagent/internal/shell"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
@@ -33,6 +34,7 @@ type Mirror struct {
 	hung        bool                   // it does not run, because its path did not answer when it was made
 	rollouts    func() []string        // returns the prefixes whose rollout its files show; nil: not known
 	amend       func(*mirror.Status)   // see Setup
+	askNotRun   func() string          // see Setup.NotRun
 	log         *slog.Logger
 
 	commands    uint32 // that test a change, see commandsOf
@@ -46,10 +48,13 @@ type Mirror struct {
 	paths  atomic.Pointer[paths] // of the process; nil: it has not been started
 
 	// See Start.
+	standsIn bool        // it never runs
 	opening  stall.Timer // of the mirror for which this one stands in
 	relieved atomic.Bool // that mirror is there, and continues the reports
 	reportID string      // empty: Report chooses one
 
+	signsOff    bool        // see Setup.SignOff
+	handsOver   bool        // see HandOver
 	awaitsValue bool        // see AwaitValue
 	endReports  func()      // of Serve
 	superseded  atomic.Bool // it has stopped, and only reports until it is relieved
@@ -71,6 +76,10 @@ type Setup struct {
 	// Amend adds to each status what the mirror cannot know about its commands. Other hosts get the error of that status as the reason
 	// why a file is not in place. It may be nil.
 	Amend func(*mirror.Status)
+	// NotRun returns why the command of the mirror has left services out, although it succeeded; empty: it has not. It may be nil.
+	NotRun func() string
+	// SignOff has a service tell its agent to forget it whenever it is stopped, and not only when somebody at a terminal does that.
+	SignOff bool
 
 	poll time.Duration // see Options.Poll
 }
@@ -127,6 +136,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	one := &Mirror{
 		title: mc.Title(), service: s.Service, mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
 		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Clean(mc.Dir),
+		askNotRun: s.NotRun, signsOff: s.SignOff,
 	}
 	o.Await, o.Running = one.await, one.running
 	if s.poll > 0 {
@@ -218,7 +228,7 @@ func (one *Mirror) Progress(path string) (p mirror.Progress, mirrored bool) {
 		f = fileState{Progress: mirror.Progress{Missing: true}, mirrored: true}
 	}
 	if f.Fault == "" && one.stalled() != "" {
-		f.Fault = "the mirror makes no progress"
+		f.Fault, f.Kind = "the mirror makes no progress", progress.FaultMirror
 	}
 	return f.Progress, f.mirrored
 }

@@ -155,8 +155,3 @@ func (one *Mirror) lastGood() (g lastGood) {
 	g.known = known
 	return g
 }
-
-// failing reports whether the last run of a trigger failed.
-func failing(triggers []*apiv1.Trigger) bool {
-	return slices.ContainsFunc(triggers, func(t *apiv1.Trigger) bool { return t.GetLastExit() != 0 })
-}

@@ -2,21 +2,14 @@ package mirrors
 
 import (
 	"cmp"
-	"fmt"
 	"math"
-	"slices"
-	"strings"
 
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
-	"syncagent/sync/trigger"
 )
-
-// notRunning stands before the reason why a mirror is closed.
-const notRunning = ": it does not run: "
 
 // question asks how far files are with a version of a path. Its store shows another version by now, or is to show one.
 type question struct {
@@ -36,14 +29,32 @@ func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visibl
 }
 
 // progress returns how far the last of all mirrors is that hold a path.
-func (s *Set) progress(q question) fleet.MirrorProgress {
-	all := s.services.progress(q)
+func (s *Set) progress(q question) (all fleet.MirrorProgress) {
+	files := s.services.files(q.PathVersion)
 	for _, one := range s.current().list {
-		if !q.rollouts || takesRollouts(one.mode) {
-			all = slowest(all, one.progress(q))
+		f := namedFile{fileState: one.file(q.Path, q.Version, q.visible), gate: one.gate}
+		f.name, f.scope, f.rollouts = one.title, scopeOf(one.mode, one.Mirror.Status().Prefix), takesRollouts(one.mode)
+		files = append(files, f)
+	}
+	for _, f := range files {
+		if !f.mirrored || q.rollouts && !f.rollouts {
+			continue
 		}
+		var turn decision
+		if f.gate != nil && f.Kind == progress.FaultStopped {
+			_, turn = f.gate.state()
+		}
+		all = slowest(all, stageOf(&f, turn, q))
 	}
 	return all
+}
+
+// namedFile is a fileState with what --wait needs of its mirror's state. All of that would cost too much for each of many paths.
+type namedFile struct {
+	fileState
+	name, scope string
+	rollouts    bool
+	gate        *waveGate
 }
 
 // slowest returns the lower of two stages, with the first reason for it. What holds no file of the path does not count.
@@ -62,66 +73,43 @@ func slowest(a, b fleet.MirrorProgress) fleet.MirrorProgress {
 	return a
 }
 
-// withDetail takes the files and the output that waveGate.reason has added out of a fault. They are only for hosts that may read all
-// paths of the mirror, which lie below scope.
-func withDetail(p fleet.MirrorProgress, scope string) fleet.MirrorProgress {
-	if brief, _, more := strings.Cut(p.Fault, stepMark); more {
-		p.Fault, p.Detail, p.DetailOf = brief, p.Fault, scope
-	}
-	return p
-}
-
-func (one *Mirror) progress(q question) (none fleet.MirrorProgress) {
-	s, failed, mirrored := one.file(q.Path, q.Version, q.visible)
-	runs := one.runs()
-	switch {
-	case !mirrored, one.template != nil && !runs: // a template has an alarm then; what it uses is not known
-		return none
-	case one.paused:
-		return fleet.MirrorProgress{Mirrored: true, Fault: "mirror " + one.title + ": it is paused"}
-	case !runs:
-		return fleet.MirrorProgress{Mirrored: true, Fault: "mirror " + one.title + notRunning + cmp.Or(one.closed, one.stalled())}
-	}
-	status := one.Mirror.Status()
-	return withDetail(stageOf(one.title, q.withoutRemoval(s, status.State), failed, q), scopeOf(one.mode, status.Prefix))
-}
-
-// withoutRemoval drops the fault of a stopped removal if the question is about a value of a rollout, which replaces that removal. Such
-// a fault has no version. Neither has a fault of the whole mirror, so the file must be in place and the mirror must work.
-func (q question) withoutRemoval(s mirror.Progress, state mirror.State) mirror.Progress {
-	if q.rollouts && q.visible && s.FaultOf.IsZero() && !s.Version.IsZero() && !s.Missing && state != mirror.StateFailing {
-		s.Fault = ""
-	}
-	return s
-}
-
-// file returns how far the file of a path is, and why the command after this version failed; false if there is none. The file of a
-// template counts as that of every value that it uses.
-func (one *Mirror) file(path string, v record.Version, visible bool) (s mirror.Progress, failed string, mirrored bool) {
+// file returns how far the mirror is with a version of a path. If visible is false, that version is a delete.
+func (one *Mirror) file(path string, v record.Version, visible bool) (f fileState) {
 	if one.awaitsValue {
 		if status := one.Status(); status.Prefix == path && status.Files == 0 {
-			return s, "", true
+			return fileState{mirrored: true}
 		}
 	}
-	changed := trigger.Change{Path: path, Write: v.WriteString()}
-	if one.template == nil {
-		s, mirrored = one.Progress(path)
-		if one.amend != nil && s.Fault != "" && !strings.HasPrefix(s.Fault, mirror.HeldBack) {
-			s.Fault = cmp.Or(one.Status().LastError, s.Fault)
+	switch {
+	case one.template != nil && !one.runs(): // it has an alarm then; what it uses is not known
+		return f
+	case one.template != nil:
+		f.Progress, f.mirrored = one.textWith(path, v, visible)
+	case !one.Takes(path):
+		return f
+	case one.paused:
+		return notFollowing("it is paused")
+	case !one.runs():
+		return notFollowing("it does not run: " + cmp.Or(one.closed, one.stalled()))
+	default:
+		f.Progress, f.mirrored = one.Progress(path)
+		if one.amend != nil && f.Fault != "" && !f.Kind.Holds() {
+			f.Fault = cmp.Or(one.Status().LastError, f.Fault)
 		}
-	} else {
-		var text record.Version
-		s, text, mirrored = one.textWith(path, v, visible)
-		changed = trigger.Change{Path: one.template.Path(), Write: text.WriteString()}
 	}
-	if mirrored && one.triggers != nil {
-		failed = one.triggers.Failed(changed)
+	if why := one.notRun(); why != "" && f.Verdict.Result == progress.ResultPassed {
+		f.Verdict.Result, f.Verdict.Why = progress.ResultUnjudged, why
 	}
-	return s, cmp.Or(failed, s.Failed), mirrored
+	return f
 }
 
-// textWith is file for a template. Text is the version of the text that has the value.
-func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirror.Progress, text record.Version, mirrored bool) {
+// notFollowing returns the state of any file of a mirror that does not run.
+func notFollowing(why string) fileState {
+	return fileState{mirrored: true, Progress: mirror.Progress{Missing: true, Fault: why, Kind: progress.FaultMirror}}
+}
+
+// textWith is file for a template.
+func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirror.Progress, mirrored bool) {
 	used, text, mirrored := one.template.Uses(path)
 	s, _ = one.Progress(one.template.Path())
 	if len(s.MadeOf) > 0 && s.MadeOf[path] == used { // the file has this value, whatever becomes of a later text
@@ -135,39 +123,60 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	switch {
 	case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
 		s.Fault = ""
-	case s.Fault != "" && !strings.HasPrefix(s.Fault, mirror.HeldBack): // it may name values that the asking host may not read
+	case s.Fault != "" && !s.Kind.Holds(): // it may name values that the asking host may not read
 		s.Fault = "its file is not up to date; syncagent status there says why"
 	}
 	s.Version, s.FaultOf = used, record.Version{}
-	return s, text, mirrored
+	return s, mirrored
 }
 
-// stageOf returns how far a mirror is that says s of a path. Failed is why the trigger for the version failed.
-func stageOf(title string, s mirror.Progress, failed string, q question) fleet.MirrorProgress {
+// stageOf returns how far a mirror is with the version in a question. Turn is the last decision of its gate.
+func stageOf(f *namedFile, turn decision, q question) fleet.MirrorProgress {
 	at := func(stage progress.Stage, fault string) fleet.MirrorProgress {
 		return fleet.MirrorProgress{Mirrored: true, Stage: stage, Fault: fault}
 	}
-	there := s.Version.Compare(q.Version) >= 0
+	of := "mirror " + f.name + ": "
+	there := f.Version.Compare(q.Version) >= 0
 	if !q.visible { // then no file must be there
-		there = s.Version.IsZero()
+		there = f.Version.IsZero()
 	}
-	there = there && !s.Missing && !(q.visible && s.Version.Compare(q.shown) > 0) // it still has what a rollout has taken back
+	takenBack := q.visible && f.Version.Compare(q.shown) > 0 // it still has what a rollout has taken back
+	there = there && !f.Missing && !takenBack
 	current := q.shown.Compare(q.Version) >= 0
+	stuck := !there && q.concerns(&f.fileState)
 	switch {
-	case s.Fault != "" && !there && (s.FaultOf.IsZero() || s.FaultOf.Compare(cmp.Or(q.Version, q.plan)) >= 0):
-		return at(progress.StageNone, fmt.Sprintf("mirror %s: %s", title, s.Fault))
-	case !there || !current || s.Trial:
+	case stuck && f.Kind == progress.FaultStopped && turn.Held:
+		p := at(progress.StageNone, of+mirror.HeldBack+turn.brief)
+		p.Detail, p.DetailOf = of+mirror.HeldBack+turn.Why, f.scope
+		return p
+	case stuck && f.Kind != progress.FaultStopped: // else the gate has been asked again
+		return at(progress.StageNone, of+f.Fault)
+	case !there || !current || f.Trial:
 		return at(progress.StageNone, "")
-	case s.Unchecked:
-		return at(progress.StageNone, "mirror "+title+": its check could not see the new files; set check_in_place there")
-	case failed != "":
-		return at(progress.StageMirrored, failed)
-	case slices.Contains(s.Due, trigger.Unread):
-		return at(progress.StageMirrored, "mirror "+title+": files of triggers cannot be read")
-	case len(s.Due) > 0:
+	case f.Unchecked:
+		return at(progress.StageNone, of+"its check could not see the new files; set check_in_place there")
+	}
+	switch f.Verdict.Result {
+	case progress.ResultPassed:
+		return at(progress.StageTriggered, "")
+	case progress.ResultRefused, progress.ResultUnjudged:
+		return at(progress.StageMirrored, f.Verdict.Why)
+	default:
 		return at(progress.StageMirrored, "")
 	}
-	return at(progress.StageTriggered, "")
+}
+
+// concerns reports whether the fault of a file is about the version in the question, or a later one. The fault of a stopped removal has
+// no version. It is none for a value of a rollout, which replaces that removal.
+func (q question) concerns(f *fileState) bool {
+	if f.Fault == "" {
+		return false
+	}
+	if !f.FaultOf.IsZero() {
+		return f.FaultOf.Compare(cmp.Or(q.Version, q.plan)) >= 0
+	}
+	ofRemoval := f.Kind != progress.FaultMirror && !f.Version.IsZero() && !f.Missing
+	return !ofRemoval || !q.rollouts || !q.visible
 }
 
 // targetsOf returns a list in which the paths that rollouts change stand for the paths of those rollouts, as in rolloutProgress.

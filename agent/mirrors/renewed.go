@@ -20,7 +20,7 @@ func (w *waves) forOtherHosts(values []*apiv1.WaitingValue) (sent []*apiv1.Waiti
 		return v.String(), content[:]
 	}
 	for _, v := range values {
-		out := &apiv1.WaitingValue{Path: v.GetPath()}
+		out := &apiv1.WaitingValue{Path: v.GetPath(), Command: v.GetCommand()}
 		out.Version, out.Content = last(v.GetPath(), v.GetVersion())
 		out.Had, _ = last(v.GetPath(), v.GetHad())
 		sent = append(sent, out)

@@ -47,12 +47,13 @@ func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 	var reporting sync.WaitGroup
 	one.endReports = func() { stop(context.Cause(ctx)); reporting.Wait() }
 	defer func() {
-		one.superseded.Store(one.awaitsValue && errors.Is(context.Cause(ctx), ErrSuperseded))
+		one.superseded.Store(one.handsOver && errors.Is(context.Cause(ctx), ErrSuperseded))
 		if !one.superseded.Load() {
 			one.endReports()
 		}
 	}()
 	reporting.Go(func() {
+		one.awaitJournal(reports)
 		if err := one.Report(reports, c); err != nil && reports.Err() == nil {
 			one.log.Info("the agent takes no reports of this mirror: its status and rollouts do not show it", "error", err)
 		}
@@ -60,12 +61,27 @@ func (one *Mirror) Serve(ctx context.Context, c *client.Client) error {
 	return one.runUnlessHung(ctx, &paths{})
 }
 
-// AwaitValue says, before Serve, that the prefix may turn out to be a single value, for which another mirror will take over. Until it
-// has files, this one counts as a mirror of that value that is not there yet. If Serve ends with ErrSuperseded, the reports go on until
-// the agent knows the other mirror (see TakeOver) or end is called: a write that waits for mirrors would find none in between.
-func (one *Mirror) AwaitValue() (end func()) {
-	one.awaitsValue, one.endReports = true, func() {}
+// awaitJournal gives the mirror a moment to open its journal. A report without it could not take the place of the process before.
+func (one *Mirror) awaitJournal(ctx context.Context) {
+	for end := time.Now().Add(reportHeld); one.Identity().Journal == "" && time.Now().Before(end); {
+		if !pause.For(ctx, 2*time.Millisecond) {
+			return
+		}
+	}
+}
+
+// HandOver says, before Serve, that another mirror may take the place of this one. If Serve ends with ErrSuperseded, the reports go on
+// until the agent knows the other mirror (see TakeOver) or end is called: a write that waits for mirrors would find none in between.
+func (one *Mirror) HandOver() (end func()) {
+	one.handsOver, one.endReports = true, func() {}
 	return func() { one.endReports() }
+}
+
+// AwaitValue is HandOver for a prefix that may turn out to be a single value. Until it has files, this mirror counts as one of that
+// value that is not there yet.
+func (one *Mirror) AwaitValue() (end func()) {
+	one.awaitsValue = true
+	return one.HandOver()
 }
 
 // TakeOver says, before Serve, that this mirror takes the place of one that has ended with ErrSuperseded. That may be nil.
@@ -90,71 +106,37 @@ const afterTurn = 20 * time.Millisecond
 // Report tells the agent of this host about the mirror, which runs in this process, until ctx ends. So rollouts, waits and the agent's
 // status know of it. It returns an error if the agent does not take reports.
 func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
-	waves, hold := one.Waves()
-	r := &apiv1.ReportMirrorRequest{Id: cmp.Or(one.reportID, rand.Text()), Waves: waves}
-	if len(waves) > 0 { // else only the probe has a hold, and agents refuse it
-		r.HoldMs = hold.Milliseconds()
-	}
-	var revision uint32       // of the agent, by its last answer
+	waves, _ := one.Waves()
+	id, revision := cmp.Or(one.reportID, rand.Text()), uint32(reportRevision) // the agent is taken for new until it refuses a report
+	var answers []*apiv1.MirrorAnswer
+	var result *apiv1.MirrorResult
 	var away time.Time        // when the agent last did not answer
 	var accepted, warned bool // the agent has taken a report; the log says that it takes none at present
+	r := &apiv1.ReportMirrorRequest{Id: id}
 	for ctx.Err() == nil && !one.relieved.Load() {
-		status := one.Status()
-		if status.State == mirror.StateFailing && time.Since(away) < reconnectTime {
-			one.RetryNow()
-			status.State, status.LastError, status.Cause = mirror.StateStarting, "", ""
-		}
-		if one.superseded.Load() { // the value was its problem
-			status.State, status.LastError, status.Cause, status.Problems = mirror.StateSyncing, "", "", nil
-		}
-		r.Mirror, r.Triggers = mirrorStatus(one.service, one.mode, status), triggerStatus(one.triggers)
-		if r.Tests == 0 { // the agent has not said that it knows revision 1
-			r.Mirror.Unchecked = ""
-		}
-		if revision < 2 {
-			r.Mirror.Cause = ""
-		}
-		r.Include, r.Exclude = one.Patterns()
-		if one.template != nil {
-			r.Uses = one.template.UsedPaths()
-		}
 		change := one.Waiting()
-		r.Waiting = waitingValues(one.valuesOf(change))
-		r.Refused, r.Behind, r.BehindKnown, r.Grounds, r.TryResult = nil, nil, false, 0, 0
-		try := one.LastTry()
-		if r.Tests != 0 { // the agent knows revision 1
-			good := one.lastGood()
-			r.Refused, r.Behind, r.BehindKnown = waitingValues(one.valuesOf(one.Refused())), waitingValues(good.behind), good.known
-			r.Grounds = uint32(try.Grounds)
-		}
-		if revision >= 3 {
-			r.TryResult = uint32(try.Result)
-		}
+		r = one.report(change, time.Since(away) < reconnectTime)
+		r.Id, r.Answers, r.Result, answers, result = id, answers, result, nil, nil
+		forEarlierAgent(r, revision, one.LastTry())
 		api.RepairText(r)
 		answer, err := c.Mirrors.ReportMirror(ctx, connect.NewRequest(r))
-		r.Answers, r.Result = nil, nil
-		newer := r.Tests != 0
-		r.Tests, r.ShareOutput, revision = 0, false, 0
-		if answer != nil {
-			revision = answer.Msg.GetRevision()
-		}
-		if revision >= 1 {
-			r.Tests, r.ShareOutput = one.waveSettings().Tests, one.shareOutput
-		}
 		switch e := kv.ErrorOf(err); {
 		case e == nil:
-			accepted, warned = true, false
+			accepted, warned, revision = true, false, answer.Msg.GetRevision()
 			if one.predecessor != nil {
 				one.predecessor.relieved.Store(true) // if its report were cut short, the agent would take it for gone
 			}
 		case ctx.Err() != nil:
 			continue
 		case e.Code == api.CodeUnreachable, e.Code == api.CodeStopping:
-			away = time.Now()
+			away, revision = time.Now(), reportRevision // it may come back as another release
 			pause.For(ctx, time.Second)
 			continue
-		case e.Code == api.CodeBusy, e.Code == api.CodeTimeout, e.Code == api.CodePrecondition, newer: // the last: an earlier release may run again
+		case e.Code == api.CodeBusy, e.Code == api.CodeTimeout, e.Code == api.CodePrecondition:
 			pause.For(ctx, time.Second) // changes wait meanwhile
+			continue
+		case revision > 0: // an earlier agent refuses fields that it does not know; its next answer says which it does
+			revision = 0
 			continue
 		case accepted && len(waves) > 0: // the waves have worked, so an error must not switch them off
 			if !warned {
@@ -172,22 +154,48 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 			pause.For(ctx, afterTurn)
 		}
 		for _, q := range answer.Msg.GetQuestions() {
-			r.Answers = append(r.Answers, one.answer(q))
+			answers = append(answers, one.answer(q))
 		}
 		if command := answer.Msg.GetCommand(); command != nil {
-			r.Result, err = one.do(ctx, command)
+			result, err = one.do(ctx, command)
 			if e := kv.ErrorOf(err); e != nil {
-				r.Result.Error = &apiv1.ErrorInfo{Code: string(e.Code), Message: e.Message, Hint: e.Hint}
+				result.Error = &apiv1.ErrorInfo{Code: string(e.Code), Message: e.Message, Hint: e.Hint}
 			}
 		}
 	}
-	if endedOnPurpose(ctx) || one.superseded.Load() {
+	if endedOnPurpose(ctx) || one.superseded.Load() || one.signsOff && ctx.Err() != nil {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
 		r.Ended = true
 		_, _ = c.Mirrors.ReportMirror(last, connect.NewRequest(r)) // the agent may be gone, too
 	}
 	return nil
+}
+
+// report returns the state and the settings of the mirror, in which a change waits. Reconnects says that the agent has just been away.
+func (one *Mirror) report(waiting []mirror.Planned, reconnects bool) *apiv1.ReportMirrorRequest {
+	now := one.state()
+	now.changes = one.changes(waiting)
+	m := now.status
+	m.Name = one.service
+	if now.word() == mirror.StateFailing && reconnects {
+		one.RetryNow()
+		m.State, m.LastError, m.Cause = string(mirror.StateStarting), "", ""
+	}
+	if one.superseded.Load() { // its problem is that of the next mirror, if any
+		m.State, m.LastError, m.Cause = string(mirror.StateSyncing), "", ""
+	}
+	r, settings, id := now.message(), one.waveSettings(), one.Identity()
+	r.State.Journal, r.State.Volume, r.State.Boot = id.Journal, id.Volume, bootID()
+	r.Waves, r.Tests, r.ShareOutput = settings.Steps, settings.Tests, settings.ShareOutput
+	if len(settings.Steps) > 0 { // else only the probe has a hold, and agents refuse it
+		r.HoldMs = settings.Hold.Milliseconds()
+	}
+	r.Include, r.Exclude = one.Patterns()
+	if one.template != nil {
+		r.Uses = one.template.UsedPaths()
+	}
+	return r
 }
 
 // ErrHangup is the cause of a context that ended with the terminal of its process.
@@ -205,27 +213,12 @@ func endedOnPurpose(ctx context.Context) bool {
 }
 
 func (one *Mirror) answer(q *apiv1.MirrorQuestion) *apiv1.MirrorAnswer {
-	a := &apiv1.MirrorAnswer{Path: q.GetPath(), Version: q.GetVersion()}
 	v, _, _ := record.ParseVersion(q.GetVersion()) // of the agent
 	if q.GetAwaited() {
 		one.hurry(q.GetPath(), v)
 	}
-	p, failed, mirrored := one.file(q.GetPath(), v, !q.GetDeleted())
-	if !mirrored {
-		a.LeftOut = true
-		return a
-	}
-	a.Missing, a.Trial, a.Due, a.Fault, a.TriggerFault = p.Missing, p.Trial, p.Due, p.Fault, failed
-	a.FileVersion, a.FaultVersion = versionText(p.Version), versionText(p.FaultOf)
-	return a
-}
-
-// versionText returns a version as a field that is empty for none.
-func versionText(v record.Version) string {
-	if v.IsZero() {
-		return ""
-	}
-	return v.String()
+	f := one.file(q.GetPath(), v, !q.GetDeleted())
+	return f.message(q)
 }
 
 // turnOf returns what the agent says about a change that waits. It says nothing if its version does not know waves, or if no value

@@ -15,8 +15,6 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/atomicfile"
-	"syncagent/internal/progress"
-	"syncagent/sync/mirror"
 )
 
 const (
@@ -38,14 +36,14 @@ type services struct {
 
 	mu       sync.Mutex
 	list     map[string]*service    // by the ID of the process
-	kept     map[string]serviceInfo // by directory, as they are in the file
+	kept     map[string]serviceInfo // as they are in the file
 	unsaved  bool                   // writing kept has failed, and that is logged
 	answered chan struct{}          // closed and replaced when one has answered
 }
 
 // serviceInfo is what is kept of a service.
 type serviceInfo struct {
-	Name     string   `json:"name,omitempty"` // that its user chose; status has the one that it is shown by
+	identity
 	Prefix   string   `json:"prefix"`
 	Mode     string   `json:"mode"`
 	Rollouts bool     `json:"rollouts,omitempty"`
@@ -53,25 +51,21 @@ type serviceInfo struct {
 	Exclude  []string `json:"exclude,omitempty"`
 	Uses     []string `json:"uses,omitempty"` // of a template
 
-	Waves waveSettings `json:"waves,omitzero"`
+	Waves  waveSettings `json:"waves,omitzero"`
+	Memory string       `json:"memory,omitempty"` // the name of its gate in the memory of the waves; empty: its directory
 }
 
 // service is one of them, as its last report described it.
 type service struct {
 	serviceInfo
-	status    *apiv1.Mirror
-	triggers  []*apiv1.Trigger
+	state
+	shownAs   string                           // see rename
 	seen      time.Time                        // the last report
-	gone      time.Time                        // since when it does not run; zero: it runs
 	questions map[string]*apiv1.MirrorQuestion // by path; it has not got them yet
 	answers   map[string]mirrorAnswer          // by path
 	wake      chan struct{}                    // there are questions
 	command   *pendingCommand                  // nil: nobody wants anything
-	commands  uint64                           // how many there were
-	gate      *waveGate                        // nil: its changes do not wait for other hosts
-	waiting   []mirror.Planned                 // for them, or refused
-	good      lastGood
-	lastTry   progress.LastTry
+	commanded uint64                           // how many there were
 }
 
 // newServices reads the file. After an error none are known. All count as gone until they report.
@@ -87,18 +81,28 @@ func newServices(waves *waves, file string, log *slog.Logger) (*services, error)
 	if err != nil {
 		s.kept = nil
 	}
-	for dir, known := range s.kept {
-		s.list[dir] = &service{serviceInfo: known, status: &apiv1.Mirror{Dir: dir}, gate: waves.newGate(dir, known.Waves)}
-		s.ended(dir)
+	for key, known := range s.kept {
+		known.Dir = cmp.Or(known.Dir, key) // earlier releases have only the key
+		s.list[key] = &service{serviceInfo: known, state: state{gate: waves.newGate(known.memoryName(), known.Waves)}}
+		s.ended(key)
 	}
+	s.rename()
 	return s, err
 }
 
 // save writes the file if something has changed, or if the last attempt failed.
 func (s *services) save() {
 	now := map[string]serviceInfo{}
+	twins := map[string]int{}
 	for _, one := range s.list {
-		now[one.status.GetDir()] = one.serviceInfo
+		twins[one.Dir]++
+	}
+	for _, one := range s.list {
+		key := one.Dir
+		if twins[key] > 1 {
+			key += " " + one.Journal
+		}
+		now[key] = one.serviceInfo
 	}
 	text, err := json.Marshal(now)
 	if err != nil || s.file == "" || !s.unsaved && reflect.DeepEqual(now, s.kept) {
@@ -117,23 +121,15 @@ func (s *services) ended(id string) {
 	if one == nil {
 		return
 	}
-	dir := one.status.GetDir()
-	one.gone, one.triggers = time.Now(), nil
-	one.status = &apiv1.Mirror{
-		Name: cmp.Or(one.status.GetName(), dir), Dir: dir, Prefix: one.Prefix, Mode: one.Mode, Rollouts: one.Rollouts, State: stateGone,
+	one.state = state{gate: one.gate, gone: time.Now(), status: &apiv1.Mirror{
+		Dir: one.Dir, Prefix: one.Prefix, Mode: one.Mode, Rollouts: one.Rollouts, State: stateGone, Verdict: &apiv1.Verdict{},
 		LastError: "its service does not run: the files stay as they are",
-	}
+	}}
 	for _, other := range s.list {
-		if other.gone.IsZero() && other.status.GetDir() == dir {
+		if other.gone.IsZero() && other.continues(one.identity) {
 			delete(s.list, id)
 		}
 	}
-}
-
-// forget removes what is known of a directory whose service does not run.
-func (s *services) forget(dir string) {
-	maps.DeleteFunc(s.list, func(_ string, one *service) bool { return !one.gone.IsZero() && one.status.GetDir() == dir })
-	s.save()
 }
 
 // forgetOldest removes the service that has been gone for longest. It returns false if all run.
@@ -158,13 +154,13 @@ func (s *services) find(name string, runs bool) (one *service, names []string) {
 		if one.gone.IsZero() != runs {
 			continue
 		}
-		if one.status.GetName() == name || one.status.GetDir() == name {
+		if one.shownAs == name || one.Dir == name {
 			return one, nil
 		}
 		if one.Prefix == name {
 			same = append(same, one)
 		}
-		names = append(names, one.status.GetName())
+		names = append(names, one.shownAs)
 	}
 	if len(same) == 1 {
 		return same[0], nil
@@ -173,7 +169,7 @@ func (s *services) find(name string, runs bool) (one *service, names []string) {
 	return nil, names
 }
 
-// confirmEnd has the agent forget a service that does not run.
+// confirmEnd has the agent forget a service that does not run, and others with that directory that do not.
 func (s *services) confirmEnd(name string) bool {
 	one, _ := s.find(name, false)
 	if one == nil {
@@ -181,6 +177,7 @@ func (s *services) confirmEnd(name string) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.forget(one.status.GetDir())
+	maps.DeleteFunc(s.list, func(_ string, other *service) bool { return !other.gone.IsZero() && other.Dir == one.Dir })
+	s.save()
 	return true
 }

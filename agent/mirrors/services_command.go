@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"syncagent/agent/api"
@@ -29,13 +30,7 @@ type runningService struct {
 func (r runningService) waiting() []mirror.Planned {
 	r.of.mu.Lock()
 	defer r.of.mu.Unlock()
-	return r.service.waiting
-}
-
-func (r runningService) waveGate() *waveGate {
-	r.of.mu.Lock()
-	defer r.of.mu.Unlock()
-	return r.gate
+	return slices.Concat(r.state.waiting, r.state.refused)
 }
 
 // do passes a command on with the answer to the mirror's report, and waits for the result in its next one.
@@ -44,8 +39,8 @@ func (r runningService) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.
 	r.of.mu.Lock()
 	busy := r.command != nil
 	if !busy {
-		r.commands++
-		c.Id, r.command = r.commands, o
+		r.commanded++
+		c.Id, r.command = r.commanded, o
 	}
 	r.of.mu.Unlock()
 	if busy {

@@ -3,8 +3,6 @@ package mirrors
 import (
 	"regexp"
 
-	"google.golang.org/protobuf/proto"
-
 	"syncagent/agent/api"
 )
 
@@ -24,17 +22,14 @@ func (s *services) rename() {
 		}
 	}
 	for _, one := range s.list {
-		chosen := one.status.GetDir()
+		chosen := one.Dir
 		for _, name := range one.names() {
 			if claims[name] == 1 {
 				chosen = name
 				break
 			}
 		}
-		if one.status.GetName() != chosen {
-			one.status = proto.CloneOf(one.status) // callers of status may still read the old one
-			one.status.Name = chosen
-		}
+		one.shownAs = chosen
 	}
 }
 

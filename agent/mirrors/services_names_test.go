@@ -25,11 +25,11 @@ func TestServicesHaveDistinctNames(t *testing.T) {
 			r := report(one[0], one[1])
 			r.Mirror.Name = one[2]
 			if runs {
-				_, _ = s.take(r, nil, nil, lastGood{})
+				_, _, _ = s.take(r)
 			}
 		}
 		var names []string
-		list, _ := s.status()
+		list := statusOf(s)
 		for _, m := range list {
 			names = append(names, m.GetName())
 		}
@@ -52,12 +52,12 @@ func TestServiceMayHaveTheNameOfTheFollower(t *testing.T) {
 	}
 	follower, other := report("/a", "pull"), report("/b", "pull")
 	follower.Mirror.Name, follower.Mirror.Prefix, other.Mirror.Name = "services", api.ServicesPrefix, "services"
-	_, _ = s.take(follower, nil, nil, lastGood{})
-	if list, _ := s.status(); list[0].GetName() != "services" {
+	_, _, _ = s.take(follower)
+	if list := statusOf(s); list[0].GetName() != "services" {
 		t.Errorf("alone, the follower is %q", list[0].GetName())
 	}
-	_, _ = s.take(other, nil, nil, lastGood{})
-	if list, _ := s.status(); list[0].GetName() != "syncagent-services" || list[1].GetName() != "syncagent-mirror@services" {
+	_, _, _ = s.take(other)
+	if list := statusOf(s); list[0].GetName() != "syncagent-services" || list[1].GetName() != "syncagent-mirror@services" {
 		t.Errorf("the follower is %q, the other service %q", list[0].GetName(), list[1].GetName())
 	}
 }

@@ -1,14 +1,14 @@
 package mirrors
 
 import (
-	"cmp"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
@@ -20,9 +20,11 @@ const (
 	maxQuestions = 10_000 // for one service
 )
 
+// mirrorAnswer is what a service has said about a version of a path, and when.
 type mirrorAnswer struct {
-	*apiv1.MirrorAnswer
-	at time.Time
+	file    fileState
+	version string
+	at      time.Time
 }
 
 // takes reports whether the files of the service show a path.
@@ -30,7 +32,7 @@ func (one *service) takes(path string) bool {
 	if one.Mode == api.ModeTemplate {
 		return slices.ContainsFunc(one.Uses, func(used string) bool { return record.Covers(used, path) })
 	}
-	f, err := mirror.NewFilter(one.Include, one.Exclude, one.Prefix, one.status.GetDir())
+	f, err := mirror.NewFilter(one.Include, one.Exclude, one.Prefix, one.Dir)
 	return record.Covers(one.Prefix, path) && (err != nil || f.Takes(record.Relative(one.Prefix, path)))
 }
 
@@ -39,25 +41,37 @@ func (one *service) mayShow(path string) bool {
 	return record.Covers(one.Prefix, path) || below(one.Uses, path)
 }
 
-// witnesses returns the services with waves, by their last answers about some versions.
-func (s *services) witnesses(of []progress.PathVersion) (all []witness) {
+// file returns what is known of the service and a version. Until it has answered, the file counts as missing.
+func (one *service) file(p progress.PathVersion) fileState {
+	a, answered := one.answers[p.Path]
+	switch {
+	case !one.gone.IsZero() && one.takes(p.Path):
+		return notFollowing(one.status.GetLastError())
+	case !one.gone.IsZero(), !one.mayShow(p.Path):
+		return fileState{}
+	case answered && (a.version == p.Version.String() || !a.file.mirrored):
+		return a.file
+	}
+	return fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
+}
+
+// files returns file of all services.
+func (s *services) files(p progress.PathVersion) (all []namedFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, one := range s.list {
-		if one.gate == nil {
-			continue
-		}
-		w := witness{gate: one.gate, status: one.status, triggers: one.triggers, good: one.good, lastTry: one.lastTry}
-		for _, p := range of {
-			f, a := fileState{Progress: mirror.Progress{Missing: true}, mirrored: one.takes(p.Path)}, one.answers[p.Path]
-			if one.gone.IsZero() && a.GetVersion() == p.Version.String() {
-				f = fileState{one.progressOf(a.MirrorAnswer), a.GetTriggerFault(), !a.GetLeftOut()}
-			}
-			w.files = append(w.files, f)
-		}
-		all = append(all, w)
+		all = append(all, namedFile{one.file(p), one.shownAs, one.scope(), one.Rollouts, one.gate})
 	}
 	return all
+}
+
+// questionsNow returns the questions that the service has not got yet, and forgets them. The newest version is first: if its change
+// passes while the service answers, the older ones do not seem to have failed in spite of it.
+func (one *service) questionsNow() []*apiv1.MirrorQuestion {
+	defer clear(one.questions)
+	return slices.SortedFunc(maps.Values(one.questions), func(a, b *apiv1.MirrorQuestion) int {
+		return strings.Compare(b.GetVersion(), a.GetVersion())
+	})
 }
 
 // ask has the mirrors say how far they are with versions of paths, and returns when they have. A mirror that is slower has
@@ -102,39 +116,4 @@ func (s *services) allAnswered(list []progress.PathVersion, since time.Time) boo
 		}
 	}
 	return true
-}
-
-// progress returns how far the last one of the mirrors is, by their last answers.
-func (s *services) progress(q question) (all fleet.MirrorProgress) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, one := range s.list {
-		a, name, at := one.answers[q.Path], one.status.GetName(), fleet.MirrorProgress{Mirrored: true}
-		holds := one.mayShow(q.Path) && !a.GetLeftOut()
-		if !one.gone.IsZero() {
-			holds = one.takes(q.Path)
-			at.Fault = "mirror " + name + ": " + one.status.GetLastError()
-		} else if a.MirrorAnswer != nil && a.GetVersion() == q.Version.String() {
-			p, failed := q.withoutRemoval(one.progressOf(a.MirrorAnswer), mirror.State(one.status.GetState())), a.GetTriggerFault()
-			if why := one.notRun(); why != "" {
-				p.Unchecked, failed = false, cmp.Or(failed, why)
-			}
-			at = withDetail(stageOf(name, p, failed, q), scopeOf(one.Mode, one.Prefix))
-		}
-		if holds && (!q.rollouts || one.Rollouts) {
-			all = slowest(all, at)
-		}
-	}
-	return all
-}
-
-func (one *service) progressOf(a *apiv1.MirrorAnswer) mirror.Progress {
-	version := func(text string) record.Version {
-		v, _, _ := record.ParseVersion(text) // empty is none
-		return v
-	}
-	return mirror.Progress{
-		Version: version(a.GetFileVersion()), Missing: a.GetMissing(), Trial: a.GetTrial(), Due: a.GetDue(), Fault: a.GetFault(), FaultOf: version(a.GetFaultVersion()),
-		Unchecked: one.status.GetUnchecked() != "",
-	}
 }

@@ -3,23 +3,17 @@ package mirrors
 import (
 	"context"
 	"maps"
-	"math"
 	"reflect"
-	"slices"
 	"time"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/crdtstore/record"
-	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 )
 
-const (
-	reportHeld     = time.Second // how long a report waits for questions
-	reportRevision = 3           // see apiv1.ReportMirrorResponse
-)
+const reportHeld = time.Second // how long a report waits for questions
 
 // report takes what a mirror says, and returns what to ask it.
 func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
@@ -31,23 +25,11 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	if err := config.CheckWaves(r.GetWaves(), hold, 0); err != nil {
 		return nil, &api.Error{Code: api.CodeBadRequest, Message: err.Error()}
 	}
-	waiting, err := waitingOf(r.GetWaiting())
-	if err != nil {
-		return nil, err
-	}
-	refused, err := waitingOf(r.GetRefused())
-	if err != nil {
-		return nil, err
-	}
-	behind, err := waitingOf(r.GetBehind())
-	if err != nil {
-		return nil, err
-	}
 	m.Prefix = prefix
 	if !serviceName.MatchString(m.GetName()) { // earlier releases ignored it
 		m.Name = ""
 	}
-	one, err := s.take(r, waiting, refused, lastGood{behind, r.GetBehindKnown()})
+	one, waiting, err := s.take(r)
 	if one == nil {
 		return &apiv1.ReportMirrorResponse{}, err
 	}
@@ -69,8 +51,7 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next := &apiv1.ReportMirrorResponse{Questions: slices.Collect(maps.Values(one.questions)), Turn: turn, Revision: reportRevision}
-	clear(one.questions)
+	next := &apiv1.ReportMirrorResponse{Questions: one.questionsNow(), Turn: turn, Revision: reportRevision}
 	if one.command != nil && !one.command.sent {
 		one.command.sent = true
 		next.Command = one.command.command
@@ -78,50 +59,80 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	return next, nil
 }
 
-// take notes what a mirror reports. It returns nil if that was its end.
-func (s *services) take(r *apiv1.ReportMirrorRequest, waiting, refused []mirror.Planned, good lastGood) (*service, error) {
+// take notes what a mirror reports, and returns the change that waits in it. The service is nil if that was its end.
+func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, waiting []mirror.Planned, _ error) {
+	now, err := stateOf(r, time.Now())
+	if err != nil {
+		return nil, nil, err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m := r.GetMirror()
+	defer s.save()
+	one, known := s.list[r.GetId()]
+	if !known {
+		one = &service{questions: map[string]*apiv1.MirrorQuestion{}, answers: map[string]mirrorAnswer{}, wake: make(chan struct{}, 1)}
+	}
+	// After a refused report a service sends one without its identity.
+	if id := identityOf(r); id != one.identity && (id.Journal != "" || one.Journal == "") {
+		s.identify(one, id)
+	}
 	if r.GetEnded() {
 		delete(s.list, r.GetId())
-		s.forget(m.GetDir())
-		return nil, nil //nolint:nilnil // there is nothing to ask
+		return nil, nil, nil
 	}
-	one := s.list[r.GetId()]
-	if one == nil {
-		if len(s.list) >= maxServices && !s.forgetOldest() {
-			return nil, &api.Error{Code: api.CodePrecondition, Message: "too many mirrors report already"}
-		}
-		one = &service{questions: map[string]*apiv1.MirrorQuestion{}, answers: map[string]mirrorAnswer{}, wake: make(chan struct{}, 1)}
-		s.list[r.GetId()] = one
+	if !known && len(s.list) >= maxServices && !s.forgetOldest() {
+		return nil, nil, &api.Error{Code: api.CodePrecondition, Message: "too many mirrors report already"}
 	}
-	settings := waveSettingsOf(r)
-	if !reflect.DeepEqual(settings, one.Waves) {
-		one.gate = s.waves.newGate(m.GetDir(), settings)
-	}
-	one.serviceInfo = serviceInfo{m.GetName(), m.GetPrefix(), m.GetMode(), m.GetRollouts(), r.GetInclude(), r.GetExclude(), r.GetUses(), settings}
-	one.status, one.triggers, one.seen, one.gone, one.waiting = m, r.GetTriggers(), time.Now(), time.Time{}, slices.Concat(waiting, refused)
-	one.good, one.lastTry = good, progress.LastTry{Result: progress.Result(min(r.GetTryResult(), math.MaxUint8)), Grounds: failureKindOf(r.GetGrounds())}
-	if one.gate != nil {
-		m.WavesMs = one.gate.duration().Milliseconds()
-		one.gate.note(m, one.triggers, refused, one.lastTry)
-	}
-	s.forget(m.GetDir()) // it is back
+	s.list[r.GetId()] = one
+	s.update(one, r, now)
 	s.rename()
-	maps.DeleteFunc(one.answers, func(_ string, a mirrorAnswer) bool { return one.seen.Sub(a.at) > reportKept })
-	for _, a := range r.GetAnswers() {
-		one.answers[a.GetPath()] = mirrorAnswer{a, one.seen}
-	}
-	if len(r.GetAnswers()) > 0 {
-		close(s.answered)
-		s.answered = make(chan struct{})
-	}
+	s.takeAnswers(one, r)
 	if o := one.command; r.GetResult() != nil && o != nil && o.command.GetId() == r.GetResult().GetId() { // else nobody waits for it any more
+		if one.earlier && one.gate != nil && r.GetResult().GetChanges() > 0 {
+			one.gate.memory.forgetTried(one.gate.dir)
+		}
 		one.command = nil
 		o.done <- r.GetResult()
 	}
-	return one, nil
+	return one, now.waiting, nil
+}
+
+// update replaces the settings and the state of a service. The caller holds mu.
+func (s *services) update(one *service, r *apiv1.ReportMirrorRequest, now state) {
+	m, settings := r.GetMirror(), waveSettingsOf(r)
+	now.gate = one.gate
+	if !reflect.DeepEqual(settings, one.Waves) || one.gate != nil && one.gate.dir != one.memoryName() {
+		now.gate = s.waves.newGate(one.memoryName(), settings)
+	}
+	one.Prefix, one.Mode, one.Rollouts, one.Waves = m.GetPrefix(), m.GetMode(), m.GetRollouts(), settings
+	one.Include, one.Exclude, one.Uses = r.GetInclude(), r.GetExclude(), r.GetUses()
+	one.state, one.seen = now, time.Now()
+	if one.gate != nil {
+		m.WavesMs = one.gate.duration().Milliseconds()
+		one.gate.note(&now)
+	}
+}
+
+// takeAnswers notes the answers in a report, and forgets old ones. The caller holds mu.
+func (s *services) takeAnswers(one *service, r *apiv1.ReportMirrorRequest) {
+	maps.DeleteFunc(one.answers, func(_ string, a mirrorAnswer) bool { return one.seen.Sub(a.at) > reportKept })
+	if len(r.GetAnswers()) == 0 {
+		return
+	}
+	var tried record.Version
+	if one.gate != nil && r.GetRevision() == 0 {
+		tried = one.gate.memory.lastTried(one.gate.dir)
+	}
+	for _, a := range r.GetAnswers() {
+		f := fileStateOf(a, &one.state, one.seen)
+		if f.mirrored && r.GetRevision() == 0 {
+			v, _ := optionalVersion(a.GetVersion()) // of this agent
+			f.completeEarlier(a, r, &one.state, v.Compare(tried) <= 0)
+		}
+		one.answers[a.GetPath()] = mirrorAnswer{f, a.GetVersion(), one.seen}
+	}
+	close(s.answered)
+	s.answered = make(chan struct{})
 }
 
 // waveSettingsOf returns the waves of a service; the zero value if it has none.
@@ -152,16 +163,4 @@ func (s *services) decide(one *service, waiting []mirror.Planned) (turn *apiv1.M
 		return nil, nil
 	}
 	return &apiv1.MirrorTurn{Take: d.Take, Held: d.Held, Why: d.Why}, looked
-}
-
-func waitingOf(list []*apiv1.WaitingValue) (waiting []mirror.Planned, err error) {
-	for _, w := range list {
-		v, _, err := record.ParseVersion(w.GetVersion()) // of the delete, if it is empty
-		had, _, err2 := record.ParseVersion(w.GetHad())
-		if record.CheckPath(w.GetPath()) != nil || err != nil && w.GetVersion() != "" || err2 != nil && w.GetHad() != "" {
-			return nil, &api.Error{Code: api.CodeBadRequest, Message: "a value that waits has no valid path or version"}
-		}
-		waiting = append(waiting, mirror.Planned{Path: w.GetPath(), Version: v, Had: had})
-	}
-	return waiting, nil
 }

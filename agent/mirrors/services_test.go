@@ -11,11 +11,21 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/internal/fleet"
 	"syncagent/internal/progress"
 )
 
 func report(dir, mode string) *apiv1.ReportMirrorRequest {
 	return &apiv1.ReportMirrorRequest{Id: "process of " + dir, Mirror: &apiv1.Mirror{Prefix: "/p", Dir: dir, Name: dir, Mode: mode, State: "ok"}}
+}
+
+func statusOf(s *services) []*apiv1.Mirror {
+	list, _ := (&Set{services: s, now: &group{}}).Status()
+	return list
+}
+
+func progressOf(s *services, p progress.PathVersion) fleet.MirrorProgress {
+	return (&Set{services: s, now: &group{}}).progress(question{PathVersion: p, shown: p.Version, visible: true})
 }
 
 // A service that was there is known after a restart, with the paths that it takes, until it is back or somebody takes it away.
@@ -33,12 +43,12 @@ func TestServicesAreRemembered(t *testing.T) {
 	s := load()
 	runs := func(r *apiv1.ReportMirrorRequest) {
 		t.Helper()
-		if _, err := s.take(r, nil, nil, lastGood{}); err != nil {
+		if _, _, err := s.take(r); err != nil {
 			t.Fatal(err)
 		}
 	}
 	missing := func() (dirs []string) {
-		list, _ := s.status()
+		list := statusOf(s)
 		for _, m := range list {
 			if m.GetState() == stateGone {
 				dirs = append(dirs, m.GetDir())
@@ -69,9 +79,7 @@ func TestServicesAreRemembered(t *testing.T) {
 		}
 	}
 	gone := func(after time.Duration) map[string]string {
-		found := alarmTexts{}
-		s.addAlarms(found, nil, time.Now().Add(after))
-		return found[alarmGone]
+		return alarmsOf(s.states(nil), nil, time.Now().Add(after))[alarmGone]
 	}
 	if list := gone(0); len(list) > 0 {
 		t.Errorf("an alarm during a restart: %v", list)
@@ -108,22 +116,22 @@ func TestServiceOfTwoProcesses(t *testing.T) {
 	first, second := report("/srv/files", "pull"), report("/srv/files", "pull")
 	second.Id = "another"
 	for _, r := range []*apiv1.ReportMirrorRequest{first, second} {
-		if _, err := s.take(r, nil, nil, lastGood{}); err != nil {
+		if _, _, err := s.take(r); err != nil {
 			t.Fatal(err)
 		}
 	}
 	s.ended(first.GetId())
-	if list, _ := s.status(); len(list) != 1 || list[0].GetState() != "ok" {
+	if list := statusOf(s); len(list) != 1 || list[0].GetState() != "ok" {
 		t.Errorf("one of two processes has ended: %v", list)
 	}
 	s.ended(second.GetId())
-	if list, _ := s.status(); len(list) != 1 || list[0].GetState() != stateGone {
+	if list := statusOf(s); len(list) != 1 || list[0].GetState() != stateGone {
 		t.Errorf("both have ended: %v", list)
 	}
-	if _, err := s.take(first, nil, nil, lastGood{}); err != nil {
+	if _, _, err := s.take(first); err != nil {
 		t.Fatal(err)
 	}
-	if list, _ := s.status(); len(list) != 1 || list[0].GetState() != "ok" {
+	if list := statusOf(s); len(list) != 1 || list[0].GetState() != "ok" {
 		t.Errorf("it is back: %v", list)
 	}
 }
@@ -138,12 +146,11 @@ func TestServiceWhoseCheckSawOldFilesIsNotUpToDate(t *testing.T) {
 	r.Answers = []*apiv1.MirrorAnswer{{Path: "/p/a", Version: v.String(), FileVersion: v.String()}}
 	for _, why := range []string{"no mount namespace", ""} {
 		r.Mirror.Unchecked = why
-		if _, err := s.take(r, nil, nil, lastGood{}); err != nil {
+		if _, _, err := s.take(r); err != nil {
 			t.Fatal(err)
 		}
-		found := alarmTexts{}
-		s.addAlarms(found, nil, time.Now())
-		p := s.progress(question{PathVersion: progress.PathVersion{Path: "/p/a", Version: v}, shown: v, visible: true})
+		found := alarmsOf(s.states(nil), nil, time.Now())
+		p := progressOf(s, progress.PathVersion{Path: "/p/a", Version: v})
 		if found[alarmUnchecked]["/d"] != why || (p.Stage >= progress.StageMirrored) != (why == "") || strings.Contains(p.Fault, "check_in_place") != (why != "") {
 			t.Errorf("%q: alarms %v, progress %+v", why, found, p)
 		}
@@ -161,12 +168,11 @@ func TestHostThatLacksAServiceOfItsGroupIsNotUpToDate(t *testing.T) {
 	r.Answers = []*apiv1.MirrorAnswer{{Path: at.Path, Version: at.Version.String(), FileVersion: at.Version.String()}}
 	for _, why := range []string{"mirror a clashes", ""} {
 		r.Mirror.Unchecked = why
-		if _, err := s.take(r, nil, nil, lastGood{}); err != nil {
+		if _, _, err := s.take(r); err != nil {
 			t.Fatal(err)
 		}
-		found := alarmTexts{}
-		s.addAlarms(found, nil, time.Now())
-		p := s.progress(question{PathVersion: at, shown: at.Version, visible: true})
+		found := alarmsOf(s.states(nil), nil, time.Now())
+		p := progressOf(s, at)
 		if found[alarmServices]["/d"] != why || len(found[alarmUnchecked]) > 0 || (p.Stage == progress.StageTriggered) != (why == "") || p.Fault != why {
 			t.Errorf("%q: alarms %v, progress %+v", why, found, p)
 		}
@@ -181,7 +187,7 @@ func TestGoneServicesMakeRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := func(n int) error {
-		_, err := s.take(report(fmt.Sprintf("/srv/%d", n), "pull"), nil, nil, lastGood{})
+		_, _, err := s.take(report(fmt.Sprintf("/srv/%d", n), "pull"))
 		return err
 	}
 	for n := range 2 * maxServices {
@@ -205,7 +211,7 @@ func TestFailureToSaveServicesIsLoggedOnceAndRetried(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.list["id"] = &service{status: &apiv1.Mirror{Dir: "/d"}}
+	s.list["id"] = &service{serviceInfo: serviceInfo{identity: identity{Dir: "/d"}}}
 	s.save()
 	s.save()
 	if n := strings.Count(log.String(), "cannot record the services"); n != 1 {

@@ -22,7 +22,7 @@ func Start(ctx context.Context, c *client.Client, standIn *Mirror, open func() (
 		err    error
 		opened = make(chan struct{})
 	)
-	standIn.reportID = rand.Text()
+	standIn.reportID, standIn.standsIn = rand.Text(), true
 	standIn.opening.Begin()
 	go func() {
 		defer close(opened)

@@ -21,19 +21,16 @@ import (
 )
 
 // A waveGate holds the changes of one mirror until package wave lets them through. waves_ask.go puts its question to other hosts, and
-// waves_answer.go answers it there, from the files and from what waves_memory.go and waves_blame.go have recorded.
+// waves_answer.go answers it there, from the verdicts of the mirrors and from what waves_memory.go has recorded.
 
 const (
 	defaultHold = 10 * time.Second
 	wavesAsked  = 3 * time.Second // how long hosts have to answer
 	wavesIdle   = 5 * time.Second // how often connected hosts are noted while nothing waits
 	wavesMargin = 5 * time.Second // for commands and questions, in each round
-	wavesPaths  = 256             // in one question to a host; if more wait, the newest count
+	wavesPaths  = 256             // in one question to a host; see namedPart
 	wavesAtOnce = 32              // hosts that a gate asks at the same time
 	maxWaveText = 300             // bytes of a reason or of output from another host
-
-	// stepMark begins the part of a reason that names files. See withDetail.
-	stepMark = " (step "
 )
 
 // waves is what the gates of a host share.
@@ -100,12 +97,17 @@ type waveGate struct {
 	queued  map[string]record.Version // the same by path; empty once it may go live
 	last    decision                  // about that change
 	looked  chan struct{}             // closed when the look that runs has ended; nil: none runs
-	health  health
+
+	// Of the mirror's last state.
+	verdict  progress.Verdict
+	template string
+	commands []string
 }
 
 // decision is the result of a look.
 type decision struct {
 	mirror.Turn
+	brief     string // Why without the files and the output, which not every host may read
 	blocker   wave.Blocker
 	at, until time.Time // when it was made, and when to look again
 }
@@ -118,13 +120,15 @@ func (w *waves) newGate(dir string, s waveSettings) *waveGate {
 	return &waveGate{waves: w, waveSettings: s, dir: dir}
 }
 
-func (g *waveGate) hold() time.Duration { return cmp.Or(g.Hold, defaultHold) }
+func (s *waveSettings) hold() time.Duration { return cmp.Or(s.Hold, defaultHold) }
 
 // run decides about the changes of a mirror in this process until ctx ends.
 func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	for ctx.Err() == nil {
 		change := one.Waiting()
-		g.note(mirrorStatus(one.title, one.mode, one.Status()), triggerStatus(one.triggers), one.Refused(), one.LastTry())
+		now := one.state()
+		now.refused = one.Refused()
+		g.note(&now)
 		d, looked := g.decide(one.valuesOf(change))
 		one.Decide(change, d.Turn)
 		var again <-chan time.Time
@@ -247,6 +251,14 @@ func pathVersions(change []mirror.Planned) []progress.PathVersion {
 	return of
 }
 
+// namedPart returns the versions of a change that a question names. If there are too many, these are the newest and the very oldest.
+func namedPart(change []mirror.Planned) []mirror.Planned {
+	if len(change) <= wavesPaths {
+		return change
+	}
+	return slices.Concat(change[:wavesPaths-1], change[len(change)-1:])
+}
+
 // look decides about a change. With none it only notes who is connected.
 func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Planned) decision {
 	if g.turn == nil {
@@ -254,7 +266,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 	}
 	now, hosts := time.Now(), map[wave.ID]p2p.PeerStatus{}
 	var members, connected []wave.ID
-	asked, rights := awaited[:min(len(awaited), wavesPaths)], g.Store.Policy()
+	asked, rights := namedPart(awaited), g.Store.Policy()
 	for _, p := range g.Peers() {
 		id := g.place(p.Peer)
 		hosts[id] = p
@@ -283,11 +295,12 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
 	}
 	if v.Take {
-		g.memory.took(g.dir, awaited, v.Hosts, g.lastHealth())
+		g.memory.took(g.dir, awaited, v.Hosts, g.lastVerdict(), g.isDeleted)
 		return decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
 	}
 	g.memory.waits(g.dir, change, awaited, v.Obstacle)
-	return decision{Turn: mirror.Turn{Held: v.Held, Why: g.reason(v, hosts, awaited)}, blocker: v.Obstacle, at: now, until: time.Now().Add(v.Again)}
+	brief, detail := g.reason(v, hosts, awaited)
+	return decision{Turn: mirror.Turn{Held: v.Held, Why: brief + detail}, brief: brief, blocker: v.Obstacle, at: now, until: time.Now().Add(v.Again)}
 }
 
 // cannotAsk returns why the silence of other hosts means nothing at present; empty: they can be asked.
@@ -309,7 +322,7 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 	if !stands {
 		g.turn.Replaced()
 	}
-	if try := g.lastHealth().lastTry; try.Result == progress.ResultRefused || try.Result == progress.ResultOpen {
+	if last := g.lastVerdict(); last.Result == progress.ResultRefused || last.Result == progress.ResultOpen && last.Change == 0 {
 		g.turn.MayRepair()
 	}
 	g.turn.Recall(o)
@@ -317,26 +330,26 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 	g.outputs.Clear()
 }
 
-// reason says why a change waits: for which host, in which step, and because of which file.
-func (g *waveGate) reason(v wave.Verdict, hosts map[wave.ID]p2p.PeerStatus, awaited []mirror.Planned) string {
-	why := v.Why
+// reason says why a change waits: for which host, and in the detail in which step and because of which file.
+func (g *waveGate) reason(v wave.Verdict, hosts map[wave.ID]p2p.PeerStatus, awaited []mirror.Planned) (why, detail string) {
+	why = v.Why
 	if who, named := hosts[v.Who]; named {
 		why = nameOfHost(who) + " " + why
 	} else if v.Who != (wave.ID{}) {
 		why = "a host that is no longer a member " + why
 	}
 	if v.Step == 0 {
-		return why
+		return why, ""
 	}
 	files := cmp.Or(v.Obstacle.Path, awaited[len(awaited)-1].Path)
 	if len(awaited) > 1 {
 		files += fmt.Sprintf(" in a change of %d paths", len(awaited))
 	}
-	why += fmt.Sprintf("%s%d of %d, %s)", stepMark, v.Step, g.Steps.Len(), files)
+	detail = fmt.Sprintf(" (step %d of %d, %s)", v.Step, g.Steps.Len(), files)
 	if output, ok := g.outputs.Load(v.Who); ok && v.Held {
-		why += fmt.Sprint(": ", output)
+		detail += fmt.Sprint(": ", output)
 	}
-	return why
+	return why, detail
 }
 
 func nameOfHost(p p2p.PeerStatus) string { return cmp.Or(p.Alias, p.Name, p.Peer.String()) }

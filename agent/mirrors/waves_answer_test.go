@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"fmt"
 	"path/filepath"
 	"testing"
 	"time"
@@ -14,38 +15,62 @@ import (
 
 // asked is a host with one mirror that is asked about a change of two paths. At first it has run the change well.
 type asked struct {
-	evidence
-	witness
+	inquiry
+	state
 	memory *waveMemory
 }
 
 func at(hlc int) record.Version { return record.Version{HLC: record.HLC(hlc)} }
 
+func never(string) bool { return false }
+
 func newAsked(t *testing.T) *asked {
-	change := []mirror.Planned{{Path: "/p/new", Version: at(20), Had: at(2)}, {Path: "/p/old", Version: at(10), Had: at(1)}}
+	return askedAbout(t, []mirror.Planned{{Path: "/p/new", Version: at(20), Had: at(2)}, {Path: "/p/old", Version: at(10), Had: at(1)}})
+}
+
+func askedAbout(t *testing.T, change []mirror.Planned) *asked {
 	a := &asked{memory: openWaveMemory(filepath.Join(t.TempDir(), "waves.json"), quiet())}
-	a.evidence = evidence{change: change, stored: map[string]storedState{}, tests: testsMirror | testsCommand, now: time.Now()}
+	a.inquiry = inquiry{change: change, stored: map[string]storedState{}, tests: testsMirror | testsCommand, commands: map[string]bool{}, now: time.Now()}
 	a.gate = (&waves{memory: a.memory}).newGate("/d", waveSettings{Steps: wave.Steps{"1", "all"}, Tests: testsMirror | testsCommand | testsCheck})
 	a.status = &apiv1.Mirror{State: string(mirror.StateOK)}
 	for _, p := range change {
-		a.stored[p.Path] = storedState{version: p.Version}
-		a.files = append(a.files, fileState{Progress: mirror.Progress{Version: p.Version}, mirrored: true})
+		a.stored[p.Path], a.inquiry.commands[p.Path] = storedState{version: p.Version}, true
+		pass := progress.Verdict{Change: uint64(p.Version.HLC), Result: progress.ResultPassed, Since: a.now}
+		pass.Tests, pass.InTurn = progress.TestCheck|progress.TestCommand, true
+		a.files = append(a.files, fileState{Progress: mirror.Progress{Version: p.Version, Verdict: pass}, mirrored: true})
 	}
-	a.memory.took("/d", change, 7, health{})
+	a.memory.took("/d", change, 7, progress.Verdict{}, never)
 	return a
 }
 
 func (a *asked) answer() wave.Answer {
-	e := a.evidence
-	answer, _ := e.summarize([]witness{a.witness})
+	answer, _ := a.summarize([]state{a.state}, []gateState{a.gate.snapshot()})
 	return answerFrom(messageOf(answer), a.change)
 }
 
-// refuse has the check refuse the change, so that the old files stay.
+func (a *asked) each(change func(*fileState)) {
+	for i := range a.files {
+		change(&a.files[i])
+	}
+}
+
+// refuse has a command refuse the change, so that the old files stay.
 func (a *asked) refuse() {
 	for i, p := range a.change {
 		a.files[i].Progress = mirror.Progress{Version: p.Had, Fault: "the check refused it", FaultOf: p.Version}
+		a.files[i].Next = progress.Verdict{Result: progress.ResultRefused, Failure: progress.FailureCheck}
 	}
+}
+
+// fail has a trigger fail with the file of a path.
+func (a *asked) fail(i int) {
+	a.files[i].Verdict.Result, a.files[i].Verdict.Why = progress.ResultRefused, "exit 1"
+}
+
+// outOfTurn has the files come without the gate, as by an edit, a confirmation, a first fill or an earlier release.
+func (a *asked) outOfTurn() {
+	a.memory.forgetTried("/d")
+	a.each(func(f *fileState) { f.Verdict.InTurn = false })
 }
 
 // wait has the change wait at the gate.
@@ -58,13 +83,24 @@ func (a *asked) failedAt(v record.Version) {
 	a.memory.gates["/d"].FailsAt, a.memory.gates["/d"].FailsVersion = "/p/old", v.String()
 }
 
-func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
+// render makes both mirrors templates, and has the files rendered from one.
+func (a *asked) render(digest string) {
+	a.tests, a.gate.Tests = testsTemplate|testsCommand, testsTemplate|testsCommand
+	a.inquiry.template, a.state.template = "asking", digest
+	a.each(func(f *fileState) { f.Verdict.Template = digest })
+}
+
+func TestG14_OnlyARecordedPassOfTheSameTestsCounts(t *testing.T) {
 	t.Parallel()
 	healthy := wave.Answer{Kind: wave.Healthy, For: time.Millisecond, Hosts: 7}
 	partly, apart := healthy, wave.Answer{Kind: wave.NotParticipating, Partial: true}
 	partly.Partial = true
-	refusal := wave.Answer{Kind: wave.Refused, Fault: "the check refused it", Path: "/p/old"}
+	tries, unwritten := wave.Answer{Kind: wave.Tries}, wave.Answer{Kind: wave.NotParticipating, Partial: true, Queued: true}
+	refusal := wave.Answer{Kind: wave.Refused, Fault: "the check refused it", Path: "/p/old", Grounds: progress.FailureCheck}
 	stop := wave.Blocker{Host: wave.ID{1}, Refused: true, Fault: "no", Path: "/p/old"}
+	next := func(r progress.Result) func(*asked) {
+		return func(a *asked) { a.refuse(); a.each(func(f *fileState) { f.Next.Result = r }) }
+	}
 	for _, c := range []struct {
 		name   string
 		change func(*asked)
@@ -72,42 +108,61 @@ func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
 	}{
 		{"it ran the change", func(*asked) {}, healthy},
 		{"it has restarted since", func(a *asked) { a.gate.memory = openWaveMemory(a.memory.file, quiet()) }, healthy},
+		{"it has lost the memory of its gate", func(a *asked) { a.memory.forgetTried("/d") }, healthy},
+		{"it ran it a minute ago", func(a *asked) { a.now = a.now.Add(time.Minute) }, wave.Answer{Kind: wave.Healthy, For: time.Minute, Hosts: 7}},
+		{"a command succeeded only just now", func(a *asked) { a.now = a.now.Add(time.Minute); a.files[1].Verdict.Since = a.now }, healthy},
 		{"it deleted the file", func(a *asked) { a.stored["/p/new"], a.files[0].Version = storedState{at(20), true}, record.Version{} }, healthy},
-		{"the files were edited, confirmed or first filled there", func(a *asked) { a.memory.overruled("/d") }, apart},
+		{"the files were edited, confirmed or first filled there", (*asked).outOfTurn, apart},
+		{"it has no verdict", func(a *asked) { a.files[0].Verdict = progress.Verdict{} }, tries},
 		{"it mirrors one of the paths", func(a *asked) { a.files[1].mirrored = false }, partly},
 		{"it has no command", func(a *asked) { a.gate.Tests = testsMirror | testsCheck }, partly},
+		{"its command is for other paths", func(a *asked) { a.files[0].Verdict.Tests = progress.TestCheck }, partly},
+		{"so is that of the asking mirror", func(a *asked) { a.files[0].Verdict.Tests, a.inquiry.commands["/p/new"] = progress.TestCheck, false }, healthy},
 		{"its check saw the old files", func(a *asked) { a.files[0].Unchecked = true }, partly},
+		{"it cannot read its triggers", func(a *asked) { a.files[0].Verdict.Result = progress.ResultUnjudged }, partly},
 		{"it has no probe", func(a *asked) { a.tests |= testsProbe }, partly},
-		{"its probe has passed", func(a *asked) { a.gate.Tests |= testsProbe }, wave.Answer{Kind: wave.Healthy, For: defaultHold, Hosts: 7}},
+		{"its probe has not run", func(a *asked) { a.tests |= testsProbe; a.gate.Tests |= testsProbe }, partly},
+		{"its probe has passed", func(a *asked) {
+			a.tests |= testsProbe
+			a.gate.Tests |= testsProbe
+			a.each(func(f *fileState) { f.Verdict.Tests |= progress.TestProbe })
+		}, wave.Answer{Kind: wave.Healthy, For: defaultHold, Hosts: 7}},
 		{"it is a template", func(a *asked) { a.gate.Tests = testsTemplate | testsCommand }, partly},
-		{"a command is due", func(a *asked) { a.files[0].Due = []string{"t"} }, wave.Answer{Kind: wave.Tries}},
-		{"it may be rolled back", func(a *asked) { a.files[0].Trial = true }, wave.Answer{Kind: wave.Tries}},
+		{"it has the same template", func(a *asked) { a.render("asking") }, healthy},
+		{"it has another template", func(a *asked) { a.render("other") }, partly},
+		{"it had another template", func(a *asked) { a.render("other"); a.state.template = "asking" }, partly},
+		{"it waits with another template", func(a *asked) { a.render("other"); a.wait(wave.Blocker{}) }, wave.Answer{Kind: wave.Waits, Queued: true, Partial: true}},
+		{"a command is due, or it may be rolled back", func(a *asked) { a.files[0].Verdict.Result = progress.ResultOpen }, tries},
 		{"its store has another version", func(a *asked) { a.stored["/p/new"] = storedState{version: at(21)} }, wave.Answer{Kind: wave.Waits}},
 		{"its check refused", (*asked).refuse, refusal},
-		{"its check refused the old files", func(a *asked) {
-			a.refuse()
-			a.lastTry.Grounds, a.files[0].Unchecked, a.files[1].Unchecked = progress.FailureCheck, true, true
-		}, apart},
-		{"it could not write the files", func(a *asked) { a.refuse(); a.lastTry.Result = progress.ResultPassed }, wave.Answer{Kind: wave.NotParticipating, Partial: true, Queued: true}},
-		{"it tries again to write them", func(a *asked) { a.refuse(); a.lastTry.Result = progress.ResultOpen }, wave.Answer{Kind: wave.Tries}},
+		{"it could not write the files, or its check refused the old ones", next(progress.ResultUnjudged), unwritten},
+		{"it tries again to write them", next(progress.ResultOpen), tries},
 		{"it refused, and has not seen the repair", func(a *asked) { a.refuse(); a.stored["/p/new"] = storedState{version: at(10)} }, wave.Answer{Kind: wave.Waits}},
-		{"it refused, and tries the repair", func(a *asked) { a.refuse(); a.files[0].FaultOf = at(10) }, wave.Answer{Kind: wave.Tries}},
-		{"its command failed", func(a *asked) { a.files[0].failed = "exit 1" }, wave.Answer{Kind: wave.Refused, Fault: "exit 1", Path: "/p/new"}},
-		{"its command failed before, and runs for the repair", func(a *asked) { a.files[0].failed, a.lastTry.Result = "exit 1", progress.ResultOpen }, wave.Answer{Kind: wave.Tries}},
-		{"its command failed before, and the repair is next", func(a *asked) { a.files[0].failed, a.files[0].Version = "exit 1", at(2) }, wave.Answer{Kind: wave.Tries}},
+		{"it refused, and tries the repair", func(a *asked) { a.refuse(); a.files[0].FaultOf = at(10) }, tries},
+		{"its command failed", func(a *asked) { a.fail(0) }, wave.Answer{Kind: wave.Refused, Fault: "exit 1", Path: "/p/new"}},
+		{"its command failed before, and runs for the repair", func(a *asked) { a.fail(1); a.files[0].Verdict.Result = progress.ResultOpen }, tries},
+		{"its command failed before, and the repair is next", func(a *asked) { a.fail(0); a.files[0].Version = at(2) }, tries},
 		{"it refused an earlier version that nobody runs", func(a *asked) { a.refuse(); a.failedAt(at(5)) }, refusal},
 		{"it fails with what the others run", func(a *asked) { a.refuse(); a.failedAt(at(1)) }, apart},
-		{"it failed, and has recovered", func(a *asked) { a.failedAt(at(1)); a.gate.note(a.status, nil, nil, progress.LastTry{}); a.refuse() }, refusal},
-		{"its service stopped with the change", func(a *asked) { a.status.State = stateGone }, wave.Answer{Kind: wave.Tries}},
-		{"its service stopped before", func(a *asked) { a.status.State = stateGone; a.memory.overruled("/d") }, apart},
+		{"it failed, and has recovered", func(a *asked) {
+			a.failedAt(at(1))
+			a.gate.note(&state{status: a.status, last: progress.Verdict{Result: progress.ResultPassed}})
+			a.refuse()
+		}, refusal},
+		{"its service stopped with the change", func(a *asked) { a.status.State = stateGone }, tries},
+		{"its service stopped before", func(a *asked) { a.status.State = stateGone; a.outOfTurn() }, apart},
 		{"it holds the change", func(a *asked) { a.wait(stop) }, wave.Answer{Kind: wave.Waits, Queued: true, Obstacle: stop}},
-		{"it holds another change", func(a *asked) { a.wait(wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/secret"}) }, apart},
+		{"it holds it behind another change", func(a *asked) { a.wait(wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/secret"}) }, apart},
+		{"it ran it, and holds another change", func(a *asked) {
+			a.wait(wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/secret"})
+			a.gate.queued = nil
+		}, healthy},
 		{"it holds a file that is deleted by now", func(a *asked) {
 			a.wait(wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/p/bad"})
 			a.gate.queued["/p/bad"], a.stored["/p/bad"] = at(5), storedState{at(30), true}
-		}, wave.Answer{Kind: wave.Waits, Partial: true}},
+		}, wave.Answer{Kind: wave.Waits}},
 		{"it holds more, which may be what was refused", func(a *asked) { a.wait(stop); a.gate.queued["/p/bad"] = at(15) }, wave.Answer{Kind: wave.Waits, Queued: true}},
-		{"its command fails with files that came under an earlier release", func(a *asked) { a.memory.overruled("/d"); a.files[0].failed = "exit 1" },
+		{"its command fails with files that came under an earlier release", func(a *asked) { a.outOfTurn(); a.fail(0) },
 			wave.Answer{Kind: wave.Refused, Partial: true, Fault: "exit 1", Path: "/p/new"}},
 	} {
 		a := newAsked(t)
@@ -118,18 +173,27 @@ func TestG14_OnlyAHostThatRanAChangeIsWell(t *testing.T) {
 	}
 }
 
-func TestHoldStartsAgainAfterAFailure(t *testing.T) {
+// The change has come in 1,000 writes, of which a question names the newest and the oldest.
+func TestG14_VerdictsOnPathsThatAQuestionLeavesOutCount(t *testing.T) {
 	t.Parallel()
-	a := newAsked(t)
-	for _, step := range []struct {
-		failed string
-		want   time.Duration
-	}{{"", time.Millisecond}, {"", time.Minute}, {"exit 1", 0}, {"", time.Millisecond}} {
-		a.files[1].failed = step.failed
-		if got := a.answer().For; got != step.want {
-			t.Errorf("well for %s, want %s", got, step.want)
+	var change []mirror.Planned
+	for n := 1100; n > 100; n-- {
+		change = append(change, mirror.Planned{Path: fmt.Sprint("/p/", n), Version: at(n)})
+	}
+	for _, c := range []struct {
+		unsettled progress.Verdict
+		want      wave.Kind
+	}{
+		{progress.Verdict{Change: 500, Result: progress.ResultRefused}, wave.Refused},
+		{progress.Verdict{Change: 500, Result: progress.ResultOpen}, wave.Tries},
+		{progress.Verdict{Change: 50, Result: progress.ResultRefused}, wave.Healthy},
+		{progress.Verdict{Change: 2000, Result: progress.ResultOpen}, wave.Healthy},
+	} {
+		a := askedAbout(t, namedPart(change))
+		a.unsettled = []progress.Verdict{c.unsettled}
+		if got := a.answer(); got.Kind != c.want {
+			t.Errorf("with %+v: %+v, want kind %d", c.unsettled, got, c.want)
 		}
-		a.now = a.now.Add(time.Minute)
 	}
 }
 
@@ -148,13 +212,13 @@ func TestNewMirrorLearnsWhatOthersRun(t *testing.T) {
 	a := newAsked(t)
 	a.status.Prefix, a.good = "/p", lastGood{a.change, true}
 	ask := func(mayRead func(string) bool) *apiv1.WaveAnswer {
-		return answerFill([]witness{a.witness}, &apiv1.WaveQuestion{Tests: testsMirror, Prefixes: []string{"/p"}}, mayRead)
+		return answerFill([]state{a.state}, &apiv1.WaveQuestion{Tests: testsMirror, Prefixes: []string{"/p"}}, mayRead)
 	}
 	got := ask(func(path string) bool { return path != "/p/new" })
 	if got.GetKind() != apiv1.WaveAnswer_KIND_WELL || len(got.GetBehind()) != 1 || got.GetBehind()[0].GetHad() != at(1).String() {
 		t.Errorf("%v", got)
 	}
-	a.triggers = []*apiv1.Trigger{{LastExit: new(int32(1))}}
+	a.unsettled = []progress.Verdict{{Change: 1, Result: progress.ResultRefused}}
 	if got := ask(func(string) bool { return true }); got.GetKind() != apiv1.WaveAnswer_KIND_REFUSED || len(got.GetBehind()) == 0 {
 		t.Errorf("a host whose command fails: %v", got)
 	}

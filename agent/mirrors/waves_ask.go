@@ -54,7 +54,7 @@ func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirr
 	}
 	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
 	defer cancel()
-	report, err := g.send(ctx, host, &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Change: waitingValues(readable)})
+	report, err := g.send(ctx, host, g.question(readable))
 	if err != nil {
 		return wave.Answer{}, err
 	}
@@ -69,6 +69,17 @@ func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirr
 		g.outputs.Store(g.place(host), oneLine(output))
 	}
 	return answer, err
+}
+
+// question returns the question about a change, with the tests that the mirror would run for it.
+func (g *waveGate) question(change []mirror.Planned) *apiv1.WaveQuestion {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	q := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Template: g.template, Change: waitingValues(change)}
+	for _, v := range q.GetChange() {
+		v.Command = below(g.commands, v.GetPath())
+	}
+	return q
 }
 
 // send sends a question. The report of an earlier release has no answer in it.

@@ -4,15 +4,14 @@ import (
 	"maps"
 	"slices"
 
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 )
 
 // A mirror that fails with a change may have failed without it, too. Then its refusal must stop nobody. Its gate therefore keeps track
-// of the change with which the trouble began. It settles that each time it lets a new change through, from what the mirror's journal says
-// about the one before. A status would not do: between two changes in quick succession it is never "ok".
+// of the change with which the trouble began. It settles that each time it lets a new change through, from the verdict on the one
+// before. The journal cannot: it knows the files, and not which values of the store other hosts wait for.
 
 // sinceFirstFill, as FailsAt, says that the mirror failed before its gate had let anything through.
 const sinceFirstFill = "/"
@@ -20,9 +19,10 @@ const sinceFirstFill = "/"
 // maxFailed is how far other hosts may be behind, in changes, and still learn that a mirror has failed with what they run.
 const maxFailed = 16
 
-// blame is the part of a gateMemory that says since when the mirror fails. All of it ends when the mirror works.
+// blame is the part of a gateMemory that says since when the mirror fails. All of it ends when the mirror works. Its lists and maps are
+// replaced, never changed.
 type blame struct {
-	// The mirror has refused this version, and has not been well since. Empty: it is not known to fail.
+	// The mirror has refused this version, and has not worked since. Empty: it is not known to fail.
 	FailsAt      string `json:"fails_at,omitempty"`
 	FailsVersion string `json:"fails_version,omitempty"`
 	// Failed has the newest version of each of the last changes that have failed since.
@@ -34,43 +34,47 @@ type blame struct {
 	Harmful savedChange `json:"harmful,omitempty"`
 }
 
-// health is how the commands of a mirror have ended.
-type health struct {
-	lastTry      progress.LastTry
-	triggerFails bool // in its last run
-	triggerDue   bool
-}
-
-// note takes in how the mirror is, and the values that it has refused.
-func (g *waveGate) note(status *apiv1.Mirror, triggers []*apiv1.Trigger, refused []mirror.Planned, try progress.LastTry) {
-	h := health{try, failing(triggers), slices.ContainsFunc(triggers, (*apiv1.Trigger).GetPending)}
+// note takes in the state of the mirror.
+func (g *waveGate) note(s *state) {
 	g.mu.Lock()
-	g.health = h
+	g.verdict, g.template, g.commands = s.last, s.template, s.commands
 	g.mu.Unlock()
-	state := mirror.State(status.GetState())
-	refuses := len(refused) > 0 && state != mirror.StateHeld // a first fill that is held looks like a refusal
+	refuses := len(s.refused) > 0 && s.word() != mirror.StateHeld // a first fill that is held looks like a refusal
 	switch {
-	case state == mirror.StateOK && !h.triggerFails && !h.triggerDue:
+	case s.word() == mirror.StateOK && s.last.Result.Ended() && !s.failsInPlace():
 		g.announce(false)
 		g.memory.update(g.dir, (*gateMemory).works)
-	case (refuses || h.triggerFails) && state != mirror.StateSyncing:
+	case (refuses || s.failsInPlace()) && s.word() != mirror.StateSyncing:
 		g.announce(true)
 	}
 }
 
-func (g *waveGate) lastHealth() health {
+// lastVerdict returns state.last as the gate has noted it.
+func (g *waveGate) lastVerdict() progress.Verdict {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.health
+	return g.verdict
 }
 
-// conclude notes how the last change has ended, before the gate lets another one through.
-func (g *gateMemory) conclude(h health) {
+// isDeleted reports whether the store has no value at a path.
+func (w *waves) isDeleted(path string) bool {
+	stored, _ := w.stored([]string{path}) // it fails only when the agent stops
+	return stored[path].deleted
+}
+
+// conclude takes in the verdict on the last change, before the gate lets another one through.
+func (g *gateMemory) conclude(last progress.Verdict, isDeleted func(path string) bool) {
 	switch {
-	case h.lastTry.Result == progress.ResultOpen: // no verdict yet: a trigger's last failure may be about earlier files
-	case h.triggerFails, h.lastTry.Result == progress.ResultRefused:
-		g.fails()
-	case h.lastTry.Result == progress.ResultPassed && !h.triggerDue:
+	case last.Result == progress.ResultRefused:
+		p := g.Tried.newest()
+		if p.Path == "" {
+			p = progress.PathVersion{Path: sinceFirstFill, Version: record.Version{HLC: 1}}
+		}
+		g.Failed = slices.Concat(g.Failed[max(0, len(g.Failed)+1-maxFailed):], []string{p.Version.String()})
+		if g.FailsAt == "" || g.FailsAt != p.Path && isDeleted(g.FailsAt) { // other hosts may never have had that file
+			g.FailsAt, g.FailsVersion = p.Path, p.Version.String()
+		}
+	case last.Result.Ended():
 		g.works()
 	}
 }
@@ -94,47 +98,22 @@ func (g *gateMemory) works() (changed bool) {
 	return changed
 }
 
-// healthyWith notes that the mirror runs a version healthy, and reports whether that ends an earlier failure.
-func (b *blame) healthyWith(v record.Version) bool {
-	since, _, _ := record.ParseVersion(b.FailsVersion) // empty is none
-	if b.FailsAt == "" || v.Compare(since) < 0 {
-		return false
-	}
-	b.FailsAt, b.FailsVersion, b.Failed = "", "", nil
-	return true
-}
-
-// fails notes that the mirror fails with the files that it has, and since when if that is not known yet.
-func (g *gateMemory) fails() {
-	path, newest := sinceFirstFill, record.Version{HLC: 1}
-	for p := range g.Taken {
-		if v := g.version(p); v.Compare(newest) > 0 {
-			path, newest = p, v
-		}
-	}
-	g.Failed = append(g.Failed[max(0, len(g.Failed)+1-maxFailed):], newest.String())
-	if g.FailsAt == "" {
-		g.FailsAt, g.FailsVersion = path, newest.String()
-	}
-}
-
 // excuses reports whether the refusal of a version says nothing about the change, because the mirror fails without that change, too. If
 // its service works with the old files, only the very state that the asking host runs shows that: the mirror may have missed a repair.
-func (g *gateMemory) excuses(refused record.Version, change []mirror.Planned, try progress.LastTry, deleted bool) bool {
-	works := try == progress.LastTry{Result: progress.ResultRefused, Grounds: progress.FailureCommand} && g.FailsAt != sinceFirstFill
-	return g.failedBefore(refused, change, deleted) && (!works || slices.Contains(g.Failed, g.newestBefore(change).String()))
-}
-
-// newestBefore returns the newest version that a host runs if this change waits there.
-func (g *gateMemory) newestBefore(change []mirror.Planned) record.Version {
-	runs := make(map[string]record.Version, len(g.Taken))
-	for path := range g.Taken {
-		runs[path] = g.version(path)
+func (g *gateState) excuses(refused record.Version, v progress.Verdict, change []mirror.Planned, deleted bool) bool {
+	if !g.failedBefore(refused, change, deleted) {
+		return false
 	}
+	rolledBack := v.Change == 0 && v.Failure == progress.FailureCommand
+	if !rolledBack || g.FailsAt == sinceFirstFill {
+		return true
+	}
+	runs := savedChange{}
+	maps.Copy(runs, g.tried)
 	for _, p := range change {
-		runs[p.Path] = p.Had
+		runs[p.Path] = p.Had.String()
 	}
-	return slices.MaxFunc(slices.Collect(maps.Values(runs)), record.Version.Compare)
+	return slices.Contains(g.Failed, runs.newest().Version.String())
 }
 
 // failedBefore reports whether the mirror has been failing since a version that the asking host runs, or has replaced. Deleted

@@ -151,9 +151,9 @@ func below(prefixes []string, path string) bool {
 func overlap(a, b string) bool { return record.Covers(a, b) || record.Covers(b, a) }
 
 // answerFill answers running, for the mirrors of the same kind that work.
-func answerFill(witnesses []witness, q *apiv1.WaveQuestion, mayRead func(path string) bool) *apiv1.WaveAnswer {
+func answerFill(mirrors []state, q *apiv1.WaveQuestion, mayRead func(path string) bool) *apiv1.WaveAnswer {
 	m, waits := messageOf(wave.Answer{Kind: wave.NotParticipating}), false
-	for _, w := range witnesses {
+	for _, w := range mirrors {
 		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool { return mayRead(p) && overlap(p, w.scope()) })
 		w.gate.mu.Lock()
 		pending := w.gate.pending
@@ -166,7 +166,7 @@ func answerFill(witnesses []witness, q *apiv1.WaveQuestion, mayRead func(path st
 		}
 		waits = waits || len(pending) > 0
 		kind := apiv1.WaveAnswer_KIND_WELL
-		if failing(w.triggers) {
+		if w.failsInPlace() {
 			kind = apiv1.WaveAnswer_KIND_REFUSED
 			if len(w.good.behind) == 0 { // it has never run well
 				continue

@@ -9,22 +9,24 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/atomicfile"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )
 
 const (
-	maxTaken   = 4 * wavesPaths      // versions that are remembered for a mirror; of older ones it says that it has not tried them
+	maxSuspect = 4 * wavesPaths      // versions of a stopped change that are remembered
 	memoryKept = 90 * 24 * time.Hour // after its last change: a mirror may have been removed
 )
 
 // waveMemory is what the gates of a host must know after a restart. Each change is on disk before the method returns. If the file is
-// lost, mirrors say that they have tried nothing, and ask the others again. It is safe for concurrent use.
+// lost, mirrors ask the others again. It is safe for concurrent use.
 type waveMemory struct {
 	file string
 	log  *slog.Logger
@@ -37,9 +39,6 @@ type gateMemory struct {
 	Changed time.Time `json:"changed"`
 	blame
 
-	Taken map[string]*takenVersion `json:"taken,omitempty"` // by path: the last version that the gate let through
-	Hosts int                      `json:"hosts,omitempty"` // that took part then
-
 	Change  string       `json:"change,omitempty"` // that waits
 	Blocker wave.Blocker `json:"obstacle,omitzero"`
 	// The part of that change that the blocker is trying. Once a host has refused it or is lost with it, it is Stopped, and later
@@ -48,6 +47,7 @@ type gateMemory struct {
 	Stopped bool        `json:"stopped,omitempty"`
 
 	Tried     savedChange `json:"tried,omitempty"`     // what the gate has let through since the mirror last worked
+	Hosts     int         `json:"hosts,omitempty"`     // that took part when it last let a change through
 	Announced savedChange `json:"announced,omitempty"` // what the members were told that it has stopped
 	Stops     []stop      `json:"stops,omitempty"`     // only under the name ofOthers
 }
@@ -73,9 +73,15 @@ func (c savedChange) stands(now map[string]record.Version) bool {
 	return len(c) > 0
 }
 
-type takenVersion struct {
-	Version string    `json:"version"`
-	healthy time.Time // since when it is known to run well; zero: it is not
+// newest returns the path with the newest version; the zero value for no change.
+func (c savedChange) newest() (newest progress.PathVersion) {
+	for path, text := range c {
+		v, _, _ := record.ParseVersion(text) // if it is damaged, it is none
+		if order := cmp.Or(v.Compare(newest.Version), strings.Compare(newest.Path, path)); order > 0 {
+			newest = progress.PathVersion{Path: path, Version: v}
+		}
+	}
+	return newest
 }
 
 func openWaveMemory(file string, log *slog.Logger) *waveMemory {
@@ -112,40 +118,32 @@ func (m *waveMemory) update(dir string, fn func(*gateMemory) (changed bool)) {
 	}
 }
 
-// took records that a change goes live, whose newest version is first. Before is how the mirror was until then.
-func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int, before health) {
+// took records that a change goes live, whose newest version is first. Before is the verdict on the change before it.
+func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int, before progress.Verdict, isDeleted func(path string) bool) {
 	m.update(dir, func(g *gateMemory) bool {
-		newest := change[:min(len(change), wavesPaths)]
-		if slices.ContainsFunc(newest, func(p mirror.Planned) bool { return g.version(p.Path) != p.Version }) { // else it was let through before
-			g.conclude(before)
-			g.risk(newest, versionsOf(change), before.lastTry.Grounds.WasDown())
-		}
-		if g.Taken == nil {
-			g.Taken = map[string]*takenVersion{}
-		}
-		for _, p := range change[:min(len(change), maxTaken)] {
-			g.Taken[p.Path] = &takenVersion{Version: p.Version.String()}
-		}
-		byAge := slices.SortedFunc(maps.Keys(g.Taken), func(a, b string) int { return g.version(b).Compare(g.version(a)) })
-		for _, path := range byAge[min(len(byAge), maxTaken):] {
-			delete(g.Taken, path)
+		named := namedPart(change)
+		tried := savedChangeOf(named)
+		if slices.ContainsFunc(named, func(p mirror.Planned) bool { return g.Tried[p.Path] != tried[p.Path] }) { // else it was let through before
+			g.conclude(before, isDeleted)
+			g.risk(named, versionsOf(change), before.Failure.WasDown())
 		}
 		g.Hosts, g.Change, g.Blocker, g.Suspect, g.Stopped = hosts, "", wave.Blocker{}, nil, false
-		tried := savedChangeOf(newest)
-		if g.FailsAt != "" && g.Tried != nil && len(g.Tried)+len(tried) <= wavesPaths { // without a rollback, the earlier files are still live
-			maps.Copy(g.Tried, tried)
-		} else {
-			g.Tried = tried
+		if g.FailsAt != "" && len(g.Tried)+len(tried) <= wavesPaths { // without a rollback, the earlier files are still live
+			for path, v := range g.Tried {
+				tried[path] = cmp.Or(tried[path], v)
+			}
 		}
+		g.Tried = tried
 		return true
 	})
 }
 
-// version returns the last version of a path that the gate let through; zero if none.
-func (g *gateMemory) version(path string) (v record.Version) {
-	if t := g.Taken[path]; t != nil {
-		v, _, _ = record.ParseVersion(t.Version) // if it is damaged, it matches nothing
-	}
+// lastTried returns the newest version that the gate of a mirror has let through.
+func (m *waveMemory) lastTried(dir string) (v record.Version) {
+	m.update(dir, func(g *gateMemory) bool {
+		v = g.Tried.newest().Version
+		return false
+	})
 	return v
 }
 
@@ -158,7 +156,7 @@ func (m *waveMemory) waits(dir, change string, awaited []mirror.Planned, o wave.
 		switch {
 		case (g.Stopped || lost) && g.Suspect.stands(versionsOf(awaited)): // the fault may be in that part, whatever was refused since
 			g.Stopped = true
-		case (o.Refused || lost || o.Exposed) && len(awaited) <= maxTaken: // every write counts as the repair of a change that is too large to remember
+		case (o.Refused || lost || o.Exposed) && len(awaited) <= maxSuspect: // every write counts as the repair of a change that is too large to remember
 			g.Suspect, g.Stopped = savedChangeOf(awaited), o.Refused || lost
 		default:
 			g.Suspect, g.Stopped = nil, false
@@ -189,10 +187,10 @@ func (m *waveMemory) blocker(dir, change string, versions map[string]record.Vers
 	return o, stands
 }
 
-// overruled records that somebody has forced a change on the mirror. That it runs says nothing about it.
-func (m *waveMemory) overruled(dir string) {
+// forgetTried is for a service of an earlier release on which somebody has forced a change. Its reports cannot tell that from a pass.
+func (m *waveMemory) forgetTried(dir string) {
 	m.update(dir, func(g *gateMemory) bool {
-		g.Taken = nil
+		g.Tried = nil
 		return true
 	})
 }

@@ -1,9 +1,9 @@
 package mirrors
 
 import (
+	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
@@ -27,14 +27,17 @@ func (s *Set) WhyWaiting(ctx context.Context, host record.PublicKey, of []progre
 // whyWaiting returns the reason of the first mirror that keeps one of the paths at its gate. It names other paths only to an asker
 // that may read all of that mirror.
 func (s *Set) whyWaiting(paths []string, mayRead func(path string) bool) string {
-	for _, w := range s.allWitnesses(nil) {
+	for _, w := range s.states() {
+		if w.gate == nil || !w.runs() {
+			continue
+		}
 		queued, last := w.gate.state()
-		if !w.runs() || !slices.ContainsFunc(paths, func(p string) bool { return !queued[p].IsZero() && mayRead(p) }) {
+		if !slices.ContainsFunc(paths, func(p string) bool { return !queued[p].IsZero() && mayRead(p) }) {
 			continue
 		}
 		why := last.Why
 		if !mayRead(w.scope()) {
-			why, _, _ = strings.Cut(why, stepMark)
+			why = cmp.Or(last.brief, why) // without one it names no file
 		}
 		return "it waits for its turn: " + why
 	}

@@ -33,6 +33,9 @@ const (
 	ResultUnjudged // none has failed, but one could not judge the change
 )
 
+// Ended reports whether all tests have ended without a failure. Only ResultPassed is a success.
+func (r Result) Ended() bool { return r == ResultPassed || r == ResultUnjudged }
+
 // Tests is a set of the kinds of commands that test a change. Its bits are in journals, and part of the protocol between agents.
 type Tests uint32
 
@@ -51,10 +54,14 @@ type FaultKind byte
 
 // The kinds of faults. A number that is not known counts as FaultLocal.
 const (
-	FaultLocal   FaultKind = iota // the disk, the mirror or its commands
+	FaultLocal   FaultKind = iota // it cannot be written or removed, or a command has refused it
 	FaultStopped                  // another host has stopped the change
 	FaultHeld                     // no host has refused the change, but it needs a confirmation or the end of a rollout
+	FaultMirror                   // the whole mirror does not follow the store
 )
+
+// Holds reports whether the version has not had its turn. The text of such a fault says nothing about the file or its content.
+func (k FaultKind) Holds() bool { return k == FaultStopped || k == FaultHeld }
 
 // Overall sums up the verdicts of changes that have not passed, of which the oldest is first. A change that is open may repair those
 // before it, so it comes before a refusal. Without any, the result is a pass.

@@ -295,7 +295,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	case layout.CheckName(rel) != "":
 		p.Fault = layout.CheckName(rel)
 	case state == StateHalted, state == StateFailing:
-		p.Fault = "the mirror is " + string(state)
+		p.Fault, p.Kind = "the mirror is "+string(state), progress.FaultMirror
 	}
 	if j == nil {
 		return p, true
@@ -317,7 +317,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	if p.Fault == "" && j.Summary().Header.ID != "" && !m.marked() {
 		p.Missing = true
 		if m.continuation(j) == halts { // else it comes back by itself
-			p.Fault = "the directory of the mirror is gone, or was emptied or replaced"
+			p.Fault, p.Kind = "the directory of the mirror is gone, or was emptied or replaced", progress.FaultMirror
 		}
 	}
 	return p, true

@@ -70,17 +70,18 @@ func (m *Mirror) opened() *journal.Journal {
 }
 
 // Verdicts returns what has become of the last change that the mirror has tried, and the verdicts of all changes in place that have not
-// passed, the oldest first. Last is a pass only if there are none of those.
+// passed, the oldest first. Last is a pass only if there are none of those. It does not wait for the disk.
 func (m *Mirror) Verdicts() (last progress.Verdict, unsettled []progress.Verdict) {
 	j := m.opened()
 	if j == nil {
 		return last, nil
 	}
-	unsettled = j.Unsettled()
-	if last = attemptOf(j.Summary().Refusals); last.Result != progress.ResultPassed {
-		return last, unsettled
+	now := j.Standing()
+	last = attemptOf(now.Refusals)
+	if last.Result == progress.ResultPassed {
+		last = progress.Overall(now.Unsettled)
 	}
-	return progress.Overall(unsettled), unsettled
+	return last, slices.Clone(now.Unsettled)
 }
 
 // attemptOf returns the verdict on the last change that had its turn, as far as check, trial and probe go.

@@ -150,6 +150,7 @@ func (r *run) include(name string, data ...any) (string, error) {
 			return "", r.parseError(err)
 		}
 		r.count(r.parsed)
+		r.used.addTemplate(f.text)
 	}
 	return r.executeTemplate(name, data...)
 }

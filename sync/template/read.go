@@ -1,6 +1,7 @@
 package template
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -113,6 +114,8 @@ type Used struct {
 	versions map[string]record.Version // by path; zero: there was no value
 	prefixes map[string]struct{}       // everything at and below them
 	files    map[string]stamp          // of this host
+
+	templates [sha256.Size]byte // see addTemplate
 
 	unfinished string // a template among the files that was open for writing; empty: none
 	unsettled  bool   // another one of them was, and had just changed

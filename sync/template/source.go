@@ -178,6 +178,7 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 		result, err = renderAs(ctx, t, source.foreign, r)
 	}
 	result.Mode &= v.Mode
+	result.Used.addTemplate(t.LeftDelim, t.RightDelim, string(t.Functions), t.Prefix, t.Text)
 	if result.Used.files == nil {
 		result.Used = newUsed()
 	}

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 
@@ -54,7 +53,7 @@ func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
 		if out.Subject == m.GetName() {
 			out.Prefix = m.GetPrefix()
 			if m.GetMode() == api.ModeTemplate {
-				out.Message = ofTemplate(out.Message, out.Prefix)
+				out.Message = ofTemplate(out.GetCode(), m)
 			}
 			break
 		}
@@ -66,21 +65,13 @@ func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
 	return out
 }
 
-// place matches where a template has an error.
-var place = regexp.MustCompile(`:(\d+)(:\d+)?: `)
-
-// ofTemplate returns why the file of a template is not up to date, for those who may read its prefix. They may not be those who may read
+// ofTemplate returns the message of an alarm about a template, for those who may read its prefix. They may not be those who may read
 // the template, which errors name and quote.
-func ofTemplate(message, prefix string) string {
-	missing, ok := strings.CutPrefix(message, "no value at ")
-	if path, _, _ := strings.Cut(missing, ","); ok && record.Covers(prefix, path) {
-		return message
+func ofTemplate(code string, m *apiv1.Mirror) string {
+	if code == "mirror-"+m.GetState() && m.GetPublicError() != "" {
+		return m.GetPublicError()
 	}
-	where := ""
-	if at := place.FindStringSubmatch(message); at != nil {
-		where = ", because of line " + at[1] + " of its template"
-	}
-	return "the file is not up to date" + where + ": syncagent status there says why"
+	return "the file is not up to date: syncagent status there says why"
 }
 
 // shortText returns a text in one line that a terminal shows as it is.

@@ -18,16 +18,16 @@ import (
 
 // Errors of a template name and quote it. Those who may read the values that it uses may not be those who may read it.
 func TestReportQuotesNoTemplate(t *testing.T) {
-	mirrors := []*apiv1.Mirror{{Name: "motd", Prefix: "/public", Mode: api.ModeTemplate}}
-	for message, want := range map[string]string{
-		`/t/motd:1:3: executing "/t/motd" at <parseInt "hunter2">: error calling parseInt: it is not a number`: "line 1 of its template: syncagent status",
-		`/t/motd:2: unexpected "hunter2" in operand`:                                                           "line 2 of its template",
-		`no value at /t/motd`:              "the file is not up to date: syncagent status",
-		`no value at /public/a, /public/b`: "no value at /public/a, /public/b",
+	const general = "the file is not up to date: syncagent status there says why"
+	for _, c := range []struct{ code, public, want string }{
+		{"mirror-incomplete", "no value at /public/a", "no value at /public/a"},
+		{"mirror-incomplete", "", general},
+		{"trigger-failed", "no value at /public/a", general},
 	} {
-		got := fleet.ForOthers(&apiv1.Alarm{Subject: "motd", Message: message}, mirrors)
-		if !strings.Contains(got.GetMessage(), want) || strings.Contains(got.GetMessage(), "/t/") || got.GetPrefix() != "/public" {
-			t.Errorf("%s: %v", message, got)
+		m := &apiv1.Mirror{Name: "motd", Prefix: "/public", Mode: api.ModeTemplate, State: "incomplete", PublicError: c.public}
+		got := fleet.ForOthers(&apiv1.Alarm{Code: c.code, Subject: "motd", Message: `/t/motd:2: unexpected "hunter2"`}, []*apiv1.Mirror{m})
+		if got.GetMessage() != c.want || got.GetPrefix() != "/public" {
+			t.Errorf("%+v: %v", c, got)
 		}
 	}
 }

@@ -23,7 +23,8 @@ import (
 // fileFlags are the flags that mirror and render share, except those of settings.
 type fileFlags struct {
 	stateDir string
-	service  string         // empty: the command runs by itself
+	service  string // empty: the command runs by itself
+	signOff  bool
 	cmd      *cobra.Command // that has the flags
 }
 
@@ -37,6 +38,7 @@ func (f *fileFlags) add(cmd *cobra.Command, settings any) {
 		}
 	}
 	cmd.Flags().StringVar(&f.stateDir, "state-dir", "", "`DIR` for the journal (default: $XDG_STATE_HOME/syncagent)")
+	cmd.Flags().BoolVar(&f.signOff, "sign-off", false, "on SIGTERM, tell the agent that this mirror will not come back, so that --wait does not miss it")
 	cmd.Flags().StringVar(&f.service, "service", "", "do this as a service called `NAME` from now on, as root (see syncagent services)")
 }
 
@@ -88,7 +90,7 @@ func newSetup(env *cli.Env, f *fileFlags, m *config.ChangeConfig) (s mirrors.Set
 	if err := f.keepFromCommands(); err != nil {
 		return s, err
 	}
-	s.Shell, s.Service = true, unit.OwnName()
+	s.Shell, s.Service, s.SignOff = true, unit.OwnName(), f.signOff
 	s.StateDir, err = f.journalDir()
 	if err != nil {
 		return s, err

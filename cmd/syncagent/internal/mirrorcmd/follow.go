@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/pause"
+	"syncagent/sync/trigger"
 )
 
 // This file has mirror and render where they run until they are stopped. They first look at the disk within mirrors.Start, so that a
@@ -21,6 +22,9 @@ import (
 
 // startWait is how long a service manager waits for the files of a mirror. A host must start although its agent has none yet.
 const startWait = 20 * time.Second
+
+// triggersAgain is how often a mirror looks whether the invalid files of triggers have been repaired.
+const triggersAgain = 2 * time.Second
 
 // followPrefix keeps a directory, or the file of a single value, until ctx ends. Before is the mirror that it replaces, or nil.
 func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, prefix, dir string, f mirrorOptions, before *mirrors.Mirror) error {
@@ -36,8 +40,10 @@ func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, pref
 	if err != nil {
 		return api.Errorf("usage", "%w", err)
 	}
-	m, err := mirrors.Start(ctx, ownAgent(env, client), standIn, func() (*mirrors.Mirror, error) {
-		m, _, err := openMirror(ctx, env, client, prefix, dir, &f)
+	var faults error // of the files of triggers
+	given := f       // openMirror changes the patterns for a single value
+	m, err := mirrors.Start(ctx, ownAgent(env, client), standIn, func() (m *mirrors.Mirror, err error) {
+		m, faults, err = openMirror(ctx, env, client, prefix, dir, &f)
 		return m, err
 	})
 	if err != nil {
@@ -49,6 +55,14 @@ func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, pref
 	serving, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	endReports := func() {}
+	if faults != nil {
+		endReports = m.HandOver()
+		go func() {
+			if awaitRepair(serving, set.TriggersDir, faults) {
+				stop(mirrors.ErrSuperseded)
+			}
+		}()
+	}
 	if len(f.settings.Include) == 0 {
 		endReports = m.AwaitValue()
 		go func() {
@@ -61,7 +75,18 @@ func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, pref
 	if err := serveMirror(serving, env, client, m); err != nil || !errors.Is(context.Cause(serving), mirrors.ErrSuperseded) {
 		return err
 	}
-	return followPrefix(ctx, env, client, prefix, dir, f, m)
+	return followPrefix(ctx, env, client, prefix, dir, given, m)
+}
+
+// awaitRepair reports whether the invalid files of triggers in a directory have changed before ctx ends, and a mirror can start with them.
+func awaitRepair(ctx context.Context, dir string, faults error) bool {
+	for pause.For(ctx, triggersAgain) {
+		specs, err := trigger.Load(dir)
+		if err == nil || len(specs) > 0 && err.Error() != faults.Error() {
+			return true
+		}
+	}
+	return false
 }
 
 // followTemplate keeps the file of a template until ctx ends.

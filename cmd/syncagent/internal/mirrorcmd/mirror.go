@@ -238,6 +238,9 @@ func newMirror(env *cli.Env, client *client.Client, prefix, dir string, f mirror
 		if faults != nil && len(s.Triggers) == 0 {
 			return nil, nil, api.Errorf("bad_trigger", "%w", faults)
 		}
+		if faults != nil {
+			s.Unread = faults.Error()
+		}
 		for _, t := range s.Triggers { // it may be for another mirror with the same directory
 			if !record.Covers(prefix, t.Path) && !record.Covers(t.Path, prefix) {
 				env.Warn("trigger %s never runs here: %s is not mirrored", t.Name, t.Path)

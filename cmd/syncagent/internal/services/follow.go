@@ -96,7 +96,7 @@ func startFollower(ctx context.Context, env *cli.Env, log *slog.Logger, groups [
 		OnChange: slices.Concat(step, []string{"--make"}), Rollback: true,
 		Timeout: config.Duration(3 * maxStart), Waves: []string{"1", "10%", "all"}, Hold: config.Duration(hold),
 	}
-	setup := mirrors.Setup{StateDir: filepath.Join(StateDir, "journal"), Service: api.FollowerName, Log: log, Amend: amend}
+	setup := mirrors.Setup{StateDir: filepath.Join(StateDir, "journal"), Service: api.FollowerName, Log: log, Amend: amend, NotRun: notRun}
 	m, err := mirrors.New(&settings, mirrors.Source{Client: client}, setup)
 	if err != nil {
 		return nil, err
@@ -121,15 +121,20 @@ func (f *follower) stop(why error) {
 
 // amend adds the report to the status of the mirror, which knows only the exit codes of its commands.
 func amend(s *mirror.Status) {
-	r, err := readState[report](reportFile)
-	if err != nil {
-		r.NotRun = oneLine(err)
-	}
-	s.Unchecked = r.NotRun
+	r, _ := readState[report](reportFile) // notRun has the error
 	if s.State == mirror.StateIncomplete && r.Refusal != "" {
 		s.LastError = r.Refusal
 	}
 	if s.Cause == cause.Refused || s.Cause == cause.Stopped {
 		s.Cause = cause.Services
 	}
+}
+
+// notRun returns why this host does not run all services of its groups; empty: it does.
+func notRun() string {
+	r, err := readState[report](reportFile)
+	if err != nil {
+		return oneLine(err)
+	}
+	return r.NotRun
 }

@@ -11,6 +11,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/internal/pause"
@@ -102,8 +103,10 @@ func (d *Definition) notReady(status *apiv1.StatusResponse) (missing *failure, b
 	if m == nil {
 		return &failure{brief: fmt.Sprintf("%s does not run: `journalctl -u %s` there says why", d, d.Unit())}, true
 	}
-	state := mirror.State(m.GetState())
-	waits := slices.ContainsFunc(m.GetNotes(), func(n string) bool { return strings.HasPrefix(n, mirror.WaitsForTurn) })
+	prefix, _ := d.place(m)
+	triggers := slices.DeleteFunc(slices.Clone(status.GetTriggers()), func(t *apiv1.Trigger) bool { return t.GetPath() != prefix })
+	mirrors.CompleteStatus(m, triggers)
+	state, waits := mirror.State(m.GetState()), m.GetWaits() != ""
 	switch {
 	case state == mirror.StateOK, m.GetFiles() > 0 && (state == mirror.StateHeld || state == mirror.StateSyncing && waits):
 	case state == mirror.StateStarting, state == mirror.StateSyncing:
@@ -111,17 +114,20 @@ func (d *Definition) notReady(status *apiv1.StatusResponse) (missing *failure, b
 	default:
 		return &failure{fmt.Sprintf("%s is %s", d, state), m.GetLastError() + "\n" + m.GetLastOutput()}, true
 	}
-	prefix, _ := d.place(m)
-	for _, t := range status.GetTriggers() {
-		switch {
-		case t.GetPath() != prefix:
-		case t.GetLastExit() != 0:
-			return &failure{fmt.Sprintf("%s: its command fails: exit status %d", d, t.GetLastExit()), t.GetLastOutput()}, true
-		case t.GetPending():
-			missing = &failure{brief: fmt.Sprintf("%s: its command has not finished", d)}
+	switch verdict := m.GetVerdict(); verdict.GetResult() {
+	case apiv1.Verdict_RESULT_PASSED:
+		return nil, false
+	case apiv1.Verdict_RESULT_REFUSED, apiv1.Verdict_RESULT_UNJUDGED:
+		missing = &failure{brief: fmt.Sprintf("%s: its command fails: %s", d, verdict.GetWhy())}
+		for _, t := range triggers {
+			if t.GetLastExit() != 0 {
+				missing.detail = t.GetLastOutput()
+			}
 		}
+		return missing, true
+	default:
+		return &failure{brief: fmt.Sprintf("%s: its command has not finished", d)}, false
 	}
-	return missing, false
 }
 
 // reportOf returns what a service that runs has told the agent; nil if there is none.

@@ -31,6 +31,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"syncagent/crdtstore/fault"
@@ -56,6 +57,8 @@ type Journal struct {
 	dir  fsys.Dir
 	log  *slog.Logger
 	lock fsys.File
+
+	standing atomic.Pointer[Standing]
 
 	mu      sync.Mutex
 	file    fsys.File
@@ -428,6 +431,7 @@ func (j *Journal) startOver(from func(*state) *state) error {
 		j.state = old
 		return fmt.Errorf("write journal %s: %w", j.path, err)
 	}
+	j.publish()
 	fault.Point("journal.started-over")
 	return nil
 }

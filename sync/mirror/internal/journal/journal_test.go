@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"reflect"
 	"testing"
+	"time"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/testseed"
@@ -56,6 +58,15 @@ func clone(l *state) *state {
 	c := *l
 	if len(c.Staged) == 0 {
 		c.Staged = nil
+	}
+	c.changes = changes{inPlace: l.changes.inPlace}
+	for _, one := range l.changes.list {
+		if kept := *one; len(kept.Paths) > 0 {
+			kept.Verdict = kept.recorded()
+			kept.Verdict.Since = time.Time{} // counts from the start
+			kept.Awaits, kept.Failed = maps.Collect(maps.All(kept.Awaits)), maps.Collect(maps.All(kept.Failed))
+			c.changes.list = append(c.changes.list, &kept)
+		}
 	}
 	return &c
 }

@@ -209,13 +209,10 @@ func (c *change) judge(blind bool) progress.Verdict {
 	case len(c.Awaits) > 0:
 		return progress.Verdict{Change: c.ID, Result: progress.ResultOpen}
 	case blind:
-		v.Result, v.Why = progress.ResultUnjudged, BlindText
+		v.Result, v.Why = progress.ResultUnjudged, "the check could not see the files"
 	}
 	return v
 }
-
-// BlindText is the reason of a verdict on files that the check could not see.
-const BlindText = "its check could not see the new files; set check_in_place there"
 
 // Trial is the name under which runs of a mirror's own command are due. No file of a trigger can have it.
 const Trial = "trial/"
@@ -281,7 +278,7 @@ func (all *changes) record(verdicts []progress.Verdict) {
 
 // isSettled reports whether the change has a verdict that is no refusal, and waits for no trigger.
 func (c *change) isSettled() bool {
-	return len(c.Awaits) == 0 && (c.Verdict.Result == progress.ResultPassed || c.Verdict.Result == progress.ResultUnjudged)
+	return len(c.Awaits) == 0 && c.Verdict.Result.Ended()
 }
 
 // identify gives the journal its name, and begins to follow changes. Earlier releases have recorded none, so what their triggers have
@@ -359,16 +356,29 @@ func (c *change) recorded() progress.Verdict {
 	return c.Verdict
 }
 
-// Unsettled returns the verdicts of the changes in place that have not passed, the oldest first.
-func (j *Journal) Unsettled() (verdicts []progress.Verdict) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+// Standing is what has not passed.
+type Standing struct {
+	Refusals  Refusals
+	Unsettled []progress.Verdict // of the changes in place, the oldest first; nobody changes it
+}
+
+// Standing does not wait for a write, which may hang.
+func (j *Journal) Standing() Standing {
+	if now := j.standing.Load(); now != nil {
+		return *now
+	}
+	return Standing{}
+}
+
+// publish sets what Standing returns. The caller holds mu.
+func (j *Journal) publish() {
+	now := Standing{Refusals: j.state.Refusals}
 	for _, c := range j.state.changes.list {
 		if !c.isSettled() && len(c.Paths) > 0 {
-			verdicts = append(verdicts, c.recorded())
+			now.Unsettled = append(now.Unsettled, c.recorded())
 		}
 	}
-	return verdicts
+	j.standing.Store(&now)
 }
 
 // EndStep closes the change that is under way, if there is one. It also records verdicts that a crash, a full disk or an earlier
@@ -406,6 +416,7 @@ func (j *Journal) RecordVerdicts() error {
 
 // recordVerdicts appends the verdicts that are due. A power cut may take the line: the records before it lead to the same ones.
 func (j *Journal) recordVerdicts() error {
+	defer j.publish()
 	verdicts := j.state.unrecorded()
 	if len(verdicts) == 0 && !j.unnamed {
 		return nil

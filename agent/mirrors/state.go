@@ -1,0 +1,169 @@
+package mirrors
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
+	"syncagent/sync/trigger"
+)
+
+// A mirror in the agent and a service are described by the same record. Mirror.state makes it, and a service sends it to its agent, see
+// state_wire.go. Alarms, --wait and the answers of the waves are functions of these records, and do not know where a mirror runs.
+
+// maxUnsettled is how many changes a state names that have not passed.
+const maxUnsettled = 256
+
+// state is a mirror at one moment. Nobody changes what it refers to.
+type state struct {
+	status   *apiv1.Mirror
+	triggers []*apiv1.Trigger
+	faults   map[string]string // what is wrong whatever the status says, by the code of its alarm
+
+	last      progress.Verdict   // on the last change that it has tried
+	unsettled []progress.Verdict // on the newest changes in place that have not passed, the oldest first
+	template  string             // digest of its template; empty: it has none, or does not say
+	commands  []string           // the prefixes after whose change it runs on_change or a trigger
+
+	changes // see Mirror.changes
+
+	// The agent adds these.
+	gate  *waveGate   // nil: its changes do not wait for other hosts
+	gone  time.Time   // since when its service does not run; zero: it runs
+	files []fileState // for each path that the caller has asked about
+}
+
+// changes are the values that the files of a mirror lack.
+type changes struct {
+	waiting []mirror.Planned // for other hosts
+	refused []mirror.Planned
+	good    lastGood
+}
+
+// fileState is how far a mirror is with one version of a path. The file of a template counts as that of every value that it uses.
+type fileState struct {
+	mirror.Progress
+	mirrored bool // false: the mirror has no file for the path, and nothing else is set
+}
+
+// runs reports whether the files of the mirror follow the store at present.
+func (s *state) runs() bool {
+	return !slices.Contains([]mirror.State{mirror.StateHalted, mirror.StateFailing, statePaused, stateGone}, s.word())
+}
+
+func (s *state) word() mirror.State { return mirror.State(s.status.GetState()) }
+
+// failsInPlace reports whether a command has failed with the files that the mirror has.
+func (s *state) failsInPlace() bool {
+	return slices.ContainsFunc(s.unsettled, func(v progress.Verdict) bool { return v.Result == progress.ResultRefused })
+}
+
+// scope returns the prefix of all values that the mirror may name, or its commands may print.
+func (s *state) scope() string { return scopeOf(s.status.GetMode(), s.status.GetPrefix()) }
+
+// scopeOf is state.scope. A template may lie outside the prefix of its values.
+func scopeOf(mode, prefix string) string {
+	if mode == api.ModeTemplate {
+		return "/"
+	}
+	return prefix
+}
+
+// state returns that of the mirror, without its changes. It waits neither for the directory nor for the journal.
+func (one *Mirror) state() state {
+	status := one.Status()
+	s := state{
+		status: mirrorStatus(one.title, one.mode, status), triggers: triggerStatus(one.triggers), faults: one.faults(status),
+		commands: one.Commanded(), gate: one.gate,
+	}
+	s.last, s.unsettled = one.Verdicts()
+	s.status.Verdict = verdictMessage(progress.Overall(s.unsettled), time.Time{})
+	if s.last.Result == progress.ResultUnknown { // it has not read its journal yet
+		s.status.Verdict = &apiv1.Verdict{}
+	}
+	s.unsettled = s.unsettled[max(0, len(s.unsettled)-maxUnsettled):]
+	if why := s.faults[alarmServices]; why != "" { // earlier agents and scripts look for it there
+		s.status.Unchecked = why
+	}
+	if one.template != nil {
+		s.template, s.status.PublicError = one.template.TemplateDigest(), one.template.PublicError()
+	}
+	if one.template != nil && len(s.commands) > 0 { // its triggers know the file, and not the values
+		s.commands = []string{"/"}
+	}
+	if one.gate != nil {
+		s.status.WavesMs = one.gate.duration().Milliseconds()
+	}
+	return s
+}
+
+// changes reads the journal, and so may wait for the disk.
+func (one *Mirror) changes(waiting []mirror.Planned) changes {
+	return changes{waiting: one.valuesOf(waiting), refused: one.valuesOf(one.Refused()), good: one.lastGood()}
+}
+
+// faults returns state.faults. It names the path of a failed command and not the command, which can hold a secret: alarms go to logs,
+// to other hosts and to support.
+func (one *Mirror) faults(status mirror.Status) map[string]string {
+	faults := map[string]string{alarmUnchecked: status.Unchecked, alarmServices: one.notRun()}
+	if !one.standsIn { // else it has not read the files
+		faults[alarmTriggerFiles] = one.triggerErr
+	}
+	var triggers []trigger.Status
+	if one.triggers != nil {
+		triggers = one.triggers.Status()
+	}
+	for _, t := range triggers {
+		if t.LastError != "" {
+			faults[alarmTriggerFailed] = cmp.Or(faults[alarmTriggerFailed], triggerFailure(t.Path, t.LastError))
+		}
+	}
+	return faults
+}
+
+func triggerFailure(path, why string) string {
+	return "the command after a change of " + path + ": " + why
+}
+
+// notRun returns what Setup.NotRun says.
+func (one *Mirror) notRun() string {
+	if one.askNotRun == nil {
+		return ""
+	}
+	return one.askNotRun()
+}
+
+// states returns those of all mirrors of the host: first those of the configuration, then the services.
+func (s *Set) states() (all []state) {
+	for _, one := range s.current().list {
+		all = append(all, one.state())
+	}
+	return append(all, s.services.states(nil)...)
+}
+
+// statesInWaves returns the states of the mirrors that have waves, with their files for some versions. Without any, they have their last
+// good states. It waits for services for a quarter of a second at most.
+func (s *Set) statesInWaves(of []progress.PathVersion) []state {
+	s.services.ask(of, false)
+	all, deleted := s.services.states(of), s.waves.deletes(of)
+	for _, one := range s.current().list {
+		if one.gate == nil {
+			continue
+		}
+		var files []fileState
+		for _, p := range of {
+			files = append(files, one.file(p.Path, p.Version, !deleted[p.Path]))
+		}
+		now := one.state()
+		now.files = files
+		if len(of) == 0 {
+			now.good = one.lastGood()
+		}
+		all = append(all, now)
+	}
+	return slices.DeleteFunc(all, func(one state) bool { return one.gate == nil })
+}

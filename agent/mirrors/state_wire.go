@@ -1,0 +1,146 @@
+package mirrors
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
+)
+
+// reportRevision is that of the reports in this file, see apiv1.ReportMirrorResponse. state_earlier.go converts the others.
+const reportRevision = 4
+
+// message returns the state as a report.
+func (s *state) message() *apiv1.ReportMirrorRequest {
+	now := time.Now()
+	rest := &apiv1.MirrorState{Last: verdictMessage(s.last, now), Template: s.template, Commands: s.commands}
+	for _, code := range slices.Sorted(maps.Keys(s.faults)) {
+		if s.faults[code] != "" {
+			rest.Faults = append(rest.Faults, &apiv1.MirrorFault{Code: code, Message: s.faults[code]})
+		}
+	}
+	for _, v := range s.unsettled {
+		rest.Unsettled = append(rest.Unsettled, verdictMessage(v, now))
+	}
+	return &apiv1.ReportMirrorRequest{
+		Revision: reportRevision, Mirror: s.status, Triggers: s.triggers, State: rest,
+		Waiting: waitingValues(s.waiting), Refused: waitingValues(s.refused), Behind: waitingValues(s.good.behind), BehindKnown: s.good.known,
+	}
+}
+
+// stateOf is the reverse of state.message.
+func stateOf(r *apiv1.ReportMirrorRequest, now time.Time) (state, error) {
+	rest := r.GetState()
+	s := state{
+		status: r.GetMirror(), triggers: r.GetTriggers(), faults: map[string]string{},
+		last: verdictOf(rest.GetLast(), now), template: rest.GetTemplate(), commands: rest.GetCommands(),
+	}
+	for _, f := range rest.GetFaults() {
+		if slices.Contains(faultCodes, f.GetCode()) {
+			s.faults[f.GetCode()] = f.GetMessage()
+		}
+	}
+	for _, v := range rest.GetUnsettled()[max(0, len(rest.GetUnsettled())-maxUnsettled):] {
+		s.unsettled = append(s.unsettled, verdictOf(v, now))
+	}
+	var waiting, refused, behind error
+	s.waiting, waiting = waitingOf(r.GetWaiting())
+	s.refused, refused = waitingOf(r.GetRefused())
+	s.good.behind, behind = waitingOf(r.GetBehind())
+	s.good.known = r.GetBehindKnown()
+	if r.GetRevision() == 0 {
+		s.completeEarlier(r)
+	}
+	return s, cmp.Or(waiting, refused, behind)
+}
+
+// message returns the answer to a question of the agent.
+func (f *fileState) message(q *apiv1.MirrorQuestion) *apiv1.MirrorAnswer {
+	a := &apiv1.MirrorAnswer{Path: q.GetPath(), Version: q.GetVersion(), LeftOut: !f.mirrored}
+	if !f.mirrored {
+		return a
+	}
+	now := time.Now()
+	a.FileVersion, a.Missing, a.Trial, a.Due = versionText(f.Version), f.Missing, f.Trial, f.Due
+	a.Fault, a.FaultVersion, a.FaultKind = f.Fault, versionText(f.FaultOf), uint32(f.Kind)
+	a.Verdict, a.Next = verdictMessage(f.Verdict, now), verdictMessage(f.Next, now)
+	return a
+}
+
+// fileStateOf is the reverse of fileState.message, for an answer that came with a state.
+func fileStateOf(a *apiv1.MirrorAnswer, with *state, now time.Time) fileState {
+	if a.GetLeftOut() {
+		return fileState{}
+	}
+	version := func(text string) record.Version {
+		v, _, _ := record.ParseVersion(text) // empty is none
+		return v
+	}
+	return fileState{mirrored: true, Progress: mirror.Progress{
+		Version: version(a.GetFileVersion()), Missing: a.GetMissing(), Trial: a.GetTrial(), Due: a.GetDue(),
+		Unchecked: with.faults[alarmUnchecked] != "",
+		Fault:     a.GetFault(), FaultOf: version(a.GetFaultVersion()), Kind: progress.FaultKind(min(a.GetFaultKind(), math.MaxUint8)),
+		Verdict: verdictOf(a.GetVerdict(), now), Next: verdictOf(a.GetNext(), now),
+	}}
+}
+
+// verdictMessage returns a verdict with its age at now, unless that is zero.
+func verdictMessage(v progress.Verdict, now time.Time) *apiv1.Verdict {
+	m := &apiv1.Verdict{
+		Result: apiv1.Verdict_Result(v.Result), Why: v.Why, Failure: uint32(v.Failure), Change: v.Change,
+		Tests: uint32(v.Tests), Template: v.Template, InTurn: v.InTurn,
+	}
+	if !now.IsZero() && !v.Since.IsZero() {
+		m.AgeMs = now.Sub(v.Since).Milliseconds()
+	}
+	return m
+}
+
+// verdictOf is the reverse of verdictMessage.
+func verdictOf(m *apiv1.Verdict, now time.Time) progress.Verdict {
+	v := progress.Verdict{
+		Why: m.GetWhy(), Failure: failureKindOf(m.GetFailure()), Change: m.GetChange(),
+		Evidence: progress.Evidence{Tests: progress.Tests(m.GetTests()), Template: m.GetTemplate(), InTurn: m.GetInTurn()},
+		Since:    now.Add(-time.Duration(min(max(m.GetAgeMs(), 0), math.MaxInt32)) * time.Millisecond),
+	}
+	if _, known := apiv1.Verdict_Result_name[int32(m.GetResult())]; known {
+		v.Result = progress.Result(m.GetResult())
+	}
+	return v
+}
+
+func waitingOf(list []*apiv1.WaitingValue) (waiting []mirror.Planned, err error) {
+	for _, w := range list {
+		v, badVersion := optionalVersion(w.GetVersion()) // of the delete, if it is empty
+		had, badHad := optionalVersion(w.GetHad())
+		if errors.Join(record.CheckPath(w.GetPath()), badVersion, badHad) != nil {
+			return nil, &api.Error{Code: api.CodeBadRequest, Message: "a value that waits has no valid path or version"}
+		}
+		waiting = append(waiting, mirror.Planned{Path: w.GetPath(), Version: v, Had: had})
+	}
+	return waiting, nil
+}
+
+// versionText returns a version as a field that is empty for none.
+func versionText(v record.Version) string {
+	if v.IsZero() {
+		return ""
+	}
+	return v.String()
+}
+
+// optionalVersion is the reverse of versionText.
+func optionalVersion(text string) (v record.Version, err error) {
+	if text != "" {
+		v, _, err = record.ParseVersion(text)
+	}
+	return v, err
+}

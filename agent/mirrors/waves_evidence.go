@@ -1,0 +1,278 @@
+package mirrors
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
+)
+
+// This file answers the question of the waves from the states of the mirrors. It does no I/O and changes nothing. A success is only
+// ever read from a verdict.
+
+// outcome is what one mirror has made of one version.
+type outcome uint8
+
+const (
+	untested  outcome = iota // it has not tried it in its waves, and will not
+	unwritten                // it has had its turn, and no command has seen the file
+	behind                   // it has not come to it yet
+	queued                   // it waits at the gate
+	trying
+	healthy
+	refused
+)
+
+// inquiry is the question of another host, with all that is needed to answer it besides the states.
+type inquiry struct {
+	change   []mirror.Planned // the newest version first
+	tests    uint32           // of the asking mirror
+	template string           // digest of its template; empty: it has none, or does not say
+	commands map[string]bool  // the paths after whose change it runs a command
+
+	stored map[string]storedState // the paths of the change, and those that the gates name
+	now    time.Time
+}
+
+// gateState is the gate of a mirror at one moment.
+type gateState struct {
+	waveSettings
+	blame
+	queued map[string]record.Version
+	last   decision
+	tried  savedChange // see gateMemory
+	hosts  int
+}
+
+// finding is what one mirror has made of one path of the change.
+type finding struct {
+	outcome outcome
+	verdict progress.Verdict // with healthy and refused
+}
+
+// evidence collects the findings of all mirrors of this host.
+type evidence struct {
+	inquiry
+	seen    map[outcome]bool
+	proves  map[string]bool // paths that a mirror tries, or has passed, with the tests of the asking one
+	refusal wave.Answer
+	refuser *state
+	harm    string // the fault of a mirror whose service may be down because of an earlier part of the change
+	wasDown bool   // the service of a mirror was down before any part of it
+	blocker wave.Blocker
+	healthy time.Time // since when all that are healthy have been
+	hosts   int
+}
+
+// summarize returns the answer of this host, and the mirror that refused the change, if one did. Gates are those of the mirrors.
+func (q inquiry) summarize(mirrors []state, gates []gateState) (wave.Answer, *state) {
+	e := evidence{inquiry: q, seen: map[outcome]bool{}, proves: map[string]bool{}}
+	for i := range mirrors {
+		e.add(&mirrors[i], &gates[i])
+	}
+	a := wave.Answer{Kind: wave.NotParticipating}
+	switch {
+	case e.refuser != nil:
+		a = e.refusal
+	case e.seen[behind]:
+		a.Kind = wave.Waits
+	case e.seen[queued]:
+		a.Kind, a.Queued, a.Obstacle = wave.Waits, true, e.blocker
+	case e.seen[trying]:
+		a.Kind = wave.Tries
+	case e.seen[healthy]:
+		a.Kind, a.For, a.Hosts = wave.Healthy, max(e.now.Sub(e.healthy), time.Millisecond), e.hosts
+	case e.harm != "":
+		a.Fault, a.Grounds = e.harm, progress.FailureUnclear
+	case e.wasDown:
+		a.Grounds = progress.FailureDownBefore
+	case e.seen[unwritten]:
+		a.Queued = true
+	}
+	a.Partial = len(e.proves) < len(e.change)
+	return a, e.refuser
+}
+
+// add adds one mirror.
+func (e *evidence) add(m *state, g *gateState) {
+	found := e.findings(m, g)
+	oldest := oldestRefusal(e.change, found)
+	if oldest >= 0 && !e.addRefusal(m, g, e.change[oldest], found[oldest].verdict) {
+		return
+	}
+	for i, f := range found {
+		e.seen[f.outcome] = true
+		if path := e.change[i].Path; !m.files[i].Unchecked && e.counts(path, f, m, g) {
+			e.proves[path] = true
+		}
+		switch f.outcome {
+		case queued:
+			e.addBlocker(g)
+		case healthy:
+			e.addPass(f.verdict, g)
+		default:
+		}
+	}
+}
+
+// findings returns one for each path of the change.
+func (q inquiry) findings(m *state, g *gateState) []finding {
+	found, newest := make([]finding, len(q.change)), g.tried.newest().Version
+	outdone := false // a part of the change came after the mirror had stopped
+	for i, p := range q.change {
+		letThrough := !p.Version.IsZero() && p.Version.Compare(newest) <= 0
+		switch {
+		case !m.files[i].mirrored:
+		case !m.runs():
+			outdone = outdone || !letThrough
+			if !outdone && g.Risked != nil { // the change may have stopped it
+				found[i].outcome = trying
+			}
+		case q.stored[p.Path].version != p.Version: // a later one may be its repair
+			found[i].outcome = behind
+		case g.queued[p.Path] == p.Version:
+			found[i].outcome = q.atGate(g)
+		default:
+			found[i] = findingOf(&m.files[i], p.Version, q.stored[p.Path].deleted, letThrough)
+		}
+	}
+	if len(q.change) >= wavesPaths {
+		addUnnamed(found, m.unsettled)
+	}
+	return found
+}
+
+// atGate returns the outcome of a version that waits at a gate. If the gate holds it back for a file that the asking mirror does not wait
+// for, it will not try it, unless it has yet to see the repair.
+func (q inquiry) atGate(g *gateState) outcome {
+	b := g.last.blocker
+	switch {
+	case !b.Refused, slices.ContainsFunc(q.change, func(p mirror.Planned) bool { return p.Path == b.Path }):
+		return queued
+	case q.stored[b.Path].version != g.queued[b.Path]:
+		return behind
+	}
+	return untested
+}
+
+// findingOf returns what a mirror that runs has made of a version that does not wait at its gate.
+func findingOf(f *fileState, v record.Version, deleted, letThrough bool) finding {
+	there := !f.Missing && (f.Version == v || deleted && f.Version.IsZero())
+	stuck := !there && f.Fault != "" && (f.FaultOf.IsZero() || f.FaultOf.Compare(v) >= 0)
+	held := f.Kind.Holds() // a later change of the same file waits
+	succeeded := f.Verdict.Result.Ended()
+	switch {
+	case there && f.Verdict.Result == progress.ResultRefused:
+		return finding{refused, f.Verdict}
+	case there && succeeded && f.Verdict.InTurn:
+		return finding{healthy, f.Verdict}
+	case there && succeeded, !letThrough && (there || stuck):
+		return finding{outcome: untested}
+	case !letThrough:
+		return finding{outcome: behind}
+	case stuck && !held && f.Next.Result == progress.ResultUnjudged:
+		return finding{outcome: unwritten}
+	case stuck && !held && f.Next.Result == progress.ResultRefused:
+		return finding{refused, progress.Verdict{Result: progress.ResultRefused, Failure: f.Next.Failure, Why: f.Fault}}
+	}
+	return finding{outcome: trying}
+}
+
+// addUnnamed covers the paths that a full question leaves out. Their versions lie between its newest and its oldest, so they came with
+// the changes in between. The oldest finding stands for these.
+func addUnnamed(found []finding, unsettled []progress.Verdict) {
+	oldest, newest := &found[len(found)-1], found[0].verdict.Change
+	if oldest.outcome != healthy {
+		return
+	}
+	between := slices.DeleteFunc(slices.Clone(unsettled), func(v progress.Verdict) bool {
+		return v.Change < oldest.verdict.Change || v.Change > newest
+	})
+	switch all := progress.Overall(between); all.Result {
+	case progress.ResultPassed:
+	case progress.ResultRefused:
+		*oldest = finding{refused, all}
+	case progress.ResultUnjudged:
+		oldest.verdict.Result = all.Result
+	default:
+		*oldest = finding{outcome: trying}
+	}
+}
+
+// oldestRefusal returns the index of the oldest version that is refused; -1 if there is none. While the mirror has yet to finish with a
+// later write, which may be the repair, it changes the refusals to trying.
+func oldestRefusal(change []mirror.Planned, found []finding) int {
+	oldest := -1
+	var unfinished record.HLC
+	for i, p := range change {
+		switch o := found[i].outcome; {
+		case o == behind, o == queued, o == trying:
+			unfinished = max(unfinished, p.Version.HLC)
+		case o == refused && oldest < 0 && unfinished > p.Version.HLC:
+			found[i] = finding{outcome: trying}
+		case o == refused:
+			oldest = i
+		}
+	}
+	return oldest
+}
+
+// addRefusal adds the refusal of a version, and reports whether it counts. It does not if the mirror fails without the change, too.
+func (e *evidence) addRefusal(m *state, g *gateState, p mirror.Planned, v progress.Verdict) (counts bool) {
+	switch {
+	case v.Failure.WasDown() && !g.Harmful.stands(versionsOf(e.change)):
+		e.wasDown = true
+		return false
+	case g.excuses(p.Version, v, e.change, e.stored[g.FailsAt].deleted):
+		return false
+	case v.Failure == progress.FailureDownBefore:
+		e.harm = v.Why
+		return false
+	case v.Failure == progress.FailureCutShort: // this is the first verdict on the part that took the service down
+		v.Failure = progress.FailureCommand
+	}
+	e.refuser, e.refusal = m, wave.Answer{Kind: wave.Refused, Fault: v.Why, Path: p.Path, Grounds: v.Failure}
+	return true
+}
+
+// counts reports whether a finding is about the tests of the asking mirror. Only then does its success count.
+func (q inquiry) counts(path string, f finding, m *state, g *gateState) bool {
+	sameTemplate := func(digest string) bool { return q.template == "" || digest == "" || digest == q.template }
+	switch {
+	case f.outcome == untested, f.outcome == unwritten, g.Tests&q.tests != q.tests:
+		return false
+	case f.outcome != healthy:
+		return sameTemplate(m.template)
+	}
+	needs := progress.Tests(q.tests) & (progress.TestCheck | progress.TestProbe)
+	if q.commands[path] {
+		needs |= progress.TestCommand
+	}
+	return f.verdict.Result == progress.ResultPassed && f.verdict.Tests.Has(needs) && sameTemplate(f.verdict.Template)
+}
+
+// addBlocker passes on what keeps the change at a gate.
+func (e *evidence) addBlocker(g *gateState) {
+	holdsMore := len(g.queued) > len(e.change) && len(e.change) < wavesPaths // a delete may have repaired that
+	if holdsMore || g.last.blocker.Host == (wave.ID{}) || e.blocker.Refused {
+		return
+	}
+	e.blocker = g.last.blocker
+	e.blocker.Silent += e.now.Sub(g.last.at)
+}
+
+// addPass notes since when a version has run without an error.
+func (e *evidence) addPass(v progress.Verdict, g *gateState) {
+	since := cmp.Or(v.Since, e.now)
+	if v.Tests.Has(progress.TestProbe) { // the probe runs during the hold, not before it
+		since = since.Add(-g.hold())
+	}
+	if since.After(e.healthy) {
+		e.healthy = since
+	}
+	e.hosts = max(e.hosts, g.hosts)
+}
