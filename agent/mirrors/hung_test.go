@@ -43,8 +43,7 @@ func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, one := range set.last().list {
-			found := alarmTexts{}
-			one.addAlarms(found, nil)
+			found := alarmsOf([]state{one.state()}, nil, time.Now())
 			if healthy := one.title == "local"; one.runs() != healthy || (found[alarmStalled][one.title] == "") != healthy {
 				t.Errorf("%s runs: %t, with the alarms %v", one.title, one.runs(), found)
 			}
@@ -82,8 +81,8 @@ func TestFilesDoNotWaitForTriggersOnAHungMount(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		one, found := set.now.list[0], alarmTexts{}
-		one.addAlarms(found, nil)
+		one := set.now.list[0]
+		found := alarmsOf([]state{one.state()}, nil, time.Now())
 		if !one.runs() || one.triggers.Empty() || !strings.Contains(found[alarmTriggerFiles]["/p"], stall.ErrHangs.Error()) {
 			t.Errorf("it runs: %t, and owes no commands: %t, with the alarms %v", one.runs(), one.triggers.Empty(), found)
 		}

@@ -57,8 +57,7 @@ func TestOnlyAMirrorWithoutProgressIsStalled(t *testing.T) {
 			for range 400 {
 				time.Sleep(time.Second)
 				synctest.Wait() // a byte may arrive at this very instant
-				found := alarmTexts{}
-				m.addAlarms(found, nil)
+				found := alarmsOf([]state{m.state()}, nil, time.Now())
 				if found[alarmStalled]["m"] == "" {
 					continue
 				}

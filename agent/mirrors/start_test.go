@@ -43,9 +43,9 @@ func TestServiceThatHangsAtItsStart(t *testing.T) {
 			after := func(d time.Duration) (found alarmTexts, most int) {
 				for range d / time.Second {
 					time.Sleep(time.Second)
-					list, _ := agent.status()
-					found, most = alarmTexts{}, max(most, len(list))
-					agent.addAlarms(found, nil, time.Now())
+					agent.endSilent(time.Now())
+					list := agent.states(nil)
+					found, most = alarmsOf(list, nil, time.Now()), max(most, len(list))
 				}
 				return found, most
 			}

@@ -33,7 +33,7 @@ func TestAnswersOfOtherHosts(t *testing.T) {
 		{"mirror web: it is paused", at(progress.StageStored), wave.NotParticipating},
 		{"mirror web: the mirror is halted", at(progress.StageStored), wave.NotParticipating},
 		{"mirror web: the directory of the mirror is gone, or was emptied or replaced", at(progress.StageStored), wave.NotParticipating},
-		{"mirror web" + notRunning + "owner: there is no user x", at(progress.StageStored), wave.NotParticipating},
+		{"mirror web: it does not run: owner: there is no user x", at(progress.StageStored), wave.NotParticipating},
 	} {
 		if got := answerOf(progress.Progress{Of: []progress.Reached{c.first, second}, Fault: c.fault}, asked); got.Kind != c.want {
 			t.Errorf("%q, %+v: kind %d, want %d", c.fault, c.first, got.Kind, c.want)
