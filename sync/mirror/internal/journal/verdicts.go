@@ -88,11 +88,6 @@ func (all *changes) move(path string, to *change) {
 	for name, seq := range from.Awaits {
 		to.await(name, seq)
 	}
-	for name, why := range from.Failed {
-		if _, again := to.Awaits[name]; !again {
-			to.fail(name, why)
-		}
-	}
 }
 
 func (c *change) await(name string, seq uint64) {
