@@ -46,7 +46,7 @@ type Record struct {
 	Tried    *Ran               `json:"attempt,omitempty"`  // see Journal.Tried
 	Verdicts []progress.Verdict `json:"verdicts,omitempty"` // the journal adds them
 	Change   *change            `json:"change,omitempty"`   // rewritten journal: one that is still needed
-	InPlace  progress.Tests     `json:"in_place,omitempty"` // rewritten journal: what the files have passed
+	Resume   *resumption        `json:"resume,omitempty"`   // rewritten journal: last line
 }
 
 // Header identifies the mirror and its directory.

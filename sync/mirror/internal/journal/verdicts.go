@@ -47,6 +47,12 @@ type change struct {
 	Verdict progress.Verdict  `json:"verdict,omitzero"` // as recorded; zero: none yet
 }
 
+// resumption ends a rewritten journal. The lines after it open changes again.
+type resumption struct {
+	ID      string         `json:"id"`
+	InPlace progress.Tests `json:"in_place,omitempty"`
+}
+
 // changes are those whose verdict is open, is no pass, or may be asked for.
 type changes struct {
 	list    []*change // the oldest first
@@ -302,7 +308,9 @@ func (l *state) applyVerdicts(n Record) {
 		n.Change.Verdict.Since = time.Now()
 		all.add(n.Change)
 	}
-	all.inPlace = cmp.Or(n.InPlace, all.inPlace)
+	if n.Resume != nil {
+		l.ID, all.inPlace = n.Resume.ID, n.Resume.InPlace
+	}
 	if l.ID == "" {
 		return
 	}
@@ -331,7 +339,7 @@ func (l *state) writeVerdicts(add func(Record)) {
 		}
 	}
 	if l.ID != "" {
-		add(Record{ID: l.ID, InPlace: l.changes.inPlace})
+		add(Record{Resume: &resumption{l.ID, l.changes.inPlace}})
 	}
 }
 
