@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -104,6 +105,42 @@ func TestDialNetworkTakesNoPartialList(t *testing.T) {
 	}
 	if paths, err := listed(t, c, "/app"); err != nil || len(paths) != 1 {
 		t.Errorf("when nothing is hidden the list has %q, %v", paths, err)
+	}
+}
+
+func TestPlainHTTPOnAHostThatReadsAPart(t *testing.T) {
+	t.Parallel()
+	u := newUnevenAgents(t)
+	u.wide.mustPut("/app/key", "1")
+	u.settle(t)
+	for _, c := range []struct {
+		method, url, ifNoneMatch string
+		status                   int
+		warning                  string
+	}{
+		{http.MethodGet, "/v1/list/app", "", http.StatusOK, ""},
+		{http.MethodGet, "/v1/list/app?complete=true", "", http.StatusForbidden, ""},
+		{http.MethodGet, "/v1/list/app/public?complete=true", "", http.StatusOK, ""},
+		{http.MethodDelete, "/v1/kv/app/key", "", http.StatusForbidden, ""},
+		{http.MethodPut, "/v1/kv/app/key", "*", http.StatusForbidden, ""},
+		{http.MethodPut, "/v1/kv/app/new", "*", http.StatusNoContent, ""},
+		{http.MethodPut, "/v1/kv/app/key", "", http.StatusNoContent, "mode_unknown"},
+	} {
+		r, err := http.NewRequestWithContext(t.Context(), c.method, "http://agent"+c.url, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c.ifNoneMatch != "" {
+			r.Header.Set("If-None-Match", c.ifNoneMatch)
+		}
+		answer, err := u.narrow.client.HTTP().Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer.Body.Close()
+		if warning := answer.Header.Get("X-Syncagent-Warning"); answer.StatusCode != c.status || warning != c.warning {
+			t.Errorf("%+v: status %d, warning %q", c, answer.StatusCode, warning)
+		}
 	}
 }
 

@@ -182,9 +182,17 @@ func (s *Server) rawPut(w http.ResponseWriter, r *http.Request, path string) err
 }
 
 func (s *Server) rawWrite(w http.ResponseWriter, r *http.Request, op crdtstore.Op) error {
-	v, err := s.values.Commit(r.Context(), []crdtstore.Op{op})
+	ops := []crdtstore.Op{op}
+	warnings := s.values.Warnings(r.Context(), ops)
+	v, err := s.values.Commit(r.Context(), ops)
 	if err != nil {
 		return err
+	}
+	if len(warnings.ModeUnknown) > 0 {
+		w.Header().Add("X-Syncagent-Warning", "mode_unknown")
+	}
+	if len(warnings.NoReader) > 0 {
+		w.Header().Add("X-Syncagent-Warning", "no_reader")
 	}
 	if !op.Delete {
 		w.Header().Set("ETag", `"`+v.String()+`"`)

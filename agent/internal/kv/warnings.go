@@ -18,8 +18,8 @@ type modeKeeper interface {
 
 // Warnings is what the author of a write must be told, although the write succeeds.
 type Warnings struct {
-	modeUnknown []string // puts that keep the mode of their path, which this agent cannot know
-	noReader    []string // puts that no host may read
+	ModeUnknown []string // puts that keep the mode of their path, which this agent cannot know
+	NoReader    []string // puts that no host may read
 }
 
 // Warnings returns those for ops. Call it before the write, which replaces the versions that they are about.
@@ -37,18 +37,18 @@ func (s *Service) Warnings(ctx context.Context, ops []crdtstore.Op) Warnings {
 		}
 		readable := p.MayReadPath(s.Self, op.Path)
 		if !readable && !hasReader(p, op.Path) {
-			w.noReader = append(w.noReader, op.Path)
+			w.NoReader = append(w.NoReader, op.Path)
 		}
 		switch keeps := op.Mode == 0 || op.Narrow; {
 		case keeps && c.MayRead(p, op.Path):
 			keepMode = append(keepMode, op.Path)
 		case keeps && !readable: // whether there is an older version is hidden from this caller
-			w.modeUnknown = append(w.modeUnknown, op.Path)
+			w.ModeUnknown = append(w.ModeUnknown, op.Path)
 		}
 	}
 	if store, ok := s.Store.(modeKeeper); ok {
 		unknown, _ := store.UnknownModes(keepMode) // the write reads the same rows, and reports the error
-		w.modeUnknown = append(w.modeUnknown, unknown...)
+		w.ModeUnknown = append(w.ModeUnknown, unknown...)
 	}
 	return w
 }
@@ -60,6 +60,6 @@ func hasReader(p *acl.Policy, path string) bool {
 // Response returns the answer to a write of some paths that got the version v.
 func (w Warnings) Response(v record.Version, paths int) *apiv1.WriteResponse {
 	return &apiv1.WriteResponse{
-		Version: v.WriteString(), Hlc: v.HLC.String(), Paths: int64(paths), ModeUnknown: w.modeUnknown, NoReader: w.noReader,
+		Version: v.WriteString(), Hlc: v.HLC.String(), Paths: int64(paths), ModeUnknown: w.ModeUnknown, NoReader: w.NoReader,
 	}
 }
