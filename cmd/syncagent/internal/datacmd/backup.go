@@ -141,6 +141,17 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 // copyBackup writes the data of a stream whose first message was received already, and returns the last message. The
 // stream may end with an error after that message: then the backup is usable, and the error names the values that it lacks.
 func copyBackup(env *cli.Env, stream *connect.ServerStreamForClient[apiv1.BackupResponse], w io.Writer, to []age.Recipient) (*apiv1.BackupResponse, int64, error) {
+	bar := env.NewProgress("backing up", "blocks")
+	defer bar.End()
+	last := stream.Msg()
+	begins := last.GetData()
+	for len(to) > 0 && len(begins) < maxMarkedEmpty && stream.Receive() { // only the last message says whether the backup is empty
+		last = stream.Msg()
+		begins = append(begins, last.GetData()...)
+		if last.GetViewDigest() != "" && last.GetEntries() == 0 {
+			to = append(to, &emptyMark{})
+		}
+	}
 	counted := &countingWriter{w: w}
 	var out io.WriteCloser = counted
 	if len(to) > 0 {
@@ -150,20 +161,20 @@ func copyBackup(env *cli.Env, stream *connect.ServerStreamForClient[apiv1.Backup
 		}
 		out = encrypted
 	}
-	bar := env.NewProgress("backing up", "blocks")
-	defer bar.End()
-	var last *apiv1.BackupResponse
-	for more := true; more; more = stream.Receive() {
+	_, err := out.Write(begins)
+	for err == nil && stream.Receive() {
 		last = stream.Msg()
-		if _, err := out.Write(last.GetData()); err != nil {
-			return nil, 0, fmt.Errorf("write backup: %w", convert.Reason(err))
-		}
+		_, err = out.Write(last.GetData())
 		bar.Set(int(last.GetBlocksDone()), int(last.GetBlocks()))
+	}
+	if err != nil {
+		return nil, 0, fmt.Errorf("write backup: %w", convert.Reason(err))
 	}
 	if last.GetViewDigest() == "" {
 		return nil, 0, cmp.Or(stream.Err(), errors.New("the backup is incomplete: the agent ended the stream early"))
 	}
-	return last, counted.n, out.Close()
+	err = out.Close() // before the bytes are counted: it writes the last ones
+	return last, counted.n, err
 }
 
 // countingWriter counts bytes. Close does nothing: the file is closed where it was opened.

@@ -76,7 +76,10 @@ func mayHoldValues(name string) bool {
 // otherwise that the next empty one may replace it. age ignores such a line; the size of the file tells as much.
 type emptyMark struct{ found bool }
 
-const emptyStanza = "syncagent-empty"
+const (
+	emptyStanza    = "syncagent-empty"
+	maxMarkedEmpty = 16 << 20 // bytes of a backup that are kept in memory until its header is written; a larger one gets no mark
+)
 
 // Wrap implements age.Recipient. It does not use the key.
 func (*emptyMark) Wrap([]byte) ([]*age.Stanza, error) { return []*age.Stanza{{Type: emptyStanza}}, nil }
