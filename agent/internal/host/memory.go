@@ -59,8 +59,11 @@ const (
 )
 
 // TidyMemory gives memory back to the host when a busy time is over. By itself the runtime keeps what an import needed for
-// minutes, as nothing is allocated that would make it collect.
+// minutes, as nothing is allocated that would make it collect. With GOGC=off it forces no collection.
 func TidyMemory(ctx context.Context) error {
+	if os.Getenv("GOGC") == "off" {
+		return nil
+	}
 	var t tidy
 	for pause.For(ctx, tidyInterval) {
 		if t.due(allocated()) {
