@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -74,12 +75,13 @@ func (h *host) pin(ids []string) {
 // loseAll destroys all running hosts after a backup, and restores that on a new one.
 func (l *life) loseAll() bool {
 	backup, key := l.newFile(""), pick(l, l.admins)
-	l.t.Log(pick(l, l.where(func(h *host) bool { return h.live() && h.group == core })).run("backup", backup))
+	partial := fmt.Sprint("--partial=", l.lossAccepted) // a value that no host has would fail the backup and its check
+	l.t.Log(pick(l, l.where(func(h *host) bool { return h.live() && h.group == core })).run("backup", backup, partial))
 	for _, h := range l.where((*host).running) {
 		l.kill(h)
 	}
 	h := l.newHost(core)
-	head := decode[struct{ Token string }](l.t, h.run("restore-backup", "--dry-run", backup, "--admin-key", key, "-o", "json"))[0]
+	head := decode[struct{ Token string }](l.t, h.run("restore-backup", "--dry-run", backup, partial, "--admin-key", key, "-o", "json"))[0]
 	h.run("join", head.Token, "--name", h.name, "--listen", wire.TCPAddress(h.place))
 	r := h.run("restore-backup", backup, "--admin-key", key)
 	l.t.Log(r)
