@@ -8119,7 +8119,9 @@ type WaveQuestion struct {
 	Stopped bool `protobuf:"varint,6,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	Works   bool `protobuf:"varint,7,opt,name=works,proto3" json:"works,omitempty"`
 	// Digest of the asking mirror's template. The success of another template does not count.
-	Template      string `protobuf:"bytes,8,opt,name=template,proto3" json:"template,omitempty"`
+	Template string `protobuf:"bytes,8,opt,name=template,proto3" json:"template,omitempty"`
+	// The asking mirror holds a stopped change, and has set these values aside to try them without it.
+	Aside         bool `protobuf:"varint,40,opt,name=aside,proto3" json:"aside,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8208,6 +8210,13 @@ func (x *WaveQuestion) GetTemplate() string {
 		return x.Template
 	}
 	return ""
+}
+
+func (x *WaveQuestion) GetAside() bool {
+	if x != nil {
+		return x.Aside
+	}
+	return false
 }
 
 // WaveAnswer is wave.Answer, whose comments say what the fields mean.
@@ -8688,7 +8697,9 @@ type MirrorState struct {
 	// Digest of its template.
 	Template string `protobuf:"bytes,7,opt,name=template,proto3" json:"template,omitempty"`
 	// The prefixes after whose change it runs on_change or a trigger.
-	Commands      []string `protobuf:"bytes,8,rep,name=commands,proto3" json:"commands,omitempty"`
+	Commands []string `protobuf:"bytes,8,rep,name=commands,proto3" json:"commands,omitempty"`
+	// Values with a TTL that wait for their turn on top of the last good state, while the change in waiting or refused is stopped.
+	WaitingAside  []*WaitingValue `protobuf:"bytes,40,rep,name=waiting_aside,json=waitingAside,proto3" json:"waiting_aside,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8775,6 +8786,13 @@ func (x *MirrorState) GetTemplate() string {
 func (x *MirrorState) GetCommands() []string {
 	if x != nil {
 		return x.Commands
+	}
+	return nil
+}
+
+func (x *MirrorState) GetWaitingAside() []*WaitingValue {
+	if x != nil {
+		return x.WaitingAside
 	}
 	return nil
 }
@@ -9055,8 +9073,10 @@ type MirrorTurn struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Take  bool                   `protobuf:"varint,1,opt,name=take,proto3" json:"take,omitempty"`
 	// Nothing changes by waiting alone.
-	Held          bool   `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`
-	Why           string `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
+	Held bool   `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`
+	Why  string `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
+	// With held: a path of the write that was refused. Empty: not known.
+	Culprit       string `protobuf:"bytes,40,opt,name=culprit,proto3" json:"culprit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9112,6 +9132,13 @@ func (x *MirrorTurn) GetWhy() string {
 	return ""
 }
 
+func (x *MirrorTurn) GetCulprit() string {
+	if x != nil {
+		return x.Culprit
+	}
+	return ""
+}
+
 type ReportMirrorResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Questions []*MirrorQuestion      `protobuf:"bytes,1,rep,name=questions,proto3" json:"questions,omitempty"`
@@ -9127,7 +9154,9 @@ type ReportMirrorResponse struct {
 	Behind      []*WaitingValue `protobuf:"bytes,6,rep,name=behind,proto3" json:"behind,omitempty"`
 	BehindKnown bool            `protobuf:"varint,7,opt,name=behind_known,json=behindKnown,proto3" json:"behind_known,omitempty"`
 	// To prepare with missing: those that have expired and stay. The template asks again.
-	Kept          []*ListedValue `protobuf:"bytes,30,rep,name=kept,proto3" json:"kept,omitempty"`
+	Kept []*ListedValue `protobuf:"bytes,30,rep,name=kept,proto3" json:"kept,omitempty"`
+	// As turn, for the values in waiting_aside.
+	TurnAside     *MirrorTurn `protobuf:"bytes,40,opt,name=turn_aside,json=turnAside,proto3" json:"turn_aside,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9214,6 +9243,13 @@ func (x *ReportMirrorResponse) GetBehindKnown() bool {
 func (x *ReportMirrorResponse) GetKept() []*ListedValue {
 	if x != nil {
 		return x.Kept
+	}
+	return nil
+}
+
+func (x *ReportMirrorResponse) GetTurnAside() *MirrorTurn {
+	if x != nil {
+		return x.TurnAside
 	}
 	return nil
 }
@@ -9469,7 +9505,9 @@ type MirrorAnswer struct {
 	Verdict *Verdict `protobuf:"bytes,11,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	Next    *Verdict `protobuf:"bytes,12,opt,name=next,proto3" json:"next,omitempty"`
 	// Revision 4: what kind of fault it is, as progress.FaultKind.
-	FaultKind     uint32 `protobuf:"varint,13,opt,name=fault_kind,json=faultKind,proto3" json:"fault_kind,omitempty"`
+	FaultKind uint32 `protobuf:"varint,13,opt,name=fault_kind,json=faultKind,proto3" json:"fault_kind,omitempty"`
+	// The value is not live, and is tried without the stopped change.
+	Aside         bool `protobuf:"varint,40,opt,name=aside,proto3" json:"aside,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9593,6 +9631,13 @@ func (x *MirrorAnswer) GetFaultKind() uint32 {
 		return x.FaultKind
 	}
 	return 0
+}
+
+func (x *MirrorAnswer) GetAside() bool {
+	if x != nil {
+		return x.Aside
+	}
+	return false
 }
 
 type WaitingRequest struct {
@@ -10571,7 +10616,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fadmins_fixed\x18\x15 \x01(\bR\vadminsFixed\x12#\n" +
 	"\rasker_stopped\x18\x16 \x01(\bR\faskerStopped\x12\x1f\n" +
 	"\vpolicy_hash\x18\x1e \x01(\tR\n" +
-	"policyHash\"\xe8\x01\n" +
+	"policyHash\"\xfe\x01\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -10580,7 +10625,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x03why\x18\x05 \x03(\tR\x03why\x12\x18\n" +
 	"\astopped\x18\x06 \x01(\bR\astopped\x12\x14\n" +
 	"\x05works\x18\a \x01(\bR\x05works\x12\x1a\n" +
-	"\btemplate\x18\b \x01(\tR\btemplate\"\xd5\x03\n" +
+	"\btemplate\x18\b \x01(\tR\btemplate\x12\x14\n" +
+	"\x05aside\x18( \x01(\bR\x05aside\"\xd5\x03\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -10638,7 +10684,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"try_result\x18\x18 \x01(\rR\ttryResult\x12\x1a\n" +
 	"\brevision\x18\x19 \x01(\rR\brevision\x12/\n" +
-	"\x05state\x18\x1a \x01(\v2\x19.syncagent.v1.MirrorStateR\x05state\"\x9e\x02\n" +
+	"\x05state\x18\x1a \x01(\v2\x19.syncagent.v1.MirrorStateR\x05state\"\xdf\x02\n" +
 	"\vMirrorState\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x12\n" +
@@ -10647,7 +10693,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04last\x18\x05 \x01(\v2\x15.syncagent.v1.VerdictR\x04last\x123\n" +
 	"\tunsettled\x18\x06 \x03(\v2\x15.syncagent.v1.VerdictR\tunsettled\x12\x1a\n" +
 	"\btemplate\x18\a \x01(\tR\btemplate\x12\x1a\n" +
-	"\bcommands\x18\b \x03(\tR\bcommands\";\n" +
+	"\bcommands\x18\b \x03(\tR\bcommands\x12?\n" +
+	"\rwaiting_aside\x18( \x03(\v2\x1a.syncagent.v1.WaitingValueR\fwaitingAside\";\n" +
 	"\vMirrorFault\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"\\\n" +
@@ -10667,12 +10714,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x03had\x18\x03 \x01(\tR\x03had\x12\x18\n" +
 	"\acommand\x18\x04 \x01(\bR\acommand\x12\x18\n" +
 	"\acontent\x18\n" +
-	" \x01(\fR\acontent\"F\n" +
+	" \x01(\fR\acontent\"`\n" +
 	"\n" +
 	"MirrorTurn\x12\x12\n" +
 	"\x04take\x18\x01 \x01(\bR\x04take\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\bR\x04held\x12\x10\n" +
-	"\x03why\x18\x03 \x01(\tR\x03why\"\xfa\x02\n" +
+	"\x03why\x18\x03 \x01(\tR\x03why\x12\x18\n" +
+	"\aculprit\x18( \x01(\tR\aculprit\"\xb3\x03\n" +
 	"\x14ReportMirrorResponse\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.syncagent.v1.MirrorQuestionR\tquestions\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.syncagent.v1.MirrorCommandR\acommand\x12,\n" +
@@ -10682,7 +10730,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"catchingUp\x122\n" +
 	"\x06behind\x18\x06 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12!\n" +
 	"\fbehind_known\x18\a \x01(\bR\vbehindKnown\x12-\n" +
-	"\x04kept\x18\x1e \x03(\v2\x19.syncagent.v1.ListedValueR\x04kept\"\x97\x01\n" +
+	"\x04kept\x18\x1e \x03(\v2\x19.syncagent.v1.ListedValueR\x04kept\x127\n" +
+	"\n" +
+	"turn_aside\x18( \x01(\v2\x18.syncagent.v1.MirrorTurnR\tturnAside\"\x97\x01\n" +
 	"\rMirrorCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tlist_held\x18\x02 \x01(\bR\blistHeld\x12\x18\n" +
@@ -10701,7 +10751,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
 	"\aawaited\x18\x03 \x01(\bR\aawaited\x12\x18\n" +
-	"\adeleted\x18\x04 \x01(\bR\adeleted\"\x97\x03\n" +
+	"\adeleted\x18\x04 \x01(\bR\adeleted\"\xad\x03\n" +
 	"\fMirrorAnswer\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x19\n" +
@@ -10717,7 +10767,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\averdict\x18\v \x01(\v2\x15.syncagent.v1.VerdictR\averdict\x12)\n" +
 	"\x04next\x18\f \x01(\v2\x15.syncagent.v1.VerdictR\x04next\x12\x1d\n" +
 	"\n" +
-	"fault_kind\x18\r \x01(\rR\tfaultKind\"\x10\n" +
+	"fault_kind\x18\r \x01(\rR\tfaultKind\x12\x14\n" +
+	"\x05aside\x18( \x01(\bR\x05aside\"\x10\n" +
 	"\x0eWaitingRequest\"B\n" +
 	"\x0fWaitingResponse\x12/\n" +
 	"\x05hosts\x18\x01 \x03(\v2\x19.syncagent.v1.WaitingHostR\x05hosts\"\x80\x01\n" +
@@ -11077,109 +11128,111 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	119, // 93: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
 	56,  // 94: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
 	56,  // 95: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	121, // 96: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	127, // 97: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	125, // 98: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	123, // 99: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	122, // 100: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	121, // 101: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	64,  // 102: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	65,  // 103: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	102, // 104: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	56,  // 105: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	56,  // 106: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	131, // 107: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	135, // 108: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	12,  // 109: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	135, // 110: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	135, // 111: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	137, // 112: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	11,  // 113: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	13,  // 114: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	35,  // 115: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	37,  // 116: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	40,  // 117: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	14,  // 118: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	16,  // 119: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	42,  // 120: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	21,  // 121: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	25,  // 122: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	30,  // 123: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	31,  // 124: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	33,  // 125: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	106, // 126: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	108, // 127: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	28,  // 128: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	23,  // 129: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	45,  // 130: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	58,  // 131: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	60,  // 132: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	62,  // 133: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	68,  // 134: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	72,  // 135: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	66,  // 136: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	103, // 137: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	74,  // 138: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	76,  // 139: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	78,  // 140: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	64,  // 141: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	117, // 142: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	18,  // 143: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	48,  // 144: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	50,  // 145: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	110, // 146: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	129, // 147: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	70,  // 148: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	80,  // 149: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	86,  // 150: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	88,  // 151: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	91,  // 152: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	99,  // 153: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	17,  // 154: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	36,  // 155: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	39,  // 156: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	41,  // 157: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	17,  // 158: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	17,  // 159: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	43,  // 160: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	22,  // 161: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	26,  // 162: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	17,  // 163: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	32,  // 164: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	17,  // 165: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	17,  // 166: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	109, // 167: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	29,  // 168: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	24,  // 169: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	46,  // 170: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	59,  // 171: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	61,  // 172: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	63,  // 173: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	69,  // 174: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	73,  // 175: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	67,  // 176: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	104, // 177: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	75,  // 178: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	77,  // 179: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	79,  // 180: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	65,  // 181: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	124, // 182: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	19,  // 183: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	49,  // 184: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	51,  // 185: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	111, // 186: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	130, // 187: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	71,  // 188: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	81,  // 189: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	87,  // 190: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	89,  // 191: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	92,  // 192: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	100, // 193: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	154, // [154:194] is the sub-list for method output_type
-	114, // [114:154] is the sub-list for method input_type
-	113, // [113:114] is the sub-list for extension type_name
-	112, // [112:113] is the sub-list for extension extendee
-	0,   // [0:112] is the sub-list for field type_name
+	122, // 96: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	121, // 97: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	127, // 98: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	125, // 99: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	123, // 100: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	122, // 101: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	121, // 102: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	123, // 103: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	64,  // 104: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	65,  // 105: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	102, // 106: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	56,  // 107: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	56,  // 108: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	131, // 109: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	135, // 110: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	12,  // 111: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	135, // 112: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	135, // 113: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	137, // 114: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	11,  // 115: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	13,  // 116: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	35,  // 117: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	37,  // 118: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	40,  // 119: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	14,  // 120: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	16,  // 121: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	42,  // 122: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	21,  // 123: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	25,  // 124: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	30,  // 125: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	31,  // 126: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	33,  // 127: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	106, // 128: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	108, // 129: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	28,  // 130: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	23,  // 131: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	45,  // 132: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	58,  // 133: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	60,  // 134: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	62,  // 135: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	68,  // 136: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	72,  // 137: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	66,  // 138: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	103, // 139: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	74,  // 140: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	76,  // 141: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	78,  // 142: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	64,  // 143: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	117, // 144: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	18,  // 145: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	48,  // 146: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	50,  // 147: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	110, // 148: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	129, // 149: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	70,  // 150: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	80,  // 151: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	86,  // 152: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	88,  // 153: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	91,  // 154: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	99,  // 155: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	17,  // 156: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	36,  // 157: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	39,  // 158: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	41,  // 159: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	17,  // 160: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	17,  // 161: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	43,  // 162: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	22,  // 163: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	26,  // 164: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	17,  // 165: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	32,  // 166: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	17,  // 167: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	17,  // 168: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	109, // 169: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	29,  // 170: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	24,  // 171: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	46,  // 172: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	59,  // 173: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	61,  // 174: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	63,  // 175: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	69,  // 176: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	73,  // 177: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	67,  // 178: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	104, // 179: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	75,  // 180: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	77,  // 181: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	79,  // 182: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	65,  // 183: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	124, // 184: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	19,  // 185: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	49,  // 186: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	51,  // 187: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	111, // 188: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	130, // 189: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	71,  // 190: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	81,  // 191: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	87,  // 192: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	89,  // 193: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	92,  // 194: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	100, // 195: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	156, // [156:196] is the sub-list for method output_type
+	116, // [116:156] is the sub-list for method input_type
+	115, // [115:116] is the sub-list for extension type_name
+	114, // [114:115] is the sub-list for extension extendee
+	0,   // [0:114] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
