@@ -45,11 +45,16 @@ var ErrIncomplete = crdtstore.ErrIncomplete
 // ErrWouldDrop means that Restore has changed nothing, because of DropNothing.
 var ErrWouldDrop = crdtstore.ErrWouldDrop
 
+// ErrNotCovered means that List has listed nothing, because of WholePrefix.
+var ErrNotCovered = errors.New("the host that made the backup could read only a part of the prefix")
+
 // Backup is a backup that is being read. It can be read once: by Check or by Restore.
 type Backup struct {
 	Head   crdtstore.BackupHead
 	reader *crdtstore.BackupReader
 	zstd   *zstd.Decoder
+
+	wholePrefix bool // see WholePrefix
 }
 
 // Open reads the beginning of what the API's Backup gave.
@@ -74,6 +79,10 @@ func (b *Backup) OnProgress(fn func(blocks int64)) { b.reader.Progress = fn }
 
 // DropNothing makes Restore fail with ErrWouldDrop rather than leave out a value that the backup holds. Omitted then lists these.
 func (b *Backup) DropNothing() { b.reader.DropNothing = true }
+
+// WholePrefix is for backups of earlier releases, which have no Head.Coverage. It makes List fail with ErrNotCovered if their blocks
+// show that the agent could not read some paths below the prefix.
+func (b *Backup) WholePrefix() { b.wholePrefix = true }
 
 // Lacks reports whether values at or below a prefix may not have arrived at the agent that made the backup.
 func (b *Backup) Lacks(prefix string) bool {
@@ -193,6 +202,15 @@ func (b *Backup) List(ctx context.Context, c config.Config, prefix string, fn fu
 		return err
 	}
 	defer n.Close()
+	if b.wholePrefix && b.Head.Coverage == nil {
+		gaps, err := n.Gaps(ctx, crdtstore.GapQuery{Prefixes: []string{prefix}})
+		if err != nil {
+			return err
+		}
+		if gaps.NotReadable > 0 {
+			return ErrNotCovered
+		}
+	}
 	err = n.List(prefix, true, func(i crdtstore.Item) error {
 		if record.Reserved(i.Path) {
 			return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/backup"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -23,7 +24,15 @@ func listBackup(env *cli.Env, o exportOptions, omitted *[]backup.Omission) liste
 			return err
 		}
 		defer b.Close()
-		if err := b.List(ctx, cfg, prefix, fn); err != nil && !errors.Is(err, backup.ErrIncomplete) {
+		if !o.partial {
+			b.WholePrefix()
+		}
+		err = b.List(ctx, cfg, prefix, fn)
+		if errors.Is(err, backup.ErrNotCovered) {
+			return api.Errorf("partly", "the backup does not cover %s: %s, which made it, could read only a part", prefix, b.Head.Name).
+				WithHint("use a backup from a host that may read everything; --partial exports what this one has")
+		}
+		if err != nil && !errors.Is(err, backup.ErrIncomplete) {
 			return err
 		}
 		*omitted = b.Omitted()
