@@ -101,8 +101,8 @@ func (s *Store) awaitArrival(ctx context.Context, late awaited) {
 	}
 }
 
-// coverage reads all slots, and returns what a backup for reader does not cover. If only is not nil, a path is lacking only if it
-// shows neither the version that it has there, nor a newer one.
+// coverage reads all slots, and returns what a backup for reader does not cover. If only is not nil, just its paths can be lacking: those
+// that show neither the version in it nor a newer one.
 func (n *Snapshot) coverage(reader record.PublicKey, only awaited) (*Coverage, awaited, error) {
 	scan := newCoverageScan(n, reader, only)
 	err := n.view.Scan([]byte{'u'}, nil, false, func(k, _ []byte) (bool, error) {
@@ -185,7 +185,7 @@ func (c *coverageScan) add(_ []byte, s *view.Slot) (more bool, err error) {
 	switch {
 	case !reads:
 		c.withheld(s)
-	case c.rules.Holds(s) && !c.unready[s.Version.Write]:
+	case c.rules.Holds(s) && !c.unready[s.Version.Write]: // it is shown
 	case c.only == nil:
 		c.lacking(s)
 	default:
@@ -202,7 +202,8 @@ func (c *coverageScan) add(_ []byte, s *view.Slot) (more bool, err error) {
 }
 
 func (c *coverageScan) withheld(s *view.Slot) {
-	if knownGone := s.Known && !s.Visible(c.rules.Now); knownGone || !c.out.Narrow {
+	knownGone := s.Known && !s.Visible(c.rules.Now)
+	if knownGone || !c.out.Narrow {
 		return
 	}
 	c.out.Withheld["/"]++
