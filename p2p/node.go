@@ -68,6 +68,8 @@ type Options struct {
 	// Progress returns how far this agent is with versions of paths, at least up to the stage want, and nothing about paths that
 	// asker may not read; nil answers no question. It is called often and must not wait.
 	Progress func(asker record.PublicKey, of []progress.PathVersion, want progress.Stage) progress.Progress
+	// Holds answers Node.Holds, with one element for each version; nil ignores the question. It may wait for the disk.
+	Holds func(asker record.PublicKey, q progress.HoldsQuestion) progress.HoldsAnswer
 	// Listing calls fn for every entry that this agent shows and reader may read, and returns the number of the others; nil lists
 	// nothing. An error of fn ends it.
 	Listing func(reader record.PublicKey, fn func(progress.PathVersion) error) (withheld int64, err error)

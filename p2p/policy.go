@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,9 @@ type policyExchange struct {
 	exchanging limits.Semaphore // held during an exchange with a member that has other texts
 	changes    atomic.Int64     // calls of Node.PolicyChanged
 	textsNow   atomic.Pointer[textsDigest]
+	// removedBy has the members that have shown the policy which removes this host, with its serial. They answer no question any more,
+	// so this is their only confirmation of a policy that was made here.
+	removedBy sync.Map
 }
 
 func newPolicyExchange(n *Node) *policyExchange {
@@ -206,7 +210,9 @@ func (px *policyExchange) readPolicies(ctx context.Context, s *session, f *codec
 		}
 		switch kind {
 		case codec.FrameHave:
-			return codec.ParseHaves(payload)
+			theirs, err := codec.ParseHaves(payload)
+			px.noteRemoval(s, theirs)
+			return theirs, err
 		case codec.FramePolicy:
 			if delay > 0 {
 				continue
@@ -224,6 +230,17 @@ func (px *policyExchange) readPolicies(ctx context.Context, s *session, f *codec
 		}
 	}
 	return nil, codec.Invalidf("too many policies")
+}
+
+// noteRemoval notes that a member has the policy in force, if this host is no member by it. Theirs are the texts that the member has.
+func (px *policyExchange) noteRemoval(s *session, theirs [][32]byte) {
+	rights := px.n.replica.Rights()
+	if rights.Member(px.n.self) || !rights.Member(s.key) {
+		return
+	}
+	if ours := px.n.replica.Policies(); len(ours) > 0 && slices.Contains(theirs, sha256.Sum256(ours[0])) {
+		px.removedBy.Store(s.key, rights.Serial())
+	}
 }
 
 func (px *policyExchange) sendPolicies(f *codec.Conn, theirs [][32]byte) error {

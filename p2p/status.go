@@ -83,6 +83,9 @@ func (n *Node) Peers() []PeerStatus {
 	for i := range out {
 		r, _ := n.book.Get(out[i].Peer.PeerID())
 		out[i].FollowsHandovers = r.FollowsHandovers
+		if serial, _ := n.policies.removedBy.Load(out[i].Peer); serial == rights.Serial() {
+			out[i].Serial = rights.Serial()
+		}
 	}
 	slices.SortFunc(out, func(a, b PeerStatus) int {
 		return cmp.Or(cmp.Compare(a.Alias, b.Alias), record.CompareKeys(a.Peer, b.Peer))

@@ -116,7 +116,7 @@ func TestWireLimits(t *testing.T) {
 	if _, err := Decompress(Compress(make([]byte, MaxPolicyText+1))); err == nil {
 		t.Error("a payload that grows over the limit is taken")
 	}
-	if _, err := ParseWants(make([]byte, (maxWants+1)*(16+record.VersionSize+32))); err == nil {
+	if _, err := ParseWants(make([]byte, (MaxWants+1)*(16+record.VersionSize+32))); err == nil {
 		t.Error("too many wants are taken")
 	}
 	if _, err := ParseAnswers([]byte{byte(record.Here), 0}); err == nil {

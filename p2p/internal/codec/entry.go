@@ -5,7 +5,8 @@ import (
 	"syncagent/crdtstore/record/wire"
 )
 
-const maxWants = 256
+// MaxWants is how many entries one request may ask for.
+const MaxWants = 256
 
 // EncodeWants returns a request for entries.
 func EncodeWants(ws []record.Want) []byte {
@@ -23,7 +24,7 @@ func ParseWants(b []byte) ([]record.Want, error) {
 	if len(b) == 0 {
 		return nil, Invalidf("no wants")
 	}
-	return readAll(newReader(b), maxWants, func(r *wire.Reader) (w record.Want) {
+	return readAll(newReader(b), MaxWants, func(r *wire.Reader) (w record.Want) {
 		copy(w.PathKey[:], r.Bytes(16))
 		w.Version, w.Entry = versionFrom(r), r.Array()
 		return w
@@ -37,7 +38,7 @@ func AppendAnswer(b []byte, a record.Answer) []byte {
 
 // ParseAnswers parses answers to the end of b. They share memory with it.
 func ParseAnswers(b []byte) ([]record.Answer, error) {
-	return readAll(newReader(b), maxWants, func(r *wire.Reader) record.Answer {
+	return readAll(newReader(b), MaxWants, func(r *wire.Reader) record.Answer {
 		a := record.Answer{Status: record.AnswerStatus(r.U8()), Entry: r.Blob(maxEntryInWire)}
 		if r.Err == nil && (a.Status > record.Denied || (len(a.Entry) > 0) != (a.Status == record.Here || a.Status == record.HereStub)) {
 			r.Fail("answer with status %d and %d bytes", a.Status, len(a.Entry))

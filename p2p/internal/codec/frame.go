@@ -44,6 +44,7 @@ const (
 	FrameListed   byte = 29
 	FrameReport   byte = 50
 	FrameEcho     byte = 54
+	FrameHolds    byte = 55
 
 	FrameNear    byte = 51 // relay streams
 	FrameRelay   byte = 52
