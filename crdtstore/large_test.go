@@ -294,6 +294,7 @@ func TestG7_LargeValueStaysWhereItMayBeRead(t *testing.T) {
 		}
 	}
 	b.apply(n.policy(names, "a / rw", "b /open read", "c /open rw", "* peer"))
+	b.handOver(a)
 	b.chunksMaintained()
 	if b.disk.has(needle) || b.get("/secret/x") != "-" {
 		t.Error("b still has what it may no longer read")

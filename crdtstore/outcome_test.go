@@ -51,6 +51,7 @@ func TestOutcome(t *testing.T) {
 	apply("a / write")
 	withdrawn := map[string]Outcome{"/x/kept": OutcomeWithdrawn, "/x/replaced": OutcomeWithdrawn, "/x/deleted": OutcomeWithdrawn, "/x/never": OutcomeWithdrawn}
 	want("withdrawn", true, withdrawn)
+	b.handOver(a)
 	apply("a / write", "b / read")
 	if got := b.get("/x/kept"); got != "-" {
 		t.Fatalf("b kept %q without a right to it", got)

@@ -9,12 +9,11 @@ import (
 
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
 )
 
-// OwnWrites calls fn for the writes that this host made or relayed, the last first, until fn returns false. It gives the path and the
-// version of each value that counts and is still held here; a write without such values is left out.
+// OwnWrites calls fn for the writes that this host made or relayed, the last first, until fn returns false. It gives the path, version
+// and entry ID of each value that counts and is still held here; a write without such values is left out.
 func (s *Store) OwnWrites(ctx context.Context, fn func(values []Item) (more bool)) error {
 	n, err := s.Snapshot()
 	if err != nil {
@@ -63,7 +62,7 @@ func (n *Snapshot) heldValues(w *record.Write) (values []Item, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if sl == nil || !sl.Holds() || sl.State == view.Lost || !policy.Allowed(sl.Author, sl.Tags, v) {
+		if sl == nil || !sl.Intact() || !policy.Allowed(sl.Author, sl.Tags, v) {
 			continue
 		}
 		switch err := sl.Load(n.read); {
@@ -71,7 +70,7 @@ func (n *Snapshot) heldValues(w *record.Write) (values []Item, err error) {
 		case err != nil:
 			return nil, err
 		default:
-			values = append(values, Item{Path: sl.Path, Version: v})
+			values = append(values, Item{Path: sl.Path, Version: v, Entry: sl.Entry})
 		}
 	}
 	return values, nil

@@ -100,6 +100,7 @@ func TestG7_BlindAgentHoldsNoByte(t *testing.T) {
 		t.Fatalf("after the grant b shows %q", got)
 	}
 	b.apply(n.policy(hosts, "group @hosts a b c", "@hosts peer", "a / rw", "b /public rw"))
+	b.handOver(a)
 	if got := b.tree(); got != "/public/x=open " || b.disk.has([]byte("secret-value")) {
 		t.Fatalf("after the right was withdrawn b shows %q", got)
 	}

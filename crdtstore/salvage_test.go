@@ -407,6 +407,7 @@ func TestG7_WithdrawnRightLeavesNoByteAfterARestart(t *testing.T) {
 	}
 	narrow := n.policy(hosts, "group @hosts a b c", "@hosts peer", "a / rw", "b /public rw")
 	b.apply(narrow)
+	b.handOver(a)
 	b.stop()
 	b = n.startOn("b", nil, dir)
 	if inFiles(t, dir, secret) || inFiles(t, dir, name) {

@@ -161,6 +161,7 @@ func TestG7_WithdrawnRightLeavesNoByteInASegment(t *testing.T) {
 		t.Fatal("b should have a segment with it")
 	}
 	b.apply(n.policy(hosts, "group @hosts a b c", "@hosts peer", "a / rw", "b /public rw"))
+	b.handOver(a)
 	eventually(t, "the end of the change", func() bool { return !b.Stats().Judging })
 	eventually(t, "files without what b may not read", func() bool { return !inFiles(t, files, "hidden hidden") })
 	if got := strings.Count(b.tree(), "open open"); got < 20 || b.get("/secret/1") != "-" {
@@ -209,7 +210,7 @@ func TestG7_CompactionLeavesNoByteOfWhatIsWithdrawn(t *testing.T) {
 		t.Fatal("both writes should lie in one segment")
 	}
 
-	setPolicy(n.policy(hosts, "group @hosts a b c", "@hosts peer", "a / rw", "b /many rw"))
+	setPolicy(n.policy(hosts, "group @hosts a b c", "@hosts peer", "a / write", "b /many rw")) // no reader is left
 	do(apply.NewTask(func(t *apply.Turn) error {
 		_, err := t.DropBlock(both.Parcels[0].Block, func(record.ID) bool { return false }, 0)
 		return err

@@ -10,14 +10,17 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// StrandedValue is a live value that may be on no member under another policy. A host drops a value as soon as it may not read it,
-// unless it wrote it, and a host that has left hands nothing over.
+// StrandedValue is a live value that may be on no member under another policy. A host that may no longer read a value keeps it for
+// a week at most, unless it wrote it, and a host that has left hands nothing over.
 type StrandedValue struct {
 	Path string // empty: this agent may not read it, or holds nothing of it
 	// Holders are the members that would keep it: its author, and those that may read it under both policies. It is safe if one of them
 	// has it. If there are none, or nobody could read it any more, this is empty and the value is lost.
 	// Values with the same rules and author share this slice.
 	Holders []record.PublicKey
+	// Going are the members that may have it now and would not keep it. They share their slice in the same way.
+	Going []record.PublicKey
+	Want  record.Want // the version, to ask members about
 }
 
 // Stranded calls fn for every live value whose last reader would go if next were in force, and for those that this agent does not keep
@@ -33,39 +36,30 @@ func (n *Snapshot) Stranded(ctx context.Context, next *acl.Policy, fn func(Stran
 			return failed
 		}
 		r := readers.at(s.Tags)
-		heldHere := s.Holds() && next.Member(n.s.self) && (s.Own || next.MayRead(n.s.self, s.Tags))
+		heldHere := s.Intact() && next.Member(n.s.self) && (s.Own || next.MayRead(n.s.self, s.Tags))
 		authorStays := next.Member(s.Author)
-		unread := r.lose && len(r.stay) == 0 && !r.come
-		holderGoes := r.lose || n.policy.Member(s.Author) && !authorStays
+		authorGoes := n.policy.Member(s.Author) && !authorStays
+		readerGoes := len(r.lose.hosts) > 0
+		unread := readerGoes && len(r.stay.hosts) == 0 && !r.come
+		holderGoes := readerGoes || authorGoes
 		if stranded := unread || holderGoes && !heldHere; !stranded || !n.mayBeValue(s) {
 			return failed
 		}
-		holders := r.stay
+		value := StrandedValue{Path: n.nameOf(slots, rules), Holders: r.stay.hosts, Going: r.lose.hosts, Want: wantOf(s)}
 		if authorStays && !unread {
-			holders = r.stayWith(s.Author)
+			value.Holders = r.stay.and(s.Author)
 		}
-		return fn(StrandedValue{Path: n.nameOf(slots, rules), Holders: holders})
+		if authorGoes {
+			value.Going = r.lose.and(s.Author)
+		}
+		return fn(value)
 	})
 }
 
 // readerChange says how the members that may read a path differ between two policies.
 type readerChange struct {
-	stay []record.PublicKey
-	lose bool // a reader would be none any more
-	come bool // there would be a new one
-
-	byAuthor map[record.PublicKey][]record.PublicKey // the results of stayWith
-}
-
-// stayWith returns the readers that stay, and an author. That it is a member does not prove that it still exists.
-func (r *readerChange) stayWith(author record.PublicKey) []record.PublicKey {
-	if r.byAuthor[author] == nil {
-		r.byAuthor[author] = r.stay
-		if !slices.Contains(r.stay, author) {
-			r.byAuthor[author] = append(slices.Clone(r.stay), author)
-		}
-	}
-	return r.byAuthor[author]
+	stay, lose hostList
+	come       bool // there would be a new one
 }
 
 // readersByRule works out the readers once for all paths that have the same rules.
@@ -83,19 +77,19 @@ func (c *readersByRule) at(tags []record.Tag) *readerChange {
 	if r := c.known[rule]; r != nil {
 		return r
 	}
-	r := &readerChange{byAuthor: map[record.PublicKey][]record.PublicKey{}}
+	r := &readerChange{}
 	for _, k := range c.before {
 		if !c.now.MayRead(k, tags) {
 			continue
 		}
 		switch {
 		case !c.next.Member(k) || !c.next.MayRead(k, tags):
-			r.lose = true
+			r.lose.hosts = append(r.lose.hosts, k)
 		case !c.next.Stopped(k): // most invited hosts that stop never return
-			r.stay = append(r.stay, k)
+			r.stay.hosts = append(r.stay.hosts, k)
 		}
 	}
-	r.come = len(r.stay) == 0 && slices.ContainsFunc(c.after, func(k record.PublicKey) bool { return c.next.MayRead(k, tags) && !c.next.Stopped(k) })
+	r.come = len(r.stay.hosts) == 0 && slices.ContainsFunc(c.after, func(k record.PublicKey) bool { return c.next.MayRead(k, tags) && !c.next.Stopped(k) })
 	c.known[rule] = r
 	return r
 }

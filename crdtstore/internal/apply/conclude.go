@@ -27,6 +27,7 @@ func (t *Turn) conclude(ended ended) error {
 	l.stats.Store(l.newStats())
 	l.alarmLost(t.now - lostAfter)
 	l.alarmGivenUp()
+	l.reportOverdue()
 	fault.Point("turn.before-acknowledge")
 	t.acknowledge()
 	fault.Point("turn.after-acknowledge")

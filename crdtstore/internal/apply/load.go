@@ -177,6 +177,9 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 	if err := l.loadLost(v); err != nil {
 		return err
 	}
+	if err := l.loadWithdrawn(v); err != nil {
+		return err
+	}
 	return v.Scan([]byte{'t'}, nil, false, func(k, _ []byte) (bool, error) {
 		if len(k) == 25 {
 			l.wake = int64(binary.BigEndian.Uint64(k[1:]))

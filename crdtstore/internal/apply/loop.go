@@ -150,6 +150,8 @@ type memory struct {
 	lost     lostPaths          // values that no host has
 	released map[record.ID]bool // unready writes that EndFilling shows
 
+	withdrawn withdrawals // values that wait for a reader's confirmation
+
 	unreadable map[record.Tag]unreadable // shown values that have lost a chunk or their entry
 	lostAlarm  string                    // the message of the alarm about them
 
@@ -258,6 +260,7 @@ type Stats struct {
 	Parked      int   // blocks waiting for blocks that they name
 	Missing     int   // entries this agent may read, wants and lacks, without those that it has given up
 	Withheld    int64 // slots it may not read
+	Withdrawn   int   // paths whose value it may no longer read, and keeps hidden until a reader has it
 	Serial      uint64
 	PolicyHash  [32]byte
 	DiskFree    uint64 // bytes

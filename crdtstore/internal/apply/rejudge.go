@@ -109,6 +109,9 @@ func (t *Turn) lookOn(from record.Tag) (paths []*passed, next *record.Tag, err e
 
 // judgesAnew reports whether the policy in force may judge a slot differently than its row says.
 func (t *Turn) judgesAnew(s *view.Slot) bool {
+	if t.loop.withdrawn.paths > 0 && s.Has() && t.withheld(s) { // it may have lost its last reader, or this agent may be revoked
+		return true
+	}
 	by := t.loop.rowsBy
 	return len(by) == 0 || slices.ContainsFunc(by, func(p *acl.Policy) bool { return !view.JudgeAlike(p, t.policy, t.loop.Self, s) })
 }

@@ -68,6 +68,9 @@ func (t *Turn) stay(s *view.Slot, b *record.Block, gone map[record.ID]bool, caug
 	if !s.Visible(t.now) {
 		return at.hides, nil
 	}
+	if t.withheld(s) { // withdrawn: it has its own time limit, and no alarm may name it
+		return true, nil
+	}
 	came := t.chains.Marks[chain.Of(b)].Came
 	switch {
 	case caughtUp < came: // a newer version may be on its way

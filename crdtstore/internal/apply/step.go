@@ -130,7 +130,7 @@ func (t *Turn) reportAges() {
 func (l *Loop) newStats() *Stats {
 	st := &Stats{
 		Entries: int64(l.counters.Entries), ViewDigest: l.counters.ViewDigest,
-		Blocks: int64(l.counters.Blocks), Parked: l.parked.Len(),
+		Blocks: int64(l.counters.Blocks), Parked: l.parked.Len(), Withdrawn: l.withdrawn.paths,
 		Judging: l.counters.Judging() || l.segments.withdrawn || l.segments.purging, Withheld: int64(l.counters.Withheld), Unready: l.unready.Len(), Incarnation: l.incarnation,
 	}
 	if p := l.Policy(); p != nil {

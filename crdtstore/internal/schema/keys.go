@@ -90,6 +90,12 @@ const LostPrefix = 'g'
 // LostKey names row g: the highest version of a path that was reported as lost on all hosts.
 func LostKey(path record.Tag) []byte { return Key(LostPrefix, path[:]) }
 
+// WithdrawnPrefix begins the keys of rows j.
+const WithdrawnPrefix = 'j'
+
+// WithdrawnKey names row j: the agent time since which this agent keeps a value of the path that it may no longer read.
+func WithdrawnKey(path record.Tag) []byte { return Key(WithdrawnPrefix, path[:]) }
+
 // SegmentKey names row l, see Segment.
 func SegmentKey(number uint64) []byte { return Key('l', U64(number)) }
 

@@ -58,11 +58,13 @@ func (r *Rules) Shows(s *Slot) bool {
 
 // Verdict is what resolve finds for one path.
 type Verdict struct {
-	Shown   *Slot   // highest allowed, due, readable slot with a held entry in a ready write; nil if none
-	Wants   []*Slot // allowed, readable, not held, above what is shown or recalled, or held and partial; highest first
-	Drops   []*Slot // entries that need not be kept
-	Changes []int64 // agent times in milliseconds at which something falls due or expires
-	Release []int64 // agent times in milliseconds at which something may be dropped
+	Shown *Slot   // highest allowed, due, readable slot with a held entry in a ready write; nil if none
+	Wants []*Slot // allowed, readable, not held, above what is shown or recalled, or held and partial; highest first
+	Drops []*Slot // entries that need not be kept
+	// Withdrawn has the newest value that is held and may no longer be read here, and later ones that are not due. It may be the last copy.
+	Withdrawn []*Slot
+	Changes   []int64 // agent times in milliseconds at which something falls due or expires
+	Release   []int64 // agent times in milliseconds at which something may be dropped
 }
 
 // Resolve is the view: a pure function of the rules and the slots of one path in descending order.
@@ -74,11 +76,17 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 	}
 	var above *Slot // nearest allowed and due slot above the present one
 	authors := make(map[record.PublicKey]bool)
-	older := 0 // kept superseded versions
+	older := 0        // kept superseded versions
+	replaced := false // an allowed and due slot above is held
 	for _, s := range slots {
 		reads := r.Reads(s)
-		if s.Has() && !reads && !s.Own && !s.isTombstone() {
-			out.Drops = append(out.Drops, s) // the right to read was withdrawn
+		if s.Has() && !reads && !s.Own && !s.isTombstone() { // the right to read was withdrawn
+			if replaced || !s.Intact() || !r.Allowed(s) {
+				out.Drops = append(out.Drops, s)
+				continue
+			}
+			out.Withdrawn = append(out.Withdrawn, s)
+			replaced = r.Due(s.Version)
 			continue
 		}
 		switch {
@@ -108,14 +116,14 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 			}
 		case out.Shown == nil && r.Holds(s) && r.Ready(s.Version.Write):
 			out.Shown = s
-			out.expires(s, r)
+			out.Expires(s, r.Now)
 			if s.Partial && !s.Over(r.Now) || s.LacksEntry(r.Now) {
 				out.Wants = append(out.Wants, s)
 			}
 		case out.Shown == nil:
 			if !r.Holds(s) {
 				out.Wants = append(out.Wants, s)
-				out.expires(s, r)
+				out.Expires(s, r.Now)
 			}
 		case reads && r.Recalled[s.Version] > r.Now:
 			out.Changes = append(out.Changes, r.Recalled[s.Version])
@@ -127,13 +135,14 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 		}
 		authors[s.Author] = true
 		above = s
+		replaced = replaced || s.Intact()
 	}
 	return out
 }
 
-// expires notes that the path must be judged again when the entry expires.
-func (out *Verdict) expires(s *Slot, r *Rules) {
-	if s.Known && s.Expires != 0 && int64(s.Expires) > r.Now {
+// Expires notes that the path must be judged again when the entry expires.
+func (out *Verdict) Expires(s *Slot, now int64) {
+	if s.Known && s.Expires != 0 && int64(s.Expires) > now {
 		out.Changes = append(out.Changes, int64(s.Expires))
 	}
 }

@@ -74,6 +74,9 @@ func (s *Slot) Has() bool {
 // Holds reports whether the entry is here with all its chunks, or its stub is.
 func (s *Slot) Holds() bool { return s.Has() && !s.Lacking }
 
+// Intact is Holds for an entry that is not known to be damaged.
+func (s *Slot) Intact() bool { return s.Holds() && s.State != Lost }
+
 // Over reports whether the entry has expired at time ms. Then nobody needs its value.
 func (s *Slot) Over(ms int64) bool { return s.Known && s.Expires != 0 && int64(s.Expires) <= ms }
 
