@@ -157,9 +157,10 @@ type running struct {
 	api     *listen.Listeners
 	http    net.Listener // nil: api.http is empty
 
-	caughtUp *mirrors.CatchUp
-	rollouts *staging.Taken
-	renewals *renewal.Table
+	caughtUp  *mirrors.CatchUp
+	rollouts  *staging.Taken
+	renewals  *renewal.Table
+	departure fleet.Departure
 
 	invited    bool   // this host has an invitation
 	savedAlias string // see saveAlias
@@ -263,6 +264,9 @@ func (r *running) openNode() error {
 		Progress: func(asker record.PublicKey, of []progress.PathVersion, want progress.Stage) progress.Progress {
 			return r.responder().Progress(asker, of, want)
 		},
+		Holds: func(asker record.PublicKey, q progress.HoldsQuestion) progress.HoldsAnswer {
+			return r.responder().Holds(asker, q)
+		},
 		Report: func(asker record.PublicKey) []byte { return r.responder().Report(asker) },
 		Answer: func(asker record.PublicKey, question []byte) []byte { return r.mirrors.Answer(asker, question) },
 		Listing: func(reader record.PublicKey, fn func(progress.PathVersion) error) (int64, error) {
@@ -365,6 +369,7 @@ func (r *running) serveFront(ctx context.Context) error {
 	})
 	group.Go(func() error { return r.mirrors.Run(ctx) })
 	group.Go(func() error { return r.indexes.Run(ctx) })
+	group.Go(func() error { return r.responder().HandOverWithdrawn(ctx) })
 	certificates := certs.New(r.store, r.mirrors.Shown, a.alarms.Replace, a.log, r.metrics.registry)
 	group.Go(func() error { return certificates.Run(ctx) })
 	group.Go(func() error { return repeat(ctx, guardInterval, r.clock.Look) })
@@ -410,7 +415,7 @@ func (r *running) newServer(ctx context.Context) *server.Server {
 func (r *running) responder() fleet.Responder {
 	return fleet.Responder{Self: record.KeyOf(r.agent.key), Network: r.agent.network, Store: r.ownStore(), Mirrors: r.mirrors,
 		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL, WhyWaiting: r.mirrors.WhyWaiting,
-		Leaver: r.store, Alias: r.alias, Now: r.store.AgentTime}
+		Leaver: r.store, Copies: r.store, Holders: r.node, Departure: &r.departure, Alias: r.alias, Now: r.store.AgentTime}
 }
 
 func (r *running) ownStore() staging.Store {

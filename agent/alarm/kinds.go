@@ -8,12 +8,13 @@ import (
 
 // Codes that more than one package names. Those of Kinds that are raised in one place are written there.
 const (
-	CodeNoPolicy  = "no-policy"
-	CodeNoMember  = "no-member"
-	CodeBadPolicy = "bad-policy"
-	CodeEntryLost = "entry-lost"
-	CodeBusy      = "api-busy"
-	CodeClosed    = p2p.AlarmClosed
+	CodeNoPolicy    = "no-policy"
+	CodeNoMember    = "no-member"
+	CodeBadPolicy   = "bad-policy"
+	CodeEntryLost   = "entry-lost"
+	CodeUndelivered = "value-undelivered"
+	CodeBusy        = "api-busy"
+	CodeClosed      = p2p.AlarmClosed
 )
 
 // Kind is a code that alarms can have. Codes are stable: programs of others look for them.
@@ -84,6 +85,8 @@ var Kinds = []Kind{
 	{"value-orphaned", "this host shows values that the host which published them has dropped, so new hosts do not get them: " +
 		"they were deleted while this host was away, or a revoked key withdrew or replaced them",
 		"write the values that you need again, and delete the others; unless a revocation caused this, they go after a week", false},
+	{CodeUndelivered, "this host has lost the right to read some values, and no remaining reader has confirmed a copy: it keeps them hidden, and erases them seven days after the policy came",
+		"start a host that may read them (syncagent hosts shows which are away), or let another host read them; it fetches them from this one", false},
 	{CodeEntryLost, "no host that answers has the newest value of a path, so this host stopped waiting for it: the path shows an older value or none. It is reported once: a restart ends the alarm",
 		"write the value again, start a host that may still have it, or export it from a backup (syncagent export --backup)", false},
 	{"diverged", "a peer has different data, and nothing explains it: a disk is damaged, or the program has a bug",

@@ -11,20 +11,14 @@ import (
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/inforce"
-	"syncagent/internal/pause"
 )
 
-const (
-	strandedExamples = 5               // paths, and readers
-	maxExpelled      = 1000            // their revoke lines stay in every later text
-	readersWait      = 2 * time.Second // for readers that are fetching values
-	readersEvery     = 200 * time.Millisecond
-)
+// maxExpelled bounds the hosts that one revocation of an invitation names: their revoke lines stay in every later text.
+const maxExpelled = 1000
 
 // preview compares the policy in force with another one, on one snapshot.
 type preview struct {
@@ -84,7 +78,8 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 		}
 	}
 	if len(losses) > 0 || slices.ContainsFunc(v.now.Members(), func(k record.PublicKey) bool { return !v.next.Member(k) }) {
-		if err := v.findStranded(ctx, r.Msg.GetAskReaders()); err != nil {
+		v.out.message.Unread, v.out.message.Undelivered, err = s.Stranded(ctx, v.snap, v.next, r.Msg.GetAskReaders())
+		if err != nil {
 			return err
 		}
 	}
@@ -193,74 +188,4 @@ func (v *preview) expelled() (hosts []string) {
 		hosts = append(hosts, g.Key.String())
 	}
 	return hosts
-}
-
-// unconfirmed are values that are safe if one of some readers has them.
-type unconfirmed struct {
-	readers []record.PublicKey
-	apiv1.Stranded
-}
-
-// findStranded reports the values that may end up on no member. Without ask it leaves out those that other hosts may have.
-func (v *preview) findStranded(ctx context.Context, ask bool) error {
-	unread, open := &apiv1.Stranded{}, map[*record.PublicKey]*unconfirmed{} // many values share their list of holders
-	err := v.snap.Stranded(ctx, v.next, func(value crdtstore.StrandedValue) error {
-		count := unread
-		if len(value.Holders) > 0 {
-			list := &value.Holders[0]
-			open[list] = cmp.Or(open[list], &unconfirmed{readers: value.Holders})
-			count = &open[list].Stranded
-		}
-		count.Values++
-		if value.Path != "" {
-			count.Paths = withExamples(count.Paths, value.Path)
-		}
-		return nil
-	})
-	v.out.message.Unread = unread
-	if err != nil || !ask {
-		return err
-	}
-	undelivered := &apiv1.Stranded{}
-	for _, u := range v.askReaders(ctx, slices.Collect(maps.Values(open))) {
-		undelivered.Values += u.Values
-		undelivered.Confirmed = undelivered.Confirmed || u.Confirmed
-		undelivered.Paths = withExamples(undelivered.Paths, u.Paths...)
-		for _, k := range u.readers {
-			undelivered.Readers = withExamples(undelivered.Readers, v.now.Alias(k))
-		}
-	}
-	v.out.message.Undelivered = undelivered
-	return ctx.Err()
-}
-
-func withExamples(examples []string, more ...string) []string {
-	for _, one := range more {
-		if len(examples) < strandedExamples && !slices.Contains(examples, one) {
-			examples = append(examples, one)
-		}
-	}
-	return examples
-}
-
-// askReaders returns the values of which no reader is up to date. This agent may not know their paths, so it cannot ask for them
-// one by one: a reader counts if it has all blocks and lacks no value.
-func (v *preview) askReaders(ctx context.Context, open []*unconfirmed) []*unconfirmed {
-	for end := time.Now().Add(readersWait); len(open) > 0; {
-		upToDate, lacking := map[string]bool{}, map[string]bool{}
-		for _, h := range v.AskHosts(ctx, fleet.DefaultTimeout) {
-			upToDate[h.GetPeerId()] = h.GetReport().GetReady() && h.GetBehind() == 0 && h.GetReport().GetMissingEntries() == 0
-			lacking[h.GetPeerId()] = h.GetReport().GetMissingEntries() > 0
-		}
-		for _, u := range open {
-			u.Confirmed = !slices.ContainsFunc(u.readers, func(k record.PublicKey) bool { return !lacking[k.String()] })
-		}
-		open = slices.DeleteFunc(open, func(u *unconfirmed) bool {
-			return slices.ContainsFunc(u.readers, func(k record.PublicKey) bool { return upToDate[k.String()] })
-		})
-		if len(open) > 0 && (time.Now().After(end) || !pause.For(ctx, readersEvery)) {
-			break
-		}
-	}
-	return open
 }

@@ -95,6 +95,12 @@ func parseAll(texts [][]byte) (all []*acl.Signed, err error) {
 	return all, nil
 }
 
+// SamePolicy reports whether two hosts have the same policy in force. Earlier releases report only its serial.
+func SamePolicy(a, b *apiv1.HostReport) bool {
+	hashesKnown := a.GetPolicyHash() != "" && b.GetPolicyHash() != ""
+	return a.GetPolicySerial() == b.GetPolicySerial() && (!hashesKnown || a.GetPolicyHash() == b.GetPolicyHash())
+}
+
 // Live reports whether a key is an identity that is neither revoked nor retired.
 func (p *Policy) Live(key record.PublicKey) bool { return p.live[key] != nil }
 

@@ -1,4 +1,4 @@
-// Package fleet asks other hosts how they are and how far they have got with a write, and answers the same questions.
+// Package fleet asks other hosts how they are, what they hold and how far they have got with a write, and answers the same questions.
 //
 // Querier asks, for callers of the API. Responder answers, for other hosts. An answer names only paths that its receiver may read,
 // and texts of other hosts are shortened and stripped of control characters before they are passed on.

@@ -6,48 +6,46 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 
-	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/inforce"
 	"syncagent/internal/pause"
-	"syncagent/internal/progress"
+	"syncagent/p2p"
 )
 
-// A host that goes may have the only copy of what it wrote. Others fetch it as always; this host only has to stay until, for each of its
-// values, one member that may read it says that it is stored there.
+// A host that goes may have the only copy of a value, or of the policy. Others fetch these as always; this host only has to wait until a
+// host that stays has confirmed each.
 
 const (
 	defaultLeave = time.Minute
-	leaveBatch   = 16 << 10 // values that are asked for at a time, unless one write has more
-	stopWrites   = 1024     // a stop asks for so many of the last writes: older ones had their time
-	nextReader   = 100 * time.Millisecond
-	leavePoll    = 20 * time.Millisecond
+	stopWrites   = 1024     // a stop asks about so many of the last writes: older ones had their time
+	stopValues   = 16 << 10 // or about as many as have so many values
+	policyPoll   = 100 * time.Millisecond
 )
 
 var errOlderMembers = errors.New("other hosts have all writes of this one, but those that it reaches run an earlier release, which frees no place")
 
-// Leaver is the part of a crdtstore.Store that a host needs to leave.
+// Leaver is the part of a crdtstore.Store that frees the place of an invited host.
 type Leaver interface {
-	OwnWrites(ctx context.Context, fn func(values []crdtstore.Item) (more bool)) error
 	Leave(ctx context.Context) error
 }
 
-// Leave hands over all writes of this host, and then frees its place.
+// Leave hands over all values of this host and its policy, and then frees its place.
 func (q *Querier) Leave(ctx context.Context, r *connect.Request[apiv1.LeaveRequest]) (*connect.Response[apiv1.LeaveResponse], error) {
 	timeout, err := timeoutOf(r.Msg.GetTimeout(), defaultLeave)
 	if err != nil {
 		return nil, err
 	}
 	o := q.own
-	if o.Leaver == nil {
+	if o.Leaver == nil || o.Departure == nil {
 		return nil, connect.NewError(connect.CodeUnimplemented, errors.New("this agent cannot leave"))
 	}
 	if !o.Store.Policy().Member(o.Self) {
@@ -56,26 +54,148 @@ func (q *Querier) Leave(ctx context.Context, r *connect.Request[apiv1.LeaveReque
 	}
 	ctx, cancel := q.values.UntilStop(ctx)
 	defer cancel()
-	ctx, cancelTimeout := context.WithTimeout(ctx, timeout)
-	defer cancelTimeout()
-	out, err := o.handOver(ctx, 0)
-	if err == nil {
-		out.Invited = o.Store.Policy().Invited(o.Self)
-		err = o.freePlace(ctx)
-	}
-	if errors.Is(err, errOlderMembers) {
-		return nil, &api.Error{Code: api.CodeReplicas, Message: err.Error(), Err: err,
-			Hint: "this host can go; upgrade the others, or free its place with `syncagent acl retire`"}
+	o.Departure.begin()
+	out, err := o.leave(ctx, timeout, r.Msg.GetDrop())
+	if err != nil && !errors.Is(err, errOlderMembers) { // with that error, the host can go
+		o.Departure.fail()
 	}
 	if err != nil {
-		return nil, &api.Error{Code: api.CodeReplicas, Message: err.Error(), Err: err,
-			Hint: "keep this agent running and try again, with a longer --timeout; `syncagent hosts` shows which hosts are reached"}
+		return nil, err
 	}
 	return connect.NewResponse(out), nil
 }
 
-// BeforeStop is Leave for an agent that stops whatever the outcome. It hands over the last writes only, and gives up as soon as no member
-// is connected.
+const hintTryAgain = "keep this agent running and try again, with a longer --timeout; `syncagent hosts` shows which hosts are reached"
+
+func (o Responder) leave(ctx context.Context, timeout time.Duration, drop bool) (*apiv1.LeaveResponse, error) {
+	end := time.Now().Add(timeout)
+	asking, cancel := context.WithDeadline(ctx, end)
+	defer cancel()
+	policy := make(chan bool, 1)
+	go func() { policy <- o.awaitPolicy(asking) }()
+	left, err := o.handOver(asking, timeout, func(fn func(crdtstore.Copy) error) error { return o.Copies.Copies(ctx, fn) })
+	if err != nil {
+		cancel()
+	}
+	left.PolicyUnconfirmed = !<-policy
+	if err == nil {
+		err = ctx.Err()
+	}
+	if err != nil {
+		return nil, &api.Error{Code: api.CodeReplicas, Message: "the values of this host were not all checked: " + err.Error(), Err: err, Hint: hintTryAgain}
+	}
+	if loss := left.loss(); loss != nil && !drop {
+		return nil, loss
+	}
+	freeing, cancelFreeing := context.WithTimeout(ctx, max(time.Until(end), 2*lastAnswer))
+	defer cancelFreeing()
+	left.Invited = o.Store.Policy().Invited(o.Self)
+	switch err := o.freePlace(freeing); {
+	case errors.Is(err, errOlderMembers):
+		return nil, &api.Error{Code: api.CodeReplicas, Message: err.Error(), Err: err,
+			Hint: "this host can go; upgrade the others, or free its place with `syncagent acl retire`"}
+	case err != nil:
+		return nil, &api.Error{Code: api.CodeReplicas, Message: err.Error(), Err: err, Hint: hintTryAgain}
+	}
+	return left.LeaveResponse, nil
+}
+
+// leftOver is the outcome of a handover.
+type leftOver struct {
+	*apiv1.LeaveResponse
+	holders []string // a few of the hosts that could have confirmed a value, and did not
+}
+
+// handOver waits until hosts that stay have confirmed the copies that list gives, or until asking ends. It counts all copies in any case.
+func (o Responder) handOver(asking context.Context, patience time.Duration, list func(func(crdtstore.Copy) error) error) (leftOver, error) {
+	left, rights := leftOver{LeaveResponse: &apiv1.LeaveResponse{}}, o.Store.Policy()
+	stays := func(k record.PublicKey) bool { return !rights.Stopped(k) }
+	s := o.newSurvey(patience, func(confirmed, open []crdtstore.Copy) error {
+		for _, c := range confirmed {
+			left.Confirmed++
+			left.HandedOver += int64(c.Own)
+		}
+		for _, c := range open {
+			switch {
+			case len(c.Holders) == 0 && c.Live:
+				left.Private++
+			case len(c.Holders) == 0: // a delete, or an old version, that no other host needs
+			case c.Live || c.Own > 0 || slices.ContainsFunc(c.Holders, stays):
+				left.Unconfirmed++
+				left.holders = o.withHosts(left.holders, c.Holders)
+			}
+		}
+		return nil
+	})
+	if err := list(func(c crdtstore.Copy) error { return s.add(asking, c) }); err != nil {
+		return left, err
+	}
+	return left, s.flush(asking)
+}
+
+// loss returns an error that names what would go with this host, or nil.
+func (l leftOver) loss() error {
+	var lines []string
+	hint := hintTryAgain + "; --drop accepts the loss"
+	if l.Private > 0 {
+		lines = append(lines, fmt.Sprintf("no other host may read %d of the values of this host", l.Private))
+		hint = "first let a host that stays read them (`syncagent acl show` lists the rights), or accept their loss with --drop"
+	}
+	if l.Unconfirmed > 0 {
+		lines = append(lines, fmt.Sprintf("no other host has confirmed %d of the values of this host: the hosts that may hold them are away, behind or leaving (%s)",
+			l.Unconfirmed, joined(l.holders)))
+	}
+	if l.PolicyUnconfirmed {
+		lines = append(lines, "no host that stays has confirmed the policy of this host")
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	return &api.Error{Code: api.CodeReplicas, Message: strings.Join(lines, "\n"), Hint: hint}
+}
+
+func joined(names []string) string { return strings.Join(slices.Sorted(slices.Values(names)), ", ") }
+
+// awaitPolicy reports whether a member that stays confirms the policy before ctx ends. A host that is the only member needs none.
+// Policies travel on every connection, so only connected members are asked.
+func (o Responder) awaitPolicy(ctx context.Context) bool {
+	leaves := map[record.PublicKey]bool{o.Self: true}
+	for {
+		rights := o.Store.Policy()
+		members := rights.Members()
+		if !slices.ContainsFunc(members, func(k record.PublicKey) bool { return !leaves[k] && !rights.Stopped(k) }) {
+			return len(members) == 1
+		}
+		for _, k := range o.connectedMembers() {
+			stays, has, err := o.askPolicy(ctx, k)
+			if stays && has {
+				return true
+			}
+			leaves[k] = err == nil && !stays
+		}
+		if !pause.For(ctx, policyPoll) {
+			return false
+		}
+	}
+}
+
+// askPolicy asks a member whether it stays, and whether it has the policy of this host in force.
+func (o Responder) askPolicy(ctx context.Context, member record.PublicKey) (stays, has bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
+	defer cancel()
+	answer, err := o.askAnyRelease(ctx, member, nil)
+	if err != nil || !answer.Stays {
+		return false, false, err
+	}
+	report, err := o.askReport(ctx, member)
+	if errors.Is(err, p2p.ErrNoReport) { // the first releases tell their serial on the connection
+		report, err = &apiv1.HostReport{PolicySerial: o.peer(member).GetPolicySerial()}, nil
+	}
+	return true, err == nil && inforce.SamePolicy(o.policyReport(), report), err
+}
+
+// BeforeStop is Leave for an agent that stops whatever the outcome, and may start again. It hands over the last writes only, and gives up
+// as soon as no member is connected.
 func (o Responder) BeforeStop(ctx context.Context) error {
 	if !o.Store.Policy().Member(o.Self) {
 		return nil
@@ -90,13 +210,18 @@ func (o Responder) BeforeStop(ctx context.Context) error {
 	}
 	watching.Go(func() {
 		defer cancel()
-		for pause.For(ctx, nextReader) {
+		for pause.For(ctx, nextHolder) {
 			if len(o.connectedMembers()) == 0 {
 				return
 			}
 		}
 	})
-	_, err := o.handOver(ctx, stopWrites)
+	left, err := o.handOver(ctx, defaultLeave, func(fn func(crdtstore.Copy) error) error {
+		return o.Copies.LastCopies(ctx, stopWrites, stopValues, fn)
+	})
+	if err == nil {
+		err = left.loss()
+	}
 	if unsaid != nil {
 		return errors.Join(err, unsaid)
 	}
@@ -143,7 +268,7 @@ func (o Responder) awaitFree(ctx context.Context) error {
 			}
 			older[members[i]] = report != nil && len(report.GetAdmins()) == 0 // both fields came with the same release
 		}
-		if !pause.For(ctx, leavePoll) {
+		if !pause.For(ctx, leastPoll) {
 			return errors.New("no member has confirmed that the place of this host is free")
 		}
 	}
@@ -154,137 +279,9 @@ func (o Responder) awaitFree(ctx context.Context) error {
 func (o Responder) reportOf(ctx context.Context, member record.PublicKey) *apiv1.HostReport {
 	ctx, cancel := context.WithTimeout(ctx, lastAnswer)
 	defer cancel()
-	answer, err := o.Peers.Report(ctx, member)
-	report := &apiv1.HostReport{}
-	if err != nil || proto.Unmarshal(answer, report) != nil {
+	report, err := o.askReport(ctx, member)
+	if err != nil {
 		return nil
 	}
 	return report
-}
-
-// handOver waits until others hold so many of the last writes of this host; 0: all.
-func (o Responder) handOver(ctx context.Context, limit int) (*apiv1.LeaveResponse, error) {
-	out := &apiv1.LeaveResponse{}
-	rights, readers := o.Store.Policy(), o.receivers()
-	var batch [][]crdtstore.Item
-	var failed error
-	writes, size := 0, 0
-	flush := func() bool {
-		h := &handover{rights: rights, peers: o.Peers, writes: batch}
-		failed = h.run(ctx, readers)
-		out.HandedOver += int64(size)
-		batch, size = nil, 0
-		return failed == nil
-	}
-	err := o.Leaver.OwnWrites(ctx, func(values []crdtstore.Item) bool {
-		all := len(values)
-		values = slices.DeleteFunc(values, func(v crdtstore.Item) bool {
-			return record.Reserved(v.Path) || !slices.ContainsFunc(readers, func(k record.PublicKey) bool { return rights.MayReadPath(k, v.Path) })
-		})
-		out.Private += int64(all - len(values))
-		batch, size, writes = append(batch, values), size+len(values), writes+1
-		if limit > 0 {
-			return writes < limit && size < leaveBatch
-		}
-		return size < leaveBatch || flush()
-	})
-	if err != nil {
-		return nil, fmt.Errorf("the writes of this host were not all read: %w", err)
-	}
-	if failed == nil {
-		flush()
-	}
-	return out, failed
-}
-
-// receivers returns the other members, the connected ones first.
-func (o Responder) receivers() []record.PublicKey {
-	rights, connected := o.Store.Policy(), o.connectedMembers()
-	others := slices.DeleteFunc(rights.Members(), func(k record.PublicKey) bool { return k == o.Self || slices.Contains(connected, k) })
-	return append(connected, others...)
-}
-
-// handover is some writes that others are to confirm. It is safe for concurrent use.
-type handover struct {
-	rights *acl.Policy
-	peers  Peers
-
-	mu     sync.Mutex
-	writes [][]crdtstore.Item // of each, the values that no reader has confirmed
-}
-
-// run asks one reader, and then one more every now and then, until all is confirmed or ctx ends. Mostly the first one has everything.
-func (h *handover) run(ctx context.Context, readers []record.PublicKey) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var asking sync.WaitGroup
-	for _, k := range readers {
-		if _, of := h.question(k); len(of) == 0 || h.rights.Stopped(k) { // a host that goes is no place for the last copy
-			continue
-		}
-		asking.Go(func() {
-			h.ask(ctx, k)
-			if h.unconfirmed() == 0 {
-				cancel()
-			}
-		})
-		if !pause.For(ctx, nextReader) {
-			break
-		}
-	}
-	asking.Wait()
-	if count := h.unconfirmed(); count > 0 {
-		return fmt.Errorf("no other host has confirmed %d of the values that this host wrote", count)
-	}
-	return nil
-}
-
-// ask asks a reader until all that it may read is confirmed, or ctx ends.
-func (h *handover) ask(ctx context.Context, reader record.PublicKey) {
-	for began := time.Now(); ; {
-		writes, of := h.question(reader)
-		if len(of) == 0 {
-			return
-		}
-		for from := 0; from < len(of) && ctx.Err() == nil; from += questionPaths {
-			answer, _ := h.peers.Follow(ctx, reader, of[from:min(from+questionPaths, len(of))], progress.StageNone) // it fails only when ctx ends
-			for i, r := range answer.Of {
-				if r.Stage >= progress.StageStored {
-					h.confirm(writes[from+i], reader)
-				}
-			}
-		}
-		if _, of := h.question(reader); len(of) == 0 || !pause.For(ctx, max(leavePoll, progress.NextLook(time.Since(began), len(of)))) {
-			return
-		}
-	}
-}
-
-// question returns the writes of which a reader may read an unconfirmed value, and one such value of each: a write is stored as a whole.
-func (h *handover) question(reader record.PublicKey) (writes []int, of []progress.PathVersion) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for w, values := range h.writes {
-		if i := slices.IndexFunc(values, func(v crdtstore.Item) bool { return h.rights.MayReadPath(reader, v.Path) }); i >= 0 {
-			writes, of = append(writes, w), append(of, progress.PathVersion{Path: values[i].Path, Version: values[i].Version})
-		}
-	}
-	return writes, of
-}
-
-// confirm notes that a reader has stored what it may read of a write.
-func (h *handover) confirm(write int, reader record.PublicKey) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.writes[write] = slices.DeleteFunc(h.writes[write], func(v crdtstore.Item) bool { return h.rights.MayReadPath(reader, v.Path) })
-}
-
-// unconfirmed returns the number of values that no reader has confirmed.
-func (h *handover) unconfirmed() (count int) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, values := range h.writes {
-		count += len(values)
-	}
-	return count
 }

@@ -3,10 +3,17 @@ package fleet_test
 import (
 	"context"
 	"fmt"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"syncagent/acl"
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fake"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
@@ -14,37 +21,103 @@ import (
 	"syncagent/internal/progress"
 )
 
-// someWrites is a host that has written so many values.
-type someWrites int
-
-func (someWrites) Leave(context.Context) error { return nil }
-
-func (n someWrites) OwnWrites(_ context.Context, fn func([]crdtstore.Item) bool) error {
-	for i := range int(n) {
-		if !fn([]crdtstore.Item{{Path: fmt.Sprint("/out/", i)}}) {
-			break
-		}
+func (m *member) leave(ctx context.Context, drop bool) (*apiv1.LeaveResponse, error) {
+	r, err := m.Leave(ctx, connect.NewRequest(&apiv1.LeaveRequest{Drop: drop, Timeout: durationpb.New(10 * time.Second)}))
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	return r.Msg, nil
 }
 
-// slowReader is a network in which one member has all values from some time on. The others never answer.
-type slowReader struct {
-	fake.SampleNetwork
-	has time.Time
+func TestG1_LeaveNeedsAHostThatStays(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(n *network, value *crdtstore.Copy)
+		refusal string
+		took    time.Duration // at most
+	}{
+		"a reader has it":            {func(*network, *crdtstore.Copy) {}, "", time.Second},
+		"an earlier release has it":  {func(n *network, _ *crdtstore.Copy) { n.all["db1"].older = true }, "", time.Second},
+		"the other reader hangs":     {func(n *network, v *crdtstore.Copy) { n.all["web2"].hangs, v.Holders = true, n.keys("web2", "db1") }, "", 4 * time.Second},
+		"the reader gets it late":    {func(n *network, _ *crdtstore.Copy) { n.all["db1"].from = time.Now().Add(5 * time.Second) }, "", 6 * time.Second},
+		"the reader lacks it":        {func(n *network, _ *crdtstore.Copy) { n.all["db1"].copies = nil }, "confirmed 1 of the values", 10 * time.Second},
+		"the reader is away":         {func(n *network, _ *crdtstore.Copy) { n.all["db1"].away = true }, "(db1)", 10 * time.Second},
+		"nobody else may read it":    {func(_ *network, v *crdtstore.Copy) { v.Holders = nil }, "may read 1 of the values", time.Second},
+		"nobody else needs a delete": {func(_ *network, v *crdtstore.Copy) { v.Holders, v.Live = nil, false }, "", time.Second},
+		"nobody else has the policy": {func(n *network, _ *crdtstore.Copy) { n.all["web1"].store.InForce = fake.Policy(2, "/") }, "the policy", 10 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				n := newNetwork(t)
+				web1 := n.all["web1"]
+				web1.copies, n.all["db1"].copies = values(1, n.keys("db1")), values(1, nil)
+				c.prepare(n, &web1.copies[0])
+				began := time.Now()
+				_, err := web1.leave(t.Context(), false)
+				if c.refusal == "" && err != nil || c.refusal != "" && (api.CodeOf(err) != api.CodeReplicas || !strings.Contains(err.Error(), c.refusal)) {
+					t.Errorf("%v, want the refusal %q", err, c.refusal)
+				}
+				if took := time.Since(began); took > c.took {
+					t.Errorf("it took %s", took)
+				}
+				if web1.stays() != (err != nil) {
+					t.Errorf("after the error %v, stays is %v", err, web1.stays())
+				}
+				if _, err := web1.leave(t.Context(), true); err != nil {
+					t.Errorf("with drop: %v", err)
+				}
+			})
+		})
+	}
 }
 
-func (n *slowReader) Follow(ctx context.Context, peer record.PublicKey, of []progress.PathVersion, want progress.Stage) (progress.Progress, error) {
-	if peer.String() != fake.SamplePeers["db1"] {
-		return n.SampleNetwork.Follow(ctx, peer, of, want)
-	}
-	p := progress.Progress{Of: make([]progress.Reached, len(of))}
-	for i := range of {
-		if of[i].Path != "/out/299" || !time.Now().Before(n.has) {
-			p.Of[i].Stage = progress.StageStored
+func TestG1_HostsThatLeaveDoNotVouchForEachOther(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		a, b := n.all["web1"], n.all["web2"]
+		a.copies, b.copies = values(1, n.keys("web2")), values(1, n.keys("web1"))
+		var errA, errB error
+		var both sync.WaitGroup
+		both.Go(func() { _, errA = a.leave(t.Context(), false) })
+		both.Go(func() { _, errB = b.leave(t.Context(), false) })
+		both.Wait()
+		if errA == nil && errB == nil {
+			t.Error("both have left, and the value with them")
 		}
-	}
-	return p, nil
+	})
+}
+
+// An earlier release asks for the progress of its values when it leaves, and cannot say that it does.
+func TestG1_LeavingHostDoesNotVouchForAnEarlierReleaseThatVouchedForIt(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		a, older := n.all["web1"], n.all["web2"]
+		a.copies, older.copies, older.older = values(1, n.keys("web2")), values(1, nil), true
+		confirms := func() bool {
+			return a.own.Progress(older.own.Self, []progress.PathVersion{{Path: "/v/0"}}, progress.StageNone).Done(progress.StageStored)
+		}
+		before := confirms()
+		if _, err := a.leave(t.Context(), false); err != nil || !before || confirms() {
+			t.Errorf("%v; it confirms before: %v, afterwards: %v", err, before, confirms())
+		}
+	})
+}
+
+// One value whose reader is away must not use up the time of all others, and one reader that has everything is the only one asked.
+func TestLeaveWithManyValues(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const count = 3*progress.MaxHolds + 5
+		n := newNetwork(t)
+		web1 := n.all["web1"]
+		web1.copies, n.all["db1"].copies, n.all["web2"].copies = values(count, n.keys("db1", "web2")), values(count, nil), values(count, nil)
+		web1.copies[0].Holders, n.all["db2"].away = n.keys("db2"), true
+		out, err := web1.leave(t.Context(), true)
+		if err != nil || out.GetConfirmed() != count-1 || out.GetUnconfirmed() != 1 {
+			t.Errorf("%v, %v", out, err)
+		}
+		if asked := n.all["db1"].asked.Load() + n.all["web2"].asked.Load(); asked != count-1 {
+			t.Errorf("%d versions were asked for", asked)
+		}
+	})
 }
 
 func TestG1_StopWaitsUntilAReaderHasTheWrites(t *testing.T) {
@@ -53,14 +126,18 @@ func TestG1_StopWaitsUntilAReaderHasTheWrites(t *testing.T) {
 		handedOver         bool
 	}{{0, 0, time.Second / 2, true}, {time.Second, time.Second, 2 * time.Second, true}, {time.Hour, 3 * time.Second, 3 * time.Second, false}} {
 		bubble.Test(t, func(t *testing.T) {
-			began := time.Now()
-			h := newHost(t, &slowReader{has: began.Add(c.after)})
-			h.own.Leaver = someWrites(300)
+			n, began := newNetwork(t), time.Now()
+			h, reader := n.all["web1"], n.all["db1"]
+			h.copies, reader.copies, reader.from = values(300, n.keys("web2", "db1", "db2")), values(300, nil), began.Add(c.after)
+			n.all["web2"].hangs, n.all["db2"].away = true, true
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 			defer cancel()
 			err := h.own.BeforeStop(ctx)
 			if took := time.Since(began); (err == nil) != c.handedOver || took < c.least || took > c.most {
 				t.Errorf("a reader has all after %s: the stop took %s, with the error %v", c.after, took, err)
+			}
+			if !h.stays() {
+				t.Error("a host that only stops says that it leaves, so hosts that stop together would wait for each other")
 			}
 		})
 	}
@@ -82,7 +159,7 @@ func TestStopDoesNotWaitForWhatEarlierReleasesNeverSay(t *testing.T) {
 		}
 		seen := []record.Sighting{{By: invitation, Host: h.own.Self, At: record.HLCFromMilli(began.UnixMilli())}}
 		h.store.InForce = acl.CompileFile(record.NetworkID{}, file).WithHosts(record.NetworkID{}, seen, acl.Observer{Self: h.own.Self, Now: began})
-		h.own.Leaver = someWrites(0)
+		h.own.Leaver, h.own.Copies = leaver{}, &member{}
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		if err := h.own.BeforeStop(ctx); err != nil || time.Since(began) > time.Second || !h.store.InForce.Member(h.own.Self) {

@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/p2p"
 )
 
 const (
@@ -35,6 +37,7 @@ type hostProgress struct {
 	err     error             // why nothing is known, or no more
 	waiting string            // why its files wait for other hosts
 	whole   bool              // placed is one write, and only its first path was asked for
+	asCopy  bool              // a path counts only if the host holds it and stays
 }
 
 // readersOf returns all members that may read one of the paths, this agent first, the others by name.
@@ -84,7 +87,7 @@ func (q *Querier) follow(ctx context.Context, hosts []*hostProgress, want progre
 // ask follows one host.
 func (q *Querier) ask(ctx context.Context, h *hostProgress, want progress.Stage) (all progress.Progress, err error) {
 	placed := h.placed
-	if want == progress.StageStored {
+	if want == progress.StageStored && ofOneWrite(placed) {
 		placed, h.whole = placed[:1], true // a write is stored as a whole
 	}
 	for part := range slices.Chunk(placed, questionPaths) {
@@ -99,7 +102,41 @@ func (q *Querier) ask(ctx context.Context, h *hostProgress, want progress.Stage)
 			return all, err
 		}
 	}
+	if h.asCopy {
+		return q.confirmCopies(ctx, h, all, want)
+	}
 	return all, nil
+}
+
+func ofOneWrite(placed []progress.PathVersion) bool {
+	return !slices.ContainsFunc(placed, func(p progress.PathVersion) bool { return p.Version.Write != placed[0].Version.Write })
+}
+
+// confirmCopies returns the progress of a host if it holds all its paths and stays, and otherwise a progress with nothing stored.
+// It asks until ctx ends, or once for StageNone.
+func (q *Querier) confirmCopies(ctx context.Context, h *hostProgress, reached progress.Progress, want progress.Stage) (progress.Progress, error) {
+	nothing := progress.Progress{Of: make([]progress.Reached, len(reached.Of))}
+	wants := make([]record.Want, len(h.placed))
+	for i, p := range h.placed {
+		wants[i] = record.Want{PathKey: q.own.Network.PathKey(p.Path), Version: p.Version}
+	}
+	for began := time.Now(); ; {
+		answer, err := q.own.askHolds(ctx, h.key, wants)
+		if errors.Is(err, p2p.ErrNoHolds) { // its progress is all that an earlier release tells
+			answer, err = progress.HoldsAnswer{Stays: !q.own.Store.Policy().Stopped(h.key)}, nil
+		}
+		switch {
+		case err != nil:
+		case !answer.Stays && h.key != q.own.Self: // the caller has chosen to write here
+			nothing.Fault = faultLeaving
+			return nothing, nil
+		case !slices.Contains(answer.Held, false):
+			return reached, nil
+		}
+		if want == progress.StageNone || !pause.For(ctx, progress.NextLook(time.Since(began), len(wants))) {
+			return nothing, err
+		}
+	}
 }
 
 // followSelf is Follow for this agent.
@@ -115,7 +152,7 @@ func (q *Querier) followSelf(ctx context.Context, placed []progress.PathVersion,
 
 // complete reports whether the host has answered for all it was asked.
 func (h *hostProgress) complete(want progress.Stage) bool {
-	return len(h.last.Of) == len(h.placed) || want == progress.StageStored && len(h.last.Of) > 0
+	return len(h.last.Of) == len(h.placed) || want == progress.StageStored && len(h.last.Of) > 0 && h.whole
 }
 
 // counts reports whether the host is one of those that got to a stage.

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"fmt"
 	"strings"
 	"unicode"
 
@@ -33,10 +34,11 @@ func (o Responder) Report(asker record.PublicKey) []byte {
 func (o Responder) report() *apiv1.HostReport {
 	stats := o.Store.Stats()
 	mirrors, triggers := o.Mirrors.Status()
-	admins := o.Store.Admins()
+	admins, policy := o.Store.Admins(), o.policyReport()
 	r := &apiv1.HostReport{
 		SplayMs: longestSplay(mirrors, triggers), Api: o.URL(), Admins: acl.PeerIDs(admins.Keys()), AdminsFixed: admins.IsFixed(),
-		PolicySerial: o.Store.Policy().Serial(), Ready: o.Serves(), Entries: stats.Entries, MissingEntries: int64(stats.Missing), Blocks: stats.Blocks, Mirrors: int64(len(mirrors)),
+		PolicySerial: policy.PolicySerial, PolicyHash: policy.PolicyHash,
+		Ready: o.Serves(), Entries: stats.Entries, MissingEntries: int64(stats.Missing), Blocks: stats.Blocks, Mirrors: int64(len(mirrors)),
 	}
 	alarms := o.Alarms.Messages()
 	r.MoreAlarms = int64(max(0, len(alarms)-maxHostAlarms))
@@ -44,6 +46,15 @@ func (o Responder) report() *apiv1.HostReport {
 		r.Alarms = append(r.Alarms, forOthers(a, mirrors))
 	}
 	return r
+}
+
+// policyReport is the part of a report that names the policy in force.
+func (o Responder) policyReport() *apiv1.HostReport {
+	p := o.Store.Policy()
+	if p == nil {
+		return &apiv1.HostReport{}
+	}
+	return &apiv1.HostReport{PolicySerial: p.Serial(), PolicyHash: fmt.Sprintf("%x", p.Hash())}
 }
 
 // forOthers returns an alarm with the prefix that it is about.
@@ -92,7 +103,7 @@ func shortText(s string) string {
 func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.HostReport {
 	out := &apiv1.HostReport{
 		Ready: r.GetReady(), Entries: r.GetEntries(), MissingEntries: r.GetMissingEntries(), Blocks: r.GetBlocks(),
-		PolicySerial: r.GetPolicySerial(), Mirrors: r.GetMirrors(), MoreAlarms: r.GetMoreAlarms(),
+		PolicySerial: r.GetPolicySerial(), PolicyHash: shortText(r.GetPolicyHash()), Mirrors: r.GetMirrors(), MoreAlarms: r.GetMoreAlarms(),
 		SplayMs: r.GetSplayMs(), Api: shortText(r.GetApi()), AdminsFixed: r.GetAdminsFixed(),
 	}
 	for _, id := range r.GetAdmins()[:min(len(r.GetAdmins()), record.MaxAdmins)] {

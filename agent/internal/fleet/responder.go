@@ -9,29 +9,35 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/alarm"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
 )
 
-// Responder answers the questions of other members. Of paths that the asker may not read, it reveals only what forWriter does.
+// Responder answers the questions of other members. Of paths that the asker may not read, it reveals only whether it holds a version.
 type Responder struct {
-	Self    record.PublicKey
-	Network record.NetworkID
-	Store   kv.Store
-	Mirrors Mirrors
-	Alarms  *alarm.Alarms
-	Peers   Peers
-	Now     func() time.Time // agent time
-	Serves  func() bool      // false while the agent starts or stops
-	URL     func() string    // of the API by TLS, see listen.Listeners
-	Leaver  Leaver           // nil: this agent cannot leave
-	Alias   func() string    // the name by which the policy knows an invited host, empty for others; may be nil
+	Self      record.PublicKey
+	Network   record.NetworkID
+	Store     kv.Store
+	Mirrors   Mirrors
+	Alarms    *alarm.Alarms
+	Peers     Peers
+	Now       func() time.Time // agent time
+	Serves    func() bool      // false while the agent starts or stops
+	URL       func() string    // of the API by TLS, see listen.Listeners
+	Leaver    Leaver           // nil: this agent cannot leave
+	Copies    Copies
+	Holders   Holders
+	Departure *Departure
+	Alias     func() string // the name by which the policy knows an invited host, empty for others; may be nil
 
 	// WhyWaiting asks a host why its files wait for other hosts, see mirrors.Set. It may be nil.
 	WhyWaiting func(ctx context.Context, host record.PublicKey, of []progress.PathVersion) string
 }
+
+const faultLeaving = "it is leaving, so its copy does not count"
 
 // Progress returns how far this agent is with versions of paths. Hosts poll it, so it waits only for mirrors in other processes, and
 // only briefly. The asker may be this agent.
@@ -39,6 +45,10 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 	out := progress.Progress{Of: make([]progress.Reached, len(list))}
 	rights := o.Store.Policy()
 	if rights == nil {
+		return out
+	}
+	if want == progress.StageNone && o.Departure.reliesOn(asker) { // an earlier release asks this when it leaves
+		out.Fault = faultLeaving
 		return out
 	}
 	readable := slices.DeleteFunc(slices.Clone(list), func(p progress.PathVersion) bool { return asker != o.Self && !rights.MayReadPath(asker, p.Path) })
@@ -75,8 +85,8 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 	return out
 }
 
-// forWriter tells a host whether a version that it may have written is stored here, and nothing else. It needs that to leave, also if
-// it has lost the right to the path and the policy keeps the version.
+// forWriter tells a host whether a version that it may have written is stored here, and nothing else. It needs that for --wait, and an
+// earlier release to leave, also if it has lost the right to the path and the policy keeps the version.
 func (o Responder) forWriter(snap kv.Snapshot, rights *acl.Policy, asker record.PublicKey, placed progress.PathVersion) (r progress.Reached) {
 	if !rights.MayReadPath(o.Self, placed.Path) || !rights.Allowed(asker, o.Network.Tags(placed.Path), placed.Version) {
 		return r
@@ -132,13 +142,19 @@ func (o Responder) behind(host record.PublicKey) (by time.Duration, known bool) 
 	if host == o.Self {
 		return 0, true
 	}
+	p := o.peer(host)
+	return -time.Duration(p.GetClockSkewMs() * float64(time.Millisecond)), p != nil && p.ClockSkewMs != nil
+}
+
+// peer returns what the network knows of a host, or nil.
+func (o Responder) peer(host record.PublicKey) *apiv1.Peer {
 	id := host.String()
 	for _, p := range o.Peers.Peers() {
 		if p.GetPeerId() == id {
-			return -time.Duration(p.GetClockSkewMs() * float64(time.Millisecond)), p.ClockSkewMs != nil
+			return p
 		}
 	}
-	return 0, false
+	return nil
 }
 
 // Listing calls fn for each path that this agent shows and the reader may read, and returns the number of the other paths.

@@ -40,7 +40,7 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 			return nil, c.Denied("wait for " + path)
 		}
 	}
-	placed, err := q.place(paths, r.Msg.GetVersion())
+	placed, err := q.place(paths, r.Msg)
 	if err != nil {
 		return nil, err
 	}
@@ -51,17 +51,23 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	if r.Msg.GetAgents() == 0 && len(r.Msg.GetHosts()) == 0 {
 		hosts = q.withoutStopped(hosts)
 	}
-	goal := goal{stage: stage, of: hosts, count: int(r.Msg.GetAgents())}
-	if goal.count > len(hosts) {
-		return nil, &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("%d agents are asked for, and %d may read %s", goal.count, len(hosts), paths[0]),
-			Hint: "syncagent acl show lists who may"}
+	goal := goal{stage: stage, of: hosts, copies: int(r.Msg.GetAgents())}
+	if goal.copies > 0 {
+		goal.placed = placed
+		if path, readers := rarest(placed, hosts); readers < goal.copies {
+			return nil, &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("%d agents are asked for, and %d may read %s", goal.copies, readers, path),
+				Hint: "syncagent acl show lists who may"}
+		}
+		for _, h := range hosts {
+			h.asCopy = q.own.Copies != nil
+		}
 	}
 	if len(r.Msg.GetHosts()) > 0 {
 		goal.of, err = choose(hosts, r.Msg.GetHosts(), rights)
 		if err != nil {
 			return nil, err
 		}
-		goal.count = len(goal.of)
+		goal.named = true
 	}
 	ctx, cancel := q.values.UntilStop(ctx)
 	defer cancel()
@@ -101,6 +107,9 @@ func (q *Querier) lastLook(ctx context.Context, hosts []*hostProgress) {
 				asked.placed = h.placed[:1]
 			}
 			now, err := q.ask(ctx, asked, progress.StageNone)
+			if err == nil && h.asCopy {
+				now, err = q.confirmCopies(ctx, h, now, progress.StageNone)
+			}
 			if err == nil {
 				h.last.Of, h.err = now.Of, nil // without its fault, which may concern a later stage
 			}
@@ -132,6 +141,8 @@ func waitOf(r *apiv1.WaitRequest) (paths []string, stage progress.Stage, timeout
 		err = kv.BadRequest("no stage %d", r.GetStage())
 	case len(paths) > record.MaxSlots:
 		err = kv.BadRequest("%d paths, a write has at most %d", len(paths), record.MaxSlots)
+	case len(r.GetVersions()) > 0 && (len(r.GetVersions()) != len(paths) || r.GetVersion() != ""):
+		err = kv.BadRequest("want one version, or as many versions as paths")
 	case len(r.GetHosts()) > 0 && r.GetAgents() > 0:
 		err = kv.BadRequest("want hosts or a number of agents, not both")
 	case r.GetConnected() && (len(r.GetHosts()) > 0 || r.GetAgents() > 0):
@@ -165,52 +176,83 @@ func (q *Querier) withoutStopped(hosts []*hostProgress) []*hostProgress {
 	return slices.DeleteFunc(hosts, func(h *hostProgress) bool { return rights.Stopped(h.key) && !slices.Contains(there, h) })
 }
 
-// place completes the version of a write by the index that it has at each path, and checks that it is here.
-func (q *Querier) place(paths []string, text string) ([]progress.PathVersion, error) {
-	want, err := kv.PreconditionOf(text, false)
-	if err == nil && want == nil {
-		err = kv.BadRequest("name a version")
-	}
-	if err == nil && want.Index != crdtstore.AnyIndex && len(paths) > 1 {
-		err = kv.BadRequest("the version has an index, which is that of one path")
-	}
-	if err != nil {
-		return nil, err
-	}
+// place finds the version that a request means at each path, and checks that it is here. It completes the version of a write by the
+// index that the path has in it.
+func (q *Querier) place(paths []string, r *apiv1.WaitRequest) ([]progress.PathVersion, error) {
 	snap, err := q.values.Store.Snapshot()
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Close()
-	placed := make([]progress.PathVersion, len(paths))
+	placed, shared := make([]progress.PathVersion, len(paths)), len(r.GetVersions()) == 0
 	for i, path := range paths {
-		v := *want
-		if v.Index == crdtstore.AnyIndex {
-			v.Index = uint16(i) // most often they come in the order of the write
+		text := r.GetVersion()
+		if !shared {
+			text = r.GetVersions()[i]
 		}
-		for tried := 1; ; tried++ {
-			holds, err := snap.Holds(q.own.Network.PathKey(path), v)
-			if err != nil {
-				return nil, err
-			}
-			if holds {
-				break
-			}
-			if want.Index != crdtstore.AnyIndex || tried == record.MaxSlots {
-				return nil, kv.UnknownVersion(path, text)
-			}
-			v.Index = (v.Index + 1) % record.MaxSlots
+		want, err := kv.PreconditionOf(text, false)
+		switch {
+		case err != nil:
+			return nil, err
+		case want == nil:
+			return nil, kv.BadRequest("name a version")
+		case shared && want.Index != crdtstore.AnyIndex && len(paths) > 1:
+			return nil, kv.BadRequest("the version has an index, which is that of one path")
+		}
+		v, found, err := findIndex(snap, q.own.Network.PathKey(path), *want, i)
+		if err != nil {
+			return nil, err
+		}
+		if !found {
+			return nil, kv.UnknownVersion(path, text)
 		}
 		placed[i] = progress.PathVersion{Path: path, Version: v}
 	}
 	return placed, nil
 }
 
-// goal ends a Wait: count of the hosts have reached the stage. Without a count, all hosts that can reach it must do so.
+// findIndex looks for a version of a path. Without an index it tries all, from the likely one on: most often paths come in the order of
+// their write.
+func findIndex(snap kv.Snapshot, path record.Tag, v record.Version, likely int) (_ record.Version, found bool, err error) {
+	if v.Index != crdtstore.AnyIndex {
+		found, err = snap.Holds(path, v)
+		return v, found, err
+	}
+	for tried := 0; tried < record.MaxSlots && !found && err == nil; tried++ {
+		v.Index = uint16((likely + tried) % record.MaxSlots)
+		found, err = snap.Holds(path, v)
+	}
+	return v, found, err
+}
+
+// goal ends a Wait. Without copies or named, all hosts that can reach the stage must do so.
 type goal struct {
 	stage progress.Stage
 	of    []*hostProgress
-	count int
+	named bool // each of the hosts must reach it
+
+	copies int // so many hosts must reach it for each of placed
+	placed []progress.PathVersion
+}
+
+// rarest returns the path that the fewest of the hosts may hold, and their number.
+func rarest(placed []progress.PathVersion, hosts []*hostProgress) (path string, fewest int) {
+	everywhere, some := 0, map[progress.PathVersion]int{}
+	for _, h := range hosts {
+		if len(h.placed) == len(placed) {
+			everywhere++
+			continue
+		}
+		counted := map[progress.PathVersion]bool{} // a request may name a path twice
+		for _, p := range h.placed {
+			if !counted[p] {
+				counted[p] = true
+				some[p]++
+			}
+		}
+	}
+	least := slices.MinFunc(placed, func(a, b progress.PathVersion) int { return some[a] - some[b] })
+	return least.Path, everywhere + some[least]
 }
 
 // choose finds the hosts that the request names.
@@ -234,18 +276,23 @@ func choose(all []*hostProgress, names []string, p *acl.Policy) (chosen []*hostP
 
 // reached reports whether the goal is reached. A host without a mirror does not count where mirrors are waited for.
 func (g *goal) reached() bool {
-	reached, idle := 0, 0
+	var reached []*hostProgress
+	idle := 0
 	for _, h := range g.of {
 		if h.counts(g.stage) {
-			reached++
+			reached = append(reached, h)
 		} else if h.idle(g.stage) {
 			idle++
 		}
 	}
-	if g.count > 0 {
-		return reached >= g.count
+	switch {
+	case g.copies > 0:
+		_, copies := rarest(g.placed, reached)
+		return copies >= g.copies
+	case g.named:
+		return len(reached) == len(g.of)
 	}
-	return reached > 0 && reached+idle == len(g.of)
+	return len(reached) > 0 && len(reached)+idle == len(g.of)
 }
 
 // final reports whether waiting cannot change the answer any more.

@@ -8,10 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/acl"
 	"syncagent/agent/internal/fake"
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore"
+	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 
 	"connectrpc.com/connect"
@@ -169,5 +171,76 @@ func TestWaitThatTimesOutReportsAllPathsOfBusyHosts(t *testing.T) {
 		if h.GetError() != "" || h.GetStored() != h.GetPaths() {
 			t.Errorf("%v", h)
 		}
+	}
+}
+
+// web1 writes two paths: web2 may read one, and db1 and db2 the other.
+func TestG1_WaitCountsCopiesOfEachPath(t *testing.T) {
+	for name, c := range map[string]struct {
+		agents  int32
+		prepare func(ctx context.Context, db1 *member)
+		done    bool
+	}{
+		"each path has a reader":       {2, func(context.Context, *member) {}, true},
+		"one of an earlier release":    {2, func(_ context.Context, m *member) { m.older = true }, true},
+		"one path has none":            {2, func(_ context.Context, m *member) { m.away = true }, false},
+		"its reader lacks the value":   {2, func(_ context.Context, m *member) { m.copies = nil }, false},
+		"its reader has left":          {2, func(ctx context.Context, m *member) { m.leave(ctx, true) }, false},
+		"more than may read each path": {3, func(context.Context, *member) {}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				n := newNetwork(t)
+				text := "syncagent-policy 1\n* peer\nweb1 / write\nweb2 /web read\ndb1 /db read\ndb2 /db read\n"
+				for name, m := range n.all {
+					text += "identity " + name + " " + m.own.Self.String() + "\n"
+				}
+				file, err := acl.Parse([]byte(text))
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, m := range n.all {
+					m.store.InForce, m.copies = acl.CompileFile(record.NetworkID{}, file), values(1, nil)
+				}
+				n.all["db2"].away = true
+				c.prepare(t.Context(), n.all["db1"])
+				r := &apiv1.WaitRequest{Paths: []string{"/web/conf", "/db/password"}, Version: record.Version{HLC: 1}.WriteString(), Agents: c.agents}
+				answer, err := n.all["web1"].Wait(asAgent(t), connect.NewRequest(r))
+				if c.agents == 3 {
+					if api.CodeOf(err) != api.CodePrecondition || !strings.Contains(err.Error(), "/web/conf") {
+						t.Errorf("%v", err)
+					}
+				} else if err != nil || answer.Msg.GetDone() != c.done {
+					t.Errorf("%v, %v", answer, err)
+				}
+			})
+		})
+	}
+}
+
+// lacksSecond is a network whose members have every path but /second.
+type lacksSecond struct{ fake.SampleNetwork }
+
+func (*lacksSecond) Follow(_ context.Context, _ record.PublicKey, placed []progress.PathVersion, _ progress.Stage) (p progress.Progress, _ error) {
+	for _, one := range placed {
+		p.Of = append(p.Of, progress.Reached{Stage: progress.StageStored})
+		if one.Path == "/second" {
+			p.Of[len(p.Of)-1].Stage = progress.StageNone
+		}
+	}
+	return p, nil
+}
+
+func TestWaitAsksForEachPathOfDifferentWrites(t *testing.T) {
+	s := newHost(t, &lacksSecond{})
+	versions := []string{record.Version{HLC: 1, Write: record.ID{1}}.String(), record.Version{HLC: 2, Write: record.ID{2}}.String()}
+	for second, done := range map[string]bool{"/other": true, "/second": false} {
+		r := &apiv1.WaitRequest{Paths: []string{"/first", second}, Versions: versions, Connected: true}
+		if answer, err := s.Wait(asAgent(t), connect.NewRequest(r)); err != nil || answer.Msg.GetDone() != done {
+			t.Errorf("%s: %v, %v", second, answer, err)
+		}
+	}
+	if _, err := s.Wait(asAgent(t), connect.NewRequest(&apiv1.WaitRequest{Path: "/first", Versions: versions})); api.CodeOf(err) != api.CodeBadRequest {
+		t.Errorf("more versions than paths: %v", err)
 	}
 }

@@ -12,35 +12,54 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
-// Leave returns the command `syncagent leave`.
-func Leave(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
-		Use:        "leave",
-		SuggestFor: []string{"drain", "decommission"},
-		Short:      "Hand over this host's writes before it goes",
-		Long: `Wait until other hosts hold every value that this host wrote, for a minute or for --timeout.
-An invited host then frees its place, and --wait all no longer waits for it. Exit code 0 means
-that other hosts have confirmed both. Stop the programs that write here first, and the agent
-afterwards.
-
-Every stop of the agent does the same for its last writes, but waits only three seconds. The
-host stays a member, and takes its place again when its agent starts. To remove a host, use
-` + "`syncagent acl retire`.",
-		RunE: cli.Run(env, runLeave),
-	}
+type leaveOptions struct {
+	drop bool
 }
 
-func runLeave(ctx context.Context, env *cli.Env, _ []string) error {
+// Leave returns the command `syncagent leave`.
+func Leave(env *cli.Env) *cobra.Command {
+	var o leaveOptions
+	cmd := &cobra.Command{
+		Use:        "leave",
+		SuggestFor: []string{"drain", "decommission"},
+		Short:      "Hand over this host's values before it goes",
+		Long: `Wait until hosts that stay hold the policy and every value that this host has, whoever wrote
+it, for a minute or for --timeout. An invited host then frees its place, and --wait all no longer
+waits for it. Exit code 0 means that other hosts have confirmed all of this. Stop the programs that
+write here first, and the agent afterwards.
+
+The exit code is 7 if no other host may read a value, or if the hosts that may are away, behind or
+leaving too. --drop accepts that these values go with this host.
+
+After a successful leave, other hosts do not count the copies of this one until its agent restarts.
+
+Every stop of the agent hands over its last writes, but waits only three seconds. The host stays a
+member, and takes its place again when its agent starts. To remove a host, use
+` + "`syncagent acl retire`.",
+		RunE: cli.RunWith(env, runLeave, &o),
+	}
+	cmd.Flags().BoolVar(&o.drop, "drop", false, "leave even if values or the policy may be on no other host")
+	return cmd
+}
+
+func runLeave(ctx context.Context, env *cli.Env, _ []string, o leaveOptions) error {
 	timeout := cmp.Or(env.Timeout, time.Minute)
-	r, err := cli.AskWithin(ctx, timeout+cli.ShortTimeout, env.Agent().Membership.Leave, &apiv1.LeaveRequest{Timeout: durationpb.New(timeout)})
+	request := &apiv1.LeaveRequest{Timeout: durationpb.New(timeout), Drop: o.drop}
+	r, err := cli.AskWithin(ctx, timeout+cli.ShortTimeout, env.Agent().Membership.Leave, request)
 	if err != nil {
 		return err
 	}
 	if r.GetPrivate() > 0 {
-		env.Warn("no other host may read %d of the values that this host wrote: they go with it", r.GetPrivate())
+		env.Warn("no other host may read %d of the values of this host: they go with it", r.GetPrivate())
+	}
+	if r.GetUnconfirmed() > 0 {
+		env.Warn("no other host has confirmed %d of the values of this host: they may go with it", r.GetUnconfirmed())
+	}
+	if r.GetPolicyUnconfirmed() {
+		env.Warn("no host that stays has confirmed the policy of this host")
 	}
 	env.Show(cli.MessageJSON(r), func() {
-		env.Note("other hosts hold the values of this host that they may read: %d", r.GetHandedOver())
+		env.Note("other hosts hold the values of this host that they may read: %d", cmp.Or(r.GetConfirmed(), r.GetHandedOver()))
 		if r.GetInvited() {
 			env.Note("its place in the invitation is free")
 		}

@@ -29,7 +29,7 @@ const WaitHelp = `
 
 With --wait, the command returns when these hosts have the result, also if there was nothing to write:
 
-  N           N hosts, including this one
+  N           N hosts for each path, including this one
   all         all hosts that may read it
   connected   those of them that are connected
   HOST,...    the named hosts: alias, name or end of the ID
