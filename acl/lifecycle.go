@@ -3,6 +3,7 @@ package acl
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -75,6 +76,16 @@ func formerNameComment(alias string) string {
 		return ""
 	}
 	return "  # was " + alias
+}
+
+// RevokedAs reports whether a text revokes a key that had this name, by the comment that Revoke writes.
+func RevokedAs(text []byte, alias string) bool {
+	for line := range strings.Lines(string(text)) {
+		if alias != "" && strings.HasPrefix(line, "revoke ") && strings.HasSuffix(strings.TrimSpace(line), formerNameComment(alias)) {
+			return true
+		}
+	}
+	return false
 }
 
 // AddKeeps returns the unsigned text with further kept versions.

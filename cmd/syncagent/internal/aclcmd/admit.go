@@ -111,6 +111,7 @@ func guardAdmission(env *cli.Env, hosts []acl.Identity, o admitOptions) func(con
 			return nil
 		}
 		disconnected, replacesRunning := disconnectedKeys(ctx, env), false
+		var gone []string
 		for _, id := range hosts {
 			switch old, taken := now.KeyOf(id.Alias); {
 			case !taken || old == id.Key:
@@ -118,9 +119,10 @@ func guardAdmission(env *cli.Env, hosts []acl.Identity, o admitOptions) func(con
 				replacesRunning = true
 			case p.now.Member(old):
 				noteUnsent(env, "the old "+id.Alias)
+				gone = append(gone, old.String())
 			}
 		}
-		return guardLoss(env, lossOptions{keep: o.replace, drop: o.drop, yes: o.yes, admits: true, wiped: !replacesRunning})(ctx, p)
+		return guardLoss(env, lossOptions{keep: o.replace, drop: o.drop, yes: o.yes, admits: true, wiped: !replacesRunning, gone: gone})(ctx, p)
 	}
 }
 

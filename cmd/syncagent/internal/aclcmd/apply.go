@@ -27,13 +27,15 @@ func Apply(env *cli.Env) *cobra.Command {
 		Use:   "apply FILE",
 		Short: "Sign a policy file and put it in force",
 		Long: `Check a policy file, sign it with the admin key, and put it in force on this agent, which
-passes it on to the others. Network and serial are filled in.
+passes it on to the others. Network and serial are filled in. The command waits up to two seconds
+for the members that it reaches, and names those that lack the policy.
 
 The command fails with exit code 6 if it would undo a newer change: the file is an edited copy of
 a policy that has since been replaced, or its serial is not higher than the current one. It also
 fails if live values or deletes would be lost because their authors may no longer write there:
 --keep keeps them, --drop drops them. And it fails without --drop if a value would be left on no
 host, if a void version would replace a value or a delete, or if a retired key could read again.
+--keep can keep only what this host has seen, so it names the members that may have more.
 
 If the policy was changed in two places at once, a file with the changes of both ends the alarm.
 --merge ends it although the file lacks some of them.

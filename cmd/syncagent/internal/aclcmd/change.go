@@ -30,6 +30,7 @@ type change struct {
 	merge     mergeMode
 	once      bool // the command cannot start again from a newer policy
 	handsOver bool // the text replaces the admin keys, which no revert undoes
+	confirms  bool // the command asks the members itself whether they have the text
 	fresh     bool // the text has no parent: it comes with a handover, and goes back to an earlier one
 
 	text     []byte   // unsigned, without a parent

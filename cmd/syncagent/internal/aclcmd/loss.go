@@ -24,9 +24,10 @@ const codeWouldLose = "would_lose"
 // lossOptions choose what happens to values and read rights that a new policy would take away.
 type lossOptions struct {
 	keep, drop, yes bool
-	admits          bool   // only replaced keys lose read rights, which needs no question
-	wiped           bool   // the hosts that lose rights do not run: readers that are away are no reason to wait
-	revokes         string // the key whose values are void; empty: none
+	admits          bool     // only replaced keys lose read rights, which needs no question
+	wiped           bool     // the hosts that lose rights do not run: readers that are away are no reason to wait
+	gone            []string // peer IDs of the hosts that go, and of which the command has said that they are not connected
+	revokes         string   // the key whose values are void; empty: none
 }
 
 func (f *lossOptions) add(cmd *cobra.Command) {
@@ -40,6 +41,9 @@ func (f *lossOptions) add(cmd *cobra.Command) {
 // goes or returns, and asks the user. A revocation only the answer of a user on a terminal can stop.
 func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error {
 	return func(ctx context.Context, p *change) error {
+		if p.now != nil && (o.keep || len(p.reviewed) > 0) {
+			p.warnIfBehind(ctx, env, o.gone)
+		}
 		e, err := settle(ctx, env, p, o.keep, previewOptions{askReaders: o.revokes == ""})
 		switch {
 		case ctx.Err() != nil:

@@ -34,7 +34,7 @@ func (e *effect) stranded() (lines []string) {
 		lines = append(lines, fmt.Sprintf("this would lose %s that no remaining reader has%s", api.Counted(n, "live value"), where(e.unread)))
 	}
 	if n := int(e.undelivered.GetValues()); n > 0 {
-		lines = append(lines, fmt.Sprintf("%s may be only on hosts that would lose their rights, because the other readers are away or behind (%s)%s",
+		lines = append(lines, fmt.Sprintf("%s may be only on hosts that would lose their rights, because the other hosts that may hold them are away, behind or leaving (%s)%s",
 			api.Counted(n, "live value"), strings.Join(e.undelivered.GetReaders(), ", "), where(e.undelivered)))
 	}
 	return lines

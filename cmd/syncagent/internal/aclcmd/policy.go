@@ -122,7 +122,7 @@ func ofTextInForce(edit func(*change) ([]byte, error)) func(*change) ([]byte, er
 }
 
 // applyPolicy calls edit for a new text and check for what that text takes away, signs it, and returns when it is in force
-// on the agent. A nil text from edit means that there is nothing to do; check may be nil, and may add to the text. If another
+// on the agent and the members that are reached have had a moment to get it. A nil text from edit means that there is nothing to do; check may be nil, and may add to the text. If another
 // change comes first, both are called again.
 func applyPolicy(ctx context.Context, env *cli.Env, adminKey string, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
 	admin, err := hostcmd.LoadAdmin(ctx, env, adminKey)
@@ -139,11 +139,15 @@ func applyAs(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, check func
 		if err := p.draft(ctx, env, admin, check, edit); err != nil {
 			return err
 		}
+		var err error
 		if p.text == nil {
 			env.Note("nothing to change")
-			return nil
+		} else {
+			err = putInForce(ctx, env, admin, p)
 		}
-		err := putInForce(ctx, env, admin, p)
+		if err == nil && !p.confirms && !p.handsOver {
+			reportReach(ctx, env)
+		}
 		if api.CodeOf(err) != api.CodePrecondition || p.once || attempt == maxAttempts {
 			return err
 		}

@@ -29,7 +29,7 @@ was wiped. It loses all rights, and what it wrote until then stays. If anyone ma
 have the key, use ` + "`syncagent acl revoke`" + `: they could backdate writes.
 
 The command fails without --drop if the host is the last reader of a value, or if it wrote or reads
-values whose other holders are all away or behind.`,
+values that no remaining host confirms.`,
 		RunE: cli.RunWith(env, runRetire, &o),
 	}
 	cmd.Flags().StringVar(&o.at, "at", "", "keep only what it wrote up to the time `T` (default: now)")

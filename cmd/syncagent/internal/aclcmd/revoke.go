@@ -41,7 +41,9 @@ host wrote. Versions that the policy kept before, as after ` + "`admit --replace
 Revoking an invitation also revokes its hosts, except those that you admitted or retired by name.
 
 The command first lists what would be lost. On a terminal it then asks for confirmation;
-in a script it revokes at once.
+in a script it revokes at once. Afterwards it names the members that lack the revocation. If there
+are other members and none confirms it within five seconds, the exit code is 7: the key is then
+revoked on this host only. Keep the agent running, and repeat the command.
 
 To keep good values, list with --since what the key wrote; this revokes nothing. T is a duration
 such as 7d or a time such as 2026-11-01T00:00:00Z. Save the lines to keep in a file and pass it
@@ -81,7 +83,11 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 	}
 	ofClient := false
 	err := editPolicy(ctx, env, o.adminKey, guardLoss(env, lossOptions{yes: o.yes, revokes: who}), func(p *change) ([]byte, error) {
+		p.confirms = true
 		text, key, err := textToEdit(p.now, who)
+		if err != nil && len(keeps) == 0 && acl.RevokedAs(p.now.Text, who) { // the command is repeated
+			return nil, nil
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -94,6 +100,9 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 		return revokeText(ctx, env, p, text, key, keeps)
 	})
 	if err != nil {
+		return err
+	}
+	if err := confirmRevoked(ctx, env, who); err != nil {
 		return err
 	}
 	env.Note("%s is revoked; replace all secrets that it could read", who)
