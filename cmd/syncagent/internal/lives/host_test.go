@@ -10,8 +10,11 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"syncagent/agent"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -38,21 +41,29 @@ type machine struct {
 
 	api *http.Transport // nil: the agent does not run
 	end func()
+
+	mu     sync.Mutex
+	called []string // the calls that it has got
 }
 
 func (m *machine) config() string { return filepath.Join(m.dir, "syncagent.yaml") }
 func (m *machine) running() bool  { return m.api != nil }
 
-func (m *machine) start() {
+func (m *machine) load() (agent.Config, error) {
 	overrides := map[string]string{}
 	if m.setName != "" {
 		overrides["name"] = m.setName
 	}
 	c, err := agent.LoadConfig(m.config(), overrides)
-	must(m.t, err)
 	c.API.HTTP, c.Store.MinFree, c.Limits.PeerOrigins = "", 16<<20, chains
+	return c, err
+}
+
+func (m *machine) start() {
+	c, err := m.load()
+	must(m.t, err)
 	socket, ready := wire.NewListener(&net.UnixAddr{}), make(chan struct{})
-	o := agent.Options{Version: "test", API: socket, OnReady: func() { close(ready) }, Network: func(o *p2p.Options) {
+	o := agent.Options{Version: "test", API: socket, Load: m.load, Poll: 10 * time.Second, OnReady: func() { close(ready) }, Network: func(o *p2p.Options) {
 		o.DialTCP, o.ListenTCP, o.Connections = m.network.DialTCP(m.place), m.network.ListenTCP, connections
 	}}
 	if *logs {
@@ -91,7 +102,20 @@ func (m *machine) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !m.running() {
 		return nil, net.ErrClosed
 	}
+	m.mu.Lock()
+	if name := callOf(r); !slices.Contains(m.called, name) {
+		m.called = append(m.called, name)
+	}
+	m.mu.Unlock()
 	return m.api.RoundTrip(r)
+}
+
+// takeCalls returns the calls that the agent has got since the last time.
+func (m *machine) takeCalls() (names []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	names, m.called = m.called, nil
+	return names
 }
 
 // result is all that the operator learns from a command.
@@ -105,11 +129,17 @@ func (r result) String() string {
 }
 
 // try runs a command on the machine.
-func (m *machine) try(args ...string) result {
+func (m *machine) try(args ...string) result { return m.tryUntil(context.Background(), args...) }
+
+// tryUntil is try for a command that the operator interrupts when ctx ends.
+func (m *machine) tryUntil(ctx context.Context, args ...string) result {
+	line := filepath.Base(m.dir) + "$ syncagent " + strings.ReplaceAll(strings.Join(args, " "), filepath.Dir(m.dir)+"/", "")
+	if !slices.Contains(args, "--dir") { // which names a configuration, too
+		args = append([]string{"--config", m.config()}, args...)
+	}
 	var stdout, stderr bytes.Buffer
 	program := cli.Program{AddCommands: commands.Add, Transport: m}
-	code := program.Run(context.Background(), append([]string{"--config", m.config()}, args...), strings.NewReader(""), &stdout, &stderr)
-	line := filepath.Base(m.dir) + "$ syncagent " + strings.ReplaceAll(strings.Join(args, " "), filepath.Dir(m.dir)+"/", "")
+	code := program.Run(ctx, args, strings.NewReader(""), &stdout, &stderr)
 	return result{line, strings.TrimSpace(stdout.String()), stderr.String(), code}
 }
 

@@ -5,6 +5,8 @@
 // does not share the faults of the rules. After each event (events_test.go, disasters_test.go) the hosts must come to agree with it
 // (check_test.go).
 //
+// law_test.go uses the same machines to test what exit code 0 of each command promises.
+//
 // The seed fixes the events. Keys and the jitter of agents are random, so a life that failed may need some runs to fail again.
 package lives
 
@@ -13,6 +15,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -28,6 +31,7 @@ import (
 var (
 	count = flag.Int("lives", 1, "number of lives, with seeds from SYNCAGENT_TEST_SEED on")
 	steps = flag.Int("lives.steps", 20, "events in each life, at least 10")
+	only  = flag.String("law.only", "", "run only the rows of the commands and calls whose names contain this")
 	logs  = flag.Bool("lives.log", false, "print the logs of the agents")
 )
 
@@ -36,6 +40,7 @@ func TestMain(m *testing.M) {
 	for _, name := range []string{"GOGC", "GOMEMLIMIT"} { // else agents tune the collector as if each had the process to itself
 		_ = os.Setenv(name, "off") // the runtime has read it already
 	}
+	debug.SetGCPercent(200) // collections would take a third of the time
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM)
 	signal.Stop(signals)
