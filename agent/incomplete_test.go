@@ -113,6 +113,11 @@ func TestPlainHTTPOnAHostThatReadsAPart(t *testing.T) {
 	u := newUnevenAgents(t)
 	u.wide.mustPut("/app/key", "1")
 	u.settle(t)
+	socket, err := client.Dial(u.narrow.config.API.Socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
 	for _, c := range []struct {
 		method, url, ifNoneMatch string
 		status                   int
@@ -133,7 +138,7 @@ func TestPlainHTTPOnAHostThatReadsAPart(t *testing.T) {
 		if c.ifNoneMatch != "" {
 			r.Header.Set("If-None-Match", c.ifNoneMatch)
 		}
-		answer, err := u.narrow.client.HTTP().Do(r)
+		answer, err := socket.HTTP().Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -71,12 +71,12 @@ func (a *manyPathsAgent) List(_ context.Context, r *connect.Request[apiv1.ListRe
 
 func (a *manyPathsAgent) Batch(_ context.Context, r *connect.Request[apiv1.BatchRequest]) (*connect.Response[apiv1.WriteResponse], error) {
 	a.add(&a.deleted, len(r.Msg.GetOps()))
-	return connect.NewResponse(&apiv1.WriteResponse{Version: "v"}), nil
+	return connect.NewResponse(&apiv1.WriteResponse{Version: fmt.Sprint("v", a.deleted.Load())}), nil
 }
 
 func (a *manyPathsAgent) Wait(_ context.Context, r *connect.Request[apiv1.WaitRequest]) (*connect.Response[apiv1.WaitResponse], error) {
 	a.add(&a.waited, len(r.Msg.GetPaths()))
-	return connect.NewResponse(&apiv1.WaitResponse{Done: r.Msg.GetVersion() == "v"}), nil
+	return connect.NewResponse(&apiv1.WaitResponse{Done: r.Msg.GetVersion() == fmt.Sprint("v", a.waited.Load())}), nil
 }
 
 func (a *manyPathsAgent) add(counter *atomic.Int64, paths int) {
