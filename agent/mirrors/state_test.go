@@ -1,0 +1,176 @@
+package mirrors
+
+import (
+	"context"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/agent/client"
+	"syncagent/agent/config"
+	"syncagent/internal/bubble"
+	"syncagent/internal/pause"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
+	"syncagent/sync/trigger"
+)
+
+func TestServiceRaisesTheAlarmsOfAMirrorInTheAgent(t *testing.T) {
+	t.Parallel()
+	m, err := New(&config.MirrorConfig{Name: "m", Prefix: "/p", Dir: t.TempDir()}, Source{}, Setup{
+		StateDir: t.TempDir(), Service: "m", Log: quiet(), Unread: "site.json: a stray comma", NotRun: func() string { return "a clash" },
+		Triggers: []trigger.Spec{{Name: "t", Path: "/p/site", Command: "sleep 60", Timeout: time.Millisecond}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.triggers.Notify(1, []trigger.Change{{Path: "/p/site"}})
+	_ = m.triggers.RunPending(t.Context(), nil)
+	agent, _ := newServices(nil, "", quiet())
+	r := m.report(nil, false)
+	r.Id = "process"
+	if _, _, err := agent.take(r); err != nil {
+		t.Fatal(err)
+	}
+	own, reported := alarmsOf([]state{m.state()}, nil, time.Now()), alarmsOf(agent.states(nil), nil, time.Now())
+	if len(own) != 3 || !strings.Contains(own[alarmTriggerFailed]["m"], "/p/site: run command: timed out") || !maps.EqualFunc(own, reported, maps.Equal) {
+		t.Errorf("in the agent: %v\nas a service: %v", own, reported)
+	}
+}
+
+func TestWaitSucceedsOnlyWithARecordedPass(t *testing.T) {
+	t.Parallel()
+	q := question{PathVersion: progress.PathVersion{Path: "/p/a", Version: at(1)}, shown: at(1), visible: true}
+	for result, want := range map[progress.Result]progress.Stage{
+		progress.ResultUnknown: progress.StageMirrored, progress.ResultOpen: progress.StageMirrored, progress.ResultPassed: progress.StageTriggered,
+		progress.ResultRefused: progress.StageMirrored, progress.ResultUnjudged: progress.StageMirrored, 99: progress.StageMirrored,
+	} {
+		own := fileState{mirrored: true, Progress: mirror.Progress{Version: at(1), Verdict: progress.Verdict{Result: result, Why: "why"}}}
+		sent := fileStateOf(own.message(&apiv1.MirrorQuestion{}), &state{}, time.Now())
+		for _, f := range []fileState{own, sent} {
+			got, fails := stageOf(&namedFile{fileState: f}, decision{}, q), result == progress.ResultRefused || result == progress.ResultUnjudged
+			if got.Stage != want || (got.Fault != "") != fails {
+				t.Errorf("result %d: %+v", result, got)
+			}
+		}
+	}
+}
+
+// twin is a report of a mirror with the directory /pod/certs.
+func twin(process, journal, volume, boot string) *apiv1.ReportMirrorRequest {
+	r := report("/pod/certs", "pull")
+	r.Id, r.Mirror.Name, r.Revision, r.State = process, "", reportRevision, &apiv1.MirrorState{Journal: journal, Volume: volume, Boot: boot}
+	return r
+}
+
+func TestServiceIsKnownByItsJournal(t *testing.T) {
+	t.Parallel()
+	earlier := report("/pod/certs", "pull")
+	earlier.Mirror.Name = ""
+	for name, c := range map[string]struct {
+		next      *apiv1.ReportMirrorRequest
+		continues bool
+	}{
+		"the same journal":                {twin("2", "a", "new", "boot"), true},
+		"a new journal on the same disk":  {twin("2", "c", "disk a", "boot"), true},
+		"a new journal after a reboot":    {twin("2", "c", "new", "next boot"), true},
+		"an earlier release":              {earlier, true},
+		"another container":               {twin("2", "c", "disk c", "boot"), false},
+		"one whose disk is not known":     {twin("2", "c", "", "boot"), false},
+		"one that has no journal yet":     {twin("2", "", "", "boot"), false},
+		"its twin, which has a new start": {twin("2", "b", "disk b", "boot"), false},
+		"its twin after a reboot":         {twin("2", "b", "new", "next boot"), false},
+	} {
+		for _, restarts := range []bool{false, true} {
+			file := filepath.Join(t.TempDir(), "services.json")
+			s, _ := newServices(nil, file, quiet())
+			_, _, _ = s.take(twin("1", "a", "disk a", "boot"))
+			if c.next.GetState().GetJournal() == "b" {
+				_, _, _ = s.take(twin("0", "b", "disk b", "boot"))
+			}
+			s.ended("1")
+			s.ended("0")
+			if restarts {
+				s, _ = newServices(nil, file, quiet())
+			}
+			_, _, _ = s.take(proto.CloneOf(c.next))
+			fault := progressOf(s, progress.PathVersion{Path: "/p/a", Version: at(1)}).Fault
+			if strings.Contains(fault, "does not run") == c.continues {
+				t.Errorf("%s, the agent restarts: %t: the fault is %q", name, restarts, fault)
+			}
+		}
+	}
+}
+
+func TestTwinThatSignsOffLeavesTheDeadOneKnown(t *testing.T) {
+	t.Parallel()
+	s, _ := newServices(&waves{memory: openWaveMemory("", quiet())}, "", quiet())
+	dead, other := twin("1", "a", "disk a", "boot"), twin("2", "b", "disk b", "boot")
+	_, _, _ = s.take(dead)
+	_, _, _ = s.take(other)
+	if a, b := s.list["1"].memoryName(), s.list["2"].memoryName(); a == b {
+		t.Errorf("the gates of both are called %q", a)
+	}
+	s.ended("1")
+	other.Ended = true
+	_, _, _ = s.take(other)
+	if list := statusOf(s); len(list) != 1 || list[0].GetState() != stateGone {
+		t.Errorf("known are %v", list)
+	}
+}
+
+// agentOfRevision refuses the fields that it does not know, as released agents do.
+type agentOfRevision struct {
+	apiv1connect.MirrorsClient
+	revision uint32
+
+	mu      sync.Mutex
+	reports []*apiv1.ReportMirrorRequest
+}
+
+func (a *agentOfRevision) ReportMirror(ctx context.Context, r *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
+	m := r.Msg
+	for revision, uses := range []bool{
+		m.GetTests() != 0, m.GetMirror().GetCause() != "", m.GetTryResult() != 0, m.GetState() != nil || m.GetMirror().GetVerdict() != nil,
+	} {
+		if uses && uint32(revision) >= a.revision {
+			return nil, api.Errorf(api.CodeBadRequest, "an unknown field")
+		}
+	}
+	a.mu.Lock()
+	a.reports = append(a.reports, proto.CloneOf(m))
+	a.mu.Unlock()
+	pause.For(ctx, time.Second)
+	return connect.NewResponse(&apiv1.ReportMirrorResponse{Revision: a.revision}), nil
+}
+
+func TestServiceReportsToAgentsOfAllRevisions(t *testing.T) {
+	for revision := range uint32(reportRevision + 1) {
+		bubble.Test(t, func(t *testing.T) {
+			m, err := mirror.New(&restartingAgent{}, mirror.Options{Prefix: "/p", Dir: t.TempDir(), StateDir: t.TempDir(), Log: quiet()})
+			if err != nil {
+				t.Fatal(err)
+			}
+			signsOff := revision%2 == 0
+			a, one := &agentOfRevision{revision: revision}, &Mirror{Mirror: m, mode: string(mirror.ModePull), log: quiet(), signsOff: signsOff}
+			ctx, stop := context.WithTimeout(t.Context(), 9500*time.Millisecond)
+			defer stop()
+			_ = one.Serve(ctx, &client.Client{Mirrors: a})
+			last := a.reports[len(a.reports)-1]
+			signedOff := slices.ContainsFunc(a.reports, (*apiv1.ReportMirrorRequest).GetEnded)
+			if len(a.reports) < 10 || signedOff != signsOff || (last.GetState().GetJournal() != "") != (revision == reportRevision) {
+				t.Errorf("revision %d: %d reports, the last %v", revision, len(a.reports), last)
+			}
+		})
+	}
+}
