@@ -74,6 +74,7 @@ func (all *changes) add(c *change) *change {
 
 // begin adds a change without paths.
 func (all *changes) begin(seq uint64) *change {
+	seq = max(seq, 1)
 	if len(all.list) > 0 {
 		seq = max(seq, all.list[len(all.list)-1].ID+1)
 	}
@@ -145,26 +146,26 @@ func (all *changes) end(e StepEnd) {
 	c.Open, c.End, all.open = false, e, nil
 }
 
-// unsettled returns a change for a path that a trigger has to see again: its own, unless that is settled.
-func (all *changes) unsettled(path string, seq uint64) *change {
+// owe has a path wait for a run of a trigger: in its own change, unless that is settled.
+func (all *changes) owe(path, name string, seq uint64) {
 	c := all.of[path]
-	if c != nil && !c.isSettled() {
-		return c
+	if c == nil || c.isSettled() {
+		c = all.open
 	}
-	c = all.open
-	if last := len(all.list) - 1; c == nil && last >= 0 && all.list[last].isOwed() {
+	if last := len(all.list) - 1; c == nil && last >= 0 && all.list[last].onlyOwes(name) {
 		c = all.list[last]
 	}
 	if c == nil {
 		c = all.begin(seq)
 	}
 	all.move(path, c)
-	return c
+	c.await(name, seq)
 }
 
-// isOwed reports whether the change consists only of runs that are owed.
-func (c *change) isOwed() bool {
-	return !c.Alters && c.End == StepEnd{} && c.Verdict.Result == progress.ResultUnknown
+// onlyOwes reports whether the change is nothing but a run that a trigger owes.
+func (c *change) onlyOwes(name string) bool {
+	_, awaited := c.Awaits[name]
+	return awaited && !c.Alters && c.End == StepEnd{} && c.Verdict.Result == progress.ResultUnknown
 }
 
 // ran takes in the end of a trigger's run. With again, it will run again for the same changes. Repeating a call changes nothing.
@@ -289,14 +290,16 @@ func (l *state) identify(id string) {
 		return
 	}
 	l.ID = id
-	for name, marks := range l.due {
-		for path, m := range marks {
-			l.changes.unsettled(path, m.Seq).await(name, m.Seq)
+	for name, f := range l.gaveUp {
+		c := l.changes.begin(l.Seq)
+		c.fail(name, f.Why)
+		for path := range f.Paths {
+			l.changes.move(path, c)
 		}
 	}
-	for name, f := range l.gaveUp {
-		for path := range f.Paths {
-			l.changes.unsettled(path, l.Seq).fail(name, f.Why)
+	for name, marks := range l.due {
+		for path, m := range marks {
+			l.changes.owe(path, name, m.Seq)
 		}
 	}
 }
@@ -315,7 +318,7 @@ func (l *state) applyVerdicts(n Record) {
 		return
 	}
 	for _, d := range n.Due {
-		all.unsettled(d.Path, d.Seq).await(d.Trigger, d.Seq)
+		all.owe(d.Path, d.Trigger, d.Seq)
 	}
 	if n.Ran != nil {
 		all.ran(*n.Ran, false)
