@@ -43,7 +43,7 @@ func TestReloadTableRuns(t *testing.T) {
 	*scale = 0.001
 	some := regexp.MustCompile(`^many files|no network|^renewals of 500$|^bytes of a put, sync|^mirror at rest`)
 	jobs := slices.DeleteFunc(jobsOf(pageStages()), func(j job) bool { return !some.MatchString(j.name) })
-	n := sizes{few: 1, many: 2, files: 10, changes: 1, window: 100 * time.Millisecond, recheck: time.Millisecond}
+	n := sizes{few: 1, many: 2, files: 10, changes: 1, window: 100 * time.Millisecond, rest: time.Millisecond}
 	r := results{}
 	for _, j := range jobs {
 		if err := j.runHere(n, r); err != nil {

@@ -144,7 +144,7 @@ func (p peerSystem) atRest(dir string, n sizes, r results) error {
 	return nil
 }
 
-// mirrorAtRest counts the bytes of a host with many files in a mirror. The window is long enough for a check of all files.
+// mirrorAtRest counts the bytes of a host with many files in a mirror. The time is long enough for a check of all files.
 func mirrorAtRest(dir string, n sizes, r results) error {
 	h, files := processes(1)[0], manyFiles(n.files)
 	c := newChanger(dir, putCertificate(h))
@@ -153,9 +153,11 @@ func mirrorAtRest(dir string, n sizes, r results) error {
 	awaitFiles(mirrored(h), files)
 	c.write()
 	c.await(1)
-	time.Sleep(n.window / 4) // for the end of the fill
+	h.Stop()
+	h.Start() // the first check after a fill belongs to it: it reads the newest files, which sets their access times
+	time.Sleep(n.window)
 	began, before := time.Now(), bytesWritten(pidsOf(h)...)
-	time.Sleep(n.recheck)
+	time.Sleep(n.rest)
 	r["mirror rest disk"] = (bytesWritten(pidsOf(h)...) - before) / time.Since(began).Seconds()
 	return nil
 }

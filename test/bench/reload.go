@@ -16,14 +16,14 @@ type sizes struct {
 	values    int // of a template
 	changes   int // whose median is taken; a fifth of that where each is slow
 
-	window  time.Duration // in which costs are counted
-	recheck time.Duration // longer than a mirror waits between two checks of all files
+	window time.Duration // in which costs are counted
+	rest   time.Duration // of a mirror; longer than the time between two checks of all files
 }
 
 func fullSizes() sizes {
 	return sizes{
 		few: 5, many: 20, files: scaled(10_000), values: scaled(5000), changes: scaled(20),
-		window: time.Duration(scaled(20_000)) * time.Millisecond, recheck: time.Duration(scaled(70_000)) * time.Millisecond,
+		window: time.Duration(scaled(20_000)) * time.Millisecond, rest: time.Duration(scaled(70_000)) * time.Millisecond,
 	}
 }
 
