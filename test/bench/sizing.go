@@ -23,11 +23,14 @@ func sizingStages() []stage {
 			single("put to 20 agents", 0.3, milli, propagate(20, 20)),
 			single("first sync of 200 MB", 1, 1, catchUpValues(4<<10, 1000)),
 			{"members by TCP", 3 * time.Minute, crowded},
-			{"past hosts", 2 * time.Minute, pastHosts},
 			{"remote readers", 2 * time.Minute, remoteReaders},
 		}, once},
-		// The mirror is filled while the stores are, which nobody times, and then only waits.
-		{[]job{{"stores", 6 * time.Minute, stores}, {"mirror at rest", 4 * time.Minute, mirrorAtRest}}, together},
+		// The other two do their work while the stores are filled and settle, which nobody times, and then only wait.
+		{[]job{
+			{"stores", 6 * time.Minute, stores},
+			{"past hosts", 4 * time.Minute, pastHosts},
+			{"mirror at rest", 4 * time.Minute, mirrorAtRest},
+		}, together},
 	}
 }
 
