@@ -24,7 +24,7 @@ import (
 const (
 	reachWait   = 2 * time.Second        // for hosts that are reached
 	revokeWait  = 5 * time.Second        // for the first host that confirms a revocation
-	firstAnswer = 500 * time.Millisecond // for a host to answer; it doubles whenever one does not
+	firstAnswer = 500 * time.Millisecond // for a host to answer; it grows whenever one does not
 	firstPause  = 10 * time.Millisecond  // between two questions; it doubles
 	longestRest = 250 * time.Millisecond
 	hostsNamed  = 10
@@ -87,7 +87,7 @@ func awaitMembers(ctx context.Context, env *cli.Env, done func(member, *apiv1.Ho
 			return open, len(settled), nil
 		}
 		if slices.ContainsFunc(open, func(m member) bool { return m.GetState() == apiv1.HostState_HOST_STATE_SILENT }) {
-			patience = min(2*patience, revokeWait)
+			patience = min(3*patience, revokeWait-reachWait) // so the questions end with reachWait and revokeWait
 		}
 		if !pause.For(ctx, rest) {
 			return nil, 0, ctx.Err()
