@@ -253,3 +253,42 @@ func TestCopies(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+// BenchmarkCopies is the work of a leave on both hosts, without a wire.
+func BenchmarkCopies(b *testing.B) {
+	const count = 100_000
+	a := benchStore(b, newTestNet(b, 1), count, 1000)
+	for b.Loop() {
+		var wants []record.Want
+		for _, c := range a.listed(a.Copies) {
+			wants = append(wants, c.Want)
+		}
+		if held := a.holding(a, wants...); len(held) != count || slices.Contains(held, false) {
+			b.Fatal("not all are held")
+		}
+	}
+	b.ReportMetric(float64(count*b.N)/b.Elapsed().Seconds(), "values/s")
+}
+
+// BenchmarkWithdraw is a host that hides its values, lists them and erases them.
+func BenchmarkWithdraw(b *testing.B) {
+	const count = 30_000
+	n := newTestNet(b, 1)
+	a := benchStore(b, n, count, 1000)
+	for b.Loop() {
+		b.StopTimer()
+		z := n.startOn("b", nil, b.TempDir())
+		z.pull(a)
+		b.StartTimer()
+		z.apply(n.policy(hosts, "* peer", "a / rw"))
+		var wants []record.Want
+		for _, c := range z.listed(z.Withdrawn) {
+			wants = append(wants, c.Want)
+		}
+		if err := z.EraseWithdrawn(b.Context(), wants); err != nil || len(wants) != count || z.Stats().Withdrawn != 0 {
+			b.Fatal(len(wants), err)
+		}
+		z.stop()
+	}
+	b.ReportMetric(float64(count*b.N)/b.Elapsed().Seconds(), "values/s")
+}

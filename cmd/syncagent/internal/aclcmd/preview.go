@@ -1,8 +1,10 @@
 package aclcmd
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
@@ -28,9 +30,16 @@ type previewOptions struct {
 	changes            *[]*apiv1.PathChange // set to all paths that would change; may be nil
 }
 
+// askingTimeout bounds a preview that asks other hosts, without --timeout. It may ask about a million values, over a slow line.
+const askingTimeout = 10 * time.Minute
+
 // preview asks the agent what the text would change. With an error it returns what is known so far.
 func preview(ctx context.Context, env *cli.Env, p *change, o previewOptions) (*effect, error) {
-	ctx, cancel := env.WithShortTimeout(ctx) // a revocation must not wait for it
+	limit := cli.ShortTimeout // a revocation must not wait for it
+	if o.askReaders {
+		limit = askingTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(env.Timeout, limit))
 	defer cancel()
 	request := &apiv1.PreviewRequest{Text: p.text}
 	if p.now != nil && p.now.Branch != "" {
