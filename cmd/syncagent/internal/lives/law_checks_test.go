@@ -212,6 +212,16 @@ func policyHasLeft(tr *trial, _ result) error {
 	return nil
 }
 
+// namesWhoLacksPolicy checks that every host has the subject's policy, or is named in the messages.
+func namesWhoLacksPolicy(tr *trial, r result) error {
+	for _, h := range []*host{tr.depot, tr.web} {
+		if h.status().Policy != tr.subject.status().Policy && !strings.Contains(r.stderr, h.name) {
+			return fmt.Errorf("it does not say that %s lacks the policy", h.name)
+		}
+	}
+	return nil
+}
+
 // backedUp checks that a backup has all values of the trial that the subject may read.
 func backedUp(file string) check {
 	return func(tr *trial, r result) error {
