@@ -40,6 +40,7 @@ type hostKind struct {
 	push                 bool // it publishes the file built
 	idle                 bool // it has neither waves nor commands, so it tries nothing
 	slow                 bool // its on_change waits for some seconds
+	second               bool // its agent also mirrors /keys
 	service              bool
 }
 
@@ -56,6 +57,8 @@ type simHost struct {
 	judged map[string]int // by log, how many of its lines were checked
 	stop   func()
 	wiped  bool // its directory was lost, with the foreign file
+
+	interrupted int // restarts in the middle of a trial
 
 	stopService func() // leaves the agent running
 	earlier     bool   // it answers as an earlier release does: only the question of put --wait
@@ -118,7 +121,15 @@ func (h *simHost) configure() *config.Config {
 	if h.check {
 		keeper["check"] = []string{"/bin/sh", "-c", `set -- "$SYNCAGENT_STAGED" "$1" "$SYNCAGENT_DIR"; ` + simCommand, "sh", filepath.Join(h.top, "checked")}
 	}
-	text, err := json.Marshal(map[string]any{list: []any{keeper}})
+	settings := map[string][]any{list: {keeper}}
+	if h.second {
+		dir := filepath.Join(h.top, "keys")
+		settings["mirrors"] = append(settings["mirrors"], map[string]any{
+			"prefix": "/keys", "dir": dir, "waves": []string{"1", "all"}, "hold": "2s",
+			"on_change": []string{"/bin/sh", "-c", simAccepts, "sh", dir, filepath.Join(h.top, "ran-keys")},
+		})
+	}
+	text, err := json.Marshal(settings)
 	h.w.must(err)
 	file := filepath.Join(h.top, "syncagent.yaml")
 	h.w.must(os.WriteFile(file, text, 0o600))
@@ -139,7 +150,7 @@ func (h *simHost) start() {
 	var service *Mirror
 	if h.service {
 		service = h.newService(c, store, log)
-		c.Mirrors, c.Templates = nil, nil
+		c.Mirrors, c.Templates = slices.DeleteFunc(c.Mirrors, func(m config.MirrorConfig) bool { return m.Prefix == "/app" }), nil
 	}
 	set, err := NewSet(c, Options{Store: store, CatchUp: caughtUp, Alarms: alarm.New(log), Log: log, Peers: h.peers, Ask: h.ask, Follow: h.follow, Poll: simPoll})
 	h.w.must(err)

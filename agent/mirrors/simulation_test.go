@@ -31,7 +31,8 @@ import (
 //	b. A bad file reaches one host at most whose commands can refuse it; templates and mirrors have a first host each.
 //	c. When the store is good and quiet, all hosts reach it without a confirmation, and their last run saw it.
 //	d. What expired or was revoked leaves every disk. A foreign file is never published, and never lost.
-//	e. The files after each event are the same with restarts at any point, and with agent and service exchanged.
+//	e. Events that bring nothing new change nothing, see simulation_law_test.go. Nor does it matter what runs as a service.
+//	f. A write that is stopped stays whole, and backends with a TTL pass it.
 //
 // A seed fixes hosts and events, but not the order of goroutines:
 //
@@ -55,10 +56,10 @@ func TestG14_SimulatedHosts(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			plain := simulate(t, seed, variant{})
-			for _, v := range []variant{{restarts: true}, {exchanged: true}} {
-				for n, files := range simulate(t, seed, v) {
-					if !t.Failed() && files != plain[n] {
-						t.Errorf("e: with %+v\n%s\nwithout\n%s", v, files, plain[n])
+			for _, v := range []variant{{restarts: true, noise: true}, {exchanged: true}} {
+				for n, outcomes := range simulate(t, seed, v) {
+					if !t.Failed() {
+						wantSame(t, fmt.Sprintf("with %+v after event %d", v, n), plain[n], outcomes)
 					}
 				}
 			}
@@ -67,7 +68,7 @@ func TestG14_SimulatedHosts(t *testing.T) {
 }
 
 // variant is a disturbance that must change no outcome.
-type variant struct{ restarts, exchanged bool }
+type variant struct{ restarts, noise, exchanged bool }
 
 // world is the hosts, their store, and the model.
 type world struct {
@@ -86,6 +87,9 @@ type world struct {
 	serial  int               // of the policy
 	revoked bool
 	reached map[string][]string // bad file and kind of host -> hosts
+
+	backends backends
+	extra    []crdtstore.Op // see writeWith
 }
 
 func (w *world) must(err error) {
@@ -95,35 +99,37 @@ func (w *world) must(err error) {
 	}
 }
 
-// simulate runs the events of a seed, and returns the files of all hosts after each.
-func simulate(t *testing.T, seed uint64, v variant) (trace []string) {
+// simulate runs the events of a seed, and returns the outcomes after each.
+func simulate(t *testing.T, seed uint64, v variant) (trace []map[string]hostOutcome) {
 	bubble.Test(t, func(t *testing.T) {
 		w, disturb := newWorld(t, seed, v), rand.New(rand.NewPCG(seed, 2))
-		events := []func() string{w.goodChange, w.badSite, w.badSite, w.badPair, w.halfRepair, w.toggleExtra, w.expiry, w.theft, w.rollOut, w.loseFile, w.join, w.reboot, w.build, w.repairWhileOff}
-		for n := range simEvents + 1 {
-			event := events[w.dice.IntN(len(events))]
-			if n == simEvents {
-				event = w.repair
-			}
-			name := event()
-			if v.restarts {
-				name += w.restart(disturb)
-			}
-			time.Sleep(simSettle)
-			synctest.Wait()
-			t.Logf("%+v: %s", v, name)
-			w.check(n == simEvents)
-			files := ""
-			for _, h := range w.started() {
-				files += fmt.Sprintf("after event %d %s has %s\n", n, h.name, h.state())
-			}
-			trace = append(trace, files)
-			if t.Failed() {
-				t.Fatalf("the store has %v\n%s", w.values, strings.ReplaceAll(fmt.Sprint(w.started()), "] h", "]\nh"))
-			}
+		events := []func() string{
+			w.goodChange, w.badSite, w.badSite, w.badPair, w.halfRepair, w.toggleExtra, w.expiry, w.theft, w.rollOut, w.loseFile, w.join, w.reboot, w.build,
+			w.repairWhileOff, w.replaceBackend, w.largeChange, w.spanningChange,
 		}
+		for range simEvents {
+			trace = append(trace, w.step(events[w.dice.IntN(len(events))], v, disturb, false))
+		}
+		trace = append(trace, w.step(w.repair, v, disturb, true))
 	})
 	return trace
+}
+
+// step runs one event, and checks what follows. Good says that it leaves the store good.
+func (w *world) step(event func() string, v variant, disturb *rand.Rand, good bool) map[string]hostOutcome {
+	name := event()
+	settled := time.Now().Add(simSettle)
+	if v.restarts {
+		name += w.restart(disturb)
+	}
+	time.Sleep(time.Until(settled))
+	synctest.Wait()
+	w.t.Logf("%+v: %s", v, name)
+	w.check(good)
+	if w.t.Failed() {
+		w.t.Fatalf("the store has %v\n%s", w.values, strings.ReplaceAll(fmt.Sprint(w.started()), "] h", "]\nh"))
+	}
+	return w.outcomes()
 }
 
 func simKey(name string) ed25519.PrivateKey {
@@ -138,14 +144,14 @@ func newWorld(t *testing.T, seed uint64, v variant) *world {
 	for n := range 4 + dice.IntN(2) {
 		one := func(in int) bool { return dice.IntN(in) == 0 }
 		kind := hostKind{template: one(4), both: one(5), swap: one(3), check: one(2), rollback: one(2), probe: one(3), service: one(2) != v.exchanged}
-		kind.both = kind.both && !kind.template
+		kind.both, kind.second = kind.both && !kind.template, one(3)
 		if n == 0 {
 			kind = []hostKind{kind, {idle: true}, {push: true}, {push: true}, {blind: true}}[dice.IntN(5)]
 			kind.service = one(2) != v.exchanged
 		}
 		kinds = append(kinds, kind)
 	}
-	w := worldOf(t, seed, kinds)
+	w := worldWith(t, seed, kinds, v)
 	w.dice = dice
 	w.bootAllButLast()
 	return w
@@ -155,6 +161,7 @@ func newWorld(t *testing.T, seed uint64, v variant) *world {
 func worldOf(t *testing.T, seed uint64, kinds []hostKind) *world {
 	time.Sleep(time.Until(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC))) // files have real times, which must not lie in the future
 	w := &world{t: t, log: quiet(), values: map[string]string{}, had: map[string]bool{}, reached: map[string][]string{}}
+	w.backends.values, w.backends.ttl = map[string]string{}, quietTTL
 	if *simLog {
 		w.log = slog.New(slog.NewTextHandler(t.Output(), nil))
 	}
@@ -171,6 +178,18 @@ func worldOf(t *testing.T, seed uint64, kinds []hostKind) *world {
 			h.stop()
 		}
 	})
+	return w
+}
+
+// worldWith is worldOf with two backends, and with the noise of a variant.
+func worldWith(t *testing.T, seed uint64, kinds []hostKind, v variant) *world {
+	w := worldOf(t, seed, kinds)
+	if v.noise {
+		w.backends.ttl = noisyTTL
+		w.makeNoise(rand.New(rand.NewPCG(*simSeed+seed, 3)))
+	}
+	w.register(w.next("backend"), "good")
+	w.register(w.next("backend"), "good")
 	return w
 }
 
@@ -233,6 +252,9 @@ func (w *world) restart(dice *rand.Rand) string {
 		hosts = hosts[dice.IntN(len(hosts)):][:1]
 	}
 	for _, h := range hosts {
+		if strings.Contains(h.String(), "the probe runs") {
+			h.interrupted++
+		}
 		h.stop()
 	}
 	for _, h := range hosts {
@@ -259,7 +281,8 @@ func (w *world) write(values map[string]string) string {
 		}
 		ops = append(ops, op)
 	}
-	write(w.t, w.store, ops...)
+	write(w.t, w.store, append(ops, w.extra...)...)
+	w.extra = nil
 	w.had[core(w.state())] = true
 	return fmt.Sprint("write ", values)
 }
@@ -277,11 +300,11 @@ func (w *world) state() string {
 func core(state string) string {
 	return sorted(slices.DeleteFunc(strings.Fields(state), func(word string) bool {
 		name, _, _ := strings.Cut(word, "=")
-		return name == "token" || name == "stolen" || name == "logo"
+		return name == "token" || name == "stolen" || name == "logo" || strings.HasPrefix(name, "backend")
 	}))
 }
 
-// check holds the properties a to d. Good says that the store is good.
+// check holds the properties a to d, and f. Good says that the store is good.
 func (w *world) check(good bool) {
 	t := w.t
 	for _, h := range w.started() {
@@ -311,6 +334,11 @@ func (w *world) check(good bool) {
 		if logo := "logo=" + cmp.Or(w.logo, w.values["logo"]); !h.both && !slices.Contains(strings.Fields(state), logo) {
 			t.Errorf("c: %s lacks %s", h.name, logo)
 		}
+		for name, address := range w.backends.values {
+			if address == "good" && !slices.Contains(strings.Fields(state), name+"=good") {
+				t.Errorf("f: %s lacks %s", h.name, name)
+			}
+		}
 		for _, value := range w.void {
 			if slices.Contains(strings.Fields(state), value) {
 				t.Errorf("d: %s still has %s", h.name, value)
@@ -320,6 +348,7 @@ func (w *world) check(good bool) {
 			t.Errorf("d: %v", err)
 		}
 	}
+	w.wantWritesWhole()
 	for file, hosts := range w.reached {
 		if len(hosts) > 1 {
 			t.Errorf("b: %s reached %v", file, hosts)
@@ -329,7 +358,12 @@ func (w *world) check(good bool) {
 	w.must(err)
 	defer snap.Close()
 	var shown []string
-	w.must(snap.List("/app", true, func(i crdtstore.Item) error { shown = append(shown, string(i.Value)); return nil }))
+	w.must(snap.List("/app", true, func(i crdtstore.Item) error {
+		if !strings.HasPrefix(i.Path, "/app/many/") {
+			shown = append(shown, string(i.Value))
+		}
+		return nil
+	}))
 	if sorted(shown) != w.state() {
 		t.Errorf("d: the store shows %q", shown)
 	}
