@@ -126,6 +126,7 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	case s.Fault != "" && !s.Kind.Holds(): // it may name values that the asking host may not read
 		s.Fault = "its file is not up to date; syncagent status there says why"
 	}
+	s = one.WithAside(path, s)
 	s.Version, s.FaultOf = used, record.Version{}
 	return s, mirrored
 }

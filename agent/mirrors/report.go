@@ -114,8 +114,8 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 	var accepted, warned bool // the agent has taken a report; the log says that it takes none at present
 	r := &apiv1.ReportMirrorRequest{Id: id}
 	for ctx.Err() == nil && !one.relieved.Load() {
-		change := one.Waiting()
-		r = one.report(change, time.Since(away) < reconnectTime)
+		change, aside := one.Waiting(), one.WaitingAside()
+		r = one.report(change, aside, time.Since(away) < reconnectTime)
 		r.Id, r.Answers, r.Result, answers, result = id, answers, result, nil, nil
 		forEarlierAgent(r, revision, one.LastTry())
 		api.RepairText(r)
@@ -150,7 +150,11 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 			return err
 		}
 		one.Decide(change, turnOf(answer.Msg.GetTurn()))
-		if answer.Msg.GetTurn().GetTake() {
+		turnAside := answer.Msg.GetTurnAside()
+		if turnAside != nil { // an earlier agent gives them no turn
+			one.DecideAside(aside, turnOf(turnAside))
+		}
+		if answer.Msg.GetTurn().GetTake() || turnAside.GetTake() {
 			pause.For(ctx, afterTurn)
 		}
 		for _, q := range answer.Msg.GetQuestions() {
@@ -173,9 +177,9 @@ func (one *Mirror) Report(ctx context.Context, c *client.Client) error {
 }
 
 // report returns the state and the settings of the mirror, in which a change waits. Reconnects says that the agent has just been away.
-func (one *Mirror) report(waiting []mirror.Planned, reconnects bool) *apiv1.ReportMirrorRequest {
+func (one *Mirror) report(waiting, aside []mirror.Planned, reconnects bool) *apiv1.ReportMirrorRequest {
 	now := one.state()
-	now.changes = one.changes(waiting)
+	now.changes = one.changes(waiting, aside)
 	m := now.status
 	m.Name = one.service
 	if now.word() == mirror.StateFailing && reconnects {
@@ -224,5 +228,5 @@ func (one *Mirror) answer(q *apiv1.MirrorQuestion) *apiv1.MirrorAnswer {
 // turnOf returns what the agent says about a change that waits. It says nothing if its version does not know waves, or if no value
 // has changed; then nobody is waited for.
 func turnOf(t *apiv1.MirrorTurn) mirror.Turn {
-	return mirror.Turn{Take: t == nil || t.GetTake(), Held: t.GetHeld(), Why: t.GetWhy()}
+	return mirror.Turn{Take: t == nil || t.GetTake(), Held: t.GetHeld(), Why: t.GetWhy(), Culprit: t.GetCulprit()}
 }

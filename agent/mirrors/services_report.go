@@ -29,18 +29,21 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	if !serviceName.MatchString(m.GetName()) { // earlier releases ignored it
 		m.Name = ""
 	}
-	one, waiting, err := s.take(r)
+	one, lacks, err := s.take(r)
 	if one == nil {
 		return &apiv1.ReportMirrorResponse{}, err
 	}
 	held := reportHeld
-	turn, looked := s.decide(one, waiting)
-	if turn.GetTake() {
+	turn, looked := s.decide(one, lacks.waiting, (*waveGate).decide)
+	turnAside, lookedAside := s.decide(one, lacks.aside, (*waveGate).decideAside)
+	if turn.GetTake() || turnAside.GetTake() {
 		held = 0
 	}
 	select {
 	case <-looked:
-		turn, _ = s.decide(one, waiting)
+		turn, _ = s.decide(one, lacks.waiting, (*waveGate).decide)
+	case <-lookedAside:
+		turnAside, _ = s.decide(one, lacks.aside, (*waveGate).decideAside)
 	case <-one.wake:
 	case <-time.After(held):
 	case <-ctx.Done(): // the mirror has ended
@@ -51,7 +54,7 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next := &apiv1.ReportMirrorResponse{Questions: one.questionsNow(), Turn: turn, Revision: reportRevision}
+	next := &apiv1.ReportMirrorResponse{Questions: one.questionsNow(), Turn: turn, TurnAside: turnAside, Revision: reportRevision}
 	if one.command != nil && !one.command.sent {
 		one.command.sent = true
 		next.Command = one.command.command
@@ -59,11 +62,11 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	return next, nil
 }
 
-// take notes what a mirror reports, and returns the change that waits in it. The service is nil if that was its end.
-func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, waiting []mirror.Planned, _ error) {
+// take notes what a mirror reports, and returns what waits in it. The service is nil if that was its end.
+func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, lacks changes, _ error) {
 	now, err := stateOf(r, time.Now())
 	if err != nil {
-		return nil, nil, err
+		return nil, lacks, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,10 +81,10 @@ func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, waiting []mir
 	}
 	if r.GetEnded() {
 		delete(s.list, r.GetId())
-		return nil, nil, nil
+		return nil, lacks, nil
 	}
 	if !known && len(s.list) >= maxServices && !s.forgetOldest() {
-		return nil, nil, &api.Error{Code: api.CodePrecondition, Message: "too many mirrors report already"}
+		return nil, lacks, &api.Error{Code: api.CodePrecondition, Message: "too many mirrors report already"}
 	}
 	s.list[r.GetId()] = one
 	s.update(one, r, now)
@@ -94,7 +97,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, waiting []mir
 		one.command = nil
 		o.done <- r.GetResult()
 	}
-	return one, now.waiting, nil
+	return one, now.changes, nil
 }
 
 // update replaces the settings and the state of a service. The caller holds mu.
@@ -150,17 +153,20 @@ func waveSettingsOf(r *apiv1.ReportMirrorRequest) waveSettings {
 	return s
 }
 
-// decide says whether the change that waits in a service may go live; nil if none does. See waveGate.decide for looked.
-func (s *services) decide(one *service, waiting []mirror.Planned) (turn *apiv1.MirrorTurn, looked <-chan struct{}) {
+// decider is waveGate.decide or waveGate.decideAside.
+type decider func(*waveGate, []mirror.Planned) (d decision, looked <-chan struct{})
+
+// decide says whether values that wait in a service may go live; nil if there are none.
+func (s *services) decide(one *service, waiting []mirror.Planned, by decider) (turn *apiv1.MirrorTurn, looked <-chan struct{}) {
 	s.mu.Lock()
 	gate := one.gate
 	s.mu.Unlock()
 	if gate == nil {
 		return nil, nil
 	}
-	d, looked := gate.decide(waiting)
+	d, looked := by(gate, waiting)
 	if len(waiting) == 0 {
 		return nil, nil
 	}
-	return &apiv1.MirrorTurn{Take: d.Take, Held: d.Held, Why: d.Why}, looked
+	return &apiv1.MirrorTurn{Take: d.Take, Held: d.Held, Why: d.Why, Culprit: d.Culprit}, looked
 }

@@ -40,6 +40,7 @@ type state struct {
 // changes are the values that the files of a mirror lack.
 type changes struct {
 	waiting []mirror.Planned // for other hosts
+	aside   []mirror.Planned // the same, behind a stopped change
 	refused []mirror.Planned
 	good    lastGood
 }
@@ -102,8 +103,8 @@ func (one *Mirror) state() state {
 }
 
 // changes reads the journal, and so may wait for the disk.
-func (one *Mirror) changes(waiting []mirror.Planned) changes {
-	return changes{waiting: one.valuesOf(waiting), refused: one.valuesOf(one.Refused()), good: one.lastGood()}
+func (one *Mirror) changes(waiting, aside []mirror.Planned) changes {
+	return changes{waiting: one.valuesOf(waiting), aside: aside, refused: one.valuesOf(one.Refused()), good: one.lastGood()}
 }
 
 // faults returns state.faults. It names the path of a failed command and not the command, which can hold a secret: alarms go to logs,

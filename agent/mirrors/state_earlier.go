@@ -30,7 +30,7 @@ func forEarlierAgent(r *apiv1.ReportMirrorRequest, revision uint32, try progress
 		if a.GetVerdict().GetResult() == apiv1.Verdict_RESULT_REFUSED {
 			a.TriggerFault = a.GetVerdict().GetWhy()
 		}
-		a.Verdict, a.Next, a.FaultKind = nil, nil, 0
+		a.Verdict, a.Next, a.FaultKind, a.Aside = nil, nil, 0, false
 	}
 	r.TryResult, r.Grounds = uint32(try.Result), uint32(try.Grounds)
 	if revision < 3 {

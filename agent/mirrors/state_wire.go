@@ -21,7 +21,7 @@ const reportRevision = 4
 // message returns the state as a report.
 func (s *state) message() *apiv1.ReportMirrorRequest {
 	now := time.Now()
-	rest := &apiv1.MirrorState{Last: verdictMessage(s.last, now), Template: s.template, Commands: s.commands}
+	rest := &apiv1.MirrorState{Last: verdictMessage(s.last, now), Template: s.template, Commands: s.commands, WaitingAside: waitingValues(s.aside)}
 	for _, code := range slices.Sorted(maps.Keys(s.faults)) {
 		if s.faults[code] != "" {
 			rest.Faults = append(rest.Faults, &apiv1.MirrorFault{Code: code, Message: s.faults[code]})
@@ -51,7 +51,8 @@ func stateOf(r *apiv1.ReportMirrorRequest, now time.Time) (state, error) {
 	for _, v := range rest.GetUnsettled()[max(0, len(rest.GetUnsettled())-maxUnsettled):] {
 		s.unsettled = append(s.unsettled, verdictOf(v, now))
 	}
-	var waiting, refused, behind error
+	var waiting, aside, refused, behind error
+	s.aside, aside = waitingOf(rest.GetWaitingAside())
 	s.waiting, waiting = waitingOf(r.GetWaiting())
 	s.refused, refused = waitingOf(r.GetRefused())
 	s.good.behind, behind = waitingOf(r.GetBehind())
@@ -59,7 +60,7 @@ func stateOf(r *apiv1.ReportMirrorRequest, now time.Time) (state, error) {
 	if r.GetRevision() == 0 {
 		s.completeEarlier(r)
 	}
-	return s, cmp.Or(waiting, refused, behind)
+	return s, cmp.Or(waiting, aside, refused, behind)
 }
 
 // message returns the answer to a question of the agent.
@@ -71,7 +72,7 @@ func (f *fileState) message(q *apiv1.MirrorQuestion) *apiv1.MirrorAnswer {
 	now := time.Now()
 	a.FileVersion, a.Missing, a.Trial, a.Due = versionText(f.Version), f.Missing, f.Trial, f.Due
 	a.Fault, a.FaultVersion, a.FaultKind = f.Fault, versionText(f.FaultOf), uint32(f.Kind)
-	a.Verdict, a.Next = verdictMessage(f.Verdict, now), verdictMessage(f.Next, now)
+	a.Verdict, a.Next, a.Aside = verdictMessage(f.Verdict, now), verdictMessage(f.Next, now), f.Aside
 	return a
 }
 
@@ -88,7 +89,7 @@ func fileStateOf(a *apiv1.MirrorAnswer, with *state, now time.Time) fileState {
 		Version: version(a.GetFileVersion()), Missing: a.GetMissing(), Trial: a.GetTrial(), Due: a.GetDue(),
 		Unchecked: with.faults[alarmUnchecked] != "",
 		Fault:     a.GetFault(), FaultOf: version(a.GetFaultVersion()), Kind: progress.FaultKind(min(a.GetFaultKind(), math.MaxUint8)),
-		Verdict: verdictOf(a.GetVerdict(), now), Next: verdictOf(a.GetNext(), now),
+		Verdict: verdictOf(a.GetVerdict(), now), Next: verdictOf(a.GetNext(), now), Aside: a.GetAside(),
 	}}
 }
 

@@ -37,6 +37,7 @@ const (
 type waves struct {
 	Options
 	memory *waveMemory
+	claims claims
 
 	mu    sync.Mutex
 	ctx   context.Context //nolint:containedctx // ends all looks when the set stops; nil: it does not run
@@ -84,7 +85,8 @@ type waveSettings struct {
 type waveGate struct {
 	*waves
 	waveSettings
-	dir string // of the mirror: its name in the memory
+	dir   string    // of the mirror: its name in the memory
+	aside *waveGate // see waves_aside.go; nil: this is such a gate
 
 	// Only the look that runs uses these.
 	turn    *wave.Turn
@@ -112,12 +114,22 @@ type decision struct {
 	at, until time.Time // when it was made, and when to look again
 }
 
+// again receives when the next look is due. It is nil while one runs, and for the zero decision.
+func (d *decision) again(looked <-chan struct{}) <-chan time.Time {
+	if looked != nil || d.at.IsZero() && d.until.IsZero() {
+		return nil
+	}
+	return time.After(time.Until(d.until))
+}
+
 // newGate returns nil if the changes of a mirror wait for nobody.
 func (w *waves) newGate(dir string, s waveSettings) *waveGate {
 	if len(s.Steps) == 0 {
 		return nil
 	}
-	return &waveGate{waves: w, waveSettings: s, dir: dir}
+	g := &waveGate{waves: w, waveSettings: s, dir: dir}
+	g.aside = g.newAside()
+	return g
 }
 
 func (s *waveSettings) hold() time.Duration { return cmp.Or(s.Hold, defaultHold) }
@@ -125,20 +137,20 @@ func (s *waveSettings) hold() time.Duration { return cmp.Or(s.Hold, defaultHold)
 // run decides about the changes of a mirror in this process until ctx ends.
 func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	for ctx.Err() == nil {
-		change := one.Waiting()
+		change, aside := one.Waiting(), one.WaitingAside()
 		now := one.state()
-		now.refused = one.Refused()
+		now.refused = one.valuesOf(one.Refused())
 		g.note(&now)
 		d, looked := g.decide(one.valuesOf(change))
 		one.Decide(change, d.Turn)
-		var again <-chan time.Time
-		if looked == nil {
-			again = time.After(time.Until(d.until))
-		}
+		dAside, lookedAside := g.decideAside(aside)
+		one.DecideAside(aside, dAside.Turn)
 		select {
 		case <-one.Waits():
 		case <-looked:
-		case <-again:
+		case <-lookedAside:
+		case <-d.again(looked):
+		case <-dAside.again(lookedAside):
 		case <-ctx.Done():
 		}
 	}
@@ -151,7 +163,7 @@ func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
 		return change
 	}
 	file, _ := one.Mirror.Progress(one.template.Path())
-	return one.valuesSince(file.MadeOf)
+	return one.withoutAside(one.valuesSince(file.MadeOf))
 }
 
 // valuesSince returns the values in the present text of the template that differ from those of an earlier one.
@@ -189,6 +201,7 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 	g.pending = pending
 	if change != g.change || g.last.at.IsZero() {
 		g.change, g.queued = change, versionsOf(awaited)
+		g.claims.set(g.dir, claim{writes: writesOf(awaited)})
 		g.last = decision{Turn: mirror.Turn{Why: "it has just come"}, at: now}
 		if change == "" {
 			g.last.Turn = mirror.Turn{Take: true}
@@ -294,13 +307,18 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 	if ctx.Err() != nil || g.cannotAsk() != "" { // the others did not answer because of this host
 		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
 	}
-	if v.Take {
-		g.memory.took(g.dir, awaited, v.Hosts, g.lastVerdict(), g.isDeleted)
-		return decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
+	d := decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
+	if !v.Take {
+		g.memory.waits(g.dir, change, awaited, v.Obstacle)
+		brief, detail := g.reason(v, hosts, awaited)
+		d.Turn = mirror.Turn{Held: v.Held, Why: brief + detail, Culprit: v.Obstacle.Path}
+		d.brief, d.blocker, d.until = brief, v.Obstacle, time.Now().Add(v.Again)
 	}
-	g.memory.waits(g.dir, change, awaited, v.Obstacle)
-	brief, detail := g.reason(v, hosts, awaited)
-	return decision{Turn: mirror.Turn{Held: v.Held, Why: brief + detail}, brief: brief, blocker: v.Obstacle, at: now, until: time.Now().Add(v.Again)}
+	d = g.withOtherGates(d, v, awaited)
+	if d.Take {
+		g.memory.took(g.dir, awaited, v.Hosts, g.lastVerdict(), g.isDeleted)
+	}
+	return d
 }
 
 // cannotAsk returns why the silence of other hosts means nothing at present; empty: they can be asked.
@@ -387,8 +405,12 @@ func (g *waveGate) awaited(change []mirror.Planned) (of []mirror.Planned, err er
 			of = append(of, p)
 		}
 	}
-	slices.SortFunc(of, func(a, b mirror.Planned) int {
+	sortNewestFirst(of)
+	return of, nil
+}
+
+func sortNewestFirst(change []mirror.Planned) {
+	slices.SortFunc(change, func(a, b mirror.Planned) int {
 		return cmp.Or(b.Version.Compare(a.Version), strings.Compare(a.Path, b.Path))
 	})
-	return of, nil
 }

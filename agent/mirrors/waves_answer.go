@@ -91,28 +91,46 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		s.waves.memory.noteStop(stop{Host: s.waves.place(asker), Steps: q.GetWaves(), Tests: q.GetTests(), Change: savedChangeOf(change)}, q.GetStopped())
 		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
 	}
-	mirrors := s.alike(q.GetWaves(), pathVersions(change))
-	gates := make([]gateState, len(mirrors))
-	asked := inquiry{change: change, tests: q.GetTests(), template: q.GetTemplate(), commands: map[string]bool{}, now: time.Now()}
-	var paths []string
+	asked := inquiry{change: change, tests: q.GetTests(), template: q.GetTemplate(), aside: q.GetAside(), commands: map[string]bool{}}
 	for _, p := range q.GetChange() {
-		paths, asked.commands[p.GetPath()] = append(paths, p.GetPath()), p.GetCommand()
+		asked.commands[p.GetPath()] = p.GetCommand()
 	}
-	for i, m := range mirrors {
-		gates[i] = m.gate.snapshot()
-		paths = append(paths, gates[i].last.blocker.Path, gates[i].FailsAt)
+	a, refuser, parts, err := s.weigh(asked, q.GetWaves())
+	if err == nil && len(parts) > 0 {
+		var other wave.Answer
+		other, _, _, err = s.weigh(inquiry{change: parts, aside: true}, q.GetWaves())
+		a = withOtherParts(a, change, other, parts)
 	}
-	asked.stored, err = s.waves.stored(paths)
 	if err != nil {
 		return nil, err
 	}
-	a, refuser := asked.summarize(mirrors, gates)
 	a.Partial = a.Partial || len(change) < len(q.GetChange())
 	m := messageOf(a)
 	if refuser != nil && refuser.gate.ShareOutput && mayRead(refuser.scope()) {
 		m.Output = refuser.output()
 	}
 	return m, nil
+}
+
+// weigh answers an inquiry for the mirrors that have certain waves. Refuser is that of inquiry.summarize, and parts are otherParts.
+func (s *Set) weigh(q inquiry, steps []string) (a wave.Answer, refuser *state, parts []mirror.Planned, err error) {
+	mirrors := s.alike(steps, pathVersions(q.change))
+	gates := make([]gateState, len(mirrors))
+	var paths []string
+	for _, p := range q.change {
+		paths = append(paths, p.Path)
+	}
+	for i, m := range mirrors {
+		gates[i] = m.gate.snapshot()
+		paths = append(paths, gates[i].last.blocker.Path, gates[i].aside.last.blocker.Path, gates[i].FailsAt)
+	}
+	q.stored, err = s.waves.stored(paths)
+	if err != nil {
+		return a, nil, nil, err
+	}
+	q.now = time.Now()
+	a, refuser = q.summarize(mirrors, gates)
+	return a, refuser, otherParts(q.change, mirrors, gates), nil
 }
 
 // output returns the end of what the command printed that failed.
@@ -174,6 +192,10 @@ func (g *waveGate) state() (map[string]record.Version, decision) {
 func (g *waveGate) snapshot() gateState {
 	now := gateState{waveSettings: g.waveSettings}
 	now.queued, now.last = g.state()
+	if !g.isAside() {
+		now.aside = new(g.aside.snapshot())
+		now.aside.blame = blame{} // it is never told that the mirror works
+	}
 	g.memory.update(g.dir, func(m *gateMemory) bool {
 		now.blame, now.tried, now.hosts = m.blame, m.Tried, m.Hosts
 		return false

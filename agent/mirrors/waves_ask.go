@@ -54,7 +54,9 @@ func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirr
 	}
 	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
 	defer cancel()
-	report, err := g.send(ctx, host, g.question(readable))
+	question := g.question(readable)
+	question.Aside = g.isAside()
+	report, err := g.send(ctx, host, question)
 	if err != nil {
 		return wave.Answer{}, err
 	}

@@ -40,6 +40,7 @@ func (g *waveGate) note(s *state) {
 	g.verdict, g.template, g.commands = s.last, s.template, s.commands
 	g.mu.Unlock()
 	refuses := len(s.refused) > 0 && s.word() != mirror.StateHeld // a first fill that is held looks like a refusal
+	g.claimRefused(s.refused, refuses)
 	switch {
 	case s.word() == mirror.StateOK && s.last.Result.Ended() && !s.failsInPlace():
 		g.announce(false)

@@ -33,6 +33,7 @@ type inquiry struct {
 	tests    uint32           // of the asking mirror
 	template string           // digest of its template; empty: it has none, or does not say
 	commands map[string]bool  // the paths after whose change it runs a command
+	aside    bool             // it has set the change aside, behind a stopped one
 
 	stored map[string]storedState // the paths of the change, and those that the gates name
 	now    time.Time
@@ -46,6 +47,19 @@ type gateState struct {
 	last   decision
 	tried  savedChange // see gateMemory
 	hosts  int
+	aside  *gateState // of its second gate
+}
+
+// of returns the state of the gate that a version goes through.
+func (g *gateState) of(p mirror.Planned, f *fileState) *gateState {
+	if g.queued[p.Path] == p.Version {
+		return g
+	}
+	wasAside := g.aside.tried[p.Path] == p.Version.String() && g.tried[p.Path] != p.Version.String()
+	if f.Aside || wasAside || g.aside.queued[p.Path] == p.Version {
+		return g.aside
+	}
+	return g
 }
 
 // finding is what one mirror has made of one path of the change.
@@ -101,8 +115,13 @@ func (q inquiry) summarize(mirrors []state, gates []gateState) (wave.Answer, *st
 func (e *evidence) add(m *state, g *gateState) {
 	found := e.findings(m, g)
 	oldest := oldestRefusal(e.change, found)
-	if oldest >= 0 && !e.addRefusal(m, g, e.change[oldest], found[oldest].verdict) {
-		return
+	if oldest >= 0 {
+		p, f := e.change[oldest], &m.files[oldest]
+		// The asking mirror runs the change that this one has stopped, so this one may refuse everything.
+		failsAlone := f.Aside && !e.aside
+		if failsAlone || !e.addRefusal(m, g.of(p, f), p, found[oldest].verdict) {
+			return
+		}
 	}
 	for i, f := range found {
 		e.seen[f.outcome] = true
@@ -111,20 +130,22 @@ func (e *evidence) add(m *state, g *gateState) {
 		}
 		switch f.outcome {
 		case queued:
-			e.addBlocker(g)
+			e.addBlocker(g.of(e.change[i], &m.files[i]))
 		case healthy:
-			e.addPass(f.verdict, g)
+			e.addPass(f.verdict, g.of(e.change[i], &m.files[i]))
 		default:
 		}
 	}
 }
 
 // findings returns one for each path of the change.
-func (q inquiry) findings(m *state, g *gateState) []finding {
-	found, newest := make([]finding, len(q.change)), g.tried.newest().Version
+func (q inquiry) findings(m *state, first *gateState) []finding {
+	found := make([]finding, len(q.change))
+	newest := map[*gateState]record.Version{first: first.tried.newest().Version, first.aside: first.aside.tried.newest().Version}
 	outdone := false // a part of the change came after the mirror had stopped
 	for i, p := range q.change {
-		letThrough := !p.Version.IsZero() && p.Version.Compare(newest) <= 0
+		g := first.of(p, &m.files[i])
+		letThrough := !p.Version.IsZero() && p.Version.Compare(newest[g]) <= 0
 		switch {
 		case !m.files[i].mirrored:
 		case !m.runs():

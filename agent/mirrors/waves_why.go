@@ -31,8 +31,8 @@ func (s *Set) whyWaiting(paths []string, mayRead func(path string) bool) string 
 		if w.gate == nil || !w.runs() {
 			continue
 		}
-		queued, last := w.gate.state()
-		if !slices.ContainsFunc(paths, func(p string) bool { return !queued[p].IsZero() && mayRead(p) }) {
+		last, waits := w.gate.decisionOn(paths, mayRead)
+		if !waits {
 			continue
 		}
 		why := last.Why
@@ -42,4 +42,15 @@ func (s *Set) whyWaiting(paths []string, mayRead func(path string) bool) string 
 		return "it waits for its turn: " + why
 	}
 	return ""
+}
+
+// decisionOn returns the last decision of the gate at which one of the paths waits; false if none does.
+func (g *waveGate) decisionOn(paths []string, mayRead func(path string) bool) (last decision, waits bool) {
+	for _, gate := range []*waveGate{g, g.aside} {
+		queued, last := gate.state()
+		if slices.ContainsFunc(paths, func(p string) bool { return !queued[p].IsZero() && mayRead(p) }) {
+			return last, true
+		}
+	}
+	return last, false
 }

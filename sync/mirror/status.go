@@ -214,6 +214,9 @@ func (s *session) notes() (notes []string) {
 	if s.stepper.FillHeld != "" && !s.stepper.Unsure {
 		notes = append(notes, "the directory stays empty until the present values may go live: "+s.stepper.FillHeld)
 	}
+	if note := s.m.stoppedAside(); note != "" {
+		notes = append(notes, note)
+	}
 	if s.unwatched != "" {
 		notes = append(notes, "changes in some directories are found once a minute only: "+s.unwatched)
 	}
@@ -261,6 +264,8 @@ type Progress struct {
 	Verdict, Next progress.Verdict
 	// Failed says why the run of Options.Trial failed that is owed for the file as it is; empty: none failed.
 	Failed string
+	// Aside reports whether the next version is tried without a stopped change, see Mirror.WaitingAside.
+	Aside bool
 	// MadeOf has the values in the file of a Composer, if the mirror can hold changes back; nil: not known.
 	MadeOf map[string]record.Version
 }
@@ -310,6 +315,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	if p.Fault != "" {
 		p.Next = verdictOnAbsent(j.Summary().Refusals, p.Unchecked)
 	}
+	p = m.WithAside(path, p)
 	if b, _ := j.Base(rel); b.MadeOf != "" {
 		p.MadeOf = step.ParseValues(b.MadeOf).Shown()
 	}

@@ -1,9 +1,14 @@
 package mirror
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/step"
 )
@@ -87,6 +92,39 @@ func (m *Mirror) DecideAside(values []Planned, t Turn) {
 func (m *Mirror) IsAside(path string) bool {
 	_, aside := m.gate.SetAside()[path]
 	return aside
+}
+
+// WithAside returns the progress of a file for one value in it. If that is set aside, the fault of the stopped change is not its own.
+func (m *Mirror) WithAside(path string, p Progress) Progress {
+	a, aside := m.gate.SetAside()[path]
+	if !aside || p.Kind == progress.FaultMirror {
+		return p
+	}
+	p.Aside, p.FaultOf, p.Kind, p.Next = true, a.Planned.Version, progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
+	switch {
+	case a.Held != "": // its text may name other paths
+		p.Fault, p.Kind = HeldBack+"another host has stopped it", progress.FaultHeld
+	case a.Refusal.Why != "":
+		p.Fault, p.Next = a.Refusal.Why, progress.Verdict{Result: progress.ResultRefused, Failure: a.Refusal.Kind, Why: a.Refusal.Why}
+	case m.composer() != nil:
+		p.Fault = ""
+	}
+	return p
+}
+
+// stoppedAside returns a note on the values that were set aside and are stopped, too; empty if there are none.
+func (m *Mirror) stoppedAside() string {
+	stopped := map[string]string{}
+	for path, a := range m.gate.SetAside() {
+		if why := cmp.Or(a.Held, a.Refusal.Why); why != "" {
+			stopped[path] = why
+		}
+	}
+	if len(stopped) == 0 {
+		return ""
+	}
+	first := slices.Min(slices.Collect(maps.Keys(stopped)))
+	return fmt.Sprintf("%d later values with a TTL are stopped, too, first %s: %s", len(stopped), first, stopped[first])
 }
 
 // LastGood returns the paths at which the last good state of the directory differs from the source, with their versions in that

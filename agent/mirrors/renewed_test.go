@@ -1,0 +1,127 @@
+package mirrors
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"syncagent/crdtstore"
+	"syncagent/internal/progress"
+)
+
+// The hosts of these tests renew nothing by themselves, so each test decides who sees which version first.
+
+func (w *world) renewNow() {
+	w.must(w.renew(w.t.Context()))
+	time.Sleep(time.Second)
+}
+
+// renewFor renews the backends every second.
+func (w *world) renewFor(d time.Duration) {
+	for range d / time.Second {
+		w.renewNow()
+	}
+}
+
+// registerWhileOthersAreOff has each host see another first version of a backend.
+func (w *world) registerWhileOthersAreOff(address string) {
+	w.bootAllButLast()
+	later := w.hosts[1:3]
+	for _, h := range later {
+		h.switchOff()
+	}
+	w.register("backend", address)
+	for _, h := range later {
+		w.renewFor(3 * time.Second)
+		h.start()
+	}
+	w.renewFor(simSettle / 2)
+}
+
+func TestG14_HostsThatSawOtherFirstVersionsTakeAGoodValue(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.registerWhileOthersAreOff("good")
+		w.wantCurrent(w.started()...)
+		v := write(w.t, w.store, crdtstore.Op{Path: "/app/backend", Value: []byte("backend=good"), Expires: time.Now().Add(time.Hour)})
+		for _, h := range w.started() {
+			p, _ := h.follow(w.t.Context(), h.key, []progress.PathVersion{{Path: "/app/backend", Version: v}}, progress.StageTriggered)
+			if p.Of[0].Stage != progress.StageTriggered || len(h.saw("ran")) != 2 {
+				w.t.Errorf("a renewal has reached stage %d on %s, whose command saw %q", p.Of[0].Stage, h.name, h.saw("ran"))
+			}
+		}
+	}, hostKind{rollback: true}, hostKind{template: true, service: true})
+}
+
+func TestG14_HostsThatSawOtherFirstVersionsHoldABadValueUntilItIsConfirmed(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.registerWhileOthersAreOff("bad")
+		w.wantBadOn(1)
+		status, _ := w.hosts[1].running().Status()
+		_, err := w.hosts[1].running().Confirm(w.t.Context(), status[0].GetName(), func(string) bool { return true })
+		w.must(err)
+		w.renewFor(3 * time.Second)
+		w.wantCurrent(w.started()...)
+	}, hostKind{rollback: true, service: true}, hostKind{template: true, check: true})
+}
+
+func TestRenewalWritesNothingThatBelongsToATemplate(t *testing.T) {
+	withHosts(t, func(w *world) {
+		h := w.hosts[0]
+		w.register("backend", "good")
+		w.boot(h)
+		w.renewFor(simSettle / 4)
+		sizes := func() (sum int64) {
+			w.must(filepath.Walk(h.top, func(_ string, info os.FileInfo, err error) error {
+				if err == nil {
+					sum += info.Size() + info.ModTime().UnixNano()
+				}
+				return err
+			}))
+			return sum
+		}
+		before := sizes()
+		w.renewFor(simSettle / 4)
+		if sizes() != before {
+			w.t.Error("a file of the host has changed")
+		}
+	}, hostKind{template: true, rollback: true})
+}
+
+func TestG14_BadBackendBehindAStoppedChangeReachesOneHostOnce(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.stopBadSite()
+		for name, address := range map[string]string{"backend1": "good", "backend2": "bad"} {
+			w.register(name, address)
+			time.Sleep(simSettle / 2)
+		}
+		w.restartAll()
+		w.register("backend3", "good")
+		time.Sleep(simSettle / 2)
+		for _, h := range w.started() {
+			w.wantStatus(h, "backend1=good backend3=good crt=0 key=0 logo=0 site=good", "")
+		}
+		w.wantBadOn(1)
+		if ran := w.hosts[0].saw("ran"); len(ran) != 7 { // the fill, two good backends, and two bad states with their rollbacks
+			w.t.Errorf("the first host saw %q", ran)
+		}
+	}, hostKind{rollback: true}, hostKind{template: true, rollback: true, service: true})
+}
+
+func TestG14_StoppedWriteIsHeldByAllMirrors(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.hosts[2].hostKind = hostKind{idle: true, second: true} // only the first host can tell it about the site
+		w.bootAllButLast()
+		w.spanningChangeOf("bad")
+		time.Sleep(simSettle)
+		w.restartAll()
+		time.Sleep(simSettle)
+		w.wantWritesWhole()
+		w.settle(map[string]string{"site": "better"})
+		for _, h := range w.started() {
+			if h.keys() == "" || h.state() != w.state() {
+				w.t.Errorf("after the repair %s, and the key %q", h, h.keys())
+			}
+		}
+	}, hostKind{check: true, second: true}, hostKind{template: true, probe: true, service: true, second: true})
+}
