@@ -25,8 +25,9 @@ import (
 //
 // The verdict on a change whose files are not in place is its Refusal.
 
-// maxPasses is how many passed changes are kept. A host that is further behind finds no proof for the older ones, and tries them itself.
-const maxPasses = 1024
+// maxChanges is how many changes keep a verdict of their own. A host that is further behind finds no proof for the older ones, and tries
+// them itself.
+const maxChanges = 1024
 
 // StepEnd closes the change that is under way.
 type StepEnd struct {
@@ -265,7 +266,8 @@ func (all *changes) record(verdicts []progress.Verdict) {
 		v.Since = time.Now()
 		all.list[i].Verdict = v
 	}
-	surplus := len(all.list) - maxPasses
+	all.joinRefused()
+	surplus := len(all.list) - maxChanges
 	all.list = slices.DeleteFunc(all.list, func(c *change) bool {
 		surplus--
 		needless := len(c.Paths) == 0 || c.isSettled() && (!c.End.InTurn || surplus >= 0)
@@ -276,6 +278,27 @@ func (all *changes) record(verdicts []progress.Verdict) {
 		}
 		return needless
 	})
+	if len(all.list) == 0 { // a map keeps its size, which may be that of a first fill
+		all.of = map[string]*change{}
+	}
+}
+
+// joinRefused makes one of the refused changes beyond maxChanges, as a trigger may fail for months. Their pass will prove nothing.
+func (all *changes) joinRefused() {
+	var first *change
+	for _, c := range all.list[:max(0, len(all.list)-maxChanges)] {
+		if c.Verdict.Result != progress.ResultRefused || len(c.Paths) == 0 {
+			continue
+		}
+		first = cmp.Or(first, c)
+		first.End = StepEnd{}
+		for name, why := range c.Failed {
+			first.fail(name, why)
+		}
+		for path := range c.Paths {
+			all.move(path, first)
+		}
+	}
 }
 
 // isSettled reports whether the change has a verdict that is no refusal, and waits for no trigger.
@@ -387,8 +410,7 @@ func (j *Journal) publish() {
 	j.standing.Store(&now)
 }
 
-// EndStep closes the change that is under way, if there is one. It also records verdicts that a crash, a full disk or an earlier
-// release has left out.
+// EndStep closes the change that is under way, if there is one. It also records verdicts that a full disk has left out.
 func (j *Journal) EndStep(e StepEnd) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -130,7 +130,7 @@ func TestOnlyTheLastPassesAreKept(t *testing.T) {
 	t.Parallel()
 	l := newState()
 	l.identify("id")
-	for n := range maxPasses + 10 {
+	for n := range maxChanges + 10 {
 		for _, line := range []Record{wrote(fmt.Sprint(n), 1), ended(progress.TestCheck)} {
 			line.Verdicts = l.verdictsWith(line)
 			if err := l.apply(line); err != nil {
@@ -138,7 +138,34 @@ func TestOnlyTheLastPassesAreKept(t *testing.T) {
 			}
 		}
 	}
-	if first, last := l.verdictOf("0"), l.verdictOf(fmt.Sprint(maxPasses)); len(l.changes.of) != maxPasses || first.InTurn || !last.InTurn {
+	if first, last := l.verdictOf("0"), l.verdictOf(fmt.Sprint(maxChanges)); len(l.changes.of) != maxChanges || first.InTurn || !last.InTurn {
 		t.Errorf("%d paths are kept, the first with %+v, a late one with %+v", len(l.changes.of), first, last)
+	}
+}
+
+func TestChangesOfATriggerThatAlwaysFailsStayFew(t *testing.T) {
+	t.Parallel()
+	l := newState()
+	l.identify("id")
+	add := func(n Record) {
+		if l.apply(n) != nil || l.apply(Record{Verdicts: l.unrecorded()}) != nil {
+			t.Fatal("a line is refused")
+		}
+	}
+	const writes = maxChanges + 50
+	for n := range writes {
+		line := wrote(fmt.Sprint(n), 1, "t")
+		line.Done.Seq, line.Done.More = uint64(n+1), false
+		if l.apply(line) != nil {
+			t.Fatal("a line is refused")
+		}
+	}
+	add(Record{Tried: &Ran{Trigger: "t", Seq: writes, Failed: "exit 1"}})
+	if got := l.verdictOf("7"); len(l.changes.list) > maxChanges+1 || got.Result != progress.ResultRefused {
+		t.Errorf("%d changes, an old one with %+v", len(l.changes.list), got)
+	}
+	add(saw("t", writes, ""))
+	if got := l.verdictOf("7"); len(l.changes.list) > 0 || got.Result != progress.ResultPassed {
+		t.Errorf("after a success: %d changes, an old one with %+v", len(l.changes.list), got)
 	}
 }
