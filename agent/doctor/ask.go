@@ -23,6 +23,7 @@ import (
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 	"syncagent/internal/inforce"
 	"syncagent/internal/shell"
 )
@@ -103,8 +104,7 @@ func alarmHint(a *apiv1.Alarm, mirrors []*apiv1.Mirror) string {
 		return a.GetHint()
 	}
 	i := slices.IndexFunc(mirrors, func(m *apiv1.Mirror) bool { return m.GetName() == a.GetSubject() })
-	denied := strings.Contains(a.GetMessage(), unix.EROFS.Error()) || strings.Contains(a.GetMessage(), unix.EACCES.Error())
-	if i < 0 || !denied {
+	if i < 0 || !isDenied(mirrors[i], a) {
 		return "fix what the message says; the mirror tries again"
 	}
 	dir := mirrors[i].GetDir()
@@ -114,6 +114,14 @@ func alarmHint(a *apiv1.Alarm, mirrors []*apiv1.Mirror) string {
 	return fmt.Sprintf("to let root write the files, take this out of the configuration and run syncagent mirror or render with --service NAME\n"+
 		"if the agent should own the directory: mkdir -p %[1]s; chown syncagent %[1]s; "+
 		"add ReadWritePaths=-%[2]s under [Service] with systemctl edit syncagent; systemctl restart syncagent", shell.Quote(dir), dir)
+}
+
+// isDenied reports whether a failing mirror may not write its files. Earlier agents, which know no verdict, say so only in the alarm.
+func isDenied(m *apiv1.Mirror, a *apiv1.Alarm) bool {
+	if m.GetVerdict() != nil {
+		return m.GetCause() == cause.Denied
+	}
+	return strings.Contains(a.GetMessage(), unix.EROFS.Error()) || strings.Contains(a.GetMessage(), unix.EACCES.Error())
 }
 
 // askHosts has the agent ask all members for their state, and exchange large packets with some.

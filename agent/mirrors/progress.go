@@ -160,8 +160,10 @@ func stageOf(f *namedFile, turn decision, q question) fleet.MirrorProgress {
 	switch f.Verdict.Result {
 	case progress.ResultPassed:
 		return at(progress.StageTriggered, "")
-	case progress.ResultRefused, progress.ResultUnjudged:
+	case progress.ResultRefused:
 		return at(progress.StageMirrored, f.Verdict.Why)
+	case progress.ResultUnjudged:
+		return at(progress.StageMirrored, of+f.Verdict.Why)
 	default:
 		return at(progress.StageMirrored, "")
 	}

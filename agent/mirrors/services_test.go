@@ -173,7 +173,7 @@ func TestHostThatLacksAServiceOfItsGroupIsNotUpToDate(t *testing.T) {
 		}
 		found := alarmsOf(s.states(nil), nil, time.Now())
 		p := progressOf(s, at)
-		if found[alarmServices]["/d"] != why || len(found[alarmUnchecked]) > 0 || (p.Stage == progress.StageTriggered) != (why == "") || p.Fault != why {
+		if found[alarmServices]["/d"] != why || len(found[alarmUnchecked]) > 0 || (p.Stage == progress.StageTriggered) != (why == "") || !strings.HasSuffix(p.Fault, why) {
 			t.Errorf("%q: alarms %v, progress %+v", why, found, p)
 		}
 	}

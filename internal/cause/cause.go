@@ -23,6 +23,7 @@ const (
 	Link     = "link"     // it is a symbolic link
 	Unbound  = "unbound"  // it was replaced, and the bind mount that made it writable stayed with the old one
 	Closed   = "closed"   // its settings cannot work on this host
+	Denied   = "denied"   // it may not write its directory or its journal
 	Stalled  = "stalled"  // see package stall
 )
 

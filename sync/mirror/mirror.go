@@ -85,9 +85,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/cause"
 	"syncagent/internal/pause"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/check"
@@ -408,8 +410,11 @@ func (m *Mirror) failed(err error) {
 // setError makes err the mirror's state. Changed reports whether that is new.
 func (m *Mirror) setError(err error) (state State, changed bool) {
 	state, why := StateFailing, ""
-	if errors.Is(err, ErrHalted) {
+	switch {
+	case errors.Is(err, ErrHalted):
 		state, why = StateHalted, rootdir.CauseOf(err)
+	case errors.Is(err, syscall.EROFS), errors.Is(err, syscall.EACCES):
+		why = cause.Denied
 	}
 	m.setStatus(func(s *Status) {
 		changed = s.State != state || s.LastError != err.Error()

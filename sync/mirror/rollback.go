@@ -189,14 +189,11 @@ func (rb *rollback) acceptEdits() error {
 	return rb.s.recordOutcome(journal.Record{Staged: fileRecords(files)}, o, files)
 }
 
-// rolledBack begins the reason for a refusal by a trial.
-const rolledBack = "it was rolled back: "
-
 // reject rolls back the change whose trial has failed, and runs the command for the old files. If it succeeds with them, the change
 // is at fault, and stays refused. Otherwise a service may not be up yet, and the change is tried again.
 func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.Result, byProbe bool) error {
 	s, paths := rb.s, undoPaths(trial)
-	refusal := s.stepper.NewRefusal(fmt.Sprintf("%s%v", rolledBack, r.Err), progress.FailureCommand)
+	refusal := s.stepper.NewRefusal(fmt.Sprintf("it was rolled back: %v", r.Err), progress.FailureCommand)
 	if err := s.stepper.Refuse(refusal, rb.goesBack(trial)); err != nil {
 		return err
 	}
@@ -206,6 +203,7 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 	if left := s.j.Left(slices.Values(paths)); len(left) > 0 {
 		// A failure with these files would not excuse the change. It is judged again once they are back, but never on top of an edit.
 		s.m.o.Log.Error("a change failed, and some files are not back", "dir", s.m.o.Dir, "paths", len(left), "first", left[0])
+		refusal.Why = fmt.Sprintf("it failed, and its rollback is incomplete: %v", r.Err)
 		refusal.Retry, rb.ran = !s.m.o.keepsEdits(), false
 		s.m.lastOutput = check.NewOutput(refusal.Why, r.Output)
 		return s.stepper.Refuse(refusal, journal.Record{})

@@ -60,11 +60,6 @@ func (s *session) reasons() map[string]string {
 func (s *session) fileReasons() map[string]string {
 	reasons := make(map[string]string, len(s.failing)+len(s.desired.Refused)+len(s.desired.Shadowed))
 	maps.Copy(reasons, s.failing)
-	if len(s.j.Left(maps.Keys(s.failing))) > 0 {
-		for p, why := range reasons {
-			reasons[p] = strings.Replace(why, rolledBack, "it failed, and its rollback is incomplete: ", 1)
-		}
-	}
 	maps.Copy(reasons, s.desired.Refused)
 	maps.Copy(reasons, s.taken)
 	for p := range s.desired.Shadowed {

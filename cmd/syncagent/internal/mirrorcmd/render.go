@@ -225,8 +225,8 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 	}
 	if !f.dryRun {
 		err := m.Once(ctx)
-		if _, why, ok := strings.Cut(fmt.Sprint(err), ", first "); ok && errors.Is(err, mirror.ErrIncomplete) { // it has but one file
-			return api.Errorf("partly", "%s", why)
+		if problems := m.Status().Problems; len(problems) > 0 && errors.Is(err, mirror.ErrIncomplete) { // it has but one file
+			return api.Errorf("partly", "%s: %s", problems[0].Path, strings.TrimSuffix(problems[0].Reason+": "+m.Status().LastOutput, ": "))
 		}
 		if errors.Is(err, mirror.ErrBusy) {
 			return api.Errorf(api.CodeInUse, "the agent or another process keeps %s up to date", file).
