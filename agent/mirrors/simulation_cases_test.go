@@ -21,11 +21,23 @@ func withHosts(t *testing.T, test func(*world), kinds ...hostKind) {
 	for _, kind := range kinds {
 		t.Run(fmt.Sprintf("%+v", kind), func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
-				w := worldOf(t, 0, slices.Repeat([]hostKind{kind}, 4))
-				w.sortByTurn()
-				test(w)
-			})
+			run := func(v variant) (last map[string]hostOutcome) {
+				bubble.Test(t, func(t *testing.T) {
+					w := worldOf(t, 0, slices.Repeat([]hostKind{kind}, 4))
+					w.sortByTurn()
+					if *simLaw {
+						w.addBackends(0, v)
+					}
+					test(w)
+					if *simLaw {
+						last = w.outcomes()
+					}
+				})
+				return last
+			}
+			if quiet := run(variant{}); *simLaw {
+				wantSame(t, "in the end", quiet, run(variant{noise: true}))
+			}
 		})
 	}
 }

@@ -221,7 +221,8 @@ func TestG14_EventsThatBringNothingNewChangeNothing(t *testing.T) {
 			t.Parallel()
 			run := func(v variant) (trace []map[string]hostOutcome) {
 				bubble.Test(t, func(t *testing.T) {
-					w, dice := worldWith(t, 0, kinds, v), rand.New(rand.NewPCG(*simSeed, 2))
+					w, dice := worldOf(t, 0, kinds), rand.New(rand.NewPCG(*simSeed, 2))
+					w.addBackends(0, v)
 					for _, h := range w.hosts {
 						w.boot(h)
 					}

@@ -41,6 +41,7 @@ import (
 var (
 	simSeed  = flag.Uint64("hosts.seed", 1, "first seed of the simulation of hosts")
 	simSeeds = flag.Uint64("hosts.seeds", 1, "number of seeds")
+	simLaw   = flag.Bool("hosts.law", false, "run the scenarios that are written by hand with backends, and again with noise")
 	simLog   = flag.Bool("hosts.log", false, "print the logs of the simulated hosts")
 )
 
@@ -151,7 +152,8 @@ func newWorld(t *testing.T, seed uint64, v variant) *world {
 		}
 		kinds = append(kinds, kind)
 	}
-	w := worldWith(t, seed, kinds, v)
+	w := worldOf(t, seed, kinds)
+	w.addBackends(seed, v)
 	w.dice = dice
 	w.bootAllButLast()
 	return w
@@ -181,16 +183,14 @@ func worldOf(t *testing.T, seed uint64, kinds []hostKind) *world {
 	return w
 }
 
-// worldWith is worldOf with two backends, and with the noise of a variant.
-func worldWith(t *testing.T, seed uint64, kinds []hostKind, v variant) *world {
-	w := worldOf(t, seed, kinds)
+// addBackends registers two backends, and starts the noise of a variant.
+func (w *world) addBackends(seed uint64, v variant) {
 	if v.noise {
 		w.backends.ttl = noisyTTL
 		w.makeNoise(rand.New(rand.NewPCG(*simSeed+seed, 3)))
 	}
 	w.register(w.next("backend"), "good")
 	w.register(w.next("backend"), "good")
-	return w
 }
 
 func (w *world) bootAllButLast() {
