@@ -119,6 +119,10 @@ var Kinds = []Kind{
 		"start it again (systemctl enable --now syncagent-mirror@NAME); if it was removed on purpose: syncagent mirror confirm NAME", false},
 	{"mirror-stalled", "a mirror or template has made no progress for 30 seconds, without an error: its files may be old",
 		"check the file system of its directory, and of the files that it reads (findmnt, dmesg); it continues when that answers", false},
+	{"mirror-cut-off", "a template keeps values in a list after their expiry, because this host has heard from fewer than half of its members since: they may still be renewed",
+		"syncagent doctor there names the hosts that do not answer; if the values are really gone: syncagent mirror confirm NAME; if the hosts are gone for good: syncagent acl retire NAME", false},
+	{"mirror-overdue", "a change has waited ten minutes longer than the settings of its mirror or template explain, or nobody has continued a rollout for ten minutes",
+		"for a change, syncagent hosts PREFIX shows where it stands on each host; for a rollout: syncagent rollout continue PREFIX, or syncagent rollout stop PREFIX", false},
 	{"mirror-failing", "a mirror has failed and tries again", "run syncagent doctor there: if the agent may not write to the directory, it prints what to type; otherwise fix what the message says", false},
 }
 

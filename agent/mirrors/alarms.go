@@ -19,13 +19,15 @@ const (
 	alarmGone          = "mirror-gone"
 	alarmStalled       = "mirror-stalled"
 	alarmUnchecked     = "mirror-unchecked"
+	alarmCutOff        = "mirror-cut-off"
+	alarmOverdue       = "mirror-overdue"
 	alarmServices      = "services"
 	alarmTriggerFiles  = "trigger-files"
 	alarmTriggerFailed = "trigger-failed"
 )
 
 // faultCodes are the alarms that state.faults raises.
-var faultCodes = []string{alarmUnchecked, alarmServices, alarmTriggerFiles, alarmTriggerFailed}
+var faultCodes = []string{alarmUnchecked, alarmCutOff, alarmServices, alarmTriggerFiles, alarmTriggerFailed}
 
 // restartTime is how long a service may be away before that is an alarm.
 const restartTime = stall.Limit

@@ -63,13 +63,13 @@ func (s *Set) Confirm(ctx context.Context, title string, mayWrite func(path stri
 		r.AllHosts = int64(n)
 	}
 	done, err := one.do(ctx, &apiv1.MirrorCommand{Confirm: true})
-	r.Removals, r.Changes = done.GetRemovals(), done.GetChanges()
-	if err == nil && r.GetRemovals()+r.GetChanges()+r.GetAllHosts() == 0 {
+	r.Removals, r.Changes, r.Released = done.GetRemovals(), done.GetChanges(), done.GetReleased()
+	if err == nil && r.GetRemovals()+r.GetChanges()+r.GetReleased()+r.GetAllHosts() == 0 {
 		err = &api.Error{Code: api.CodePrecondition, Message: "mirror " + title + " holds no removals, and no change waits there"}
 	}
 	if err == nil {
 		s.o.Log.Info("somebody confirmed what a mirror held back", "mirror", title, "caller", access.CallerOf(ctx).Name, "removals", r.GetRemovals(),
-			"changes", r.GetChanges(), "for_all", r.GetAllHosts())
+			"changes", r.GetChanges(), "released", r.GetReleased(), "for_all", r.GetAllHosts())
 	}
 	return r, err
 }
@@ -173,7 +173,7 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 			r.Removals = int64(one.Mirror.Confirm())
 		}
 		if one.template != nil {
-			r.Removals += int64(one.template.Release())
+			r.Released = int64(one.template.Release())
 		}
 	case c.GetStartAnew() != nil:
 		r.StartAnew, err = one.startOver(ctx, c.GetStartAnew().GetDryRun())

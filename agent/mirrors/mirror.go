@@ -38,6 +38,7 @@ type Mirror struct {
 	log         *slog.Logger
 
 	commands    uint32 // that test a change, see commandsOf
+	times       commandTimes
 	shareOutput bool
 	gate        *waveGate // nil: the agent does not decide about its changes
 	prepare     preparer  // nil: it has no agent on this host
@@ -136,7 +137,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	one := &Mirror{
 		title: mc.Title(), service: s.Service, mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
 		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Clean(mc.Dir),
-		askNotRun: s.NotRun, signsOff: s.SignOff,
+		times: timesOf(&o, &commands), askNotRun: s.NotRun, signsOff: s.SignOff,
 	}
 	o.Await, o.Running = one.await, one.running
 	if s.poll > 0 {

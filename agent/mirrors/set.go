@@ -64,6 +64,8 @@ type Set struct {
 	waves    *waves
 	services *services
 	silence  *silence
+	waits    *waits
+	rollouts rolloutWatch
 	round    *trigger.Round
 	replaced pause.Signal // there is a next group
 	stateDir string
@@ -84,6 +86,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	}
 	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
 	s.waves = &waves{Options: o, memory: openWaveMemory(filepath.Join(c.DataDir, "waves.json"), o.Log)}
+	s.waits = openWaits(filepath.Join(c.DataDir, "waits.json"), o.Log)
 	s.silence = newSilence(o, filepath.Join(c.DataDir, "contacts.json"))
 	var err error
 	s.services, err = newServices(s.waves, filepath.Join(c.DataDir, "services.json"), o.Log)
@@ -183,7 +186,10 @@ func (s *Set) Run(ctx context.Context) error {
 	for _, look := range []struct {
 		every time.Duration
 		do    func()
-	}{{alarmInterval, s.updateAlarms}, {alarmInterval, s.silence.tick}, {retryInterval, s.Retry}, {dropInterval, s.dropReplaced}} {
+	}{
+		{alarmInterval, s.updateAlarms}, {alarmInterval, s.silence.tick}, {overdueInterval, s.updateOverdue},
+		{retryInterval, s.Retry}, {dropInterval, s.dropReplaced},
+	} {
 		all.Go(func() error {
 			for pause.For(ctx, look.every) {
 				look.do()

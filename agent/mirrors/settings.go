@@ -74,6 +74,31 @@ func mirrorOptions(mc *config.MirrorConfig, s Setup, kind string) (mirror.Option
 	return o, commands, nil
 }
 
+// commandTimes say how long the commands of a mirror may take for a good change, by their settings.
+type commandTimes struct {
+	probe    time.Duration // for the service to come up, and the hold
+	commands time.Duration // all of them, with their delays
+}
+
+func timesOf(o *mirror.Options, c *trigger.Options) (t commandTimes) {
+	timeout := cmp.Or(o.Timeout, trigger.DefaultTimeout)
+	if len(o.Probe) > 0 {
+		hold := cmp.Or(o.Hold, mirror.DefaultHold)
+		t.probe = min(hold, timeout) + hold
+	}
+	for _, s := range c.Specs { // they run side by side
+		debounce := max(s.DebounceMin, s.DebounceMax, c.DebounceMin, c.DebounceMax)
+		t.commands = max(t.commands, debounce+cmp.Or(s.Splay, c.Splay)+s.Timeout)
+	}
+	for _, command := range [][]string{o.Check, o.Trial} {
+		if len(command) > 0 {
+			t.commands += timeout
+		}
+	}
+	t.commands += t.probe
+	return t
+}
+
 // argv returns the program and the arguments of a command in the settings. A flag holds one line for the shell.
 func (s *Setup) argv(command []string) []string {
 	if s.Shell && len(command) > 0 {

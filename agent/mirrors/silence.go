@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -164,4 +165,20 @@ func (one *Mirror) keep(ctx context.Context, listed []template.Listed) (kept []t
 		}
 	}
 	return kept, nil
+}
+
+// describeKept returns the message of the alarm about values that stay after their expiry; empty if none do.
+func describeKept(values []template.Kept) string {
+	if len(values) == 0 {
+		return ""
+	}
+	first, which := values[0], values[0].Path+" has expired, and stays"
+	if len(values) > 1 {
+		which = fmt.Sprintf("%s and %d more have expired, and stay", first.Path, len(values)-1)
+	}
+	if 2*first.Heard >= first.Members {
+		return which + " in the file: a later version is on its way"
+	}
+	return fmt.Sprintf("%s in the file: since then this host has heard from only %d of the %d members that it was in touch with",
+		which, first.Heard, first.Members)
 }

@@ -29,6 +29,9 @@ type state struct {
 	template  string             // digest of its template; empty: it has none, or does not say
 	commands  []string           // the prefixes after whose change it runs on_change or a trigger
 
+	commandsTake time.Duration // at most, for one change, by their settings; 0: not known
+	changed      time.Time     // when it last changed a file; zero: not since it started
+
 	changes // see Mirror.changes
 
 	// The agent adds these.
@@ -79,8 +82,9 @@ func (one *Mirror) state() state {
 	status := one.Status()
 	s := state{
 		status: mirrorStatus(one.title, one.mode, status), triggers: triggerStatus(one.triggers), faults: one.faults(status),
-		commands: one.Commanded(), gate: one.gate,
+		commands: one.Commanded(), commandsTake: one.times.commands, changed: status.LastChange, gate: one.gate,
 	}
+	s.status.ProbeMs = one.times.probe.Milliseconds()
 	s.last, s.unsettled = one.Verdicts()
 	s.status.Verdict = verdictMessage(progress.Overall(s.unsettled), time.Time{})
 	if s.last.Result == progress.ResultUnknown { // it has not read its journal yet
@@ -113,6 +117,9 @@ func (one *Mirror) faults(status mirror.Status) map[string]string {
 	faults := map[string]string{alarmUnchecked: status.Unchecked, alarmServices: one.notRun()}
 	if !one.standsIn { // else it has not read the files
 		faults[alarmTriggerFiles] = one.triggerErr
+	}
+	if one.template != nil {
+		faults[alarmCutOff] = describeKept(one.template.Kept())
 	}
 	var triggers []trigger.Status
 	if one.triggers != nil {

@@ -25,7 +25,7 @@ func forEarlierAgent(r *apiv1.ReportMirrorRequest, revision uint32, try progress
 		return
 	}
 	r.Revision, r.State = 0, nil
-	r.Mirror.Waits, r.Mirror.Verdict, r.Mirror.PublicError = "", nil, ""
+	r.Mirror.Waits, r.Mirror.Verdict, r.Mirror.PublicError, r.Mirror.ProbeMs = "", nil, "", 0
 	for _, a := range r.GetAnswers() {
 		if a.GetVerdict().GetResult() == apiv1.Verdict_RESULT_REFUSED {
 			a.TriggerFault = a.GetVerdict().GetWhy()

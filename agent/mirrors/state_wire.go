@@ -22,6 +22,7 @@ const reportRevision = 4
 func (s *state) message() *apiv1.ReportMirrorRequest {
 	now := time.Now()
 	rest := &apiv1.MirrorState{Last: verdictMessage(s.last, now), Template: s.template, Commands: s.commands, WaitingAside: waitingValues(s.aside)}
+	rest.CommandsMs, rest.ChangedMs = s.commandsTake.Milliseconds(), max(s.changed.UnixMilli(), 0)
 	for _, code := range slices.Sorted(maps.Keys(s.faults)) {
 		if s.faults[code] != "" {
 			rest.Faults = append(rest.Faults, &apiv1.MirrorFault{Code: code, Message: s.faults[code]})
@@ -42,6 +43,10 @@ func stateOf(r *apiv1.ReportMirrorRequest, now time.Time) (state, error) {
 	s := state{
 		status: r.GetMirror(), triggers: r.GetTriggers(), faults: map[string]string{},
 		last: verdictOf(rest.GetLast(), now), template: rest.GetTemplate(), commands: rest.GetCommands(),
+	}
+	s.commandsTake = time.Duration(min(max(rest.GetCommandsMs(), 0), math.MaxInt32)) * time.Millisecond
+	if rest.GetChangedMs() > 0 {
+		s.changed = time.UnixMilli(rest.GetChangedMs())
 	}
 	for _, f := range rest.GetFaults() {
 		if slices.Contains(faultCodes, f.GetCode()) {

@@ -184,8 +184,10 @@ func (one *Mirror) valuesSince(had map[string]record.Version) (values []mirror.P
 
 // duration returns how long a good change takes until it is on all hosts.
 func (g *waveGate) duration() time.Duration {
-	return time.Duration(g.Steps.Rounds(len(g.Store.Policy().Members()))) * (g.hold() + wavesMargin)
+	return time.Duration(g.rounds()) * (g.hold() + wavesMargin)
 }
+
+func (g *waveGate) rounds() int { return g.Steps.Rounds(len(g.Store.Policy().Members())) }
 
 // decide returns what is known about the change that the mirror holds back, which may be none. It starts a look if one is due. While
 // one runs, looked is not nil, and is closed when decide knows more.

@@ -55,6 +55,14 @@ func (s *Status) Ended() bool { return s.State == Done || s.State == TakenBack }
 // Driven reports whether somebody takes the steps.
 func (s *Status) Driven() bool { return s.State == Running && time.Since(s.Seen) < heartbeatTimeout }
 
+// SilentSince returns from when on nobody has taken the steps, if this is the last that a driver wrote. One that runs writes again.
+func (d Driver) SilentSince(written time.Time) time.Time {
+	if d.State == Running {
+		return written.Add(heartbeatEvery)
+	}
+	return written
+}
+
 // Get returns the rollout of a prefix, or how the last one ended. The error is client.ErrNotFound if there was none for a day.
 func Get(ctx context.Context, c *client.Client, prefix string) (*Status, error) {
 	s := &Status{Prefix: prefix}

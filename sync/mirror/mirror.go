@@ -145,6 +145,7 @@ type runState struct {
 	lastOutput check.Output // of the last refusal
 	ranAt      time.Time    // when Options.Trial last ran
 	ranFor     time.Duration
+	yields     int // probes in a row that gave way to a later change
 }
 
 // shared is what callers and Run hand each other.

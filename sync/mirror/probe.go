@@ -2,17 +2,26 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/step"
 	"syncagent/sync/trigger"
 )
 
 // Options.Probe is the last part of a trial. The pass waits for it, so a state that the probe has not passed is never the last good
 // one. If a later change cannot wait, the change on trial goes back without a verdict, and the next pass tries both together.
+
+// DefaultHold is Options.Hold of a mirror that sets none.
+const DefaultHold = check.DefaultHold
+
+// maxYields is how many probes in a row give way to later changes. The next one runs to its verdict: a value that is written all the
+// time must neither keep a good change out nor a bad one live. Only what takes a value away still ends it.
+const maxYields = 2
 
 // probes reports whether the probe judges a change. A mirror that fills an empty directory has nothing to go back to, and its service
 // may wait for these files before it starts.
@@ -34,10 +43,14 @@ func (rb *rollback) probe(ctx context.Context, paths []string, judge func(*check
 	if s.stepper.Once {
 		_ = s.m.o.Triggers.RunPending(ctx, s.m.ran(s.j)) // Loaded finds what failed
 	}
-	return judge(&check.Probe{
+	r := judge(&check.Probe{
 		Job: s.checker.job(s.m.o.Probe, paths), Hold: s.m.o.Hold,
 		Loaded: func() (bool, error) { return check.Loaded(s.j, s.m.o.Triggers, s.m.o.Prefix, changed) }, Overtaken: rb.overtaken,
 	}, ctx)
+	if !errors.Is(r.Err, check.ErrOvertaken) {
+		s.m.yields = 0
+	}
+	return r
 }
 
 // isDown reports whether the service is known to fail with the files as they are.
@@ -52,14 +65,33 @@ func (rb *rollback) overtaken() (waits, mayRepair bool) {
 	if s.inbox == nil {
 		return !s.stepper.Once, !s.stepper.Once
 	}
-	waits = s.inbox.Has(func(path string) bool { return s.m.filter.Takes(record.Relative(s.m.o.Prefix, path)) })
-	return waits, waits && s.lasting.Load()
+	gaveWay := s.m.yields >= maxYields
+	waits = s.inbox.Has(func(path string, c Change) bool {
+		return s.m.filter.Takes(record.Relative(s.m.o.Prefix, path)) && (!gaveWay || s.takesAway(c))
+	})
+	return waits, waits && !gaveWay && s.lasting.Load()
+}
+
+// takesAway reports whether a change ends a value without a later one: it has expired, was deleted, or its author was revoked.
+func (s *session) takesAway(c Change) bool {
+	had, _ := s.desired.At(s.desired.Relative(c.Path))
+	if c.MadeOf == "" {
+		return c.Deleted || c.Version.Compare(had.Version) < 0
+	}
+	now := step.ParseValues(c.MadeOf)
+	for path, v := range step.ParseValues(had.MadeOf) {
+		if now[path].Compare(v) < 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // yield takes a change back whose probe was overtaken. Nothing is refused.
 func (rb *rollback) yield(trial []journal.Undo) error {
 	rb.ran = false
 	rb.s.outdated++
+	rb.s.m.yields++
 	if err := rb.s.j.Append(rb.goesBack(trial)); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -119,4 +120,22 @@ func TestRepairDoesNotWaitForTheProbe(t *testing.T) {
 		t.Error(err)
 	}
 	s.expect(map[string]string{"a": "200"}) // neither change has passed
+}
+
+func TestWritesDoNotKeepAProbeFromItsVerdict(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.opt.Trial = shell(s.reload)
+	s.mustOnce()
+	m, writes := s.mirror(), 0
+	m.run = func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+		if s.serves("500") { // each run of the probe finds a later change
+			writes++
+			s.src.write(put("/p/counter", strconv.Itoa(writes)))
+		}
+		return runCommand(ctx, c, stdin, env)
+	}
+	s.src.write(put("/p/a", "500"))
+	s.start(m)
+	eventually(t, "refused", func() bool { return strings.Contains(m.Status().LastError, "the probe failed") })
 }

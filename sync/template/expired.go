@@ -295,9 +295,9 @@ func saveListed(file string, values []listedValue) error {
 
 // readListed returns nothing if the file cannot be read: the values then expire on time.
 func readListed(file string) (values []listedValue) {
-	f, err := readFile(file, maxMemory)
+	content, err := readFile(file, maxMemory)
 	var saved []savedValue
-	if err != nil || json.Unmarshal([]byte(f.text), &saved) != nil {
+	if err != nil || json.Unmarshal([]byte(content.text), &saved) != nil {
 		return nil
 	}
 	for _, s := range saved {

@@ -49,7 +49,7 @@ func (r *run) get(key string) (Value, bool, error) {
 // need reads a value without which there is nothing to render.
 func (r *run) need(key string) (Value, error) {
 	v, there, err := r.get(key)
-	if err != nil || there {
+	if there || err != nil {
 		return v, err
 	}
 	if lists, ok := r.from.(*keepingReader); ok {

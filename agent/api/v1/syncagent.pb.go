@@ -4867,7 +4867,9 @@ type ConfirmMirrorResponse struct {
 	// How many paths are confirmed for all hosts.
 	AllHosts int64 `protobuf:"varint,2,opt,name=all_hosts,json=allHosts,proto3" json:"all_hosts,omitempty"`
 	// How many files change that waited for other hosts.
-	Changes       int64 `protobuf:"varint,3,opt,name=changes,proto3" json:"changes,omitempty"`
+	Changes int64 `protobuf:"varint,3,opt,name=changes,proto3" json:"changes,omitempty"`
+	// How many values leave a template that had stayed after their expiry.
+	Released      int64 `protobuf:"varint,30,opt,name=released,proto3" json:"released,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4919,6 +4921,13 @@ func (x *ConfirmMirrorResponse) GetAllHosts() int64 {
 func (x *ConfirmMirrorResponse) GetChanges() int64 {
 	if x != nil {
 		return x.Changes
+	}
+	return 0
+}
+
+func (x *ConfirmMirrorResponse) GetReleased() int64 {
+	if x != nil {
+		return x.Released
 	}
 	return 0
 }
@@ -8699,7 +8708,11 @@ type MirrorState struct {
 	// The prefixes after whose change it runs on_change or a trigger.
 	Commands []string `protobuf:"bytes,8,rep,name=commands,proto3" json:"commands,omitempty"`
 	// Values with a TTL that wait for their turn on top of the last good state, while the change in waiting or refused is stopped.
-	WaitingAside  []*WaitingValue `protobuf:"bytes,40,rep,name=waiting_aside,json=waitingAside,proto3" json:"waiting_aside,omitempty"`
+	WaitingAside []*WaitingValue `protobuf:"bytes,40,rep,name=waiting_aside,json=waitingAside,proto3" json:"waiting_aside,omitempty"`
+	// How long its commands may take for one change, by their settings.
+	CommandsMs int64 `protobuf:"varint,30,opt,name=commands_ms,json=commandsMs,proto3" json:"commands_ms,omitempty"`
+	// When it last changed a file, in Unix milliseconds; 0: not since it started.
+	ChangedMs     int64 `protobuf:"varint,31,opt,name=changed_ms,json=changedMs,proto3" json:"changed_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8795,6 +8808,20 @@ func (x *MirrorState) GetWaitingAside() []*WaitingValue {
 		return x.WaitingAside
 	}
 	return nil
+}
+
+func (x *MirrorState) GetCommandsMs() int64 {
+	if x != nil {
+		return x.CommandsMs
+	}
+	return 0
+}
+
+func (x *MirrorState) GetChangedMs() int64 {
+	if x != nil {
+		return x.ChangedMs
+	}
+	return 0
 }
 
 // MirrorFault is something that is wrong with a mirror, whatever its state.
@@ -9328,12 +9355,14 @@ func (x *MirrorCommand) GetStartAnew() *ResetMirrorRequest {
 type MirrorResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in the command.
-	Id            uint64               `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	Held          []string             `protobuf:"bytes,2,rep,name=held,proto3" json:"held,omitempty"`
-	Removals      int64                `protobuf:"varint,3,opt,name=removals,proto3" json:"removals,omitempty"`
-	StartAnew     *ResetMirrorResponse `protobuf:"bytes,4,opt,name=start_anew,json=startAnew,proto3" json:"start_anew,omitempty"`
-	Error         *ErrorInfo           `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
-	Changes       int64                `protobuf:"varint,6,opt,name=changes,proto3" json:"changes,omitempty"`
+	Id        uint64               `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Held      []string             `protobuf:"bytes,2,rep,name=held,proto3" json:"held,omitempty"`
+	Removals  int64                `protobuf:"varint,3,opt,name=removals,proto3" json:"removals,omitempty"`
+	StartAnew *ResetMirrorResponse `protobuf:"bytes,4,opt,name=start_anew,json=startAnew,proto3" json:"start_anew,omitempty"`
+	Error     *ErrorInfo           `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	Changes   int64                `protobuf:"varint,6,opt,name=changes,proto3" json:"changes,omitempty"`
+	// As in ConfirmMirrorResponse.
+	Released      int64 `protobuf:"varint,30,opt,name=released,proto3" json:"released,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9406,6 +9435,13 @@ func (x *MirrorResult) GetError() *ErrorInfo {
 func (x *MirrorResult) GetChanges() int64 {
 	if x != nil {
 		return x.Changes
+	}
+	return 0
+}
+
+func (x *MirrorResult) GetReleased() int64 {
+	if x != nil {
+		return x.Released
 	}
 	return 0
 }
@@ -10371,11 +10407,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04puts\x18\x04 \x01(\x03R\x04puts\"G\n" +
 	"\x14ConfirmMirrorRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
-	"\tall_hosts\x18\x02 \x01(\bR\ballHosts\"j\n" +
+	"\tall_hosts\x18\x02 \x01(\bR\ballHosts\"\x86\x01\n" +
 	"\x15ConfirmMirrorResponse\x12\x1a\n" +
 	"\bremovals\x18\x01 \x01(\x03R\bremovals\x12\x1b\n" +
 	"\tall_hosts\x18\x02 \x01(\x03R\ballHosts\x12\x18\n" +
-	"\achanges\x18\x03 \x01(\x03R\achanges\"\v\n" +
+	"\achanges\x18\x03 \x01(\x03R\achanges\x12\x1a\n" +
+	"\breleased\x18\x1e \x01(\x03R\breleased\"\v\n" +
 	"\tIDRequest\"i\n" +
 	"\n" +
 	"IDResponse\x12\x12\n" +
@@ -10684,7 +10721,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"try_result\x18\x18 \x01(\rR\ttryResult\x12\x1a\n" +
 	"\brevision\x18\x19 \x01(\rR\brevision\x12/\n" +
-	"\x05state\x18\x1a \x01(\v2\x19.syncagent.v1.MirrorStateR\x05state\"\xdf\x02\n" +
+	"\x05state\x18\x1a \x01(\v2\x19.syncagent.v1.MirrorStateR\x05state\"\x9f\x03\n" +
 	"\vMirrorState\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x12\n" +
@@ -10694,7 +10731,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tunsettled\x18\x06 \x03(\v2\x15.syncagent.v1.VerdictR\tunsettled\x12\x1a\n" +
 	"\btemplate\x18\a \x01(\tR\btemplate\x12\x1a\n" +
 	"\bcommands\x18\b \x03(\tR\bcommands\x12?\n" +
-	"\rwaiting_aside\x18( \x03(\v2\x1a.syncagent.v1.WaitingValueR\fwaitingAside\";\n" +
+	"\rwaiting_aside\x18( \x03(\v2\x1a.syncagent.v1.WaitingValueR\fwaitingAside\x12\x1f\n" +
+	"\vcommands_ms\x18\x1e \x01(\x03R\n" +
+	"commandsMs\x12\x1d\n" +
+	"\n" +
+	"changed_ms\x18\x1f \x01(\x03R\tchangedMs\";\n" +
 	"\vMirrorFault\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"\\\n" +
@@ -10738,7 +10779,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tlist_held\x18\x02 \x01(\bR\blistHeld\x12\x18\n" +
 	"\aconfirm\x18\x03 \x01(\bR\aconfirm\x12?\n" +
 	"\n" +
-	"start_anew\x18\x04 \x01(\v2 .syncagent.v1.ResetMirrorRequestR\tstartAnew\"\xd9\x01\n" +
+	"start_anew\x18\x04 \x01(\v2 .syncagent.v1.ResetMirrorRequestR\tstartAnew\"\xf5\x01\n" +
 	"\fMirrorResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04held\x18\x02 \x03(\tR\x04held\x12\x1a\n" +
@@ -10746,7 +10787,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"start_anew\x18\x04 \x01(\v2!.syncagent.v1.ResetMirrorResponseR\tstartAnew\x12-\n" +
 	"\x05error\x18\x05 \x01(\v2\x17.syncagent.v1.ErrorInfoR\x05error\x12\x18\n" +
-	"\achanges\x18\x06 \x01(\x03R\achanges\"r\n" +
+	"\achanges\x18\x06 \x01(\x03R\achanges\x12\x1a\n" +
+	"\breleased\x18\x1e \x01(\x03R\breleased\"r\n" +
 	"\x0eMirrorQuestion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +

@@ -60,6 +60,9 @@ func (o Responder) policyReport() *apiv1.HostReport {
 // forOthers returns an alarm with the prefix that it is about.
 func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
 	out := &apiv1.Alarm{Code: a.GetCode(), Since: a.GetSince(), Hint: a.GetHint(), Subject: a.GetSubject(), Message: a.GetMessage(), Prefix: "/"}
+	if out.GetCode() == "mirror-overdue" && strings.HasPrefix(out.GetSubject(), "/") { // about a rollout, unless a mirror has that name
+		out.Prefix = out.GetSubject()
+	}
 	for _, m := range mirrors {
 		if out.Subject == m.GetName() {
 			out.Prefix = m.GetPrefix()
@@ -121,11 +124,16 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 
 // longestSplay returns how long a change may take on purpose until all commands have run, in milliseconds.
 func longestSplay(mirrors []*apiv1.Mirror, triggers []*apiv1.Trigger) (longest int64) {
-	for _, m := range mirrors {
-		longest = max(longest, m.GetWavesMs())
-	}
 	for _, t := range triggers {
 		longest = max(longest, t.GetSplayMs())
+	}
+	splay := longest
+	for _, m := range mirrors {
+		takes := m.GetWavesMs()
+		if m.GetProbeMs() > 0 { // it begins when the triggers have run
+			takes += splay + m.GetProbeMs()
+		}
+		longest = max(longest, takes)
 	}
 	return longest
 }

@@ -34,6 +34,9 @@ before it holds the rest. Large removals within ten seconds of each other count 
 With waves, a mirror also holds each change until the hosts before it have been free of errors
 for a while, and longer if one of them stopped the change. Confirm applies it now.
 
+A template keeps renewed values in its lists after their expiry while this host is cut off.
+Confirm drops them, on this host only.
+
 With --all-hosts, the mirrors on all other hosts do the same; hosts that are off do it later.
 This host needs the right to write the paths. Paths that are deleted again later need another
 confirmation.
@@ -56,6 +59,8 @@ func runConfirm(ctx context.Context, env *cli.Env, args []string, o confirmOptio
 		switch {
 		case r.GetChanges() > 0:
 			what = fmt.Sprintf("taking the change of %d files now", r.GetChanges())
+		case r.GetReleased() > 0:
+			what = fmt.Sprintf("dropping %d expired values", r.GetReleased())
 		case r.GetRemovals() == 0 && !o.allHosts:
 			what = args[0] + " does not run, and is not expected any more"
 		}

@@ -41,8 +41,9 @@ With --wait, the command returns when these hosts have the result, also if there
   triggered   the commands that run after a change have succeeded
 
 Hosts without a mirror for the paths count only for stored. If the hosts need longer than --timeout
-(10s; for triggered, their splay is added) or a command fails, the exit code is 7, and the progress
-of each host is printed. After the timeout, hosts have one more second to say where they stand.`
+(10s; for triggered, the time of their splay, waves and probes is added) or a command fails, the
+exit code is 7, and the progress of each host is printed. After the timeout, hosts have one more
+second to say where they stand.`
 
 // AddWaitFlags adds --wait and --for to a command, and their description to its help.
 func (o *Options) AddWaitFlags(env *cli.Env, cmd *cobra.Command) {

@@ -78,12 +78,12 @@ func (b *Box[C]) Take() map[string]C {
 	return ready
 }
 
-// Has reports whether a change has come for a path that matches.
-func (b *Box[C]) Has(matches func(path string) bool) bool {
+// Has reports whether a change has come that matches.
+func (b *Box[C]) Has(matches func(path string, c C) bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for path := range b.ready {
-		if matches(path) {
+	for path, c := range b.ready {
+		if matches(path, c) {
 			return true
 		}
 	}

@@ -1,0 +1,265 @@
+package mirrors
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/atomicfile"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
+)
+
+// Waiting is no fault, so nothing else reports a wait that does not end. The agent therefore keeps the age of the oldest wait of each
+// mirror, and raises one alarm when that exceeds what the settings explain. Later writes do not change which wait is the oldest, and
+// its age is in a file.
+
+const (
+	// overdueAfter is how much longer than its settings explain anything may wait.
+	overdueAfter = 10 * time.Minute
+	// overdueInterval is the time between two looks.
+	overdueInterval = 2 * time.Second
+	// overdueSettle is how long the agent watches a wait before it reports it: after a start, it may be about to end.
+	overdueSettle = 5 * time.Second
+)
+
+// waitKind says what a mirror waits for. The texts are in a file.
+type waitKind string
+
+// The kinds of waits, from the one that says most.
+const (
+	waitTurn     waitKind = "turn"     // a value waits for other hosts
+	waitCommands waitKind = "commands" // a change is in place, and has no verdict
+	waitFiles    waitKind = "files"    // the mirror starts or syncs, and changes no file
+)
+
+var waitKinds = []waitKind{waitTurn, waitCommands, waitFiles}
+
+// wait is the oldest wait of one kind in a mirror. Its times are agent time.
+type wait struct {
+	// Name tells it from later waits: the path and the version that it is to leave, the number of a change, or Changed.
+	Name    string    `json:"name"`
+	Since   time.Time `json:"since"`            // when this host first saw it
+	Written time.Time `json:"written,omitzero"` // of the value that waited then; zero: not known
+	// Changed is when a file had last changed then, in Unix milliseconds by the mirror's clock. Only waitFiles has it.
+	Changed int64 `json:"changed,omitempty"`
+}
+
+// waitKey names a wait.
+type waitKey struct {
+	mirror string
+	kind   waitKind
+}
+
+// waits finds the mirrors that have waited too long. One goroutine uses it.
+type waits struct {
+	file string
+	log  *slog.Logger
+
+	oldest  map[waitKey]wait
+	saved   map[waitKey]wait      // in the file
+	watched map[waitKey]time.Time // since when this process has seen it without a break
+	failing bool                  // to write the file
+}
+
+// openWaits reads the file. What cannot be read counts anew.
+func openWaits(file string, log *slog.Logger) *waits {
+	w := &waits{file: file, log: log, oldest: map[waitKey]wait{}}
+	var saved map[string]map[waitKind]wait
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = json.Unmarshal(text, &saved)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("it is not known any more how long mirrors have waited", "file", file, "error", err)
+	}
+	for name, kinds := range saved {
+		for kind, its := range kinds {
+			w.oldest[waitKey{name, kind}] = its
+		}
+	}
+	w.saved = maps.Clone(w.oldest)
+	return w
+}
+
+// overdue takes the states of all mirrors, with their waiting values, and returns the message for each that has waited too long.
+func (w *waits) overdue(mirrors []state, now time.Time) (messages map[string]string) {
+	messages = map[string]string{}
+	oldest, watched := map[waitKey]wait{}, map[waitKey]time.Time{}
+	for i := range mirrors {
+		m := &mirrors[i]
+		for _, kind := range waitKinds {
+			key := waitKey{m.status.GetDir(), kind}
+			before, known := w.oldest[key]
+			its, waits := m.oldestWait(kind, before, now)
+			if !waits {
+				if known && m.word() != mirror.StateOK { // it starts, or makes an attempt, and may wait for the same again
+					oldest[key] = before
+				}
+				continue
+			}
+			oldest[key], watched[key] = its, now
+			if since, seen := w.watched[key]; seen && its.Name == before.Name {
+				watched[key] = since
+			}
+			if now.Sub(watched[key]) >= overdueSettle && its.exceeds(m.explained(kind), now) {
+				name := m.status.GetName()
+				messages[name] = cmp.Or(messages[name], m.describeWait(kind, its))
+			}
+		}
+	}
+	w.oldest, w.watched = oldest, watched
+	return messages
+}
+
+// exceeds reports whether a wait is overdue. A value that was written long before this host saw it waiting counts from then, but gets
+// the time that the settings explain.
+func (w wait) exceeds(explained time.Duration, now time.Time) bool {
+	return now.Sub(w.Since) > explained && now.Sub(w.began()) > explained+overdueAfter
+}
+
+func (w wait) began() time.Time {
+	if !w.Written.IsZero() && w.Written.Before(w.Since) {
+		return w.Written
+	}
+	return w.Since
+}
+
+// oldestWait returns the oldest wait of a kind, which is before if that lasts; false if the mirror has none.
+func (s *state) oldestWait(kind waitKind, before wait, now time.Time) (wait, bool) {
+	next := wait{Since: now}
+	switch kind {
+	case waitTurn:
+		if len(s.waiting) == 0 {
+			return next, false
+		}
+		if slices.ContainsFunc(s.waiting, func(p mirror.Planned) bool { return nameOfWait(p) == before.Name }) {
+			return before, true
+		}
+		first := slices.MinFunc(s.waiting, func(a, b mirror.Planned) int { return writtenAt(a.Version, now).Compare(writtenAt(b.Version, now)) })
+		next.Name, next.Written = nameOfWait(first), writtenAt(first.Version, now)
+	case waitCommands:
+		i := slices.IndexFunc(s.unsettled, func(v progress.Verdict) bool { return v.Result == progress.ResultOpen })
+		if i < 0 {
+			return next, false
+		}
+		next.Name = fmt.Sprint(s.unsettled[i].Change)
+	case waitFiles:
+		syncs := s.word() == mirror.StateSyncing && takesRollouts(s.status.GetMode()) // one that publishes waits for its writers
+		if !syncs && s.word() != mirror.StateStarting {
+			return next, false
+		}
+		if before.Name != "" && s.changed.UnixMilli() <= before.Changed {
+			return before, true
+		}
+		next.Changed = max(s.changed.UnixMilli(), 0)
+		next.Name = fmt.Sprint(next.Changed)
+	}
+	if next.Name == before.Name {
+		return before, true
+	}
+	return next, true
+}
+
+func nameOfWait(p mirror.Planned) string { return p.Path + " " + versionText(p.Had) }
+
+// writtenAt returns the time of a version, and now for a removal.
+func writtenAt(v record.Version, now time.Time) time.Time {
+	if v.IsZero() {
+		return now
+	}
+	return v.HLC.Time()
+}
+
+// explained returns how long a wait may take by the settings of the mirror.
+func (s *state) explained(kind waitKind) time.Duration {
+	if kind == waitCommands {
+		return s.commandsTake
+	}
+	if s.gate == nil {
+		return s.commandsTake
+	}
+	return s.gate.duration() + time.Duration(s.gate.rounds())*s.commandsTake
+}
+
+// describeWait returns the message of the alarm. It names no path, since hosts that may read less get it, too.
+func (s *state) describeWait(kind waitKind, w wait) string {
+	since := w.began().UTC().Format(time.RFC3339)
+	switch {
+	case kind == waitTurn:
+		return "a change of " + since + " still waits for its turn: " + cmp.Or(s.status.GetWaits(), "no reason is known")
+	case kind == waitCommands:
+		return "its commands have not finished with the change of " + since
+	case s.word() == mirror.StateStarting:
+		return "it has been starting since " + since
+	}
+	return "it has been syncing since " + since + ", and has changed no file"
+}
+
+// save writes the waits that have lasted for two looks, if these have changed. Shorter ones are not worth a write.
+func (w *waits) save(now time.Time) {
+	lasting := maps.Clone(w.oldest)
+	maps.DeleteFunc(lasting, func(_ waitKey, its wait) bool { return its.Since.Equal(now) })
+	if maps.Equal(lasting, w.saved) && !w.failing {
+		return
+	}
+	byMirror := map[string]map[waitKind]wait{}
+	for key, its := range lasting {
+		if byMirror[key.mirror] == nil {
+			byMirror[key.mirror] = map[waitKind]wait{}
+		}
+		byMirror[key.mirror][key.kind] = its
+	}
+	text, err := json.Marshal(byMirror)
+	if err == nil {
+		err = atomicfile.Write(w.file, text, 0o600)
+	}
+	if err != nil && !w.failing {
+		w.log.Warn("cannot record how long mirrors have waited: after a restart the time counts anew", "error", err)
+	}
+	w.saved, w.failing = lasting, err != nil
+}
+
+// updateOverdue raises and clears the alarm about waits that take too long.
+func (s *Set) updateOverdue() {
+	states := s.services.states(nil)
+	for _, one := range s.current().list {
+		now := one.state()
+		if one.stalled() == "" { // else its journal may not answer
+			now.waiting = one.valuesOf(one.Waiting())
+		}
+		states = append(states, now)
+	}
+	now := s.o.Store.AgentTime()
+	messages := s.waits.overdue(states, now)
+	s.waits.save(now)
+	for _, a := range s.o.Alarms.List() {
+		if explainsWait(a.Code) {
+			delete(messages, a.Subject)
+		}
+	}
+	select {
+	case <-s.o.CatchUp.done:
+		// The store has alarms of its own for a value that cannot be read.
+		rollouts, _ := s.rollouts.abandoned(s.o.Store.Store, s.o.Store.Self(), s.Shown)
+		for prefix, message := range rollouts {
+			messages[prefix] = cmp.Or(messages[prefix], message)
+		}
+	default: // a rollout may have ended while this host was off
+	}
+	s.o.Alarms.Replace(alarmOverdue, messages)
+}
+
+// explainsWait reports whether an alarm of a mirror says why it waits, so that a second one would add nothing.
+func explainsWait(code string) bool {
+	ofState := slices.ContainsFunc(alarmingStates, func(s mirror.State) bool { return code == alarmState+string(s) })
+	return ofState || slices.Contains([]string{alarmGone, alarmStalled, alarmTriggerFailed, alarmTriggerFiles}, code)
+}
