@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -45,7 +46,7 @@ func forEarlierAgent(r *apiv1.ReportMirrorRequest, revision uint32, try progress
 	}
 }
 
-// CompleteStatus gives the status of a mirror from an earlier release its verdict, and the reason why a change waits. It leaves others as
+// CompleteStatus gives the status of a mirror from an earlier release its verdict, its cause and the reason why a change waits. It leaves others as
 // they are.
 func CompleteStatus(m *apiv1.Mirror, triggers []*apiv1.Trigger) {
 	if m.GetVerdict() != nil {
@@ -58,6 +59,10 @@ func CompleteStatus(m *apiv1.Mirror, triggers []*apiv1.Trigger) {
 	}
 	if m.GetCause() == "" && strings.HasPrefix(m.GetLastError(), mirror.HeldBack) {
 		m.Cause = cause.Stopped
+	}
+	denied := strings.Contains(m.GetLastError(), syscall.EROFS.Error()) || strings.Contains(m.GetLastError(), syscall.EACCES.Error())
+	if m.GetCause() == "" && m.GetState() == string(mirror.StateFailing) && denied {
+		m.Cause = cause.Denied
 	}
 	m.Verdict = &apiv1.Verdict{Result: apiv1.Verdict_RESULT_PASSED}
 	if t := failedTrigger(triggers); t != nil {

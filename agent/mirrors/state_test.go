@@ -19,6 +19,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/internal/bubble"
+	"syncagent/internal/cause"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
@@ -172,5 +173,23 @@ func TestServiceReportsToAgentsOfAllRevisions(t *testing.T) {
 				t.Errorf("revision %d: %d reports, the last %v", revision, len(a.reports), last)
 			}
 		})
+	}
+}
+
+func TestEarlierServiceGetsTypesForItsSentences(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		status       *apiv1.Mirror
+		cause, waits string
+	}{
+		{&apiv1.Mirror{State: "failing", LastError: "open /d: read-only file system"}, cause.Denied, ""},
+		{&apiv1.Mirror{State: "failing", LastError: "no agent"}, "", ""},
+		{&apiv1.Mirror{State: "held", LastError: "held back: web1 stopped it"}, cause.Stopped, ""},
+		{&apiv1.Mirror{State: "syncing", Notes: []string{"a change waits for its turn: web1 is trying it"}}, "", "web1 is trying it"},
+	} {
+		s, err := stateOf(&apiv1.ReportMirrorRequest{Mirror: c.status}, time.Now())
+		if err != nil || s.status.GetCause() != c.cause || s.status.GetWaits() != c.waits {
+			t.Errorf("%v, %v", s.status, err)
+		}
 	}
 }

@@ -56,7 +56,8 @@ func (m *Mirror) Identity() Identity {
 // volume returns Identity.Volume.
 func (m *Mirror) volume() string {
 	var at syscall.Stat_t
-	if top := m.disk.MountPoint(m.o.Dir); top == "" || syscall.Stat(top, &at) != nil {
+	err := syscall.Stat(m.disk.MountPoint(m.o.Dir), &at) // it also fails if the mount point is not known
+	if err != nil {
 		return ""
 	}
 	return fmt.Sprintf("%d:%d", at.Dev, at.Ino)
