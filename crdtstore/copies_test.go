@@ -63,7 +63,9 @@ func withdraw(t *testing.T) (n *testNet, a, b, c *node) {
 	a.put("/db/password", oldValue)
 	a.put("/db/password", newValue)
 	b.pull(a)
-	b.apply(n.policy(hosts, readByC))
+	moved := n.policy(hosts, readByC)
+	b.apply(moved)
+	c.apply(moved)
 	return n, a, b, c
 }
 

@@ -47,6 +47,9 @@ func (s *Store) Holding(asker record.PublicKey, askerTime time.Time, of []record
 		return nil, err
 	}
 	defer n.Close()
+	if n.policy == nil {
+		return nil, ErrNoPolicy
+	}
 	h := holding{Snapshot: n, asker: asker, askerTime: askerTime.UnixMilli(), ready: map[record.ID]bool{}}
 	held := make([]bool, len(of))
 	for i, w := range of {

@@ -38,8 +38,8 @@ type Holders interface {
 // Holds answers the question.
 func (o Responder) Holds(asker record.PublicKey, q progress.HoldsQuestion) progress.HoldsAnswer {
 	held, err := o.Copies.Holding(asker, q.Now, q.Of)
-	if err != nil { // the agent stops, or has an alarm
-		held = make([]bool, len(q.Of))
+	if err != nil { // the agent stops, or has an alarm: nobody may rely on it, or take it for a host that lacks the versions
+		return progress.HoldsAnswer{Held: make([]bool, len(q.Of))}
 	}
 	return progress.HoldsAnswer{Stays: !o.Departure.begun() && !o.Store.Policy().Stopped(o.Self), Held: held}
 }

@@ -122,7 +122,7 @@ func (o Responder) handOver(asking context.Context, patience time.Duration, list
 			case len(c.Holders) == 0: // a delete, or an old version, that no other host needs
 			case c.Live || c.Own > 0 || slices.ContainsFunc(c.Holders, stays):
 				left.Unconfirmed++
-				left.holders = o.withHosts(left.holders, c.Holders)
+				left.holders = withHosts(left.holders, c.Holders, rights)
 			}
 		}
 		return nil

@@ -20,7 +20,7 @@ const strandedPatience = 2 * time.Second
 // undelivered those that no remaining host confirms. Without ask, no host is asked and undelivered is nil.
 func (o Responder) Stranded(ctx context.Context, snap kv.Snapshot, next *acl.Policy, ask bool) (unread, undelivered *apiv1.Stranded, err error) {
 	unread = &apiv1.Stranded{}
-	g := o.newGuard(ctx)
+	g := o.newGuard(ctx, next)
 	err = snap.Stranded(ctx, next, func(v crdtstore.StrandedValue) error {
 		switch {
 		case len(v.Holders) == 0:
@@ -42,15 +42,15 @@ func (o Responder) Stranded(ctx context.Context, snap kv.Snapshot, next *acl.Pol
 // guard asks the hosts that would keep values whether they hold them. If none does, it asks the hosts that would lose them: a value that
 // is on no host already is no reason to refuse a policy.
 type guard struct {
-	asker       Responder
+	next        *acl.Policy
 	staying     *survey
 	losing      *survey
 	going       map[record.Version][]record.PublicKey // of the batch of staying
 	undelivered *apiv1.Stranded
 }
 
-func (o Responder) newGuard(ctx context.Context) *guard {
-	g := &guard{asker: o, going: map[record.Version][]record.PublicKey{}, undelivered: &apiv1.Stranded{}}
+func (o Responder) newGuard(ctx context.Context, next *acl.Policy) *guard {
+	g := &guard{next: next, going: map[record.Version][]record.PublicKey{}, undelivered: &apiv1.Stranded{}}
 	g.staying = o.newSurvey(strandedPatience, func(confirmed, open []crdtstore.Copy) error {
 		err := g.judge(ctx, open)
 		for _, c := range slices.Concat(confirmed, open) {
@@ -59,7 +59,6 @@ func (o Responder) newGuard(ctx context.Context) *guard {
 		return err
 	})
 	g.losing = o.newSurvey(0, nil)
-	g.losing.leavers = true
 	return g
 }
 
@@ -87,7 +86,7 @@ func (g *guard) judge(ctx context.Context, unconfirmed []crdtstore.Copy) error {
 		}
 		u := g.undelivered
 		u.Values++
-		u.Paths, u.Readers = withExamples(u.Paths, c.Path), g.asker.withHosts(u.Readers, c.Holders)
+		u.Paths, u.Readers = withExamples(u.Paths, c.Path), withHosts(u.Readers, c.Holders, g.next)
 		u.Confirmed = u.Confirmed || g.staying.allAnswered(c.Holders)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"syncagent/acl"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
@@ -30,7 +31,6 @@ const (
 type survey struct {
 	asker    Responder
 	patience time.Time
-	leavers  bool // the copies of hosts that leave count, too
 	// result gets each batch. The slices are valid during the call only.
 	result func(confirmed, open []crdtstore.Copy) error
 
@@ -106,6 +106,13 @@ func (s *survey) allAnswered(hosts []record.PublicKey) bool {
 	return !slices.ContainsFunc(hosts, func(k record.PublicKey) bool { return s.standing[k] != answered })
 }
 
+// anyAnswered reports whether one of the hosts has answered its last question.
+func (s *survey) anyAnswered(hosts []record.PublicKey) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(hosts, func(k record.PublicKey) bool { return s.standing[k] == answered })
+}
+
 // askAll asks one holder, and one more whenever the last has answered or is slow, until the batch is confirmed.
 func (s *survey) askAll(ctx context.Context) {
 	ctx, done := context.WithCancel(ctx)
@@ -165,7 +172,7 @@ func (s *survey) inOrder(groups map[*record.PublicKey]*group) (hosts []record.Pu
 		}
 	}
 	for _, k := range slices.Concat([]record.PublicKey{s.best, s.asker.Self}, s.asker.connectedMembers(), rights.Members()) {
-		gone := s.standing[k] == leaving || rights.Stopped(k) && !s.leavers
+		gone := s.standing[k] == leaving || rights.Stopped(k)
 		if left[k] && !gone && (patient || s.standing[k] != silent) {
 			hosts = append(hosts, k)
 		}
@@ -214,7 +221,7 @@ func (s *survey) note(host record.PublicKey, which []int, answer progress.HoldsA
 	switch {
 	case err != nil:
 		now = silent
-	case !answer.Stays && !s.leavers:
+	case !answer.Stays:
 		now = leaving
 	default:
 		now = answered
@@ -250,8 +257,7 @@ func withExamples(list []string, more ...string) []string {
 }
 
 // withHosts is withExamples for the names of hosts.
-func (o Responder) withHosts(list []string, hosts []record.PublicKey) []string {
-	rights := o.Store.Policy()
+func withHosts(list []string, hosts []record.PublicKey, rights *acl.Policy) []string {
 	for _, k := range hosts[:min(len(hosts), examples)] {
 		list = withExamples(list, rights.Alias(k))
 	}

@@ -83,8 +83,8 @@ func (h *handover) round(ctx context.Context, o Responder) {
 	var s *survey
 	s = o.newSurvey(withdrawnPatience, func(confirmed, open []crdtstore.Copy) error {
 		for _, g := range groupByHolders(open) {
-			h.readers = o.withHosts(h.readers, g.holders)
-			h.away = h.away || !slices.ContainsFunc(g.holders, func(k record.PublicKey) bool { return s.allAnswered([]record.PublicKey{k}) })
+			h.readers = withHosts(h.readers, g.holders, h.policy)
+			h.away = h.away || !s.anyAnswered(g.holders)
 		}
 		erased += len(confirmed)
 		return o.Copies.EraseWithdrawn(ctx, wantsOf(confirmed))
