@@ -202,11 +202,14 @@ func New(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.host, err = nethost.New(key, n.gate, o.Version, libp2pMetrics, o.tcp(), o.QUIC, n.admission.handshakeAsMember)
+	knocker, quicOptions := o.quic()
+	n.host, err = nethost.New(key, n.gate, o.Version, libp2pMetrics, o.tcp(), quicOptions, n.admission.handshakeAsMember)
 	if err != nil {
 		return nil, err
 	}
-	n.dialer, err = dial.New(dial.Options{Host: n.host, Key: key, TCP: o.tcp(), Gate: dialGate{n.gate}, Book: n.book, Connections: o.Connections, Log: n.log})
+	n.dialer, err = dial.New(dial.Options{
+		Host: n.host, Key: key, TCP: o.tcp(), Knocker: knocker, Gate: dialGate{n.gate}, Book: n.book, Connections: o.Connections, Log: n.log,
+	})
 	if err == nil {
 		err = n.SetBootstrap(o.Bootstrap)
 	}
@@ -219,6 +222,15 @@ func New(o Options) (*Node, error) {
 	}
 	n.register(o.Registerer)
 	return n, nil
+}
+
+// quic returns the options of QUIC, and what knocks from its sockets. There is none if the caller may bring sockets of its own.
+func (o *Options) quic() (*nethost.Knocker, []quicreuse.Option) {
+	if len(o.QUIC) > 0 {
+		return nil, o.QUIC
+	}
+	knocker := &nethost.Knocker{}
+	return knocker, []quicreuse.Option{knocker.Option()}
 }
 
 // SetBootstrap replaces the addresses that are dialled whatever the policy says: multiaddrs of TCP or QUIC with or without

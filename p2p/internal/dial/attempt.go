@@ -21,11 +21,6 @@ import (
 const (
 	maxPlaces = 8 // IP addresses of a name that one attempt asks
 
-	// QUIC repeats its first 2.6 KB after 0.2, 0.6 and 1.4 seconds. A knock ends before one of these.
-	knockBriefly = 550 * time.Millisecond
-	knockLonger  = 1300 * time.Millisecond // two round trips over a satellite
-	briefKnocks  = 3                       // in an outage; later ones are rare enough to take longer
-
 	leaveBurst = 4 // see mayLeaveQUIC
 	leaveEvery = time.Minute
 )
@@ -47,26 +42,18 @@ func (d *Dialer) try(ctx context.Context, a attempt) result {
 		r.id, addrs = id, []ma.Multiaddr{at}
 	}
 	byTCP, byQUIC := peeraddr.ByTransport(addrs)
-	if a.ways == allWays || len(byTCP) == 0 {
+	switch {
+	case a.ways == allWays, len(byQUIC) == 0, d.o.Knocker == nil:
 		r.err = d.Connect(ctx, r.id, addrs)
-		return r
-	}
-	r.err = d.connectOnlyAt(ctx, r.id, byTCP)
-	if r.err != nil && a.ways == tcpAndKnock && len(byQUIC) > 0 && d.knock(ctx, r.id, byQUIC, a.knocks) {
-		r.err = nil
+	case a.ways == onlyTCP && len(byTCP) > 0:
+		r.err = d.connectOnlyAt(ctx, r.id, byTCP)
+	default:
+		r.answered, r.err = d.connectOrKnock(ctx, r.id, byTCP, byQUIC)
+		if r.err != nil && a.ways == knockAndBlind && d.connectBlindly(ctx, r.id, byQUIC, a.blinds) {
+			r.err = nil
+		}
 	}
 	return r
-}
-
-// knock reports whether a peer connects at once. The number of the knock chooses one of its addresses.
-func (d *Dialer) knock(ctx context.Context, id peer.ID, addrs []ma.Multiaddr, number int) bool {
-	patience := knockBriefly
-	if number > briefKnocks {
-		patience = knockLonger
-	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	return d.connectOnlyAt(ctx, id, []ma.Multiaddr{addrs[number%len(addrs)]}) == nil
 }
 
 // connectOnlyAt is Connect without the other addresses that the library still knows.
@@ -137,7 +124,7 @@ func (d *Dialer) FindPeer(ctx context.Context, a ma.Multiaddr) (id peer.ID, at m
 	return self, nil, errors.Join(errs...)
 }
 
-// Resolve returns host:port for IP addresses of a TCP address, which may have a host name. Their order is random, so that a later
+// Resolve returns host:port for IP addresses of an address, which may have a host name. Their order is random, so that a later
 // attempt asks others.
 func (d *Dialer) Resolve(ctx context.Context, a ma.Multiaddr) ([]string, error) {
 	addrs, err := d.Lookup.Resolve(ctx, a)

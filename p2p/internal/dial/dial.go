@@ -1,5 +1,6 @@
 // Package dial keeps a host connected. It dials the bootstrap addresses, members, and peers that a caller needs, forever and with
-// full jitter. plan.go decides whom to dial and when, outage.go by which transports, and attempt.go makes one attempt.
+// full jitter. plan.go decides whom to dial and when, outage.go by which transports, and attempt.go makes one attempt,
+// with knock.go if the peer seems to be off.
 //
 // The goroutines are Run and one for each attempt. Run, Connect, FindPeer and Resolve block on the network; nothing else does.
 //
@@ -50,11 +51,12 @@ type Gate interface {
 	RefusingSince(peer.ID) time.Time
 }
 
-// Options say how a Dialer is made. All are required.
+// Options say how a Dialer is made. All but Knocker are required.
 type Options struct {
 	Host        host.Host
 	Key         crypto.PrivKey
 	TCP         nethost.TCP
+	Knocker     *nethost.Knocker // of the host; nil: every attempt dials QUIC
 	Gate        Gate
 	Book        *addrbook.Book
 	Connections int // members to stay connected to
@@ -116,7 +118,6 @@ func (d *Dialer) Run(ctx context.Context) {
 			next = lookEvery
 			continue
 		}
-		d.noteTransports(p)
 		var due []attempt
 		due, next = p.begin(d.o.Gate.Bootstrap(), d.connected(), time.Now())
 		for _, a := range due {
@@ -157,13 +158,6 @@ func (d *Dialer) connected() map[peer.ID]bool {
 		set[id] = true
 	}
 	return set
-}
-
-// noteTransports tells the plan how the members are connected.
-func (d *Dialer) noteTransports(p *plan) {
-	for _, c := range d.o.Host.Network().Conns() {
-		p.byQUIC[c.RemotePeer()] = c.ConnState().Transport == "quic-v1"
-	}
 }
 
 // report logs the result of an attempt, and remembers why a peer could not be reached, until it can.

@@ -2,40 +2,50 @@ package dial
 
 import "time"
 
-// A peer that is off is dialled for ever, and by TCP every few seconds: that costs a few hundred bytes, and ends a cut quickly (G11).
-// One attempt by QUIC sends 13 KB to each address. So QUIC is tried regularly only if the last connection needed it.
+// A peer that is off is dialled for ever, every few seconds, so that a cut ends quickly (G11). By TCP that costs a few hundred bytes,
+// but by QUIC 13 KB for each address. So QUIC is dialled when a knock there is answered, see nethost.Knocker. Ever more rarely it is
+// also dialled blindly, since a firewall may let a dial pass and no knock.
 
 const (
 	offAfter    = 5                // attempts without success, after which a peer seems to be off
 	offAfterFor = 20 * time.Second // or after so long, if attempts are slow
-	quicEvery   = 8                // attempts at a peer that needed QUIC
-	knockMin    = time.Minute      // between two knocks; the pause is as long as the outage so far
-	knockMax    = 8 * time.Minute
+	vainAfter   = 5                // answered knocks in a row without a connection: another host may have the address
+	vainEvery   = 8                // then only one of so many attempts knocks
+	blindMin    = time.Minute      // between two blind dials; the pause is as long as the outage so far
+	blindMax    = 8 * time.Minute
 )
 
 // ways says which transports an attempt uses.
 type ways int
 
 const (
-	allWays     ways = iota
-	onlyTCP          // unless the peer has no such address
-	tcpAndKnock      // and then QUIC, briefly and at one address
+	allWays       ways = iota
+	onlyTCP            // or tcpAndKnock, if the peer has no address for TCP
+	tcpAndKnock        // and QUIC after an answer
+	knockAndBlind      // tcpAndKnock, and without an answer QUIC briefly and at one address
 )
 
 // outage is a row of attempts without success. The zero value is none.
 type outage struct {
 	fails     int
 	since     time.Time // when the first of them began
-	knocks    int
-	nextKnock time.Time // zero: the peer has not seemed to be off yet
+	inVain    int       // knocks in a row that were answered
+	blinds    int       // blind dials so far
+	nextBlind time.Time // zero: the peer has not seemed to be off yet
 }
 
 // fail counts an attempt.
-func (o *outage) fail(began time.Time) {
+func (o *outage) fail(began time.Time, r result) {
 	if o.fails == 0 {
 		o.since = began
 	}
 	o.fails++
+	switch {
+	case r.answered:
+		o.inVain++
+	case r.of.ways != onlyTCP:
+		o.inVain = 0
+	}
 }
 
 func (o *outage) seemsOff(now time.Time) bool {
@@ -43,18 +53,20 @@ func (o *outage) seemsOff(now time.Time) bool {
 }
 
 // choose returns the ways of an attempt that begins now.
-func (o *outage) choose(neededQUIC bool, now time.Time) ways {
+func (o *outage) choose(now time.Time) ways {
 	switch {
-	case !o.seemsOff(now), neededQUIC && (o.fails < offAfter || o.fails%quicEvery == 0):
+	case !o.seemsOff(now):
 		return allWays
-	case neededQUIC, now.Before(o.nextKnock):
+	case o.inVain >= vainAfter && o.fails%vainEvery != 0:
 		return onlyTCP
+	case now.Before(o.nextBlind):
+		return tcpAndKnock
 	}
-	first := o.nextKnock.IsZero()
-	o.nextKnock = now.Add(min(max(now.Sub(o.since), knockMin), knockMax))
+	first := o.nextBlind.IsZero()
+	o.nextBlind = now.Add(min(max(now.Sub(o.since), blindMin), blindMax))
 	if first { // QUIC was tried just now
-		return onlyTCP
+		return tcpAndKnock
 	}
-	o.knocks++
-	return tcpAndKnock
+	o.blinds++
+	return knockAndBlind
 }

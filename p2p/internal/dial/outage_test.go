@@ -17,7 +17,7 @@ type minuteOfAttempts struct {
 }
 
 // dialRefusingMember runs a plan whose only member is also its bootstrap peer, and refuses every connection at once.
-func dialRefusingMember(w *world, minutes int) (all []minuteOfAttempts) {
+func dialRefusingMember(w *world, minutes int, answersKnocks bool) (all []minuteOfAttempts) {
 	m := w.members[0]
 	bootstrap := []peeraddr.Target{{Text: "bootstrap", ID: m.id, Addr: m.addrs[0]}}
 	w.plan.setMembers(w.members)
@@ -29,7 +29,7 @@ func dialRefusingMember(w *world, minutes int) (all []minuteOfAttempts) {
 			for _, a := range due {
 				minute.by[a.ways]++
 				minute.longestPause, last = max(minute.longestPause, w.now.Sub(last)), w.now
-				w.plan.end(result{of: a, err: errors.New("refused")}, w.now)
+				w.plan.end(result{of: a, answered: answersKnocks && a.ways >= tcpAndKnock, err: errors.New("refused")}, w.now)
 			}
 		}
 		all = append(all, minute)
@@ -37,35 +37,38 @@ func dialRefusingMember(w *world, minutes int) (all []minuteOfAttempts) {
 	return all
 }
 
-func TestG11_MemberThatIsOffIsDialledOftenByTCPAndEverLessByQUIC(t *testing.T) {
-	knocks := make([]int, 3) // in each ten minutes
-	for i, minute := range dialRefusingMember(newWorld(1), 30) {
-		knocks[i/10] += minute.by[tcpAndKnock]
-		if minute.longestPause > redialMax+step {
-			t.Errorf("minute %d: no attempt for %v", i, minute.longestPause)
+func TestG11_MemberThatIsOffIsAskedOftenAndEverLessDialledByQUIC(t *testing.T) {
+	blinds := make([]int, 3) // in each ten minutes
+	for i, minute := range dialRefusingMember(newWorld(1), 30, false) {
+		blinds[i/10] += minute.by[knockAndBlind]
+		if minute.longestPause > redialMax+step || minute.by[onlyTCP] > 0 {
+			t.Errorf("minute %d: no attempt for %v, and %d without a knock", i, minute.longestPause, minute.by[onlyTCP])
 		}
-		if i > 0 && (minute.by[allWays] > 0 || minute.by[tcpAndKnock] > 1 || minute.by[onlyTCP] > 40) {
+		if i > 0 && (minute.by[allWays] > 0 || minute.by[knockAndBlind] > 1 || minute.by[tcpAndKnock] > 40) {
 			t.Errorf("minute %d: attempts %v", i, minute.by)
 		}
 	}
-	if knocks[2] == 0 || knocks[2] >= knocks[0] {
-		t.Errorf("knocks: %v", knocks)
+	if blinds[2] == 0 || blinds[2] >= blinds[0] {
+		t.Errorf("blind dials: %v", blinds)
 	}
 }
 
-func TestG11_MemberThatNeededQUICKeepsIt(t *testing.T) {
+func TestAddressThatAnswersInVainGetsFewKnocksUntilItIsSilent(t *testing.T) {
 	w := newWorld(1)
-	w.plan.byQUIC[w.members[0].id] = true
-	for i, minute := range dialRefusingMember(w, 30) {
-		if minute.by[allWays] < 2 {
-			t.Errorf("minute %d: attempts %v", i, minute.by)
-		}
+	minute := dialRefusingMember(w, 2, true)[1]
+	knocks := minute.by[tcpAndKnock] + minute.by[knockAndBlind]
+	if knocks < 2 || knocks > 5 {
+		t.Errorf("while it answers: %v", minute.by)
+	}
+	minute = dialRefusingMember(w, 2, false)[1]
+	if minute.by[onlyTCP] > 0 {
+		t.Errorf("when it is silent: %v", minute.by)
 	}
 }
 
 func TestOutageEndsWhenTheMemberDialsUs(t *testing.T) {
 	w := newWorld(1)
-	dialRefusingMember(w, 2)
+	dialRefusingMember(w, 2, false)
 	w.plan.begin(nil, map[peer.ID]bool{w.members[0].id: true}, w.now)
 	due, _ := w.plan.begin(nil, nil, w.now.Add(redialMax+step))
 	if len(due) != 1 || due[0].ways != allWays {

@@ -49,7 +49,6 @@ type plan struct {
 	members       map[peer.ID]bool
 	always, spare []member          // the members with an address; always has the preferred and the needed ones
 	states        map[string]*state // by bootstrap text or peer ID
-	byQUIC        map[peer.ID]bool  // members whose last connection was one by QUIC
 }
 
 // member is another member.
@@ -75,7 +74,7 @@ type attempt struct {
 	peeraddr.Target
 	addrs  []ma.Multiaddr
 	ways   ways
-	knocks int // of this outage
+	blinds int // blind dials of this outage
 	spare  bool
 	urgent bool
 	state  *state // only the plan uses it
@@ -83,17 +82,15 @@ type attempt struct {
 
 // result is how an attempt ended.
 type result struct {
-	of   attempt
-	id   peer.ID
-	self bool // only this agent answered
-	err  error
+	of       attempt
+	id       peer.ID
+	self     bool // only this agent answered
+	answered bool // a knock got an answer
+	err      error
 }
 
 func newPlan(connections int, refusingSince func(peer.ID) time.Time) *plan {
-	return &plan{
-		connections: connections, refusingSince: refusingSince,
-		members: map[peer.ID]bool{}, states: map[string]*state{}, byQUIC: map[peer.ID]bool{},
-	}
+	return &plan{connections: connections, refusingSince: refusingSince, members: map[peer.ID]bool{}, states: map[string]*state{}}
 }
 
 // setMembers replaces the members, and keeps the slice.
@@ -102,7 +99,6 @@ func (p *plan) setMembers(all []member) {
 	for _, m := range all {
 		p.members[m.id] = true
 	}
-	maps.DeleteFunc(p.byQUIC, func(id peer.ID, _ bool) bool { return !p.members[id] })
 	all = slices.DeleteFunc(all, func(m member) bool { return len(m.addrs) == 0 })
 	slices.SortFunc(all, func(a, b member) int { return bytes.Compare(a.rank[:], b.rank[:]) })
 	p.always, p.spare = nil, nil
@@ -150,8 +146,8 @@ func (p *plan) begin(bootstrap []peeraddr.Target, connected map[peer.ID]bool, no
 	due = append(due, queue[:min(len(queue), free)]...)
 	for i, a := range due {
 		a.state.began = now
-		due[i].ways = a.state.choose(p.byQUIC[a.Peer()], now)
-		due[i].knocks = a.state.knocks
+		due[i].ways = a.state.choose(now)
+		due[i].blinds = a.state.blinds
 	}
 	return due, next
 }
@@ -252,7 +248,7 @@ func (p *plan) end(r result, now time.Time) (isNews bool) {
 	if r.err == nil {
 		st.outage = outage{}
 	} else {
-		st.fail(st.began)
+		st.fail(st.began, r)
 	}
 	if st.seemsOff(now) {
 		delay = max(delay, redialMax-delay) // the upper half of the jitter: fewer attempts, and the longest wait stays
