@@ -80,6 +80,18 @@ func TestG12_HeldRenewalsComeWithTheNextSyncOrChange(t *testing.T) {
 	}
 }
 
+func TestG12_DurableWatchBeginsWithAStateThatSurvivesAPowerCut(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	b.put("/p/b", "up")
+	a.pull(b)
+	w := a.watchWith(t, WatchOptions{Prefixes: []string{"/p"}, Values: true, Durable: true})
+	w.want(EventPut, "/p/b", "up")
+	if n.start("a", a.disk.powerCut(0)).get("/p/b") != "up" {
+		t.Error("a watcher was told of a value that the power cut took")
+	}
+}
+
 func TestRenewedValueCostsNothingAtItsEarlierExpiry(t *testing.T) {
 	t.Parallel()
 	n := newTestNet(t, 1)

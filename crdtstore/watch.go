@@ -173,6 +173,11 @@ func (w *watch) present(ctx context.Context, reset bool) error {
 		return err
 	}
 	defer n.Close()
+	if w.o.Durable {
+		if err := w.s.loop.Durable(n.counters.Feed); err != nil {
+			return err
+		}
+	}
 	if reset {
 		if err := w.fn(Event{Type: EventReset}); err != nil {
 			return err

@@ -59,7 +59,7 @@ func (t *Turn) notifyWatches() {
 	l, row := t.loop, t.feedRow()
 	l.Subscribers.Notify(row)
 	if l.unsynced && t.onlyRenews() {
-		l.Durables.Hold(row)
+		l.Durables.Hold(row, holdAtMost)
 	} else {
 		l.Durables.Release(row)
 	}

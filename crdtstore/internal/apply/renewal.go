@@ -14,8 +14,12 @@ import (
 //   - The timer of the earlier expiry goes. It would cost a turn that loads all versions of the path and finds nothing to do.
 //   - Durable watches get renewals with the next regular sync, or with the next real change. Otherwise each would cost a sync.
 
-// renewalMargin is how long the replaced version must still last: a watcher that has it must not see it expire while its renewal waits.
-const renewalMargin = 2*syncWithin + time.Second
+const (
+	// holdAtMost ends the wait of a renewal if no regular sync comes, as in a long turn or on a full disk. The watches then sync.
+	holdAtMost = 2 * syncWithin
+	// renewalMargin is how long the replaced version must still last: a watcher that has it must not see it expire while its renewal waits.
+	renewalMargin = holdAtMost + 3*time.Second
+)
 
 // noteRenewal looks at a path that shows a new version in place of the one before.
 func (t *Turn) noteRenewal(p *pathState, before schema.Shown, shown *view.Slot) {
