@@ -18,7 +18,7 @@ const (
 	knockFor = time.Second // at least: a round trip over a satellite
 
 	// QUIC repeats its first 2.6 KB after 0.2, 0.6 and 1.4 seconds. A blind dial ends before one of these.
-	blindBriefly = 190 * time.Millisecond
+	blindBriefly = 150 * time.Millisecond
 	blindLonger  = 1300 * time.Millisecond // two round trips over a satellite
 	briefBlinds  = 3                       // in an outage; later ones are rare enough to take longer
 )
