@@ -61,7 +61,9 @@ func TestKnockIsSmallAndComesFromThePortOfQUIC(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	answered := make(chan bool, 1)
-	go func() { answered <- k.Knock(ctx, []netip.AddrPort{netip.MustParseAddrPort(silent.LocalAddr().String())}) }()
+	go func() {
+		answered <- k.Knock(ctx, []netip.AddrPort{netip.MustParseAddrPort(silent.LocalAddr().String())})
+	}()
 	size, from, err := silent.ReadFromUDPAddrPort(make([]byte, 2000))
 	if err != nil || size > 50 || from != own {
 		t.Errorf("%d bytes from %s, not %s: %v", size, from, own, err)
