@@ -20,7 +20,7 @@ const (
 	// QUIC repeats its first 2.6 KB after 0.2, 0.6 and 1.4 seconds. A blind dial ends before one of these.
 	blindBriefly = 150 * time.Millisecond
 	blindLonger  = 1300 * time.Millisecond // two round trips over a satellite
-	briefBlinds  = 3                       // in an outage; later ones are rare enough to take longer
+
 )
 
 var errNoAnswer = fmt.Errorf("no answer by UDP: %w", context.DeadlineExceeded)
@@ -88,7 +88,7 @@ func (d *Dialer) placesOf(ctx context.Context, addrs []ma.Multiaddr) (places []n
 // connectBlindly reports whether a peer connects at once. The number of the dial chooses one of its addresses.
 func (d *Dialer) connectBlindly(ctx context.Context, id peer.ID, addrs []ma.Multiaddr, number int) bool {
 	patience := blindBriefly
-	if number > briefBlinds {
+	if number > 1 { // later ones are rare enough
 		patience = blindLonger
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)

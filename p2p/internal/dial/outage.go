@@ -3,7 +3,7 @@ package dial
 import "time"
 
 // A peer that is off is dialled for ever, every few seconds, so that a cut ends quickly (G11). By TCP that costs a few hundred bytes,
-// but by QUIC 13 KB for each address. So QUIC is dialled when a knock there is answered, see nethost.Knocker. Ever more rarely it is
+// but by QUIC 13 KB for each address. So QUIC is dialled when a knock there is answered, see nethost.Knocker. Now and then it is
 // also dialled blindly, since a firewall may let a dial pass and no knock.
 
 const (
@@ -11,8 +11,8 @@ const (
 	offAfterFor = 20 * time.Second // or after so long, if attempts are slow
 	vainAfter   = 5                // answered knocks in a row without a connection: another host may have the address
 	vainEvery   = 8                // then only one of so many attempts knocks
-	blindMin    = time.Minute      // between two blind dials; the pause is as long as the outage so far
-	blindMax    = 8 * time.Minute
+	blindAfter  = time.Minute      // from when the peer seems to be off
+	blindEvery  = 8 * time.Minute
 )
 
 // ways says which transports an attempt uses.
@@ -59,14 +59,13 @@ func (o *outage) choose(now time.Time) ways {
 		return allWays
 	case o.inVain >= vainAfter && o.fails%vainEvery != 0:
 		return onlyTCP
+	case o.nextBlind.IsZero(): // QUIC was tried just now
+		o.nextBlind = now.Add(blindAfter)
+		return tcpAndKnock
 	case now.Before(o.nextBlind):
 		return tcpAndKnock
 	}
-	first := o.nextBlind.IsZero()
-	o.nextBlind = now.Add(min(max(now.Sub(o.since), blindMin), blindMax))
-	if first { // QUIC was tried just now
-		return tcpAndKnock
-	}
+	o.nextBlind = now.Add(blindEvery)
 	o.blinds++
 	return knockAndBlind
 }
