@@ -142,6 +142,7 @@ const (
 	Rollout   = Absence(step.Rollout)   // the path shows something else because of a rollout
 	TakenBack = Absence(step.TakenBack) // Confirmed: it was the version of a rollout, which was taken back
 	Accepted  = Absence(step.Accepted)  // Confirmed, and all hosts are to take what the path shows, whatever their commands say
+	Renewed   = Absence(step.Renewed)   // only of Composer.Explain: the file has kept the value past its expiry, and the next version is the same
 )
 
 // Composer is a Source with one file, Options.File, that is made of values of a store: a template. The file's version tells nothing

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
@@ -35,7 +36,19 @@ func (s *Source) TrackValues() { s.tracks.Store(true) }
 
 // Explain implements mirror.Composer.
 func (s *Source) Explain(ctx context.Context, versions map[string]record.Version) (map[string]mirror.Absence, error) {
-	return s.store.Absences(ctx, versions)
+	absences, err := s.store.Absences(ctx, versions)
+	if err != nil {
+		return nil, err
+	}
+	explained := make(map[string]mirror.Absence, len(absences))
+	maps.Copy(explained, absences)
+	for path, v := range versions {
+		ended := absences[path] == mirror.Expired || absences[path] == mirror.Gone
+		if ended && s.expiring.continues(path, v) {
+			explained[path] = mirror.Renewed
+		}
+	}
+	return explained, nil
 }
 
 // Lifetimes implements mirror.Renewer, for the values in the text.

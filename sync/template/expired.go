@@ -1,6 +1,7 @@
 package template
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -52,8 +53,10 @@ type Kept struct {
 // listedValue is what is needed to list a value again.
 type listedValue struct {
 	Value
-	hasText  bool // the template has read it, and not only its name
-	returned bool // it was renewed too late, so the agent takes it for a new value
+	hasText bool // the template has read it, and not only its name
+	// first is an earlier version under which the template has listed the same without a break; zero: none. The agent takes a renewal
+	// that arrives after the expiry for a new value.
+	first record.Version
 }
 
 // expiring has the values with a TTL of the last text. It is safe for concurrent use.
@@ -126,7 +129,7 @@ func (e *expiring) question(values []listedValue) []Listed {
 	asked := make([]Listed, len(values))
 	for i, v := range values {
 		asked[i] = Listed{Path: v.Path, Version: v.Version, Renewed: e.renewed[v.Path]}
-		if v.returned && asked[i].Renewed.IsZero() {
+		if !v.first.IsZero() && asked[i].Renewed.IsZero() {
 			asked[i].Renewed = v.Version.HLC.Time()
 		}
 	}
@@ -167,12 +170,12 @@ func (e *expiring) commit(values []listedValue) error {
 	for i := range values {
 		v := &values[i]
 		old, listed := findListed(e.values, v.Path)
-		sameContent := old.Mode == v.Mode && old.hasText && v.hasText && old.Text == v.Text
+		sameContent := old.Mode == v.Mode && old.hasText == v.hasText && old.Text == v.Text
 		switch {
 		case listed && old.Version == v.Version:
-			v.returned, renewed[v.Path] = old.returned, e.renewed[v.Path]
+			v.first, renewed[v.Path] = old.first, e.renewed[v.Path]
 		case listed && sameContent:
-			v.returned, renewed[v.Path] = true, time.Now()
+			v.first, renewed[v.Path] = cmp.Or(old.first, old.Version), time.Now()
 		}
 	}
 	same := !e.unsaved && slices.Equal(values, e.values)
@@ -186,6 +189,14 @@ func (e *expiring) commit(values []listedValue) error {
 	defer e.mu.Unlock()
 	e.unsaved = err != nil
 	return err
+}
+
+// continues reports whether the listed value of a path only renews an earlier version.
+func (e *expiring) continues(path string, earlier record.Version) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	v, listed := findListed(e.values, path)
+	return listed && !v.first.IsZero() && v.first.Compare(earlier) <= 0 && earlier.Compare(v.Version) < 0
 }
 
 // release lets all kept values go, and returns their number.
@@ -267,12 +278,12 @@ func (s *Source) rememberListed(r *rendering) {
 
 // savedValue is a listedValue in the file.
 type savedValue struct {
-	Path     string `json:"path"`
-	Version  string `json:"version"`
-	Mode     uint16 `json:"mode,omitempty"`
-	Text     []byte `json:"text,omitempty"`
-	HasText  bool   `json:"has_text,omitempty"`
-	Returned bool   `json:"returned,omitempty"`
+	Path    string `json:"path"`
+	Version string `json:"version"`
+	Mode    uint16 `json:"mode,omitempty"`
+	Text    []byte `json:"text,omitempty"`
+	HasText bool   `json:"has_text,omitempty"`
+	First   string `json:"first,omitempty"`
 }
 
 func saveListed(file string, values []listedValue) error {
@@ -284,7 +295,10 @@ func saveListed(file string, values []listedValue) error {
 	}
 	saved := make([]savedValue, len(values))
 	for i, v := range values {
-		saved[i] = savedValue{Path: v.Path, Version: v.Version.String(), Mode: v.Mode, Text: []byte(v.Text), HasText: v.hasText, Returned: v.returned}
+		saved[i] = savedValue{Path: v.Path, Version: v.Version.String(), Mode: v.Mode, Text: []byte(v.Text), HasText: v.hasText}
+		if !v.first.IsZero() {
+			saved[i].First = v.first.String()
+		}
 	}
 	text, err := json.Marshal(saved)
 	if err != nil {
@@ -304,7 +318,8 @@ func readListed(file string) (values []listedValue) {
 		version, _, err := record.ParseVersion(s.Version)
 		if err == nil && record.CheckPath(s.Path) == nil {
 			v := Value{Path: s.Path, Version: version, Mode: s.Mode, Text: string(s.Text), Expires: true}
-			values = append(values, listedValue{Value: v, hasText: s.HasText, returned: s.Returned})
+			first, _, _ := record.ParseVersion(s.First) // empty is none
+			values = append(values, listedValue{Value: v, hasText: s.HasText, first: first})
 		}
 	}
 	return sortListed(values)

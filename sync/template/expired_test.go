@@ -122,6 +122,31 @@ func TestKeptValueThatReturnsCountsAsRenewed(t *testing.T) {
 	}
 }
 
+// While a change is stopped, the mirror would otherwise take the value out, and put it in again when its turn has come.
+func TestKeptValueThatReturnsIsExplainedAsRenewed(t *testing.T) {
+	t.Parallel()
+	store, agent := newFakeStore(), &deafAgent{remembers: true}
+	o := Options{From: source(t, backends), Keep: agent.keep, Memory: filepath.Join(t.TempDir(), "used")}
+	store.lease("/web/a", "A", 0)
+	store.absences["/web/a"] = mirror.Expired
+	had := map[string]record.Version{"/web/a": store.now["/web/a"].Version}
+	for step, c := range []struct {
+		text string
+		want mirror.Absence
+	}{{"", mirror.Expired}, {"A", mirror.Renewed}, {"A", mirror.Renewed}, {"changed", mirror.Expired}, {"A", mirror.Expired}} {
+		if c.text != "" {
+			store.lease("/web/a", c.text, 0)
+		}
+		s := NewSource(store, o) // after a restart
+		if _, err := s.Render(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := s.Explain(t.Context(), had); err != nil || got["/web/a"] != c.want {
+			t.Errorf("step %d: got %v, %v; want %v", step, got, err, c.want)
+		}
+	}
+}
+
 func TestWhatStaysAfterItsExpiry(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -22,6 +22,7 @@ const (
 	Rollout   = Confirmed + 3
 	TakenBack = Confirmed + 4
 	Accepted  = Confirmed + 5
+	Renewed   = Confirmed + 6
 )
 
 // void reports whether the version must not stay on any disk.

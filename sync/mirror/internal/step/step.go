@@ -165,7 +165,7 @@ func partOf(why Cause, had, next record.Version) part {
 	switch {
 	case why == TakenBack && (had.IsZero() || next.Compare(had) < 0), why.void() && next.IsZero():
 		return partDuty
-	case why == Confirmed, why == Rollout, why == Revoked && next.Compare(had) < 0:
+	case why == Confirmed, why == Rollout, why == Renewed, why == Revoked && next.Compare(had) < 0:
 		return partExempt
 	}
 	return partChange
