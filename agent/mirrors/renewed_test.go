@@ -1,8 +1,11 @@
 package mirrors
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -124,4 +127,20 @@ func TestG14_StoppedWriteIsHeldByAllMirrors(t *testing.T) {
 			}
 		}
 	}, hostKind{check: true, second: true}, hostKind{template: true, probe: true, service: true, second: true})
+}
+
+func TestG14_RestartDuringAFailingProbeLoadsTheChangeOnce(t *testing.T) {
+	withHosts(t, func(w *world) {
+		h := w.hosts[0]
+		w.boot(h)
+		time.Sleep(simSettle / 4)
+		w.write(map[string]string{"site": "bad"})
+		w.until(func() bool { return strings.Contains(fmt.Sprint(h.saw("probed")), "bad") })
+		h.stop()
+		h.start()
+		time.Sleep(simSettle / 2)
+		if states := slices.Compact(h.saw("ran")); len(states) != 3 {
+			w.t.Errorf("the service was given %q", states)
+		}
+	}, hostKind{probe: true}, hostKind{template: true, probe: true, rollback: true})
 }

@@ -100,19 +100,22 @@ func (w *world) makeNoise(dice *rand.Rand) {
 // hostOutcome is what a scenario has led to on one host.
 type hostOutcome struct {
 	files, verdicts string
-	runs            map[string]int // by log
-	interrupted     int            // restarts in the middle of a trial
+	runs            map[string][]string // what the commands saw, by log
+	interrupted     int                 // restarts in the middle of a trial
 }
 
 // outcomes returns those of the hosts that run, by name.
 func (w *world) outcomes() map[string]hostOutcome {
 	all := map[string]hostOutcome{}
 	for _, h := range w.started() {
-		o := hostOutcome{files: h.state() + " " + h.keys(), verdicts: h.verdicts(), runs: map[string]int{}, interrupted: h.interrupted}
+		o := hostOutcome{files: h.state() + " " + h.keys(), verdicts: h.verdicts(), runs: map[string][]string{}, interrupted: h.interrupted}
 		for _, log := range []string{"ran", "ran-keys"} { // a command that fails is repeated as time passes
-			o.runs[log] = len(slices.CompactFunc(h.saw(log), func(a, b string) bool { return a == b && fails(a) }))
+			o.runs[log] = slices.CompactFunc(h.saw(log), func(a, b string) bool { return a == b && fails(a) })
 		}
-		o.runs["checked"] = len(slices.DeleteFunc(h.saw("checked"), fails))
+		o.runs["checked"] = slices.DeleteFunc(h.saw("checked"), fails)
+		if h.ill() { // it tries its change again and again, after random delays
+			o.runs = nil
+		}
 		all[h.name] = o
 	}
 	return all
@@ -151,8 +154,8 @@ func wantSame(t *testing.T, when string, quiet, noisy map[string]hostOutcome) {
 			t.Errorf("e: %s, %s has\n%s | %s\ninstead of\n%s | %s", when, name, got.files, got.verdicts, want.files, want.verdicts)
 		}
 		for log, runs := range want.runs {
-			if got.runs[log] < runs || got.runs[log] > runs+got.interrupted {
-				t.Errorf("e: %s, %s has %d lines in %s instead of %d", when, name, got.runs[log], log, runs)
+			if more := len(got.runs[log]) - len(runs); more < 0 || more > got.interrupted {
+				t.Errorf("e: %s, the log %s of %s has\n%s\ninstead of\n%s", when, log, name, strings.Join(got.runs[log], "\n"), strings.Join(runs, "\n"))
 			}
 		}
 	}

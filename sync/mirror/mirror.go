@@ -152,10 +152,11 @@ type runState struct {
 type shared struct {
 	wake     chan struct{} // receives after Confirm, Decide, Reset and RetryNow
 	gate     *step.Gate
-	work     stall.Timer   // runs while Run does, except while it waits for something to do
-	filled   atomic.Bool   // a first change is live, although it may be on trial
-	probing  atomic.Bool   // Options.Probe judges a change
-	unmarked atomic.Uint64 // inode of a directory that the last session left because only the marker was gone
+	work     stall.Timer                  // runs while Run does, except while it waits for something to do
+	filled   atomic.Bool                  // a first change is live, although it may be on trial
+	probing  atomic.Bool                  // Options.Probe judges a change
+	madeOf   atomic.Pointer[parsedValues] // see valuesIn
+	unmarked atomic.Uint64                // inode of a directory that the last session left because only the marker was gone
 
 	mu        sync.Mutex
 	journal   *journal.Journal     // nil until it is open

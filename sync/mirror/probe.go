@@ -9,6 +9,7 @@ import (
 	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
 	"syncagent/sync/trigger"
 )
@@ -63,7 +64,7 @@ func (rb *rollback) isDown(ctx context.Context) bool {
 func (rb *rollback) overtaken() (waits, mayRepair bool) {
 	s := rb.s
 	if s.inbox == nil {
-		return !s.stepper.Once, !s.stepper.Once
+		return !s.stepper.Once, !s.stepper.Once && s.sourceHasMoved()
 	}
 	gaveWay := s.m.yields >= maxYields
 	waits = s.inbox.Has(func(path string, c Change) bool {
@@ -85,6 +86,18 @@ func (s *session) takesAway(c Change) bool {
 		}
 	}
 	return false
+}
+
+// sourceHasMoved reports whether the source has shown anything else than the files when it was listed, apart from values with a TTL.
+func (s *session) sourceHasMoved() (moved bool) {
+	for path, d := range s.desired.Files {
+		b, _ := s.j.Base(path)
+		moved = moved || d.Expires.IsZero() && b.Version != d.Version
+	}
+	s.j.EachBase(func(path string, b plan.Base) {
+		moved = moved || b.Expires.IsZero() && !s.desired.Has(path)
+	})
+	return moved
 }
 
 // yield takes a change back whose probe was overtaken. Nothing is refused.

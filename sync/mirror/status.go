@@ -261,7 +261,7 @@ type Progress struct {
 	Failed string
 	// Aside reports whether the next version is tried without a stopped change, see Mirror.WaitingAside.
 	Aside bool
-	// MadeOf has the values in the file of a Composer, if the mirror can hold changes back; nil: not known.
+	// MadeOf has the values in the file of a Composer, if the mirror can hold changes back; nil: not known. Nobody may change it.
 	MadeOf map[string]record.Version
 }
 
@@ -312,7 +312,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	}
 	p = m.WithAside(path, p)
 	if b, _ := j.Base(rel); b.MadeOf != "" {
-		p.MadeOf = step.ParseValues(b.MadeOf).Shown()
+		p.MadeOf = m.valuesIn(b.MadeOf)
 	}
 	p.Missing = state == StateHalted || !m.inPlace(j, rel)
 	if p.Fault == "" && j.Summary().Header.ID != "" && !m.marked() {
@@ -322,6 +322,22 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		}
 	}
 	return p, true
+}
+
+// parsedValues is a text of Values.String with the paths that have a value.
+type parsedValues struct {
+	text  string
+	shown map[string]record.Version
+}
+
+// valuesIn returns the values in a composed file. It keeps the last result: one question may ask for the progress of hundreds of them.
+func (m *Mirror) valuesIn(madeOf string) map[string]record.Version {
+	last := m.madeOf.Load()
+	if last == nil || last.text != madeOf {
+		last = &parsedValues{madeOf, step.ParseValues(madeOf).Shown()}
+		m.madeOf.Store(last)
+	}
+	return last.shown
 }
 
 // marked reports whether the root has its marker.
