@@ -97,7 +97,7 @@ func (w *waits) overdue(mirrors []state, now time.Time) (messages map[string]str
 	for i := range mirrors {
 		m := &mirrors[i]
 		for _, kind := range waitKinds {
-			key := waitKey{m.status.GetDir(), kind}
+			key := waitKey{cmp.Or(m.key, m.status.GetDir()), kind}
 			before, known := w.oldest[key]
 			its, waits := m.oldestWait(kind, before, now)
 			if !waits {

@@ -83,6 +83,22 @@ func TestWaitIsOverdueTenMinutesAfterItsTime(t *testing.T) {
 	}
 }
 
+func TestTwinDoesNotPostponeAnAlarm(t *testing.T) {
+	t.Parallel()
+	w, start := openWaits("", quiet()), time.Now()
+	waits := func(key string, change uint64) state {
+		status := &apiv1.Mirror{Name: "/d", Dir: "/d", State: string(mirror.StateOK)}
+		return state{key: key, status: status, unsettled: []progress.Verdict{{Change: change, Result: progress.ResultOpen}}}
+	}
+	var messages map[string]string
+	for passed := time.Duration(0); passed <= overdueAfter+time.Minute; passed += time.Minute {
+		messages = w.overdue([]state{waits("stuck", 1), waits("busy", uint64(passed))}, start.Add(passed))
+	}
+	if messages["/d"] == "" {
+		t.Error("no alarm")
+	}
+}
+
 func TestAbandonedRolloutRaisesAnAlarmWhereItsFilesAre(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -59,13 +59,14 @@ type serviceInfo struct {
 type service struct {
 	serviceInfo
 	state
-	shownAs   string                           // see rename
-	seen      time.Time                        // the last report
-	questions map[string]*apiv1.MirrorQuestion // by path; it has not got them yet
-	answers   map[string]mirrorAnswer          // by path
-	wake      chan struct{}                    // there are questions
-	command   *pendingCommand                  // nil: nobody wants anything
-	commanded uint64                           // how many there were
+	shownAs    string                           // see rename
+	identified time.Time                        // when it first reported its identity
+	seen       time.Time                        // the last report
+	questions  map[string]*apiv1.MirrorQuestion // by path; it has not got them yet
+	answers    map[string]mirrorAnswer          // by path
+	wake       chan struct{}                    // there are questions
+	command    *pendingCommand                  // nil: nobody wants anything
+	commanded  uint64                           // how many there were
 }
 
 // newServices reads the file. After an error none are known. All count as gone until they report.
@@ -100,7 +101,7 @@ func (s *services) save() {
 	for _, one := range s.list {
 		key := one.Dir
 		if twins[key] > 1 {
-			key += " " + one.Journal
+			key += " " + one.Journal + " " + one.Volume
 		}
 		now[key] = one.serviceInfo
 	}
@@ -126,7 +127,7 @@ func (s *services) ended(id string) {
 		LastError: "its service does not run: the files stay as they are",
 	}}
 	for _, other := range s.list {
-		if other.gone.IsZero() && other.continues(one.identity) {
+		if other.gone.IsZero() && other.replaces(one) {
 			delete(s.list, id)
 		}
 	}

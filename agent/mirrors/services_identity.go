@@ -6,13 +6,15 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 
 	apiv1 "syncagent/agent/api/v1"
 )
 
 // A service is known by its journal. The name of its directory would not do: each of several containers may have its own directory with
 // that name, and one that runs must not hide one that has died. A service that has lost its journal is still the same if it has the same
-// directory on the same volume.
+// directory on the same volume. An image or a snapshot can give several containers copies of one journal, so a process takes the place of
+// one other at most, and never of one that it has run beside.
 
 // identity says which mirror a process is.
 type identity struct {
@@ -35,18 +37,39 @@ var bootID = sync.OnceValue(func() string {
 	return strings.TrimSpace(string(text))
 })
 
-// continues reports whether a process that runs is the same mirror as one that has ended.
-func (now identity) continues(old identity) bool {
+// kinship says how sure it is that a process is the same mirror as an earlier one.
+type kinship uint8
+
+const (
+	unrelated   kinship = iota // their directories have different names
+	twins                      // only these names are the same
+	rebooted                   // and a reboot lies between them, which empties volumes in memory, and renames others
+	sameJournal                // or a copy of it, on another volume
+	sameMirror
+)
+
+// kinshipWith compares a process that runs with an earlier one.
+func (now identity) kinshipWith(old identity) kinship {
+	onlyDirKnown := now.earlier || old.Journal == ""
+	sameName := now.Name != "" && now.Name == old.Name
+	sameVolume := now.Volume != "" && now.Volume == old.Volume && now.Boot == old.Boot
 	switch {
 	case now.Dir != old.Dir:
-		return false
-	case now.earlier, old.Journal == "": // the directory is all that is known
-		return true
-	case now.Name != "" && now.Name == old.Name:
-		return true
+		return unrelated
+	case onlyDirKnown, sameName, sameVolume:
+		return sameMirror
+	case now.Journal == old.Journal:
+		return sameJournal
+	case now.Journal != "" && now.Boot != old.Boot:
+		return rebooted
 	}
-	sameVolume := now.Volume != "" && now.Volume == old.Volume && now.Boot == old.Boot
-	return now.Journal == old.Journal || sameVolume
+	return twins
+}
+
+// replaces reports whether a process has taken the place of one whose end the agent notices only now.
+func (one *service) replaces(old *service) bool {
+	kin := one.kinshipWith(old.identity)
+	return kin == sameMirror || kin == sameJournal && !one.identified.Before(old.seen)
 }
 
 // memoryName returns the name of the service's gate in the memory of the waves.
@@ -54,28 +77,24 @@ func (s *serviceInfo) memoryName() string { return cmp.Or(s.Memory, s.Dir) }
 
 // identify gives a process its identity, and forgets the services that it continues. The caller holds mu.
 func (s *services) identify(one *service, now identity) {
-	one.identity = now
-	var continued, rebooted *service
-	hasTwin := false
+	one.identity, one.identified = now, time.Now()
+	var closest *service
+	kin := unrelated
 	for _, old := range s.list {
-		switch {
-		case old == one, old.Dir != now.Dir:
-		case now.continues(old.identity):
-			continued = old
-		case !old.gone.IsZero() && now.Journal != "" && old.Boot != now.Boot: // a reboot empties volumes in memory, and renames others
-			rebooted = old
-		default:
-			hasTwin = true
+		its := now.kinshipWith(old.identity)
+		closer := its > kin || its == kin && !old.gone.IsZero()
+		if old != one && its != unrelated && closer {
+			closest, kin = old, its
 		}
 	}
-	before := cmp.Or(continued, rebooted)
 	switch {
-	case before != nil:
-		one.Memory = before.Memory
-	case hasTwin && now.Journal != "":
+	case kin > twins:
+		one.Memory = closest.Memory
+	case kin == twins && now.Journal != "":
 		one.Memory = now.Dir + " " + now.Journal
 	}
 	maps.DeleteFunc(s.list, func(_ string, old *service) bool {
-		return old != one && !old.gone.IsZero() && (old == before || now.continues(old.identity))
+		continued := old == closest && kin > twins || now.kinshipWith(old.identity) == sameMirror
+		return old != one && !old.gone.IsZero() && continued
 	})
 }

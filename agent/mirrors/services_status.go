@@ -32,6 +32,7 @@ func (s *services) states(of []progress.PathVersion) (all []state) {
 	inOrder := func(a, b *service) int { return cmp.Or(cmp.Compare(a.Dir, b.Dir), cmp.Compare(a.Journal, b.Journal)) }
 	for _, one := range slices.SortedFunc(maps.Values(s.list), inOrder) {
 		now := one.state
+		now.key = one.memoryName()
 		now.status = proto.CloneOf(now.status)
 		now.status.Name, now.status.Service = one.shownAs, ""
 		if one.shownAs != one.Dir {

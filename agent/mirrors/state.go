@@ -35,6 +35,7 @@ type state struct {
 	changes // see Mirror.changes
 
 	// The agent adds these.
+	key   string      // tells it from others whose directories have the same name; empty: its directory does
 	gate  *waveGate   // nil: its changes do not wait for other hosts
 	gone  time.Time   // since when its service does not run; zero: it runs
 	files []fileState // for each path that the caller has asked about

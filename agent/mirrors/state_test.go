@@ -193,3 +193,34 @@ func TestEarlierServiceGetsTypesForItsSentences(t *testing.T) {
 		}
 	}
 }
+
+// Containers of one image or snapshot can have copies of one journal.
+func TestTwinsWithCopiesOfAJournalAreTwoMirrors(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "services.json")
+	s, _ := newServices(nil, file, quiet())
+	reports := func(process, volume string) { _, _, _ = s.take(twin(process, "a", volume, "boot")) }
+	expect := func(when string, all, gone int) {
+		t.Helper()
+		list := statusOf(s)
+		known := len(list)
+		list = slices.DeleteFunc(list, func(m *apiv1.Mirror) bool { return m.GetState() != stateGone })
+		if known != all || len(list) != gone {
+			t.Errorf("%s: %d are known and %d gone, want %d and %d", when, known, len(list), all, gone)
+		}
+	}
+	reports("1", "disk a")
+	reports("2", "disk b")
+	s.list["1"].seen = s.list["2"].identified.Add(time.Second)
+	s.ended("1")
+	expect("one has died", 2, 1)
+	s, _ = newServices(nil, file, quiet())
+	reports("2", "disk b")
+	expect("after a restart of the agent", 2, 1)
+	reports("3", "disk c")
+	expect("it is back on a new volume", 2, 0)
+	reports("4", "disk d")
+	s.list["2"].seen = s.list["4"].identified.Add(-time.Second)
+	s.ended("2")
+	expect("an end is noticed after the next start", 2, 0)
+}
