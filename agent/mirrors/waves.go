@@ -91,6 +91,7 @@ type waveGate struct {
 	// Only the look that runs uses these.
 	turn    *wave.Turn
 	before  []mirror.Planned // the change of the last look
+	repeats bool             // that change is onlyRepeats
 	outputs sync.Map         // wave.ID -> what that host's command printed
 
 	mu      sync.Mutex
@@ -266,14 +267,6 @@ func pathVersions(change []mirror.Planned) []progress.PathVersion {
 	return of
 }
 
-// namedPart returns the versions of a change that a question names. If there are too many, these are the newest and the very oldest.
-func namedPart(change []mirror.Planned) []mirror.Planned {
-	if len(change) <= wavesPaths {
-		return change
-	}
-	return slices.Concat(change[:wavesPaths-1], change[len(change)-1:])
-}
-
 // look decides about a change. With none it only notes who is connected.
 func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Planned) decision {
 	if g.turn == nil {
@@ -281,7 +274,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 	}
 	now, hosts := time.Now(), map[wave.ID]p2p.PeerStatus{}
 	var members, connected []wave.ID
-	asked, rights := namedPart(awaited), g.Store.Policy()
+	asked, rights := namedPart(awaited, g.commanded()...), g.Store.Policy()
 	for _, p := range g.Peers() {
 		id := g.place(p.Peer)
 		hosts[id] = p
@@ -346,7 +339,7 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 		g.turn.MayRepair()
 	}
 	g.turn.Recall(o)
-	g.before = awaited
+	g.before, g.repeats = awaited, g.onlyRepeats(awaited)
 	g.outputs.Clear()
 }
 

@@ -56,6 +56,9 @@ func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirr
 	defer cancel()
 	question := g.question(readable)
 	question.Aside = g.isAside()
+	if g.repeats {
+		withoutProof(question)
+	}
 	report, err := g.send(ctx, host, question)
 	if err != nil {
 		return wave.Answer{}, err
@@ -71,17 +74,6 @@ func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirr
 		g.outputs.Store(g.place(host), oneLine(output))
 	}
 	return answer, err
-}
-
-// question returns the question about a change, with the tests that the mirror would run for it.
-func (g *waveGate) question(change []mirror.Planned) *apiv1.WaveQuestion {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	q := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Template: g.template, Change: waitingValues(change)}
-	for _, v := range q.GetChange() {
-		v.Command = below(g.commands, v.GetPath())
-	}
-	return q
 }
 
 // send sends a question. The report of an earlier release has no answer in it.
