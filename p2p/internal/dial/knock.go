@@ -20,7 +20,6 @@ const (
 	// QUIC repeats its first 2.6 KB after 0.2, 0.6 and 1.4 seconds. A blind dial ends before one of these.
 	blindBriefly = 150 * time.Millisecond
 	blindLonger  = 1300 * time.Millisecond // two round trips over a satellite
-
 )
 
 var errNoAnswer = fmt.Errorf("no answer by UDP: %w", context.DeadlineExceeded)
