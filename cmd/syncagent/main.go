@@ -2,7 +2,7 @@
 //
 // Package commands has the command tree. Each group of commands is a package below internal, with a file for each command:
 //
-//	valuecmd    put, get, ls, rm, watch, history, batch, restore
+//	valuecmd    put, get, ls, rm, edit, cp, mv, diff, watch, history, batch, restore
 //	datacmd     import, export, backup, restore-backup, compact
 //	mirrorcmd   mirror, render, services
 //	rolloutcmd  rollout

@@ -118,7 +118,7 @@ func checkNoKeys(cmd *cobra.Command, words []string) error {
 
 // isStorePath reports whether an argument is a path of the store, which may have any name.
 func isStorePath(name, word string) bool {
-	return (name == "PATH" || name == "PREFIX") && record.CheckPath(word) == nil
+	return (name == "PATH" || name == "PREFIX" || name == "TARGET") && record.CheckPath(word) == nil
 }
 
 // namesFile reports whether a placeholder in a usage line stands for a file or directory.

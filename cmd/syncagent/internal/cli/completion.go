@@ -40,7 +40,7 @@ func (env *Env) completeArgument(cmd *cobra.Command, given []string, typed strin
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	switch argumentName(cmd, len(given)) {
-	case "PATH", "PREFIX":
+	case "PATH", "PREFIX", "TARGET":
 		return env.completePath(cmd, given, typed)
 	case "VERSION":
 		return env.Completer(env.versionsOf)(cmd, given, typed)

@@ -88,6 +88,10 @@ func Add(env *cli.Env, root *cobra.Command) {
 		statuscmd.Doctor(env),
 	)
 	section(root, cli.RareSection, "Less often:",
+		valuecmd.Edit(env),
+		valuecmd.Cp(env),
+		valuecmd.Mv(env),
+		valuecmd.Diff(env, statuscmd.ComparePeer(env)),
 		valuecmd.Batch(env),
 		valuecmd.Count(env),
 		datacmd.Compact(env),
@@ -107,7 +111,6 @@ func Add(env *cli.Env, root *cobra.Command) {
 			statuscmd.PeersPause(env),
 			statuscmd.PeersResume(env),
 		),
-		statuscmd.Diff(env),
 		completionCommand(env),
 		manpageCommand(env),
 		versionCommand(env),

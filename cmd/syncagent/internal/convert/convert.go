@@ -33,6 +33,7 @@ type Value struct {
 	Link    string    // set: the content is that of an earlier value with this name
 	LeftOut error     // set: why this cannot be a value; there is no content
 	Remark  string    // set: what this is, if it holds nothing that anybody misses; there is no content
+	Warning string    // set: why the content may not be what was meant
 
 	Mode    *uint32     // permission bits that were chosen for the value
 	File    fs.FileMode // those of a file, which its umask may have chosen

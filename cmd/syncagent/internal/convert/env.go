@@ -16,13 +16,14 @@ var assignment = regexp.MustCompile(`^\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_.-]*
 var severalWords = regexp.MustCompile(`^\s*export\s[^'"=]*=[^'"]*\s[A-Za-z_]\w*=|;\s*export\s`)
 
 // readEnv reads lines NAME=VALUE, of which the last counts. Shells, systemd, Docker and the libraries for .env files differ in some
-// values; those are errors.
+// values; those are errors. Values that only a shell reads differently get a warning.
 func readEnv(p *pairs) error {
 	all, err := p.text()
 	if err != nil {
 		return err
 	}
 	values := map[string]string{}
+	p.warnings = map[string]string{}
 	text := string(all)
 	for n := 1; text != ""; {
 		line, _, _ := strings.Cut(text, "\n")
@@ -40,6 +41,10 @@ func readEnv(p *pairs) error {
 		value, rest, err := envValue(head[3], text[len(head[0]):])
 		if err != nil {
 			return errorf("line %d: the value of %s %v", n, head[1], err)
+		}
+		delete(p.warnings, head[1])
+		if why := shellDiffers(head[2]+head[3], text[len(head[0]):len(text)-len(rest)]); why != "" {
+			p.warnings[head[1]] = fmt.Sprintf("line %d: %s is imported, but a shell %s", n, head[1], why)
 		}
 		n += strings.Count(text[:len(text)-len(rest)], "\n")
 		text = rest
@@ -69,6 +74,41 @@ func envValue(blanks, text string) (value, rest string, err error) {
 		value, err = unescape(value)
 	}
 	return value, rest, err
+}
+
+// escapedInQuotes matches what a backslash protects between double quotation marks.
+var escapedInQuotes = regexp.MustCompile("\\\\[\"\\\\$`]")
+
+// shellDiffers says how a shell would read a valid value differently, or nothing. Blanks stood around the = before it.
+func shellDiffers(blanks, written string) string {
+	written = strings.TrimSpace(written)
+	switch {
+	case written == "":
+		return ""
+	case blanks != "":
+		return "allows no blanks around the ="
+	case written[0] != '"' && written[0] != '\'':
+		if written[0] == '~' || strings.Contains(written, ":~") {
+			return "would replace its ~ by a home directory" + asItIs
+		}
+		if strings.ContainsAny(written, " \t;&|<>()") {
+			return "would end it at a blank or one of ;&|<>()" + asItIs
+		}
+		return ""
+	}
+	end := closing(written)
+	unprotected := escapedInQuotes.ReplaceAllString(written[1:end], " ")
+	switch {
+	case strings.HasPrefix(written[end+1:], "#"):
+		return "would add what follows the closing quotation mark"
+	case written[0] == '\'':
+		return ""
+	case strings.Contains(unprotected, "`"), expansion.MatchString(unprotected):
+		return "would replace a command or variable in it" + asItIs
+	case strings.Contains(unprotected, `\n`):
+		return "would not make line breaks of its \\n"
+	}
+	return ""
 }
 
 // closing returns the place of the quotation mark that closes the one at the beginning of text, or -1.

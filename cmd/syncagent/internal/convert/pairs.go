@@ -21,12 +21,13 @@ const (
 
 // pairs are the names and values of an input that is read as a whole.
 type pairs struct {
-	in     *bufio.Reader
-	list   []pair
-	places map[string]int // of each name in the list
-	size   int
-	left   int  // bytes until the next value has to end, or a decoder would keep all of a huge one
-	secret bool // what comes now is for its owner only
+	in       *bufio.Reader
+	list     []pair
+	places   map[string]int // of each name in the list
+	size     int
+	left     int               // bytes until the next value has to end, or a decoder would keep all of a huge one
+	secret   bool              // what comes now is for its owner only
+	warnings map[string]string // by name
 }
 
 type pair struct {
@@ -43,7 +44,7 @@ func whole(read func(*pairs) error) func(*bufio.Reader, func(*Value) error) erro
 			return err
 		}
 		for _, one := range p.list {
-			if err := fn(&Value{Name: one.name, Content: bytes.NewReader(one.value), Secret: one.secret}); err != nil {
+			if err := fn(&Value{Name: one.name, Content: bytes.NewReader(one.value), Secret: one.secret, Warning: p.warnings[one.name]}); err != nil {
 				return err
 			}
 		}

@@ -50,6 +50,9 @@ If a tar file or JSON lines end early, what came before may be written (exit cod
 is deleted. If a path appears twice, the last value wins. An object in JSON lines has at most
 128 MiB, enough for a value of 95 MiB; use a tar file for larger ones.
 
+--diff prints the changes as "syncagent diff" does, and writes nothing. It fails if this host
+cannot tell what one of the paths holds.
+
 --watch continues after the import and follows all changes in DIR, like a mirror with
 --mode push --preserve-mode. It keeps a marker file in DIR. The agent signs these writes, so
 it cannot be used with --key.`
@@ -69,7 +72,7 @@ func Import(env *cli.Env) *cobra.Command {
 	var o importOptions
 	cmd := &cobra.Command{
 		Use:        "import FILE|DIR|- PREFIX",
-		SuggestFor: []string{"upload", "load", "copy", "cp", "publish"},
+		SuggestFor: []string{"upload", "load", "publish"},
 		Short:      "Import a directory, a tar file or the export of another store",
 		Long:       importHelp,
 		Args: func(cmd *cobra.Command, words []string) error {
@@ -84,6 +87,7 @@ func Import(env *cli.Env) *cobra.Command {
 	cmd.Flags().BoolVar(&o.Delete, "delete", false, "also delete the paths below PREFIX that are not in DIR")
 	cmd.Flags().BoolVarP(&o.Yes, "yes", "y", false, "with --delete, continue even if DIR is empty")
 	cmd.Flags().BoolVarP(&o.DryRun, "dry-run", "n", false, "print what would be written and deleted, but change nothing")
+	o.ImportOptions.AddFlags(cmd)
 	cmd.Flags().BoolVar(&o.watch, "watch", false, "continue, and follow all changes in DIR")
 	cmd.Flags().BoolVar(&o.follow, "follow-links", false, "follow symbolic links in DIR, even to files outside of it")
 	cmd.Flags().StringArrayVar(&o.Include, "include", nil, "import only what matches `PATTERN`; may be repeated")
@@ -92,6 +96,7 @@ func Import(env *cli.Env) *cobra.Command {
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(importFormats, cobra.ShellCompDirectiveNoFileComp))
 	o.AddWaitFlags(env, cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "dry-run")
+	cmd.MarkFlagsMutuallyExclusive("watch", "diff")
 	cmd.MarkFlagsMutuallyExclusive("watch", "follow-links")
 	o.AddKeyFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "key") // later changes in DIR are written as the agent
@@ -99,6 +104,9 @@ func Import(env *cli.Env) *cobra.Command {
 }
 
 func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions) error {
+	if err := o.Check(env); err != nil {
+		return err
+	}
 	w, err := writer.New(ctx, env, o.Options)
 	if err != nil {
 		return err

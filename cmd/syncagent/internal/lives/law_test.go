@@ -63,6 +63,7 @@ type trial struct {
 }
 
 func TestExitCodeZeroIsTrueOnEveryHost(t *testing.T) {
+	t.Setenv("VISUAL", "printf changed >")
 	for _, s := range situations {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

@@ -1,6 +1,8 @@
 package rolloutcmd
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -9,6 +11,7 @@ import (
 
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/cmd/syncagent/internal/writer"
 )
 
@@ -16,6 +19,7 @@ type startOptions struct {
 	rollout.Plan
 	from, probe    string
 	remove, dryRun bool
+	preview        valuediff.Options
 }
 
 // Start returns the command `syncagent rollout start`.
@@ -54,6 +58,7 @@ The exit code is 6 if the change was taken back.`,
 	cli.DurationVar(f, &o.Timeout, "step-timeout", "`D` that a step may take")
 	f.BoolVar(&o.remove, "delete", false, "also delete the paths below PREFIX that are not in DIR")
 	f.BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would change, but change nothing")
+	o.preview.AddFlags(cmd)
 	addProbe(cmd, &o.probe)
 	return cmd
 }
@@ -77,7 +82,7 @@ func (o *startOptions) check() (err error) {
 }
 
 func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) error {
-	if err := o.check(); err != nil {
+	if err := cmp.Or(o.check(), o.preview.Check(env)); err != nil {
 		return err
 	}
 	prefix, err := env.CleanPrefix(args[0])
@@ -94,6 +99,9 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 	}
 	if err := rollout.Check(ctx, env.Agent(), prefix, changes); err != nil {
 		return err
+	}
+	if o.preview.Diff {
+		return printDiffs(ctx, o.preview.Printer(env), changes)
 	}
 	for _, change := range changes {
 		verb := "put"
@@ -114,4 +122,18 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 		return mayNotWrite(prefix, err)
 	}
 	return takeSteps(ctx, env, s, o.probe)
+}
+
+func printDiffs(ctx context.Context, printer valuediff.Printer, changes []rollout.Change) (err error) {
+	for _, c := range changes {
+		if c.Remove {
+			err = printer.Delete(ctx, c.Path)
+		} else {
+			_, err = printer.Put(ctx, valuediff.Put{Path: c.Path, Content: bytes.NewReader(c.Value), Mode: c.Mode})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -177,7 +177,5 @@ func writeBundle(ctx context.Context, env *cli.Env, name string, cfg config.Conf
 	return nil
 }
 
-// Diff returns the command `syncagent diff`, the old name of `syncagent doctor PEER`.
-func Diff(env *cli.Env) *cobra.Command {
-	return cli.OldName("diff PEER", "doctor PEER", cli.RunWith(env, runDoctor, &doctorOptions{}))
-}
+// ComparePeer runs `syncagent diff PEER`, the old name of `syncagent doctor PEER`.
+func ComparePeer(env *cli.Env) cli.RunFunc { return cli.RunWith(env, runDoctor, &doctorOptions{}) }

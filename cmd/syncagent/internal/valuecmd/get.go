@@ -37,7 +37,7 @@ such as 10:30, or one such as 2026-12-18T10:30:00Z, which includes the writes of
 
 The exit code is 3 if there is or was no value, or if this agent no longer has it. It is 9 if the
 value has not arrived on this host yet.`,
-		Example:     "  diff <(syncagent get /conf/app --at 1h) <(syncagent get /conf/app)",
+		Example:     "  syncagent get /conf/app --at 1h",
 		Annotations: map[string]string{"formats": "raw"},
 		RunE:        cli.RunWith(env, runGet, &o),
 	}

@@ -33,7 +33,7 @@ func Put(env *cli.Env) *cobra.Command {
 	var o putOptions
 	cmd := &cobra.Command{
 		Use:        "put PATH VALUE|-|@FILE",
-		SuggestFor: []string{"set", "write", "edit", "add"},
+		SuggestFor: []string{"set", "write", "add"},
 		Short:      "Write the value of a path",
 		Long: `Write the value of a path. When put returns, the value is safe on the disk of this agent, which
 then sends it to the others.

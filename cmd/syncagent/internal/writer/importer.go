@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -15,6 +16,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 )
@@ -29,6 +31,8 @@ type shown struct {
 
 // ImportOptions say which files an Importer takes, and what it does with the other paths below its prefix.
 type ImportOptions struct {
+	valuediff.Options // --diff implies DryRun
+
 	Delete           bool     // delete the paths that the input lacks
 	Yes              bool     // delete them even if the directory is empty
 	DryRun           bool     // print the changes instead of writing them
@@ -81,6 +85,7 @@ func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Imp
 	if err != nil {
 		return nil, cli.Usagef("%v", err)
 	}
+	o.DryRun = o.DryRun || o.Diff
 	w.DryRun = o.DryRun
 	i := &Importer{
 		ImportOptions: o, env: w.env, prefix: prefix, filter: filter, writer: w, modes: modeWarnings{}, source: source,
@@ -171,6 +176,10 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 	}
 	if err := cmp.Or(v.LeftOut, checkWritable(path)); err != nil {
 		return i.skip(path, v.Name, err)
+	}
+	if v.Warning != "" {
+		i.bar.Clear()
+		i.env.Warn("%s", v.Warning)
 	}
 	if v.Link != "" {
 		return i.link(ctx, path, v)
@@ -283,7 +292,12 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 		}
 		i.report.Written++
 		i.modes.add(path, v.Value, old.mode, next.mode)
-		if err := i.writer.Change(ctx, "put", path, len(v.content), PutOps(put)[0]); err != nil {
+		if i.Diff {
+			_, err = i.diffPut(ctx, put, v.Value, bytes.NewReader(v.content))
+		} else {
+			err = i.writer.Change(ctx, "put", path, len(v.content), PutOps(put)[0])
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -294,6 +308,9 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 
 // link imports a file of an archive whose content came before under another name. The store has it by now.
 func (i *Importer) link(ctx context.Context, path string, v *convert.Value) error {
+	if i.Diff {
+		return i.diffLink(path, v)
+	}
 	target := cli.PathBelow(i.prefix, v.Link)
 	err := i.compareBatch(ctx)
 	if err == nil {
@@ -381,7 +398,12 @@ func (i *Importer) deleteRest(ctx context.Context) error {
 	}
 	for _, path := range gone {
 		i.report.Deleted++
-		if err := i.writer.Change(ctx, "delete", path, 0, DeleteOp(path)); err != nil {
+		if i.Diff {
+			err = i.Printer(i.env).Delete(ctx, path)
+		} else {
+			err = i.writer.Change(ctx, "delete", path, 0, DeleteOp(path))
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -411,6 +433,8 @@ func (i *Importer) Finish(err error) error {
 		return i.writer.Failure(err, "wrote")
 	}
 	switch {
+	case i.Diff:
+		i.env.Note("nothing has changed; without --diff: %d written, %d unchanged, %d deleted", r.Written, r.Unchanged, r.Deleted)
 	case i.DryRun:
 		i.env.Note("nothing has changed; without --dry-run: %d written, %d unchanged, %d deleted", r.Written, r.Unchanged, r.Deleted)
 	case i.env.JSON():

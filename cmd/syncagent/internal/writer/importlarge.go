@@ -34,6 +34,10 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	old, put, content := have[path], &apiv1.PutRequest{Path: path}, value
 	file, again := value.(io.Seeker)
 	next := after(put, v, old, old.sum)
+	if i.Diff {
+		i.modes.add(path, v, old.mode, next.mode)
+		return i.diffLarge(ctx, put, v, value)
+	}
 	if next == old && old != (shown{}) {
 		content = &unlessSame{Reader: value, sum: old.sum}
 		if again || i.DryRun {

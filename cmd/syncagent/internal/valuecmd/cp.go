@@ -1,0 +1,125 @@
+package valuecmd
+
+import (
+	"context"
+	"path"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
+)
+
+type copyOptions struct {
+	writer.Options
+	recursive, force bool
+	move             bool
+	split            bool // the command may make several writes
+}
+
+const targetHelp = `TARGET is the new path; if it ends in a slash, the value keeps its name below it. With -r,
+PREFIX/a/b becomes TARGET/a/b.
+
+Without -f, nothing is written if a target has another value, mode or expiry (exit code 6).
+Nothing is written either if this host may not read all of the source, or still waits for some of it.`
+
+// Cp returns the command `syncagent cp`.
+func Cp(env *cli.Env) *cobra.Command {
+	return copyCommand(env, &copyOptions{split: true}, &cobra.Command{
+		Use:        "cp PATH TARGET | cp -r PREFIX TARGET",
+		SuggestFor: []string{"copy"},
+		Short:      "Copy a value, or all values below a prefix",
+		Long: "Copy values within the store, with their modes and expiries.\n\n" + targetHelp + `
+
+Up to 1,024 values and 16 MiB are one atomic write, unless a value has more than 256 KiB.`,
+		Example: "  syncagent cp -r /conf/staging /conf/production -f --wait all",
+	})
+}
+
+// Mv returns the command `syncagent mv`.
+func Mv(env *cli.Env) *cobra.Command {
+	o := &copyOptions{move: true}
+	cmd := copyCommand(env, o, &cobra.Command{
+		Use:        "mv PATH TARGET | mv -r PREFIX TARGET",
+		SuggestFor: []string{"move", "rename"},
+		Short:      "Move a value, or all values below a prefix",
+		Long: "Move values within the store, with their modes and expiries.\n\n" + targetHelp + `
+
+A move is one atomic write, which has room for 512 values of up to 256 KiB, and 16 MiB in all.
+--split allows a larger move: it writes all copies, and then deletes the sources that have not
+changed in the meantime. If it is interrupted, run it again.`,
+		Example: "  syncagent mv /certs/www.key /certs/web/",
+	})
+	cmd.Flags().BoolVar(&o.split, "split", false, "if the move is too large for one atomic write, make several")
+	return cmd
+}
+
+func copyCommand(env *cli.Env, o *copyOptions, cmd *cobra.Command) *cobra.Command {
+	cmd.RunE = cli.RunWith(env, runCopy, o)
+	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "take all paths at and below the prefix")
+	cmd.Flags().BoolVarP(&o.force, "force", "f", false, "overwrite targets that have a value")
+	o.AddKeyFlag(cmd)
+	o.AddWaitFlags(env, cmd)
+	return cmd
+}
+
+func runCopy(ctx context.Context, env *cli.Env, args []string, o copyOptions) error {
+	from, to, err := o.places(args[0], args[1])
+	if err != nil {
+		return err
+	}
+	w, err := writer.New(ctx, env, o.Options)
+	if err != nil {
+		return err
+	}
+	t := transfer{copyOptions: o, env: env, writer: w, from: from, to: to}
+	if err := t.run(ctx); err != nil {
+		return err
+	}
+	return w.Await(ctx)
+}
+
+// places checks the arguments, and returns the paths or prefixes that they mean.
+func (o copyOptions) places(source, target string) (from, to string, err error) {
+	from, err = record.CleanPrefix(source)
+	if err != nil {
+		return "", "", err
+	}
+	to, err = record.CleanPrefix(target)
+	switch {
+	case err != nil:
+		return "", "", err
+	case !o.recursive && strings.HasSuffix(source, "/"):
+		return "", "", cli.Usagef("%s is a prefix, not a path", source).WithHint("-r takes all paths below it")
+	case !o.recursive && strings.HasSuffix(target, "/"):
+		to = cli.PathBelow(to, path.Base(from))
+	}
+	if record.Covers(from, to) {
+		return "", "", cli.Usagef("cannot copy or move %s onto or into itself", from)
+	}
+	return from, to, nil
+}
+
+// checkNoPrefix refuses a new value at a path that has others below it: no mirror could write a file there.
+func checkNoPrefix(ctx context.Context, env *cli.Env, at, hint string) error {
+	below, _ := cli.Ask(ctx, env, env.Agent().KV.Count, &apiv1.CountRequest{Prefix: at}) // a caller that may only write gets no answer
+	if below.GetCount() == 0 {
+		return nil
+	}
+	return cli.Usagef("%s is a prefix with %s below it", at, api.Counted(below.GetCount(), "path")).
+		WithHint("`syncagent ls %s` lists them; %s", shell.Quote(at), hint)
+}
+
+// putLike returns a put without a value, with the mode and expiry of an entry.
+func putLike(at string, e *apiv1.Entry) *apiv1.PutRequest {
+	put := &apiv1.PutRequest{Path: at, Mode: e.Mode, DefaultMode: e.Mode == nil}
+	if e.GetExpires() != nil {
+		put.Expiry = &apiv1.PutRequest_Expires{Expires: e.GetExpires()}
+	}
+	return put
+}

@@ -1,0 +1,98 @@
+package valuecmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"syncagent/agent/api"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// draft is the file in which a user edits a value. It has a private directory, which also takes the swap files and backups of the editor.
+type draft struct {
+	dir, file string
+	original  [sha256.Size]byte // of the content before the editor ran
+}
+
+// newDraft makes a file with the content that fill writes. It is named like the value, so that editors recognise its syntax.
+func newDraft(at string, fill func(io.Writer) error) (*draft, error) {
+	parent, err := filepath.Abs(os.TempDir())
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp(parent, "syncagent-edit-")
+	if err != nil {
+		return nil, cli.CreateFailure("a directory in", parent, err).WithHint("TMPDIR names another place")
+	}
+	d := &draft{dir: dir, file: filepath.Join(dir, path.Base(at))}
+	hash := sha256.New()
+	file, err := os.OpenFile(d.file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err == nil {
+		err = cmp.Or(fill(io.MultiWriter(file, hash)), file.Close())
+	}
+	if err != nil {
+		return nil, errors.Join(err, d.remove())
+	}
+	hash.Sum(d.original[:0])
+	return d, nil
+}
+
+// editorOf returns the user's editor, as a shell command.
+func editorOf(env *cli.Env) (string, error) {
+	editor := cmp.Or(strings.TrimSpace(os.Getenv("VISUAL")), strings.TrimSpace(os.Getenv("EDITOR")))
+	if editor == "" && !env.Stdin.IsTerminal() {
+		return "", cli.Usagef("there is no terminal, and neither VISUAL nor EDITOR is set").WithHint("scripts use `syncagent put PATH @FILE --if-version V`")
+	}
+	return cmp.Or(editor, "vi"), nil
+}
+
+// edit runs the editor on the streams of the process. An interrupt is left to the editor, since some use it as an ordinary key.
+func (d *draft) edit(ctx context.Context, editor string) error {
+	interrupts := make(chan os.Signal, 1)
+	signal.Notify(interrupts, os.Interrupt)
+	defer signal.Stop(interrupts)
+	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", editor+` "$@"`, "editor", d.file) //nolint:gosec // the user's own command
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	err := cmd.Run()
+	switch {
+	case ctx.Err() != nil:
+		return api.Errorf("interrupted", "interrupted, so nothing was written")
+	case err != nil:
+		return api.Errorf("editor", "the editor failed (%v), so nothing was written", err)
+	}
+	return nil
+}
+
+// changed reports whether the file may have another content than at the start.
+func (d *draft) changed() bool {
+	file, err := os.Open(d.file)
+	if err != nil {
+		return true
+	}
+	defer file.Close() //nolint:errcheck // read only
+	hash := sha256.New()
+	_, err = io.Copy(hash, file)
+	return err != nil || [sha256.Size]byte(hash.Sum(nil)) != d.original
+}
+
+// empty reports whether the file is empty or gone, so that there is no text to lose.
+func (d *draft) empty() bool {
+	info, err := os.Stat(d.file)
+	return errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0
+}
+
+func (d *draft) remove() error { return os.RemoveAll(d.dir) }

@@ -1,0 +1,163 @@
+package valuecmd
+
+import (
+	"context"
+	"crypto/sha256"
+	"io"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/internal/shell"
+)
+
+// Edit returns the command `syncagent edit`.
+func Edit(env *cli.Env) *cobra.Command {
+	var o writer.Options
+	cmd := &cobra.Command{
+		Use:   "edit PATH",
+		Short: "Change the value of a path in an editor",
+		Long: `Open the value of a path in $VISUAL, $EDITOR or vi, and write it back if it has changed. The
+value keeps its mode and expiry. A path without a value starts empty.
+
+Nothing is written if the editor fails, leaves the file empty, or if this agent has received
+another value in the meantime (exit code 6). The error then names the file with your text.
+Otherwise the file, which only you can read, is removed.`,
+		RunE: cli.RunWith(env, runEdit, &o),
+	}
+	o.AddKeyFlag(cmd)
+	o.AddWaitFlags(env, cmd)
+	return cmd
+}
+
+func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options) error {
+	w, err := writer.New(ctx, env, o)
+	if err != nil {
+		return err
+	}
+	path := args[0]
+	if err := checkNewPath(path); err != nil {
+		return err
+	}
+	opened, err := env.Newest(ctx, path)
+	if err == nil && opened == nil {
+		err = checkNoPrefix(ctx, env, path, "name one of them")
+	}
+	if err != nil {
+		return err
+	}
+	editor, err := editorOf(env)
+	if err != nil {
+		return err
+	}
+	d, err := newDraft(path, func(file io.Writer) error { return fetch(ctx, env, opened, file) })
+	if err != nil {
+		return err
+	}
+	err = d.edit(ctx, editor)
+
+	// An interrupt so far was meant for the editor.
+	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	changed := d.changed()
+	if err == nil && changed {
+		err = saveDraft(ctx, env, w, path, opened, d)
+	}
+	if err != nil && changed && !d.empty() {
+		e := cli.Classify(ctx, err)
+		e.Message += "; your text is in " + d.file
+		e.Hint = strings.TrimSpace(e.Hint + "\n`syncagent put " + shell.Quote(path) + " - <" + shell.Quote(d.file) + "` writes it; then remove " + shell.Quote(d.dir))
+		e.Err = nil // its cause is classified already
+		return e
+	}
+	if failed := d.remove(); failed != nil {
+		env.Warn("a copy of the value stays behind: %v", failed)
+	}
+	if err != nil {
+		return err
+	}
+	if !changed {
+		env.Note("%s is unchanged", path)
+	}
+	if !changed && opened != nil {
+		w.Expect(path, opened.GetVersion())
+	}
+	return w.Await(ctx)
+}
+
+// fetch copies the value of an entry, which may be nil.
+func fetch(ctx context.Context, env *cli.Env, e *apiv1.Entry, to io.Writer) error {
+	if e == nil {
+		return nil
+	}
+	ctx, cancel := env.WithStreamTimeout(ctx)
+	defer cancel()
+	_, content, err := env.Agent().Download(ctx, e.GetPath(), e.GetVersion())
+	if err != nil {
+		return err
+	}
+	defer content.Close() //nolint:errcheck // read only
+	_, err = io.Copy(to, content)
+	return err
+}
+
+// saveDraft writes the edited text in place of the entry that was opened.
+func saveDraft(ctx context.Context, env *cli.Env, w *writer.Writer, path string, opened *apiv1.Entry, d *draft) error {
+	file, err := cli.OpenFile("edited file", d.file)
+	if err != nil {
+		return err
+	}
+	defer file.Close() //nolint:errcheck // read only
+	if d.empty() {
+		return cli.Usagef("the editor left the file empty; nothing was written").
+			WithHint("to store an empty value: syncagent put %s ''", shell.Quote(path))
+	}
+	put := &apiv1.PutRequest{Path: path, IfAbsent: true}
+	if opened != nil {
+		replaced, err := afterRenewals(ctx, env, opened, d.original)
+		if err != nil {
+			return err
+		}
+		put = putLike(path, replaced)
+		put.IfVersion = replaced.GetVersion()
+	}
+	small, large, err := writer.ReadValue(file)
+	if err != nil {
+		return err
+	}
+	put.Value = small
+	done, err := w.Write(ctx, writer.PutOps(put), large)
+	if api.CodeOf(err) == api.CodePrecondition {
+		return api.Errorf(api.CodePrecondition, "%s has changed while you were editing it, so nothing was written", path).
+			WithHint("`syncagent diff %s` shows the other change", shell.Quote(path))
+	}
+	if err == nil {
+		printWrite(env, done, path+" written")
+	}
+	return err
+}
+
+// afterRenewals returns the newest entry of a path if that only renews the opened one, whose content has this hash. Otherwise it
+// returns the opened one.
+func afterRenewals(ctx context.Context, env *cli.Env, opened *apiv1.Entry, sum [sha256.Size]byte) (*apiv1.Entry, error) {
+	if opened.GetExpires() == nil {
+		return opened, nil
+	}
+	newest, err := env.Newest(ctx, opened.GetPath())
+	if err != nil || newest.GetExpires() == nil || newest.GetMode() != opened.GetMode() {
+		return opened, err
+	}
+	hash := sha256.New()
+	err = fetch(ctx, env, newest, hash)
+	if err != nil || [sha256.Size]byte(hash.Sum(nil)) != sum {
+		return opened, err
+	}
+	return newest, nil
+}

@@ -1,0 +1,266 @@
+package valuecmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/crdtstore/record"
+)
+
+// transfer is a copy or a move. It first reads all sources and targets, so that a refusal changes nothing, and collects one atomic
+// write on the way. If that does not fit, it reads them again and writes in parts. Only a page of values is in memory then.
+//
+// Every delete names the version that was copied, and without force every put requires an empty target. So a write that reaches the
+// agent in between is never lost.
+type transfer struct {
+	copyOptions
+	env      *cli.Env
+	writer   *writer.Writer
+	from, to string
+}
+
+// pair is a value and the path that it goes to.
+type pair struct {
+	source *apiv1.Entry
+	path   string
+	target *apiv1.Entry // what the path has, without the value; nil: nothing, or with force unknown
+	same   bool         // the target has the content, mode and expiry of the source
+}
+
+// Limits of the pairs that are compared at a time.
+const (
+	pagePaths = 1000
+	pageBytes = 4 << 20
+)
+
+func (t *transfer) run(ctx context.Context) error {
+	var ops []*apiv1.Op
+	values, size, fits := 0, 0, true
+	err := t.eachPair(ctx, func(p pair) error {
+		values++
+		t.warnOfWiderMode(p)
+		if t.keeps(p) {
+			t.writer.Expect(p.path, p.target.GetVersion())
+		} else {
+			ops = append(ops, writer.PutOps(t.put(p))...)
+			size += len(p.path) + len(p.source.GetValue())
+			fits = fits && !p.source.GetLarge()
+		}
+		if t.move {
+			ops = append(ops, deleteOf(p.source.GetPath(), p.source.GetVersion()))
+		}
+		fits = fits && len(ops) <= record.MaxSlots && size <= record.MaxWriteBytes
+		if !fits {
+			ops = nil
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return err
+	case values == 0:
+		return t.nothingThere(ctx)
+	case fits && len(ops) == 0:
+		t.env.Note("nothing to do: %s has the same already", t.to)
+		return nil
+	}
+	t.writer.OnWrite = func(r *apiv1.WriteResponse) {
+		printWrite(t.env, r, api.Counted(t.writer.Written, "path")+" changed")
+	}
+	if fits {
+		_, err = t.writer.Batch(ctx, ops)
+		if api.CodeOf(err) != api.CodeTooLarge { // long paths take more room in a block
+			return err
+		}
+	}
+	if !t.split {
+		return api.Errorf(api.CodeTooLarge, "the move of %s is too large for one atomic write; nothing was changed", api.Counted(values, "value")).
+			WithHint("one write moves at most %d values of up to 256 KiB, and 16 MiB in all\n"+
+				"--split makes several writes, with every copy before any delete", record.MaxSlots/2)
+	}
+	return t.writer.Failure(t.writeInParts(ctx), "changed")
+}
+
+// writeInParts writes all copies, and then all deletes.
+func (t *transfer) writeInParts(ctx context.Context) error {
+	var copied writer.Spool // "VERSION PATH"
+	defer copied.Close()
+	err := t.eachPair(ctx, func(p pair) error {
+		if t.move {
+			copied.Add(p.source.GetVersion() + " " + p.source.GetPath())
+		}
+		switch {
+		case t.keeps(p):
+			return nil
+		case p.source.GetLarge():
+			return t.copyLarge(ctx, p)
+		}
+		return t.writer.Add(ctx, p.path, len(p.source.GetValue()), writer.PutOps(t.put(p))[0])
+	})
+	if err == nil && t.move {
+		err = t.writer.Flush(ctx) // a delete that fails must not take copies with it
+	}
+	if err != nil {
+		return err
+	}
+	err = copied.Each(func(line string) error {
+		version, path, _ := strings.Cut(line, " ")
+		return t.writer.Add(ctx, path, 0, deleteOf(path, version))
+	})
+	if err != nil {
+		return err
+	}
+	return t.writer.Finish(ctx)
+}
+
+func (t *transfer) copyLarge(ctx context.Context, p pair) error {
+	ctx, cancel := t.env.WithStreamTimeout(ctx)
+	defer cancel()
+	_, content, err := t.env.Agent().Download(ctx, p.source.GetPath(), p.source.GetVersion())
+	if err != nil {
+		return err
+	}
+	defer content.Close() //nolint:errcheck // read only
+	_, err = t.writer.Write(ctx, writer.PutOps(t.put(p)), content)
+	return err
+}
+
+// keeps reports whether the target needs no write. A move writes a small value anyway, so that no host sees the delete without it.
+func (t *transfer) keeps(p pair) bool { return p.same && (!t.move || p.source.GetLarge()) }
+
+func (t *transfer) put(p pair) *apiv1.PutRequest {
+	put := putLike(p.path, p.source)
+	put.Value = p.source.GetValue()
+	if !t.force {
+		put.IfAbsent, put.IfVersion = p.target == nil, p.target.GetVersion()
+	}
+	return put
+}
+
+func deleteOf(path, version string) *apiv1.Op {
+	return &apiv1.Op{Op: &apiv1.Op_Delete{Delete: &apiv1.DeleteRequest{Path: path, IfVersion: version}}}
+}
+
+func (t *transfer) warnOfWiderMode(p pair) {
+	const usual, others = 0o644, 0o066
+	old := p.target.GetMode()
+	if old != 0 && cmp.Or(p.source.GetMode(), usual)&^old&others != 0 {
+		t.env.Warn("%s had the mode %04o, and gets the wider one of %s", p.path, old, p.source.GetPath())
+	}
+}
+
+// eachPair calls fn for all values of the source, as they are at one moment. It fails if this host does not know all of them, or if one
+// may not be written to its target.
+func (t *transfer) eachPair(ctx context.Context, fn func(pair) error) error {
+	var page []pair
+	size := 0
+	finishPage := func() error {
+		if err := t.readTargets(ctx, page); err != nil {
+			return err
+		}
+		for _, p := range page {
+			if err := cmp.Or(t.check(ctx, p), ctx.Err()); err != nil {
+				return err
+			}
+			if err := fn(p); err != nil {
+				return err
+			}
+		}
+		page, size = nil, 0
+		return nil
+	}
+	request := &apiv1.ListRequest{Prefix: t.from, Values: true, Check: apiv1.Check_CHECK_ALL}
+	if !t.recursive {
+		request.Paths = []string{t.from}
+	}
+	judge := func(gaps *apiv1.Gaps) error { return api.IncompleteError(t.from, gaps) }
+	_, err := t.env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
+		path := t.to
+		if name := cli.NameBelow(t.from, e.GetPath()); name != "" {
+			path = cli.PathBelow(t.to, name)
+		}
+		if err := checkNewPath(path); err != nil {
+			return err
+		}
+		page = append(page, pair{source: e, path: path})
+		size += len(e.GetValue())
+		if len(page) < pagePaths && size < pageBytes {
+			return nil
+		}
+		return finishPage()
+	})
+	if err != nil || len(page) == 0 {
+		return err
+	}
+	return finishPage()
+}
+
+// readTargets notes what the targets have. With force, those that this host cannot know are overwritten.
+func (t *transfer) readTargets(ctx context.Context, page []pair) error {
+	request := &apiv1.ListRequest{Prefix: t.to, Values: true, Check: apiv1.Check_CHECK_ALL}
+	byPath := make(map[string]*pair, len(page))
+	for i, p := range page {
+		request.Paths = append(request.Paths, p.path)
+		byPath[p.path] = &page[i]
+	}
+	judge := func(gaps *apiv1.Gaps) error {
+		if t.force {
+			return nil
+		}
+		return api.IncompleteError(t.to, gaps)
+	}
+	_, err := t.env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
+		if p := byPath[e.GetPath()]; p != nil {
+			p.target, p.same = e, !e.GetOutdated() && sameValue(p.source, e)
+			e.Value = nil
+		}
+		return nil
+	})
+	switch code := api.CodeOf(err); {
+	case t.force && code == api.CodeDenied:
+		return nil
+	case code == api.CodeDenied, code == api.CodeNotArrived:
+		return api.ErrorOf(err).WithHint("this host cannot tell whether the target has a value; -f overwrites whatever is there")
+	}
+	return err
+}
+
+func sameValue(a, b *apiv1.Entry) bool {
+	content := bytes.Equal(a.GetValue(), b.GetValue()) && bytes.Equal(a.GetLargeId(), b.GetLargeId())
+	return content && a.GetSize() == b.GetSize() && a.GetMode() == b.GetMode() && proto.Equal(a.GetExpires(), b.GetExpires())
+}
+
+// check returns an error if a value may not go to its target.
+func (t *transfer) check(ctx context.Context, p pair) error {
+	switch {
+	case record.Covers(t.from, p.path):
+		return cli.Usagef("cannot copy or move %s into itself: %s would become %s", t.from, p.source.GetPath(), p.path)
+	case p.target != nil && !p.same && !t.force:
+		return api.Errorf(api.CodePrecondition, "%s exists already", p.path).WithHint("-f overwrites it")
+	case p.target == nil && p.path == t.to:
+		return checkNoPrefix(ctx, t.env, t.to, fmt.Sprintf("the target %s/ puts a value below it", t.to))
+	}
+	return nil
+}
+
+// nothingThere says why the source has no value.
+func (t *transfer) nothingThere(ctx context.Context) error {
+	_, err := t.env.Newest(ctx, t.from)
+	if err != nil {
+		return err
+	}
+	command := "syncagent cp -r"
+	if t.move {
+		command = "syncagent mv -r"
+	}
+	return explainMissing(ctx, t.env, t.from, api.Errorf(api.CodeNotFound, "%s has no value", t.from), command)
+}

@@ -1,0 +1,134 @@
+package valuediff
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// Options are the flags of commands that can show their changes instead of making them.
+type Options struct{ Diff, Reveal bool }
+
+// AddFlags adds --diff and --reveal.
+func (o *Options) AddFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.Diff, "diff", false, "print what would change as a unified diff, but change nothing")
+	o.AddRevealFlag(cmd)
+}
+
+// AddRevealFlag adds --reveal.
+func (o *Options) AddRevealFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.Reveal, "reveal", false, "in a diff, also show the lines of private and binary values")
+}
+
+// Check refuses --reveal without --diff: the user expects a preview, and the command would write.
+func (o *Options) Check(env *cli.Env) error {
+	if !o.Diff && env.Given("reveal") {
+		return cli.Usagef("--reveal needs --diff")
+	}
+	return nil
+}
+
+// Printer prints differences on standard output.
+type Printer struct {
+	env    *cli.Env
+	reveal bool
+}
+
+// Printer returns a Printer with these options.
+func (o *Options) Printer(env *cli.Env) Printer { return Printer{env: env, reveal: o.Reveal} }
+
+// Print prints the difference between two sides, and reports whether there is one.
+func (p Printer) Print(path string, before, after Side) bool {
+	d := Compare(path, before, after, p.reveal)
+	if d != nil {
+		p.env.Show(d, func() { fmt.Fprint(p.env.Stdout, d) })
+	}
+	return d != nil
+}
+
+// Stored reads a version from the agent. Nil and a delete have no value.
+func (p Printer) Stored(ctx context.Context, e *apiv1.Entry) (Side, error) {
+	if e == nil || e.GetDeleted() {
+		return Side{}, nil
+	}
+	ctx, cancel := p.env.WithStreamTimeout(ctx)
+	defer cancel()
+	e, content, err := p.env.Agent().Download(ctx, e.GetPath(), e.GetVersion())
+	if err != nil {
+		return Side{}, err
+	}
+	defer content.Close() //nolint:errcheck // read only
+	s, err := Read(content)
+	s.Version, s.Mode, s.Expires = cli.ShortVersion(e.GetVersion()), e.GetMode(), e.GetExpires() != nil
+	return s, err
+}
+
+// Put is a write that a command would make.
+type Put struct {
+	Path    string
+	Content io.Reader
+	Mode    *uint32 // nil: the path keeps its mode
+	Secret  bool
+}
+
+// Put prints what a put would change, and reports whether that is anything. It fails if this host cannot tell what the path holds.
+func (p Printer) Put(ctx context.Context, put Put) (bool, error) {
+	before, err := p.newest(ctx, put.Path)
+	if err != nil {
+		return false, err
+	}
+	after, err := Read(put.Content)
+	if err != nil {
+		return false, err
+	}
+	after.Secret = put.Secret
+	switch {
+	case put.Mode != nil:
+		after.Mode = *put.Mode
+	case before.exists:
+		after.Mode = before.Mode
+	default:
+		after.Mode, err = p.lastMode(ctx, put.Path)
+		if err != nil {
+			return false, err
+		}
+	}
+	return p.Print(put.Path, before, after), nil
+}
+
+// Delete prints what a delete would change.
+func (p Printer) Delete(ctx context.Context, path string) error {
+	before, err := p.newest(ctx, path)
+	if err == nil {
+		p.Print(path, before, Side{})
+	}
+	return err
+}
+
+func (p Printer) newest(ctx context.Context, path string) (Side, error) {
+	e, err := p.env.Newest(ctx, path)
+	if err != nil {
+		return Side{}, err
+	}
+	return p.Stored(ctx, e)
+}
+
+// lastMode returns the mode that a path had before it was deleted or expired. A new value inherits it, and may be private for that reason.
+func (p Printer) lastMode(ctx context.Context, path string) (uint32, error) {
+	r, err := cli.Ask(ctx, p.env, p.env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 100})
+	if err != nil && api.CodeOf(err) != api.CodeNotFound {
+		return 0, err
+	}
+	for _, e := range r.GetEntries() {
+		if e.Mode != nil || !e.GetDeleted() {
+			return e.GetMode(), nil
+		}
+	}
+	return 0, nil
+}
