@@ -57,7 +57,7 @@ var Kinds = []Kind{
 		"make a new one (syncagent cert server --renew --dir DIR; for `client_ca`: syncagent cert ca); the agent uses it without a restart", false},
 	{certs.AlarmEnds, "a certificate in files of this host has expired or expires soon: within two weeks, or in the last quarter of a lifetime below 56 days",
 		"find out why it was not renewed: `syncagent history PATH` names the host that wrote it, and the ACME client there has a log", false},
-	{certs.AlarmFaulty, "servers cannot use a certificate in files of this host: it does not match its private key, or its chain is broken",
+	{certs.AlarmFaulty, "servers cannot use a certificate in files of this host: it or its key is damaged or was replaced by something else, the two do not match, or its chain is broken",
 		"import the certificate and its key again, in one write: syncagent import DIR PREFIX", false},
 	{certs.AlarmNames, "a certificate in files of this host was replaced by one that lacks some of its names; the alarm lasts for three days",
 		"put the right certificate and its key back: `syncagent history PATH` shows when and by whom they were replaced. To accept the new one, put it once more", false},

@@ -9,6 +9,7 @@ package certs
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/sha256"
 	"crypto/x509"
@@ -36,6 +37,7 @@ type File struct {
 	Soon  time.Time // from then on, the next one is late
 	Fault string    // why a server cannot use them
 
+	kind      kind              // empty: it is no PEM file
 	shown     keyID             // of the first certificate, which a server shows
 	authority bool              // the first certificate may sign others
 	private   []keyID           // of the private keys
@@ -46,17 +48,17 @@ type File struct {
 // keyID is the hash of a public key. It is zero for none.
 type keyID [sha256.Size]byte
 
-// Read returns what a value has in PEM form. It returns false if that is neither a certificate nor a private key.
+// Read returns what a value has in PEM form. It returns false if that is neither a certificate nor a private key, not even a damaged one.
 func Read(text []byte) (f File, ok bool) {
 	if len(text) > maxText || !bytes.Contains(text, []byte("-----BEGIN ")) {
 		return f, false
 	}
+	text = bytes.ReplaceAll(text, []byte(byteOrderMark), nil)
 	var certs []*x509.Certificate
-	for {
-		var block *pem.Block
-		block, text = pem.Decode(text)
-		if block == nil {
-			break
+	whole := 0
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if intact(block) {
+			whole++
 		}
 		if strings.HasSuffix(block.Type, "PRIVATE KEY") {
 			if id := privateID(block.Bytes); id != (keyID{}) {
@@ -77,7 +79,11 @@ func Read(text []byte) (f File, ok bool) {
 		f.Ends = last.NotAfter
 		f.Soon = f.Ends.Add(-min(soon, f.Ends.Sub(last.NotBefore)/4))
 	}
-	return f, len(certs)+len(f.private) > 0
+	f.kind = kindOf(text, whole)
+	if f.kind != "" {
+		f.Fault = cmp.Or(damage(text, whole), f.Fault)
+	}
+	return f, f.kind != ""
 }
 
 func endsBefore(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }

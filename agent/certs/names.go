@@ -54,7 +54,7 @@ func (f *File) lacks(names []string) []string {
 	})
 }
 
-// version is a certificate that a path has had.
+// version is a value that a path has had.
 type version struct {
 	File
 	written time.Time
@@ -95,7 +95,7 @@ func lossOf(versions []version) (l loss) {
 	return l
 }
 
-// versionsOf returns the certificates that a path has had since it was last deleted, oldest first. They come from the history of
+// versionsOf returns the values that a path has had since it was last deleted, oldest first. They come from the history of
 // the store, so a restart forgets no loss, and a host that was off sees the same as the others.
 func versionsOf(n *crdtstore.Snapshot, path string) (versions []version, err error) {
 	shown, visible, err := n.Shown(path)
@@ -112,7 +112,7 @@ func versionsOf(n *crdtstore.Snapshot, path string) (versions []version, err err
 		if item.Deleted {
 			break
 		}
-		if item.Size <= 0 || item.Size > maxText {
+		if item.Size < 0 || item.Size > maxText {
 			continue
 		}
 		item, err = n.Version(path, item.Version)
@@ -122,9 +122,8 @@ func versionsOf(n *crdtstore.Snapshot, path string) (versions []version, err err
 		if err != nil {
 			return nil, err
 		}
-		if f, _ := Read(item.Value); !f.Ends.IsZero() {
-			versions = append(versions, version{f, time.UnixMilli(item.Version.HLC.Milli())})
-		}
+		f, _ := Read(item.Value)
+		versions = append(versions, version{f, time.UnixMilli(item.Version.HLC.Milli())})
 	}
 	slices.Reverse(versions)
 	return versions, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -47,12 +48,13 @@ type Watch struct {
 	log      *slog.Logger
 	first    prometheus.Gauge
 
-	mu      sync.Mutex
-	files   map[string]map[string]File // by directory and name
-	count   int
-	changed map[string]bool // paths of files whose history has to be read
-	losses  map[string]loss // by path
-	whole   bool            // files has all that there are
+	mu       sync.Mutex
+	files    map[string]map[string]File // by directory and name
+	count    int
+	changed  map[string]bool   // paths of files whose history has to be read
+	losses   map[string]loss   // by path
+	replaced map[string]string // by path: what stands in place of a certificate or key
+	whole    bool              // files has all that there are
 }
 
 // New returns a Watch of the values below the prefixes, which may change. Alarms gets the messages of a code by the paths that they are
@@ -108,7 +110,7 @@ func (w *Watch) clear(whole bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.files, w.count, w.whole = map[string]map[string]File{}, 0, whole
-	w.changed, w.losses = map[string]bool{}, map[string]loss{}
+	w.changed, w.losses, w.replaced = map[string]bool{}, map[string]loss{}, map[string]string{}
 }
 
 // take takes an event of the store.
@@ -125,13 +127,27 @@ func (w *Watch) take(e crdtstore.Event) error {
 	}
 	at := strings.Clone(e.Item.Path)
 	dir, name := path.Split(at)
-	if _, known := w.files[dir][name]; known {
+	_, known := w.files[dir][name]
+	if known {
 		delete(w.files[dir], name)
-		delete(w.changed, at)
-		delete(w.losses, at)
 		w.count--
 	}
-	if f, ok := Read(e.Item.Value); ok && e.Type == crdtstore.EventPut && w.count < maxFiles {
+	// To read the history of all other values would take too long.
+	suspect := known || w.changed[at] || w.replaced[at] != "" || namedLikePEM(name)
+	delete(w.changed, at)
+	delete(w.losses, at)
+	delete(w.replaced, at)
+
+	f, ok := Read(e.Item.Value)
+	if len(e.Item.Value) == 0 && e.Item.Size <= 0 {
+		f.Fault = emptyFault(name)
+		ok = f.Fault != ""
+	}
+	judged := e.Type == crdtstore.EventPut && e.Item.Size <= maxText
+	if judged && suspect && len(w.changed)+len(w.replaced) < maxFiles {
+		w.changed[at] = true
+	}
+	if judged && ok && w.count < maxFiles {
 		if w.files[dir] == nil {
 			w.files[dir] = map[string]File{}
 		}
@@ -151,7 +167,10 @@ func (w *Watch) look(now time.Time) {
 	if !w.whole {
 		return
 	}
-	left, ends, faulty := math.Inf(1), map[string]string{}, map[string]string{}
+	if err := w.readHistories(); err != nil {
+		w.log.Error("earlier certificates cannot be looked at, trying again", "error", err)
+	}
+	left, ends, faulty := math.Inf(1), map[string]string{}, maps.Clone(w.replaced)
 	for dir, files := range w.files {
 		for name, why := range faults(files) {
 			faulty[dir+name] = why
@@ -173,9 +192,6 @@ func (w *Watch) look(now time.Time) {
 	w.alarms(AlarmEnds, ends)
 	w.alarms(AlarmFaulty, faulty)
 
-	if err := w.findLosses(); err != nil {
-		w.log.Error("earlier certificates cannot be looked at, trying again", "error", err)
-	}
 	lost := map[string]string{}
 	for at, l := range w.losses {
 		if l.counts(now) {
@@ -185,8 +201,8 @@ func (w *Watch) look(now time.Time) {
 	w.alarms(AlarmNames, lost)
 }
 
-// findLosses compares the files that have changed with their earlier versions.
-func (w *Watch) findLosses() error {
+// readHistories compares the files that have changed with their earlier versions.
+func (w *Watch) readHistories() error {
 	store, ok := w.store.(historian)
 	if !ok || len(w.changed) == 0 {
 		return nil
@@ -201,7 +217,12 @@ func (w *Watch) findLosses() error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", at, err)
 		}
-		if l := lossOf(versions); len(l.names) > 0 {
+		if why := replacement(versions); why != "" {
+			w.replaced[at] = why
+		}
+		dir, name := path.Split(at)
+		certificates := slices.DeleteFunc(versions, func(v version) bool { return v.Ends.IsZero() })
+		if l := lossOf(certificates); len(l.names) > 0 && !w.files[dir][name].Ends.IsZero() {
 			w.losses[at] = l
 		}
 		delete(w.changed, at)

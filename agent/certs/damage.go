@@ -1,0 +1,104 @@
+package certs
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/asn1"
+	"encoding/pem"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A file is damaged if it has the lines that frame a certificate or key, but no whole block between them. A file that has lost even
+// those lines is recognised by its history.
+
+const byteOrderMark = "\ufeff"
+
+// kind is what a value is meant to be. A file with both counts as a certificate.
+type kind string
+
+const (
+	kindCertificate kind = "certificate"
+	kindKey         kind = "private key"
+)
+
+const blockTypes = `(CERTIFICATE|(?:[A-Z]+ )?PRIVATE KEY)`
+
+var (
+	blockType = regexp.MustCompile(`^` + blockTypes + `$`)
+	// frame matches the first or last line of a block. Those that are quoted or indented belong to a file of another format.
+	frame = regexp.MustCompile(`(?m)^-----(?:BEGIN|END) ` + blockTypes + `-----`)
+)
+
+// kindOf returns what a text has been meant to be, or nothing if it is no PEM file. A script or document may quote a part of a block, so a
+// text counts only if it begins like a PEM file or has a whole block.
+func kindOf(text []byte, whole int) (k kind) {
+	if whole == 0 && !bytes.HasPrefix(bytes.TrimSpace(text), []byte("-----BEGIN ")) {
+		return ""
+	}
+	for _, match := range frame.FindAllSubmatch(text, -1) {
+		if string(match[1]) == "CERTIFICATE" {
+			return kindCertificate
+		}
+		k = kindKey
+	}
+	return k
+}
+
+// intact reports whether a block is a certificate or key with all its bytes. It asks less than a parser, since servers take some
+// certificates that Go refuses.
+func intact(block *pem.Block) bool {
+	if !blockType.MatchString(block.Type) {
+		return false
+	}
+	if len(block.Headers) > 0 || block.Type == "OPENSSH PRIVATE KEY" { // encrypted, or no ASN.1
+		return true
+	}
+	rest, err := asn1.Unmarshal(block.Bytes, &asn1.RawValue{})
+	return err == nil && len(rest) == 0
+}
+
+// damage says what is wrong with a PEM file that has this number of intact blocks, or nothing.
+func damage(text []byte, whole int) string {
+	lastLine := string(text[bytes.LastIndexByte(text, '\n')+1:])
+	cutInFrame := strings.HasPrefix(lastLine, "-") && strings.HasPrefix("-----BEGIN ", lastLine[:min(len(lastLine), len("-----BEGIN "))])
+	switch {
+	case bytes.Contains(text, []byte("----------BEGIN ")):
+		return "it is damaged: the line break between two blocks is missing"
+	case cutInFrame, len(frame.FindAllIndex(text, -1)) != 2*whole:
+		return "it is damaged: a block is cut off, or has lost lines or line breaks"
+	}
+	return ""
+}
+
+// namedLikePEM reports whether the name of a file suggests a certificate or key.
+func namedLikePEM(name string) bool {
+	return slices.ContainsFunc(word.FindAllString(strings.ToLower(name), -1), func(w string) bool { return slices.Contains(roles, w) })
+}
+
+// emptyFault returns the fault of an empty file with this name. Kubernetes leaves ca.crt empty if there is no authority to name.
+func emptyFault(name string) string {
+	if name == "ca.crt" || !slices.Contains([]string{".pem", ".crt", ".key"}, path.Ext(name)) {
+		return ""
+	}
+	return "it is empty"
+}
+
+// replacement says what the last of a path's versions, oldest first, has replaced by something else. The oldest PEM file decides what the
+// path is for, so a repair is no replacement.
+func replacement(versions []version) string {
+	var meant kind
+	for _, v := range versions {
+		meant = cmp.Or(meant, v.kind)
+	}
+	if meant == "" {
+		return ""
+	}
+	last := versions[len(versions)-1]
+	if last.kind == meant || meant == kindKey && len(last.private) > 0 {
+		return ""
+	}
+	return "it replaced a " + string(meant) + ", and has none; if that is intended, delete the path and put the value again"
+}
