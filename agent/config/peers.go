@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -146,8 +145,7 @@ func convertValue(field string, v any, destination string) any {
 		return fmt.Sprint(v)
 	case "check", "on_change":
 		if s, ok := v.(string); ok {
-			staged := "$SYNCAGENT_STAGED/" + filepath.Base(destination)
-			return strings.NewReplacer("{{.src}}", staged, "{{ .src }}", staged, "{{.dest}}", destination, "{{ .dest }}", destination).Replace(s)
+			return convertCommand(s, destination, field == "check")
 		}
 	case "debounce":
 		return convertWait(waitOf(v))
