@@ -81,7 +81,12 @@ func (r *run) shown(pipe string, v any) (any, error) {
 	if v == nil {
 		return nil, fmt.Errorf("{{ %s }} is %w: use {{ with %[1]s }}{{ . }}{{ else }}...{{ end }}", pipe, errAbsent)
 	}
-	return v, measure(reflect.ValueOf(v), 2*MaxText)
+	s := size{left: 2 * MaxText}
+	s.take(reflect.ValueOf(v), 0)
+	if s.null && s.err() == nil {
+		return nil, fmt.Errorf("{{ %s }} has an element that is %w: print the others one by one, or write it as JSON", pipe, errAbsent)
+	}
+	return v, s.err()
 }
 
 // errAbsent is wrapped when a template would print something that does not exist.
@@ -111,6 +116,7 @@ func (s *size) err() error {
 type size struct {
 	left int  // bytes up to the limit
 	deep bool // nested beyond maxNested
+	null bool // it is null, or has a null in it
 
 	text, items, maps int // found so far: bytes of texts, values of any kind, and maps with entries
 }
@@ -126,7 +132,10 @@ func (s *size) take(v reflect.Value, depth int) {
 	case reflect.String:
 		s.left -= v.Len()
 		s.text += v.Len()
+	case reflect.Invalid:
+		s.null = true
 	case reflect.Interface, reflect.Pointer:
+		s.null = s.null || v.Kind() == reflect.Interface && v.IsNil()
 		if !v.IsNil() {
 			s.take(v.Elem(), depth)
 		}

@@ -64,12 +64,16 @@ func (r *run) guarded(functions template.FuncMap) template.FuncMap {
 			if err != nil {
 				panic(err) // text/template makes it the error of the call
 			}
+			null := printsNull(plain, f.Type(), args) // before the call: escapers replace their arguments
 			results := call(f, args)
 			if isShallow || merges {
 				return results
 			}
 			if err := r.allocate(results[0], shares); err != nil {
 				panic(err)
+			}
+			if null && hasPlaceholder(plain, results[0]) {
+				panic(errNull)
 			}
 			return results
 		}).Interface()
@@ -175,8 +179,12 @@ func (r *run) returned(method string, result reflect.Value) (reflect.Value, erro
 }
 
 // comparisons replace eq and ne of text/template, which print lists and maps into their errors: with their secrets, at any size, and
-// without end if a map holds itself.
+// without end if a map holds itself. The others are replaced for the sake of whole numbers.
 var comparisons = template.FuncMap{
+	"lt": ordering(func(order int) bool { return order < 0 }),
+	"le": ordering(func(order int) bool { return order <= 0 }),
+	"gt": ordering(func(order int) bool { return order > 0 }),
+	"ge": ordering(func(order int) bool { return order >= 0 }),
 	"eq": equal,
 	"ne": func(a, b any) (bool, error) {
 		same, err := equal(a, b)
@@ -192,7 +200,7 @@ func equal(a any, others ...any) (bool, error) {
 		return false, errors.New("missing argument for comparison")
 	}
 	for _, b := range others {
-		if same, err := equalTo(a, b); same || err != nil {
+		if same, err := equalTo(asFloat(a), asFloat(b)); same || err != nil {
 			return same, err
 		}
 	}

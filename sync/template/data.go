@@ -71,9 +71,17 @@ func unmarshal[T any](s string) (v T, err error) {
 	if err := parseable(s, maxItems, ",", "[", "{"); err != nil {
 		return v, err
 	}
-	if err := json.Unmarshal([]byte(s), &v); err != nil {
-		return v, errors.New("it is not valid JSON of this kind")
+	invalid := errors.New("it is not valid JSON of this kind")
+	d := json.NewDecoder(strings.NewReader(s))
+	d.UseNumber()
+	if d.Decode(&v) != nil || strings.Trim(s[d.InputOffset():], " \t\r\n") != "" {
+		return v, invalid
 	}
+	parsed, err := withNumbers(v)
+	if err != nil {
+		return v, invalid
+	}
+	v, _ = parsed.(T) // null is no T
 	return v, nil
 }
 
@@ -281,7 +289,7 @@ func merge(to, from map[string]any, options ...func(*mergo.Config)) (map[string]
 
 // in reports whether a list has an element, or a text contains another.
 func in(list, v any) bool {
-	all, one := reflect.ValueOf(list), reflect.ValueOf(v)
+	all, one := reflect.ValueOf(asFloat(list)), reflect.ValueOf(asFloat(v))
 	switch all.Kind() {
 	case reflect.String:
 		return one.Kind() == reflect.String && strings.Contains(all.String(), one.String())
@@ -297,7 +305,7 @@ func in(list, v any) bool {
 
 func same(a, b reflect.Value) bool {
 	if a.Kind() == reflect.Interface {
-		a = a.Elem()
+		a = reflect.ValueOf(asFloat(a.Interface()))
 	}
 	switch {
 	case a.CanInt() && b.CanInt():
@@ -361,7 +369,7 @@ func span[T int | int64](first, last T) ([]T, error) {
 
 // numberOf returns a number as int64, uint64 or float64; nil if it is none.
 func numberOf(v any) any {
-	switch n := reflect.ValueOf(v); {
+	switch n := reflect.ValueOf(asFloat(v)); {
 	case n.CanInt():
 		return n.Int()
 	case n.CanUint():

@@ -34,6 +34,7 @@ func TestPeers(t *testing.T) {
 		cases++
 		at := strings.LastIndex(line, " => ")
 		want, failed := strconv.Unquote(line[at+4:])
+		want = strings.ReplaceAll(want, "1.2345678901e+10", "12345678901") // the one intended difference: whole numbers keep their digits
 		got, err := Render(t.Context(), Template{Name: "peers", Text: line[:at], Functions: functions}, store)
 		if (err != nil) != (failed != nil) || err == nil && string(got.Text) != want {
 			t.Errorf("line %d: %s\n got %q, %v\nwant %s", i+1, line[:at], got.Text, err, line[at+4:])

@@ -38,6 +38,14 @@ func (r *run) sprigs() template.FuncMap {
 		}
 		return split(sep, n, s), nil
 	}
+	for _, name := range takeFloats {
+		functions[name] = converting(functions[name], func(w whole) any { return w.float() })
+	}
+	for _, name := range takeIntegers {
+		functions[name] = converting(functions[name], whole.integer)
+	}
+	has := functions["has"].(func(any, any) bool) //nolint:forcetypeassert // see above
+	functions["has"] = func(element, list any) bool { return has(element, list) || has(asWhole(element), list) }
 	for name, fn := range functions {
 		functions[name] = checked(fn, nil)
 	}

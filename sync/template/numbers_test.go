@@ -1,0 +1,47 @@
+package template
+
+import (
+	"strings"
+	"testing"
+)
+
+func renderWithJSON(t *testing.T, text string) (string, error) {
+	t.Helper()
+	store := values{"/j": `{"age":31536000,"id":9007199254740993,"small":5,"part":1234567.5,"exp":1e7,"none":null,"list":[2000000,null],"map":{"none":null}}`}
+	r, err := Render(t.Context(), Template{Name: "t", Prefix: "/", Text: `{{ with key "/j" | parseJSON }}` + text + `{{ end }}`}, store)
+	return string(r.Text), err
+}
+
+func TestWholeNumbersKeepTheirDigits(t *testing.T) {
+	for text, want := range map[string]string{
+		`{{ .age }} {{ .id }} {{ .small }} {{ .exp }} {{ index .list 0 }}`:           "31536000 9007199254740993 5 10000000 2000000",
+		`{{ print .id }} {{ urlquery .age }} {{ sprig_quote .age }}`:                 `9007199254740993 31536000 "31536000"`,
+		`{{ printf "%v %9v %.1f %.2e" .id .age .age .age }}`:                         "9007199254740993  31536000 31536000.0 3.15e+07",
+		`{{ sprig_default 1 .id }} {{ sprig_int64 .id }} {{ sprig_join "," .list }}`: "9007199254740993 9007199254740993 2000000",
+		`{{ toJSON .list }} {{ toYAML .age }} {{ .part }}`:                           "[2000000,null] 31536000 1.2345675e+06",
+		`{{ divide 1000000 .age }} {{ sprig_add .age 1 }} {{ sprig_kindOf .age }}`:   "31.536 31536001 float64",
+		`{{ gt .age .small }} {{ lt .age .exp }} {{ eq .age 31536000.0 }}`:           "true false true",
+		`{{ ge 2 2 }} {{ le "b" "a" }} {{ lt -1 (parseUint "1") }}`:                  "true false true",
+		`{{ in .list 2000000.0 }} {{ sprig_has 2000000.0 .list }}`:                   "true true",
+	} {
+		if got, err := renderWithJSON(t, text); err != nil || got != want {
+			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
+		}
+	}
+}
+
+func TestNullIsNeverPrinted(t *testing.T) {
+	for _, text := range []string{
+		".none", ".map", ".list", ".none | urlquery", "html .none", "js .none", "print .none", `println "a" .map`, `printf "%s" .none`,
+		`printf "%d" .list`, "sprig_toString .none", "sprig_quote .map", `index . "other" | print`,
+	} {
+		got, err := renderWithJSON(t, "{{ "+text+" }}")
+		if err == nil || !strings.Contains(err.Error(), "null") {
+			t.Errorf("%s: got %q, %v", text, got, err)
+		}
+	}
+	got, err := renderWithJSON(t, `{{ toJSON .none }} {{ sprig_default "d" .none }}{{ sprig_quote .none }}{{ with .none }}x{{ end }} {{ print "<nil>" }}`)
+	if err != nil || got != "null d <nil>" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
