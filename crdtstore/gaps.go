@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"syncagent/crdtstore/internal/missing"
@@ -24,6 +25,7 @@ type Gaps struct {
 // GapQuery describes a list.
 type GapQuery struct {
 	Prefixes []string // the list has the paths at and below one of them
+	Except   []string // but not those at and below one of these. One that ends in a slash stands only for the paths below it
 	Exact    bool     // it has only the prefixes themselves
 	Deletes  bool     // it has deleted paths
 	// Since is for a list of changes, with their deletes: only paths that were written later count. It is zero for other lists.
@@ -38,7 +40,7 @@ const fewPaths = 10_000
 // Gaps says whether a list is complete. That costs nothing if the agent may read the prefixes and waits for no value. Otherwise it may
 // take a pass over all slots, which ends with ctx.
 func (n *Snapshot) Gaps(ctx context.Context, q GapQuery) (Gaps, error) {
-	c := gapCounter{n: n, query: q, tags: map[record.Tag]bool{}, reserved: n.s.network.PathKey("/.sys")}
+	c := gapCounter{n: n, query: q, tags: map[record.Tag]bool{}, except: map[record.Tag]bool{}, reserved: n.s.network.PathKey("/.sys")}
 	c.rules = n.lookupRules(&c.failed)
 	c.gaps.HistoryGone = !q.Since.IsZero() && n.compactedSince(q.Since).forgotDeletes(n.s.loop.Deletes)
 	for _, prefix := range q.Prefixes {
@@ -47,6 +49,11 @@ func (n *Snapshot) Gaps(ctx context.Context, q GapQuery) (Gaps, error) {
 		} else {
 			c.tags[n.s.network.PathKey(prefix)] = true
 		}
+	}
+	for _, prefix := range q.Except {
+		path, onlyBelow := strings.CutSuffix(prefix, "/")
+		tag := n.s.network.PathKey(path)
+		c.except[tag] = c.except[tag] || !onlyBelow
 	}
 	paths, few, err := n.pathsInDoubt(q)
 	if err != nil {
@@ -107,6 +114,7 @@ type gapCounter struct {
 	n          *Snapshot
 	query      GapQuery
 	tags       map[record.Tag]bool // of the prefixes
+	except     map[record.Tag]bool // of the exceptions; false: the path itself is none
 	everything bool                // one of them is the root
 	reserved   record.Tag          // of the prefix that the root does not cover
 	rules      *view.Rules
@@ -130,6 +138,12 @@ func (c *gapCounter) scan(ctx context.Context, paths []byte) error {
 }
 
 func (c *gapCounter) covers(tags []record.Tag) bool {
+	for i, tag := range tags {
+		itself, excepted := c.except[tag]
+		if itself || excepted && i < len(tags)-1 {
+			return false
+		}
+	}
 	if c.query.Exact {
 		return c.tags[tags[len(tags)-1]]
 	}

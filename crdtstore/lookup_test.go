@@ -115,6 +115,7 @@ func TestGaps(t *testing.T) {
 		{GapQuery{Prefixes: []string{"/open"}}, Gaps{NotArrived: 1, Outdated: 1}},
 		{GapQuery{Prefixes: []string{"/open/here", "/ope", "/elsewhere"}}, Gaps{}},
 		{GapQuery{Prefixes: []string{"/closed"}}, Gaps{NotReadable: 2}},
+		{GapQuery{Prefixes: []string{"/"}, Except: []string{"/closed/", "/open/awaited", "/open/outdated/"}}, Gaps{Outdated: 1}},
 		{GapQuery{Prefixes: []string{"/closed"}, Deletes: true}, Gaps{NotReadable: 3}},
 		{GapQuery{Prefixes: []string{"/closed/theirs"}, Since: lately}, Gaps{}},
 		{GapQuery{Prefixes: []string{"/closed/removed"}, Since: lately}, Gaps{NotReadable: 1}},

@@ -64,7 +64,7 @@ func (c *Client) CheckedEntries(ctx context.Context, r *apiv1.ListRequest, judge
 	older := proto.CloneOf(r)
 	switch {
 	case r.GetCheck() != apiv1.Check_CHECK_UNSPECIFIED:
-		older.Check = apiv1.Check_CHECK_UNSPECIFIED
+		older.Check, older.CheckOnly, older.CheckExcept = apiv1.Check_CHECK_UNSPECIFIED, nil, nil
 	case r.GetNames():
 		older.Names = false
 	default:

@@ -2621,7 +2621,11 @@ type ListRequest struct {
 	ChangedAfter string `protobuf:"bytes,10,opt,name=changed_after,json=changedAfter,proto3" json:"changed_after,omitempty"`
 	// Say in gaps whether the list is complete. The agent first waits up to two seconds for values that are on their way. Not with
 	// changed_after.
-	Check         Check `protobuf:"varint,11,opt,name=check,proto3,enum=syncagent.v1.Check" json:"check,omitempty"`
+	Check Check `protobuf:"varint,11,opt,name=check,proto3,enum=syncagent.v1.Check" json:"check,omitempty"`
+	// Look for gaps only at and below these prefixes, at most 1024, all of them at or below the prefix. Not with paths.
+	CheckOnly []string `protobuf:"bytes,12,rep,name=check_only,json=checkOnly,proto3" json:"check_only,omitempty"`
+	// Look for no gaps at and below these prefixes, at most 1024. One that ends in "/" stands only for the paths below it.
+	CheckExcept   []string `protobuf:"bytes,13,rep,name=check_except,json=checkExcept,proto3" json:"check_except,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2731,6 +2735,20 @@ func (x *ListRequest) GetCheck() Check {
 		return x.Check
 	}
 	return Check_CHECK_UNSPECIFIED
+}
+
+func (x *ListRequest) GetCheckOnly() []string {
+	if x != nil {
+		return x.CheckOnly
+	}
+	return nil
+}
+
+func (x *ListRequest) GetCheckExcept() []string {
+	if x != nil {
+		return x.CheckExcept
+	}
+	return nil
 }
 
 // Gaps is what a list lacks, compared with a host that has all rights, all history, and every value whose write is known here. If
@@ -10215,7 +10233,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rwithout_value\x18\x02 \x01(\bR\fwithoutValue\"8\n" +
 	"\vGetResponse\x12)\n" +
-	"\x05entry\x18\x01 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\xd4\x02\n" +
+	"\x05entry\x18\x01 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\"\x96\x03\n" +
 	"\vListRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06values\x18\x02 \x01(\bR\x06values\x12\x14\n" +
@@ -10229,7 +10247,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\rbefore_delete\x18\t \x01(\bR\fbeforeDelete\x12#\n" +
 	"\rchanged_after\x18\n" +
 	" \x01(\tR\fchangedAfter\x12)\n" +
-	"\x05check\x18\v \x01(\x0e2\x13.syncagent.v1.CheckR\x05check\"\xa1\x01\n" +
+	"\x05check\x18\v \x01(\x0e2\x13.syncagent.v1.CheckR\x05check\x12\x1d\n" +
+	"\n" +
+	"check_only\x18\f \x03(\tR\tcheckOnly\x12!\n" +
+	"\fcheck_except\x18\r \x03(\tR\vcheckExcept\"\xa1\x01\n" +
 	"\x04Gaps\x12\x16\n" +
 	"\x06denied\x18\x01 \x01(\bR\x06denied\x12!\n" +
 	"\fnot_readable\x18\x02 \x01(\x03R\vnotReadable\x12\x1f\n" +

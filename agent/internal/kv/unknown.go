@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"syncagent/acl"
@@ -26,10 +27,15 @@ type lookups interface {
 	Gaps(ctx context.Context, q crdtstore.GapQuery) (crdtstore.Gaps, error)
 }
 
-// untilArrived repeats try while it reports that a value is on its way, for as long as patience lasts.
+// untilArrived repeats try while it reports that a value is on its way, for as long as patience lasts. It leaves a caller in haste half of
+// its time, for the answer.
 func untilArrived(ctx context.Context, try func() (awaits bool)) {
-	deadline := time.Now().Add(patience)
-	for delay := 5 * time.Millisecond; try(); delay = min(2*delay, patience/10) {
+	limit := patience
+	if end, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(end)/2)
+	}
+	deadline := time.Now().Add(limit)
+	for delay := 5 * time.Millisecond; try(); delay = min(2*delay, limit/10) {
 		if time.Now().After(deadline) || !pause.For(ctx, delay) {
 			return
 		}
@@ -66,6 +72,9 @@ func unknownError(unknown *crdtstore.UnknownError, err error) *api.Error {
 
 // openChecked is Open for a request with a check. It waits for values on their way, and returns what the list lacks after that.
 func (s *Service) openChecked(ctx context.Context, r *apiv1.ListRequest) (b *Reading, gaps *apiv1.Gaps, err error) {
+	if err := checkScope(r); err != nil {
+		return nil, nil, err
+	}
 	untilArrived(ctx, func() bool {
 		if b != nil {
 			b.Close()
@@ -86,7 +95,7 @@ func (s *Service) openChecked(ctx context.Context, r *apiv1.ListRequest) (b *Rea
 
 // gaps returns what a list lacks.
 func (s *Service) gaps(ctx context.Context, b *Reading, r *apiv1.ListRequest) (*apiv1.Gaps, error) {
-	q := crdtstore.GapQuery{OnlyReadable: r.GetCheck() != apiv1.Check_CHECK_ALL}
+	q := crdtstore.GapQuery{OnlyReadable: r.GetCheck() != apiv1.Check_CHECK_ALL, Except: r.GetCheckExcept()}
 	switch {
 	case r.GetChangedSince() != 0:
 		q.Since = time.UnixMilli(r.GetChangedSince())
@@ -94,10 +103,14 @@ func (s *Service) gaps(ctx context.Context, b *Reading, r *apiv1.ListRequest) (*
 		q.Deletes = true
 	}
 	denied := !b.all
-	if named := r.GetPaths(); len(named) > 0 {
+	switch named, only := r.GetPaths(), r.GetCheckOnly(); {
+	case len(named) > 0:
 		q.Prefixes, q.Exact = slices.DeleteFunc(slices.Clone(named), b.hidden), true
 		denied = len(q.Prefixes) < len(named)
-	} else {
+	case len(only) > 0:
+		q.Prefixes = narrowed(b.readableParts(s.Store.Policy()), only)
+		denied = slices.ContainsFunc(only, b.hidden)
+	default:
 		q.Prefixes = b.readableParts(s.Store.Policy())
 	}
 	found, err := b.gaps(ctx, q)
@@ -124,4 +137,40 @@ func (b *Reading) readableParts(p *acl.Policy) (parts []string) {
 		}
 	}
 	return parts
+}
+
+// narrowed returns the prefixes of the paths that lie at or below one of parts, and one of only.
+func narrowed(parts, only []string) (both []string) {
+	for _, part := range parts {
+		for _, prefix := range only {
+			if record.Covers(part, prefix) {
+				both = append(both, prefix)
+			} else if record.Covers(prefix, part) {
+				both = append(both, part)
+			}
+		}
+	}
+	return both
+}
+
+// checkScope returns an error unless the fields of a request that say where to look for gaps are valid.
+func checkScope(r *apiv1.ListRequest) error {
+	only, except := r.GetCheckOnly(), r.GetCheckExcept()
+	if len(only) > api.MaxListed || len(except) > api.MaxListed {
+		return BadRequest("check_only and check_except: want at most %d prefixes each", api.MaxListed)
+	}
+	if len(only) > 0 && len(r.GetPaths()) > 0 {
+		return BadRequest("check_only and paths exclude each other")
+	}
+	for _, prefix := range only {
+		if err := record.CheckPath(prefix); err != nil {
+			return err
+		}
+	}
+	for _, prefix := range except {
+		if err := record.CheckPath(strings.TrimSuffix(prefix, "/")); err != nil {
+			return err
+		}
+	}
+	return nil
 }
