@@ -44,7 +44,7 @@ has them already.
 
 --delete also deletes the paths below PREFIX that are not in DIR. The paths of files that
 were left out or could not be read stay. It writes nothing if PREFIX has other paths that this
-host may not read, or still waits for.
+host may not read, or still waits for, unless the patterns leave out their directory.
 
 If a tar file or JSON lines end early, what came before may be written (exit code 8), but nothing
 is deleted. If a path appears twice, the last value wins. An object in JSON lines has at most
@@ -172,8 +172,9 @@ func openImport(env *cli.Env, name string, o *importOptions) (in writer.Input, e
 	if err != nil {
 		return in, err
 	}
-	read := func(fn func(*convert.Value) error) error { return convert.Read(stream, o.format, fn) }
-	return writer.Input{Read: read, Close: stream.Close}, nil
+	kept := &keptStream{rest: stream}
+	read := func(fn func(*convert.Value) error) error { return convert.Read(kept.reader(), o.format, fn) }
+	return writer.Input{Read: read, Keep: kept.keep, Close: stream.Close}, nil
 }
 
 // checkInput returns an error if the flags do not suit the input.

@@ -358,7 +358,8 @@ func (i *Importer) covers(path string) bool {
 func (i *Importer) below(ctx context.Context, judge func(*apiv1.Gaps) error, fn func(path string)) error {
 	request := &apiv1.ListRequest{Prefix: i.prefix, Names: true}
 	if judge != nil {
-		request.Check = apiv1.Check_CHECK_ALL
+		within := scopeOf(i.prefix, i.filter)
+		request.Check, request.CheckOnly, request.CheckExcept = apiv1.Check_CHECK_ALL, within.only, within.except
 	}
 	_, err := i.env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
 		if i.covers(e.GetPath()) {
@@ -477,6 +478,7 @@ func checkWritable(path string) error {
 // Input is an open directory or stream.
 type Input struct {
 	Read  func(fn func(*convert.Value) error) error
-	Count func() int // of files; nil: it is a stream
+	Count func() int  // of files; nil: it is a stream
+	Keep  func() bool // lets a stream be read more than once, unless it is too long
 	Close func() error
 }

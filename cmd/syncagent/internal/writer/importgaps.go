@@ -3,12 +3,14 @@ package writer
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 )
 
@@ -27,43 +29,73 @@ func Unchanged(err error) error {
 	return api.Errorf(e.Code, "%w; nothing was changed", e).WithHint("%s", e.Hint)
 }
 
+// scope is where the paths lie that the patterns of an import can select, in the form of a ListRequest.
+type scope struct{ only, except []string }
+
+// scopeOf returns the scope of a filter below a prefix. Where the agent could not take it, the scope is wider.
+func scopeOf(prefix string, filter *mirror.Filter) (s scope) {
+	only, except := filter.Bounds()
+	for _, name := range only {
+		s.only = append(s.only, cli.PathBelow(prefix, name))
+	}
+	for _, name := range except[:min(len(except), api.MaxListed)] {
+		s.except = append(s.except, cli.PathBelow(prefix, name))
+	}
+	invalid := func(path string) bool { return checkWritable(strings.TrimSuffix(path, "/")) != nil }
+	if len(s.only) > api.MaxListed || slices.ContainsFunc(s.only, invalid) {
+		s.only = nil
+	}
+	s.except = slices.DeleteFunc(s.except, invalid)
+	return s
+}
+
 // checkDelete returns an error unless --delete can find all paths that it has to delete. Paths that the list lacks do no harm if the
-// input has all of them. Only a directory can be read in advance to find that out.
+// input has all of them, so it is read in advance.
 func (i *Importer) checkDelete(ctx context.Context, in Input, gaps *apiv1.Gaps) error {
 	refusal := CannotDelete(i.prefix, gaps)
-	if refusal == nil || i.stream || gaps.GetDenied() {
+	if refusal == nil || gaps.GetDenied() || i.stream && !in.Keep() {
 		return refusal
 	}
-	unlisted := gaps.GetNotReadable() + gaps.GetNotArrived()
-	var paths []string
-	subtract := func() error {
-		if len(paths) == 0 {
-			return nil
-		}
-		r := &apiv1.ListRequest{Prefix: i.prefix, Paths: paths, Check: apiv1.Check_CHECK_ALL}
-		paths = nil
-		_, err := i.env.Agent().CheckedEntries(ctx, r, func(named *apiv1.Gaps) error {
-			unlisted -= named.GetNotReadable() + named.GetNotArrived()
-			return nil
-		}, func(*apiv1.Entry) error { return nil })
-		return err
-	}
-	err := in.Read(func(v *convert.Value) error {
-		name := strings.TrimPrefix(v.Name, "/")
-		path := cli.PathBelow(i.prefix, name)
-		if v.Remark == "" && mirror.LeftOut(name) == "" && !strings.Contains("/"+name, "/.syncagent") && checkWritable(path) == nil {
-			paths = append(paths, path)
-		}
-		if len(paths) < maxBatchPaths {
-			return nil
-		}
-		return subtract()
-	})
-	if err == nil {
-		err = subtract()
-	}
-	if err == nil && unlisted != 0 {
+	supplied, err := i.gapsIn(ctx, in)
+	if err == nil && supplied != gaps.GetNotReadable()+gaps.GetNotArrived() {
 		return refusal
 	}
 	return err
+}
+
+// gapsIn counts the paths of an input that the list of its scope lacks.
+func (i *Importer) gapsIn(ctx context.Context, in Input) (count int64, err error) {
+	within := scopeOf(i.prefix, i.filter)
+	r := &apiv1.ListRequest{Prefix: i.prefix, Check: apiv1.Check_CHECK_ALL, CheckExcept: within.except}
+	ask := func() error {
+		if len(r.GetPaths()) == 0 {
+			return nil
+		}
+		_, err := i.env.Agent().CheckedEntries(ctx, r, func(named *apiv1.Gaps) error {
+			count += named.GetNotReadable() + named.GetNotArrived()
+			return nil
+		}, func(*apiv1.Entry) error { return nil })
+		r.Paths = nil
+		return err
+	}
+	seen := map[[16]byte]bool{} // a stream may repeat a path
+	err = in.Read(func(v *convert.Value) error {
+		name := strings.TrimPrefix(v.Name, "/")
+		path := cli.PathBelow(i.prefix, name)
+		leftOut := v.Remark != "" || mirror.LeftOut(name) != "" || strings.Contains("/"+name, "/.syncagent") || checkWritable(path) != nil
+		inScope := len(within.only) == 0 || slices.ContainsFunc(within.only, func(prefix string) bool { return record.Covers(prefix, path) })
+		if leftOut || !inScope || seen[hashOf(path)] {
+			return nil
+		}
+		seen[hashOf(path)] = true
+		r.Paths = append(r.Paths, path)
+		if len(r.GetPaths()) < maxBatchPaths {
+			return nil
+		}
+		return ask()
+	})
+	if err == nil {
+		err = ask()
+	}
+	return count, err
 }
