@@ -3,15 +3,12 @@ package writer
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"syncagent/agent/api"
@@ -100,62 +97,6 @@ func findHosts(ctx context.Context, env *cli.Env, names []string) (ids []string,
 		ids = append(ids, p.GetPeerId())
 	}
 	return ids, nil
-}
-
-// Await ends a command: it prints the warnings about its writes, and returns when the hosts of --wait have all that it has written or expects.
-func (w *Writer) Await(ctx context.Context) error {
-	w.printWarnings()
-	defer w.expected.lines.Close()
-	deadline := time.Now().Add(cmp.Or(w.env.Timeout, waitTime))
-	n := 0
-	return w.expected.eachPart(func(part []pathVersion) error {
-		n++
-		what := ""
-		if parts := w.expected.parts(); parts > 1 {
-			what = fmt.Sprintf("write %d of %d: ", n, parts)
-		}
-		return w.awaitPart(ctx, part, what, deadline)
-	})
-}
-
-// awaitPart waits for some versions. What names them in an error.
-func (w *Writer) awaitPart(ctx context.Context, part []pathVersion, what string, deadline time.Time) error {
-	question := proto.CloneOf(w.wait)
-	for _, p := range part {
-		question.Paths = append(question.Paths, p.path)
-		question.Versions = append(question.Versions, p.version)
-	}
-	switch {
-	case !w.expected.found:
-		question.Version, question.Versions = part[0].write(), nil
-	case len(part) == 1:
-		question.Version, question.Versions = part[0].version, nil
-	}
-	left := max(time.Until(deadline), time.Millisecond)
-	if w.env.Timeout == 0 && w.wait.GetStage() == apiv1.Stage_STAGE_TRIGGERED {
-		left = 0 // the agent knows how long the hosts delay their commands
-	}
-	r, err := w.askWait(ctx, question, left)
-	if errors.Is(err, errOneWriteOnly) {
-		return w.awaitEach(ctx, part, what, deadline)
-	}
-	if err != nil || r.GetDone() {
-		return err
-	}
-	return w.waitFailure(ctx, r, what)
-}
-
-// errOneWriteOnly says that the agent is of a release that waits for one write at a time.
-var errOneWriteOnly = errors.New("the agent cannot wait for several writes")
-
-// awaitEach is awaitPart for such an agent.
-func (w *Writer) awaitEach(ctx context.Context, part []pathVersion, what string, deadline time.Time) error {
-	for one := range slices.Chunk(part, 1) {
-		if err := w.awaitPart(ctx, one, what, deadline); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // askWait asks the agent to wait. With a timeout of 0 the agent chooses one.

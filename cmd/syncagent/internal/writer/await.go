@@ -1,0 +1,155 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+)
+
+// An agent is asked about one part of the paths at a time. The result must not depend on how they are cut: a host need not read or
+// mirror a path of every part, as long as it does so in one.
+
+// errOneWriteOnly says that the agent is of a release that waits for one write at a time.
+var errOneWriteOnly = errors.New("the agent cannot wait for several writes")
+
+// Await ends a command: it prints the warnings about its writes, and returns when the hosts of --wait have all that it has written or expects.
+func (w *Writer) Await(ctx context.Context) error {
+	w.printWarnings()
+	defer w.expected.lines.Close()
+	a := awaiting{Writer: w, deadline: time.Now().Add(cmp.Or(w.env.Timeout, waitTime)), reached: map[string]bool{}}
+	a.several = w.expected.parts() > 1
+	n := 0
+	err := w.expected.eachPart(func(part []pathVersion) error {
+		n++
+		if parts := w.expected.parts(); parts > 1 {
+			a.what = fmt.Sprintf("write %d of %d: ", n, parts)
+		}
+		return a.awaitPart(ctx, part, w.wait.GetHosts())
+	})
+	if err != nil || a.excused == nil || a.enoughReached() {
+		return err
+	}
+	return a.excused()
+}
+
+// awaiting is the state of one Await.
+type awaiting struct {
+	*Writer
+	deadline time.Time
+	several  bool            // there is more than one part
+	what     string          // names the current part in an error
+	reached  map[string]bool // the IDs of the hosts that have brought some path to the stage
+	excused  func() error    // reports the last part in which hosts had nothing to do; nil: there was none
+}
+
+// enoughReached reports whether each host that --wait needs has had work in some part.
+func (a *awaiting) enoughReached() bool {
+	missed := slices.ContainsFunc(a.wait.GetHosts(), func(id string) bool { return !a.reached[id] })
+	return !missed && len(a.reached) >= max(1, int(a.wait.GetAgents()))
+}
+
+// awaitPart waits for some versions. Hosts are the named ones to wait for, if any.
+func (a *awaiting) awaitPart(ctx context.Context, part []pathVersion, hosts []string) error {
+	question := a.question(part, hosts)
+	r, err := a.ask(ctx, question)
+	switch {
+	case errors.Is(err, errOneWriteOnly):
+		a.several = true
+		return a.awaitEachPath(ctx, part, hosts)
+	case err != nil && !a.several:
+		return err
+	case readsNoPath(err) && len(hosts) == 1:
+		a.excused = func() error { return err }
+		return nil
+	case readsNoPath(err) && len(hosts) > 1:
+		return a.awaitEachHost(ctx, part, hosts)
+	case err != nil:
+		return err
+	}
+	working := a.note(r, hosts)
+	if r.GetDone() {
+		return nil
+	}
+	what := a.what
+	failure := func() error { return a.waitFailure(ctx, r, what) }
+	if working || !a.several || question.GetStage() == apiv1.Stage_STAGE_STORED {
+		return failure()
+	}
+	question.Stage = apiv1.Stage_STAGE_STORED // all that a host without a mirror can do
+	stored, err := a.ask(ctx, question)
+	if err != nil || !stored.GetDone() {
+		return failure()
+	}
+	a.excused = failure
+	return nil
+}
+
+func (a *awaiting) awaitEachPath(ctx context.Context, part []pathVersion, hosts []string) error {
+	for one := range slices.Chunk(part, 1) {
+		if err := a.awaitPart(ctx, one, hosts); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *awaiting) awaitEachHost(ctx context.Context, part []pathVersion, hosts []string) error {
+	for one := range slices.Chunk(hosts, 1) {
+		if err := a.awaitPart(ctx, part, one); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *awaiting) question(part []pathVersion, hosts []string) *apiv1.WaitRequest {
+	question := proto.CloneOf(a.wait)
+	question.Hosts = hosts
+	for _, p := range part {
+		question.Paths = append(question.Paths, p.path)
+		question.Versions = append(question.Versions, p.version)
+	}
+	switch {
+	case !a.expected.found:
+		question.Version, question.Versions = part[0].write(), nil
+	case len(part) == 1:
+		question.Version, question.Versions = part[0].version, nil
+	}
+	return question
+}
+
+// ask waits for the time that is left.
+func (a *awaiting) ask(ctx context.Context, question *apiv1.WaitRequest) (*apiv1.WaitResponse, error) {
+	left := max(time.Until(a.deadline), time.Millisecond)
+	if a.env.Timeout == 0 && question.GetStage() == apiv1.Stage_STAGE_TRIGGERED {
+		left = 0 // the agent knows how long the hosts delay their commands
+	}
+	return a.askWait(ctx, question, left)
+}
+
+// note remembers which hosts have reached the stage. It reports whether one that matters has not, and may have a mirror for the part.
+func (a *awaiting) note(r *apiv1.WaitResponse, named []string) (working bool) {
+	for _, h := range r.GetHosts() {
+		switch {
+		case slices.Contains(r.GetStored(), h.GetName()):
+			a.reached[h.GetPeerId()] = true
+		case len(named) > 0 && !slices.Contains(named, h.GetPeerId()):
+		case !h.GetUnmirrored() || h.GetError() != "":
+			working = true
+		}
+	}
+	return working
+}
+
+// readsNoPath reports whether askWait has failed because a named host may read none of the paths.
+func readsNoPath(err error) bool {
+	return api.CodeOf(errors.Unwrap(err)) == api.CodePrecondition
+}
