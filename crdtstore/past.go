@@ -30,7 +30,7 @@ func (n *Snapshot) deletion(l *listed) (*Item, error) {
 }
 
 // BeforeDelete calls fn for every deleted path that prefix covers, with the last value that it had; Size -1 if that is no longer held.
-// It leaves out what has expired.
+// It leaves out what has expired, and paths that are known to have had no value.
 func (n *Snapshot) BeforeDelete(prefix string, fn func(Item) error) error {
 	findBelow := func(l *listed, above record.Version) error {
 		_, err := n.findThen(l, func(v record.Version) bool { return v.Compare(above) < 0 })
@@ -42,6 +42,7 @@ func (n *Snapshot) BeforeDelete(prefix string, fn func(Item) error) error {
 		if deletion == nil || !deletion.Expires.IsZero() {
 			return nil, err
 		}
+		first := deletion.Version // the oldest delete so far
 		for l.then != nil {
 			item, err := n.itemThen(l)
 			switch {
@@ -52,12 +53,31 @@ func (n *Snapshot) BeforeDelete(prefix string, fn func(Item) error) error {
 			case !item.Expires.IsZero():
 				return nil, nil
 			}
-			if err := findBelow(l, item.Version); err != nil { // it was deleted twice
+			first = item.Version
+			if err := findBelow(l, first); err != nil { // it was deleted twice
 				return nil, err
 			}
 		}
-		return &Item{Path: l.path, Size: -1}, nil // only deletes are left
+		lost, err := n.mayHaveHadValue(l.key, first)
+		if err != nil || !lost {
+			return nil, err
+		}
+		return &Item{Path: l.path, Size: -1}, nil
 	}, fn)
+}
+
+// mayHaveHadValue reports whether a path of which only deletes count may have had a value before the first of them. It need not: a
+// delete can be written without a look at the path.
+func (n *Snapshot) mayHaveHadValue(path record.Tag, first record.Version) (bool, error) {
+	slots, err := n.slots(path)
+	if err != nil {
+		return false, err
+	}
+	slots = slices.DeleteFunc(slots, func(s *view.Slot) bool { return s.State == view.Void })
+	if slices.ContainsFunc(slots, func(s *view.Slot) bool { return s.Version.Compare(first) < 0 }) {
+		return true, nil // its author has lost the right
+	}
+	return n.mayLack(n.compactedSince(first.HLC.Time()), nil, slots)
 }
 
 // Changed calls fn for every path that prefix covers and that has changed since a time, with what it showed then: Deleted if

@@ -114,7 +114,7 @@ func TestBeforeDelete(t *testing.T) {
 		got = append(got, fmt.Sprintf("%s=%s %d", i.Path, i.Value, i.Size))
 		return nil
 	})
-	if want := []string{"/d/long-ago= -1", "/d/never= -1", "/d/once=last 4", "/d/twice=last 4"}; err != nil || !slices.Equal(got, want) {
+	if want := []string{"/d/long-ago= -1", "/d/once=last 4", "/d/twice=last 4"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, want %q: %v", got, want, err)
 	}
 }
