@@ -55,6 +55,7 @@ type Backup struct {
 	zstd   *zstd.Decoder
 
 	wholePrefix bool // see WholePrefix
+	hasDeletes  bool // see HasDeletes
 }
 
 // Open reads the beginning of what the API's Backup gave.
@@ -98,6 +99,9 @@ func (b *Backup) TrustedBy(c config.Config) bool {
 
 // Omitted returns what is left out, after Check, Restore or List. After List it has only what concerns the prefix.
 func (b *Backup) Omitted() []Omission { return b.reader.Omitted }
+
+// HasDeletes reports, after List, whether values below its prefix were deleted or have expired.
+func (b *Backup) HasDeletes() bool { return b.hasDeletes }
 
 // Close frees what the backup needs for reading.
 func (b *Backup) Close() { b.zstd.Close() }
@@ -210,6 +214,13 @@ func (b *Backup) List(ctx context.Context, c config.Config, prefix string, fn fu
 		if gaps.NotReadable > 0 {
 			return ErrNotCovered
 		}
+	}
+	err = n.Deleted(prefix, func(i crdtstore.Item) error {
+		b.hasDeletes = b.hasDeletes || i.Path != prefix && !record.Reserved(i.Path)
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	err = n.List(prefix, true, func(i crdtstore.Item) error {
 		if record.Reserved(i.Path) {

@@ -16,7 +16,6 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/backup"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
@@ -25,7 +24,7 @@ import (
 
 type exportOptions struct {
 	format, backup, identity string
-	partial                  bool
+	partial, foreign         bool
 }
 
 // Export returns the command `syncagent export`.
@@ -53,13 +52,15 @@ both. A file keeps its owner, and its content if PREFIX never had a value (exit 
 With --backup, read the values from a backup instead of the agent. This works on any host,
 whatever its rights. Use it to restore older values: export them, check them, and import them
 again. If the backup does not cover all of PREFIX, nothing is written and the exit code is 8;
---partial exports the part that it has. Damaged values are reported, and the exit code is 8.`,
+--partial exports the part that it has. Damaged values are reported, and the exit code is 8.
+A backup of another network, or one whose policy no admin of this host has signed, needs --foreign.`,
 		RunE: cli.RunWith(env, runExport, &o),
 	}
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of DEST: dir, tar, json or env (default: by its name)")
 	cmd.Flags().StringVar(&o.backup, "backup", "", "read the values from the backup in `FILE`")
 	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt the backup with the age identity in `FILE`")
 	cmd.Flags().BoolVar(&o.partial, "partial", false, "export what there is, even if that is only a part of PREFIX")
+	cmd.Flags().BoolVar(&o.foreign, "foreign", false, "accept a backup of another network, or of admins that this host does not trust")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{"dir", "tar", "json", "env"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
@@ -148,9 +149,9 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	if o.backup == "-" {
 		return cli.Usagef("--backup -: want a file, because the backup is read more than once")
 	}
-	var omitted []backup.Omission
+	var rest unlisted
 	if o.backup != "" {
-		list = listBackup(env, o, &omitted)
+		list = listBackup(env, o, &rest)
 	} else {
 		env.Ignored("it decrypts the file of --backup", "identity")
 	}
@@ -227,7 +228,7 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	if faulty == nil && written == 0 && out.file != nil && out.file.Erases() {
 		if left > 0 {
 			err = api.Errorf("partly", "left out %s, and nothing else is there, so %s stays as it is", api.Counted(left, "path"), dest)
-		} else {
+		} else if !rest.deletes {
 			err = checkEmptyExport(ctx, env, o, prefix, dest)
 		}
 		if err != nil {
@@ -239,7 +240,7 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	if err != nil {
 		return api.Errorf("file", "write %s: %w", dest, convert.Reason(err))
 	}
-	incomplete := reportOmitted(env, omitted)
+	incomplete := reportOmitted(env, rest.omitted)
 	if dest != "-" {
 		env.Note("%d exported", written)
 	}

@@ -8,12 +8,18 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/backup"
+	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
-// listBackup lists a backup. Each call opens the file again, because a backup can be read only once. It sets omitted
-// to what the list lacks.
-func listBackup(env *cli.Env, o exportOptions, omitted *[]backup.Omission) lister {
+// unlisted is what a backup has below a prefix beside its list.
+type unlisted struct {
+	omitted []backup.Omission
+	deletes bool // some values were deleted, or have expired
+}
+
+// listBackup lists a backup. Each call opens the file again, because a backup can be read only once. It sets rest.
+func listBackup(env *cli.Env, o exportOptions, rest *unlisted) lister {
 	return func(ctx context.Context, prefix string, _ bool, fn func(*apiv1.Entry, io.Reader) error) error {
 		cfg, err := env.OptionalConfig()
 		if err != nil {
@@ -35,12 +41,12 @@ func listBackup(env *cli.Env, o exportOptions, omitted *[]backup.Omission) liste
 		if err != nil && !errors.Is(err, backup.ErrIncomplete) {
 			return err
 		}
-		*omitted = b.Omitted()
+		*rest = unlisted{omitted: b.Omitted(), deletes: b.HasDeletes()}
 		return nil
 	}
 }
 
-// checkExportOfBackup fails if the backup does not cover the prefix. It reads only the beginning of the file.
+// checkExportOfBackup fails if the backup is foreign, or does not cover the prefix. It reads only the beginning of the file.
 func checkExportOfBackup(env *cli.Env, o exportOptions, prefix string) error {
 	cfg, err := env.OptionalConfig()
 	if err != nil {
@@ -51,12 +57,30 @@ func checkExportOfBackup(env *cli.Env, o exportOptions, prefix string) error {
 		return err
 	}
 	defer b.Close()
-	if !b.TrustedBy(cfg) {
-		env.Warn("no admin key that this host trusts has signed the backup's policy, so anybody could have made the file")
-		env.Hint("check the values before you import them")
+	if err := checkOrigin(env, cfg, b, o.foreign); err != nil {
+		return err
 	}
 	if o.partial {
 		return nil
 	}
 	return checkCovered(b, prefix)
+}
+
+// checkOrigin refuses a backup that no admin of this host has signed, unless that is accepted. A host without a network cannot tell.
+func checkOrigin(env *cli.Env, cfg config.Config, b *backup.Backup, accepted bool) error {
+	const (
+		unsigned = "no admin key that this host trusts has signed the backup's policy, so anybody could have made the file"
+		accept   = "--foreign exports it all the same; check the values before you import them"
+	)
+	switch {
+	case accepted, b.TrustedBy(cfg):
+		return nil
+	case cfg.Network == "":
+		env.Warn(unsigned)
+		env.Hint("check the values before you import them")
+		return nil
+	case cfg.Network != b.Head.Network:
+		return api.Errorf(api.CodeWrongNetwork, "the backup is of network %s, %s of %s", b.Head.Network, cfg.File, cfg.Network).WithHint(accept)
+	}
+	return api.Errorf(api.CodeBadPolicy, unsigned).WithHint("it may be older than this host's admin key: " + accept)
 }
