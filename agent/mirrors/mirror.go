@@ -87,6 +87,10 @@ type Setup struct {
 
 // New makes a mirror of its settings. It touches nothing before it runs; errors concern the settings.
 func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
+	if plain, ok := src.(Source); ok {
+		plain.log = s.Log
+		src = plain
+	}
 	one, o, err := build(mc, s, "mirror")
 	if err == nil {
 		one.Mirror, err = mirror.New(src, o)

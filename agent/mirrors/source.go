@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -32,7 +33,8 @@ type Source struct {
 	Client *client.Client // in another process
 	Prefix string         // that a template reads below, by Client; empty: all
 
-	direct *kv.Direct // in the agent, in place of Client
+	direct *kv.Direct   // in the agent, in place of Client
+	log    *slog.Logger // for the warnings about a write; nil: they are dropped
 }
 
 func (s Source) agent() transport {
@@ -262,8 +264,17 @@ func (s Source) Write(ctx context.Context, edits []mirror.Edit) (record.Version,
 	if err != nil {
 		return record.Version{}, editError(err)
 	}
+	s.warn("this host cannot know the earlier mode, so more users may be able to read the files", w.GetModeUnknown())
+	s.warn("no host may read what the mirror has published", w.GetNoReader())
 	v, _, err := record.ParseVersion(w.GetVersion()) // it has no index: version of the first path
 	return v, err
+}
+
+// warn logs a warning about some paths of a write, if there are any.
+func (s Source) warn(text string, paths []string) {
+	if s.log != nil && len(paths) > 0 {
+		s.log.Warn(text, "paths", len(paths), "first", paths[0])
+	}
 }
 
 // writeTwice adds an edit to the history by writing it, and then what was shown before. All hosts can see the edit for a moment.

@@ -7,8 +7,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -47,11 +49,17 @@ func (s *Source) checkMissing(ctx context.Context, used *Used) error {
 	if s.memory.versions == nil {
 		s.memory.versions = remembered(s.o.Memory)
 	}
+	first := len(s.memory.versions) == 0 && !s.accepted
 	if s.accepted {
 		s.memory, s.accepted = memory{versions: map[string]record.Version{}, unsaved: true}, false
 	}
 	m := s.memory
 	s.mu.Unlock()
+	if first {
+		if err := s.checkArrived(ctx, used); err != nil {
+			return err
+		}
+	}
 	changes, ask := changesOf(m.versions, used.versions), map[string]record.Version{}
 	for path := range changes {
 		if now, uses := used.Version(path); uses && m.versions[path].Compare(now) > 0 {
@@ -68,6 +76,26 @@ func (s *Source) checkMissing(ctx context.Context, used *Used) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.memory = m
+	return nil
+}
+
+// checkArrived returns an error that wraps errHeld if the first text would replace a file with content, and takes a value that is on its
+// way for none. That file may have the value.
+func (s *Source) checkArrived(ctx context.Context, used *Used) error {
+	absent := maps.Clone(used.versions)
+	maps.DeleteFunc(absent, func(_ string, v record.Version) bool { return !v.IsZero() })
+	if len(absent) == 0 || s.o.Once || stampOf(s.o.Path).size == 0 {
+		return nil
+	}
+	absences, err := s.store.Absences(ctx, absent)
+	if err != nil {
+		return fmt.Errorf("ask for what is missing: %w", err)
+	}
+	for _, path := range slices.Sorted(maps.Keys(absences)) {
+		if absences[path] == mirror.Late {
+			return fmt.Errorf("%s: its value has not arrived on this host: %w until it has", path, errHeld)
+		}
+	}
 	return nil
 }
 

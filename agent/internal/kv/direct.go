@@ -72,11 +72,12 @@ func (d *Direct) Write(ctx context.Context, messages []*apiv1.Op, content io.Rea
 		}
 		defer ops[0].Upload.Close()
 	}
+	warnings := d.service.Warnings(access.WithCaller(ctx, access.AsAgent("agent")), ops)
 	v, err := d.service.Store.Write(ctx, ops)
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.WriteResponse{Version: v.WriteString()}, nil
+	return warnings.Response(v, len(ops)), nil
 }
 
 // Watch calls fn for the events of KV.Watch. Between them it calls reached, as in crdtstore.WatchOptions; the API has no such numbers.
