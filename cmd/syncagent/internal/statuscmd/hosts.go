@@ -50,7 +50,7 @@ With a PATH or PREFIX, show which hosts have its current values, and why others 
   triggered   the commands that run after a change have succeeded
 
 This asks only hosts that may read the path; a note names the others. The exit code is 0 if all
-hosts are done, and 7 otherwise.
+hosts are done, and 7 otherwise, also if this host still waits for one of the values.
 
 With --connections, list how this agent is connected to the others: state, round trip, last sync
 and clock skew.
@@ -198,13 +198,21 @@ func ShowHostsWith(ctx context.Context, env *cli.Env, path string) error {
 	if err != nil {
 		return err
 	}
+	gaps := env.Gaps(ctx, &apiv1.ListRequest{Prefix: prefix, Check: apiv1.Check_CHECK_ALL})
+	awaited := api.NotArrivedError(prefix, gaps.GetNotArrived()+gaps.GetOutdated())
 	r, err := cli.AskWithin(ctx, answerTimeout(env), env.Agent().KV.Rollout, &apiv1.RolloutRequest{Path: prefix, Timeout: hostsTimeout(env)})
+	if api.CodeOf(err) == api.CodeNotFound && awaited != nil {
+		return awaited
+	}
 	if err != nil {
 		return err
 	}
 	hosts := r.GetHosts()
 	noteUnreadable(ctx, env, prefix, hosts)
 	cli.ShowEach(env, hosts, cli.MessageJSON, func() { env.PrintHostProgress(ctx, env.Stdout, hosts, true) })
+	if hidden := api.HiddenError(prefix, gaps); hidden != nil {
+		env.Warn("this may not be about all values: %v", hidden)
+	}
 	behind := 0
 	for _, h := range hosts {
 		if h.GetError() != "" || h.GetStored() != h.GetPaths() || !h.GetUnmirrored() && h.GetStage() != apiv1.Stage_STAGE_TRIGGERED {
@@ -213,6 +221,9 @@ func ShowHostsWith(ctx context.Context, env *cli.Env, path string) error {
 	}
 	if behind > 0 {
 		return api.Errorf(api.CodeReplicas, "%d of %d agents are not done", behind, len(hosts))
+	}
+	if e := api.ErrorOf(awaited); e != nil {
+		return api.Errorf(api.CodeReplicas, "this host is not done: %w", e).WithHint("%s", e.Hint)
 	}
 	return nil
 }

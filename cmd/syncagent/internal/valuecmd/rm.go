@@ -77,9 +77,13 @@ func removeOne(ctx context.Context, env *cli.Env, w *writer.Writer, path string,
 	if err != nil {
 		return err
 	}
+	unconditional := o.force && r.IfVersion == ""
 	if o.dryRun || o.Key != "" { // the agent may read what a key may only write
 		_, err = cli.Ask(ctx, env, env.Agent().KV.Get, &apiv1.GetRequest{Path: path, WithoutValue: true})
 		if o.dryRun {
+			if unconditional && api.CodeOf(err) == api.CodeNotArrived {
+				err = nil
+			}
 			if err == nil {
 				fmt.Fprintln(env.Stdout, path)
 			}
@@ -94,7 +98,6 @@ func removeOne(ctx context.Context, env *cli.Env, w *writer.Writer, path string,
 	if err == nil {
 		done, err = w.Write(ctx, []*apiv1.Op{{Op: &apiv1.Op_Delete{Delete: r}}}, nil)
 	}
-	unconditional := o.force && r.IfVersion == ""
 	switch code := api.CodeOf(err); {
 	case unconditional && (code == api.CodeDenied || code == api.CodeNotArrived): // it may be there
 		done, err = w.Write(ctx, []*apiv1.Op{writer.DeleteOp(path)}, nil)
