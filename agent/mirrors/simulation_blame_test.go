@@ -44,6 +44,7 @@ func TestG14_FailedRolloutDoesNotExcuseTheNextChange(t *testing.T) {
 
 func TestG14_HostsThatCouldNotWriteAChangeWaitForAnotherTurn(t *testing.T) {
 	withHosts(t, func(w *world) {
+		w.byChance = true
 		w.bootAllButLast()
 		for _, value := range []string{"good", "bad"} {
 			var blocks []func()

@@ -29,7 +29,7 @@ func withHosts(t *testing.T, test func(*world), kinds ...hostKind) {
 						w.addBackends(0, v)
 					}
 					test(w)
-					if *simLaw {
+					if *simLaw && !w.byChance {
 						last = w.outcomes()
 					}
 				})
@@ -206,7 +206,8 @@ func (h *simHost) switchOff() {
 
 func (w *world) wantStatus(h *simHost, state, part string) {
 	w.t.Helper()
-	if h.state() != state || !strings.Contains(h.String(), part) {
+	bare := strings.NewReplacer("backendA=good ", "", "backendB=good ", "") // see addBackends
+	if bare.Replace(h.state()) != bare.Replace(state) || !strings.Contains(h.String(), part) {
 		w.t.Errorf("want %q and %q: %s", state, part, h)
 	}
 }

@@ -89,6 +89,7 @@ type world struct {
 	revoked bool
 	reached map[string][]string // bad file and kind of host -> hosts
 
+	byChance bool // random delays decide which host goes first, so two runs differ
 	backends backends
 	extra    []crdtstore.Op // see writeWith
 }
@@ -189,8 +190,8 @@ func (w *world) addBackends(seed uint64, v variant) {
 		w.backends.ttl = noisyTTL
 		w.makeNoise(rand.New(rand.NewPCG(*simSeed+seed, 3)))
 	}
-	w.register(w.next("backend"), "good")
-	w.register(w.next("backend"), "good")
+	w.register("backendA", "good")
+	w.register("backendB", "good")
 }
 
 func (w *world) bootAllButLast() {
