@@ -28,7 +28,7 @@ gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(race) -exec 'env 
 gobuild = CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -buildid= -X main.version=$(version)'
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all system hosts lint fuzz simulate chaos faults bench bench-all build install deb rpm tar packages proto clean
+.PHONY: help demo test test-all system hosts lint fuzz simulate chaos faults bench bench-all build install deb rpm tar macos packages proto clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z -]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -120,9 +120,12 @@ deb rpm tar: ## a package for GOARCH (amd64, arm64) under dist/; the same commit
 	else GOOS=linux GOARCH=$(arch) $(gobuild) -o $(packed) ./cmd/syncagent; fi
 	configs/package.sh $@ '$(version)' $(arch) $(packed) bin/syncagent
 
+macos: ## the client for macOS, for GOARCH (arm64, amd64), under dist/
+	GOOS=darwin GOARCH=$(or $(GOARCH),arm64) $(gobuild) -o dist/syncagent-darwin-$(or $(GOARCH),arm64) ./cmd/syncagent
+
 packages: ## all packages for amd64 and arm64, with SHA256SUMS
-	@for arch in amd64 arm64; do for kind in deb rpm tar; do $(MAKE) --no-print-directory $$kind GOARCH=$$arch || exit; done; done
-	cd dist && sha256sum *.deb *.rpm *.tar.gz >SHA256SUMS && cat SHA256SUMS
+	@for arch in amd64 arm64; do for kind in deb rpm tar macos; do $(MAKE) --no-print-directory $$kind GOARCH=$$arch || exit; done; done
+	cd dist && sha256sum *.deb *.rpm *.tar.gz syncagent-darwin-* >SHA256SUMS && cat SHA256SUMS
 
 proto: ## generate the API code from its .proto file, and the example and the released types of the configuration
 	$(GO) test ./agent/config -run 'TestExample$$|TestReleasedTypes' -update

@@ -43,7 +43,7 @@ stage() {
 	for f in README.md CHANGELOG.md ARCHITECTURE.md SECURITY.md LICENSE docs/*.md docs/*.svg agent/api/v1/syncagent.proto; do # as in the source, for their links
 		put 644 "$f" "usr/share/doc/syncagent/$f"
 	done
-	for f in configs/alerts.yml configs/dashboard.json; do put 644 "$f" "usr/share/doc/syncagent/$(basename "$f")"; done
+	for f in configs/alerts.yml configs/dashboard.json configs/github-actions.yml; do put 644 "$f" "usr/share/doc/syncagent/$(basename "$f")"; done
 	"$host" completion bash >"$work/bash"
 	put 644 "$work/bash" usr/share/bash-completion/completions/syncagent
 	"$host" completion zsh >"$work/zsh"

@@ -34,7 +34,7 @@ const cmdLives = "cmd/syncagent/internal/lives"
 // packages may import the leaves in internal.
 var below = map[string][]string{
 	"cmd/syncagent":          {"agent", "agent/alarm", "agent/api", "agent/backup", "agent/certs", "agent/config", "agent/doctor", "agent/keys", "agent/client", "agent/rollout", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "configs", "configs/usertext", "cmd/syncagent", cmdCLI, cmdWriter, "test/process", "agent/mirrors"},
-	cmdCLI:                   {"cmd/syncagent", "agent/api", "agent/client", "agent/config", "agent/keys", "acl", "crdtstore/record", "sync/mirror", "configs/usertext"},
+	cmdCLI:                   {"cmd/syncagent", "agent/api", "agent/client", "agent/config", "agent/keys", "acl", "crdtstore/record", "configs/usertext"},
 	cmdWriter:                {"cmd/syncagent", cmdCLI, "agent/api", "agent/client", "agent/keys", "agent/rollout", "crdtstore/record", "sync/mirror", "configs/usertext"},
 	cmdLives:                 {"cmd/syncagent", cmdCLI, "acl", "agent", "agent/api", "p2p", "test/member", "test/wire"},
 	"agent":                  {"agent", "agent/agenttest", "agent/alarm", "agent/backup", "agent/config", "agent/doctor", "agent/internal/host", "agent/internal/fleet", "agent/internal/kv", "agent/internal/renewal", "agent/api", "agent/certs", "agent/client", "agent/keys", "agent/index", "agent/rollout", "agent/server", "agent/server/access", "agent/server/listen", "crdtstore", "p2p", "acl", "crdtstore/record", "sync/mirror", "sync/template", "sync/trigger", "sync/wave", "configs", "configs/usertext", "agent/mirrors", "agent/staging"},
@@ -67,12 +67,13 @@ var below = map[string][]string{
 	"crdtstore/fault":        {},
 	"p2p":                    {"p2p", "p2p/limits", "crdtstore/record", "crdtstore/fault", "p2p/internal/codec", "p2p/internal/addrbook", "p2p/internal/nethost", "p2p/internal/dedup", "p2p/internal/dial", "p2p/internal/flow", "p2p/internal/mailbox", "p2p/internal/pending", "test/wire"},
 	"p2p/limits":             {},
-	"sync/mirror":            {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault", "sync/mirror/internal/layout", "sync/mirror/internal/filter", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "sync/mirror/internal/rootdir", "sync/mirror/internal/statedir", "sync/mirror/internal/displaced", "sync/mirror/internal/backup", "sync/mirror/internal/step", "sync/mirror/internal/desired", "sync/mirror/internal/twins", "sync/mirror/internal/mounts", "sync/mirror/internal/dirwatch", "sync/mirror/internal/sandbox", "sync/mirror/internal/inbox", "sync/mirror/internal/check"},
+	"sync/mirror":            {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault", "sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "sync/mirror/internal/rootdir", "sync/mirror/internal/statedir", "sync/mirror/internal/displaced", "sync/mirror/internal/backup", "sync/mirror/internal/step", "sync/mirror/internal/desired", "sync/mirror/internal/twins", "sync/mirror/internal/mounts", "sync/mirror/internal/dirwatch", "sync/mirror/internal/sandbox", "sync/mirror/internal/inbox", "sync/mirror/internal/check"},
 	"sync/pause":             {},
 	"sync/template":          {"sync/template", "sync/mirror", "crdtstore/record"},
 	"sync/trigger":           {"sync/trigger", "crdtstore/record", "crdtstore/fault", "configs/usertext"},
 	"sync/wave":              {},
 	"internal":               {},
+	"internal/filemode":      {},
 	"internal/inforce":       {"acl", "agent/api", "crdtstore/record"},
 	"internal/progress":      {"crdtstore/record"},
 	"acl":                    {"acl", "crdtstore/record", "configs/usertext"},
@@ -86,17 +87,16 @@ var below = map[string][]string{
 
 	// The parts of the mirror.
 	"sync/mirror/internal/layout":    {},
-	"sync/mirror/internal/filter":    {},
-	"sync/mirror/internal/plan":      {"sync/mirror/internal/layout", "crdtstore/record"},
+	"sync/mirror/internal/plan":      {"internal/filemode", "sync/mirror/internal/layout", "crdtstore/record"},
 	"sync/mirror/internal/fsys":      {"sync/mirror/internal/layout"},
 	"sync/mirror/internal/tree":      {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "crdtstore/record"},
 	"sync/mirror/internal/journal":   {"sync/trigger", "sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "crdtstore/record", "crdtstore/fault"},
-	"sync/mirror/internal/rootdir":   {"sync/mirror/internal/filter", "sync/mirror/internal/layout", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "crdtstore/fault"},
+	"sync/mirror/internal/rootdir":   {"sync/mirror/internal/layout", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "crdtstore/fault"},
 	"sync/mirror/internal/statedir":  {"sync/mirror/internal/layout", "sync/mirror/internal/fsys"},
 	"sync/mirror/internal/backup":    {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "sync/mirror/internal/statedir"},
 	"sync/mirror/internal/displaced": {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "sync/mirror/internal/statedir"},
 	"sync/mirror/internal/step":      {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/journal", "crdtstore/record"},
-	"sync/mirror/internal/desired":   {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/filter", "sync/mirror/internal/twins", "crdtstore/record"},
+	"sync/mirror/internal/desired":   {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/twins", "crdtstore/record"},
 	"sync/mirror/internal/twins":     {"sync/mirror/internal/layout", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "crdtstore/record"},
 	"sync/mirror/internal/mounts":    {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal"},
 	"sync/mirror/internal/dirwatch":  {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "crdtstore/record"},
@@ -133,7 +133,7 @@ var owners = []struct {
 
 // pure lists the packages that only compute, and system the libraries that they may not import.
 var (
-	pure   = []string{"sync/mirror/internal/plan", "sync/mirror/internal/layout", "sync/mirror/internal/filter"}
+	pure   = []string{"sync/mirror/internal/plan", "sync/mirror/internal/layout", "internal/filter", "internal/filemode"}
 	system = []string{"os", "syscall", "net", "path/filepath", "golang.org/x/sys"}
 )
 

@@ -2,12 +2,12 @@ package config
 
 import (
 	"encoding"
-	"encoding/json"
 	"fmt"
 	"reflect"
 	"strconv"
 	"strings"
-	"unicode"
+
+	"syncagent/configs/usertext"
 )
 
 // setting is one key of the configuration with its value.
@@ -125,13 +125,7 @@ func (s setting) set(text string) error {
 }
 
 // ParseList reads a list of words as an environment variable has it: separated by commas or white space, or a list in JSON.
-func ParseList(text string) (list []string) {
-	text = strings.TrimSpace(text)
-	if !strings.HasPrefix(text, "[") || json.Unmarshal([]byte(text), &list) != nil { // [::1]:7424 is no JSON
-		list = strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
-	}
-	return list
-}
+func ParseList(text string) []string { return usertext.List(text) }
 
 // EnvName returns the environment variable of a key path: SYNCAGENT_API_HTTP for api.http.
 func EnvName(key string) string {

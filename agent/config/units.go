@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
+	"syncagent/configs/usertext"
 )
 
 // Duration is a time.Duration that is written as in Go ("1h30m") or in whole days ("7d").
@@ -25,20 +26,7 @@ func (d *Duration) UnmarshalText(b []byte) error {
 // MarshalText writes the shortest form that UnmarshalText reads.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 
-func (d Duration) String() string {
-	const day = 24 * time.Hour
-	if v := time.Duration(d); v != 0 && v%day == 0 {
-		return fmt.Sprintf("%dd", v/day)
-	}
-	s := time.Duration(d).String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
-}
+func (d Duration) String() string { return usertext.FormatDuration(time.Duration(d)) }
 
 // Size is a number of bytes, written with a binary unit ("256MiB") or without one.
 type Size uint64

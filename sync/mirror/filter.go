@@ -1,6 +1,6 @@
 package mirror
 
-import "syncagent/sync/mirror/internal/filter"
+import "syncagent/internal/filter"
 
 // Filter selects the paths that a mirror looks at. Other programs read a directory with it as a mirror would: Takes reports whether
 // the patterns select a relative path, and Names whether they ask for one that LeftOut leaves out.

@@ -5,8 +5,8 @@ import (
 	"io/fs"
 	"strings"
 
+	"syncagent/internal/filter"
 	"syncagent/sync/mirror/internal/dirwatch"
-	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/tree"
 )

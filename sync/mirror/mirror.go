@@ -48,7 +48,6 @@
 // and remove.go carry the plan out. The packages below internal, lowest first:
 //
 //	layout     relative paths, and the names of the mirror's own files
-//	filter     include and exclude patterns
 //	plan       decides what to do; no I/O
 //	fsys       the file system, as an interface that tests replace
 //	tree       file operations that stay below one root
@@ -90,10 +89,10 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/cause"
+	"syncagent/internal/filter"
 	"syncagent/internal/pause"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/check"
-	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"

@@ -12,8 +12,9 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/filemode"
+	"syncagent/internal/filter"
 	"syncagent/sync/mirror/internal/check"
-	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -226,4 +227,4 @@ func CheckEachDir(roots, taken []string) []error {
 // ModeOf returns the permission bits that a path with the mode old, or 0 if it has none, gets from a file. 0 means that the
 // path keeps its mode: a new file has its mode from the umask, which nobody chose, and a key that is written anew must not
 // become readable for others by that.
-func ModeOf(file fs.FileMode, old uint16) uint16 { return plan.ModeOf(file, old) }
+func ModeOf(file fs.FileMode, old uint16) uint16 { return filemode.Of(file, old) }

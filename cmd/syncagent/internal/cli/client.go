@@ -10,7 +10,6 @@ import (
 	"connectrpc.com/connect"
 
 	"syncagent/agent/client"
-	"syncagent/agent/config"
 )
 
 // Agent returns the client of the agent that --server, --socket or the configuration names. It does not connect yet. If the flags or
@@ -60,28 +59,7 @@ func (env *Env) dialAgent() (*client.Client, error) {
 	if env.Socket != "" {
 		return client.Dial(env.Socket)
 	}
-	cfg, err := env.OptionalConfig()
-	if err != nil {
-		socket := config.Socket(config.Find(env.ConfigFile))
-		if socket == "" {
-			return nil, err
-		}
-		env.Warn("%v", err)
-		env.Hint("this command continues, because it only needs the socket; an agent that starts or reloads now refuses the file")
-		return client.Dial(socket)
-	}
-	return client.Dial(cfg.API.Socket)
-}
-
-// DialForFiles is Dial for commands that keep files up to date. They need a valid configuration, because it names the agent's own
-// directories, where they must not write.
-func (env *Env) DialForFiles() (*client.Client, error) {
-	if env.Server.Address == "" && env.Socket == "" {
-		if _, err := env.OptionalConfig(); err != nil {
-			return nil, err
-		}
-	}
-	return env.Dial()
+	return env.dialConfigured()
 }
 
 // dialServers returns a client of the agents that --server names, with the certificates of the other flags.

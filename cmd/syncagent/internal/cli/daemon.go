@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package cli
 
 import (
@@ -21,11 +23,4 @@ func (env *Env) BecomeDaemon(ctx context.Context) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // not signal.Ignore, which commands would inherit
 	log := logpipe.New(env.RawStderr)
 	env.RawStderr, env.Stderr = log, printable.Writer{To: log}
-}
-
-// flushLog waits briefly for the last lines of a daemon.
-func (env *Env) flushLog() {
-	if log, ok := env.RawStderr.(*logpipe.Writer); ok {
-		log.Flush()
-	}
 }

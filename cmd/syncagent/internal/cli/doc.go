@@ -17,4 +17,7 @@
 //
 // Calls of the agent block until their context ends or --timeout passes. Reads of standard input end when the command is interrupted.
 // An Env belongs to the goroutine of its command.
+//
+// The client for other systems has no agent, no mirrors and no configuration. The build tag client selects it on Linux too. Files
+// that need those parts have the constraint "linux && !client", and files named *_client.go stand in for them.
 package cli

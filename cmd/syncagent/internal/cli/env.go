@@ -2,15 +2,10 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"io"
-	"io/fs"
-	"strings"
 	"time"
 
-	"syncagent/agent/api"
 	"syncagent/agent/client"
-	"syncagent/agent/config"
 	"syncagent/internal/printable"
 )
 
@@ -41,31 +36,6 @@ func NewEnv(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) *Env
 	return &Env{Stdin: &Input{ctx, stdin}, Stdout: newOutput(stdout), Stderr: printable.Writer{To: stderr}, RawStderr: stderr}
 }
 
-// LoadConfig reads the configuration that --config or its defaults name.
-func (env *Env) LoadConfig(overrides map[string]string) (config.Config, error) {
-	return config.Load(config.Find(env.ConfigFile), overrides)
-}
-
-// OptionalConfig is LoadConfig for commands that also work without a configuration: it then returns the defaults. A file that --config
-// names must exist.
-func (env *Env) OptionalConfig() (config.Config, error) {
-	cfg, err := env.LoadConfig(nil)
-	if errors.Is(err, fs.ErrNotExist) && env.ConfigFile == "" {
-		return config.Default(), nil
-	}
-	return cfg, err
-}
-
-// LoadNetworkConfig reads the configuration of a host that is part of a network.
-func (env *Env) LoadNetworkConfig() (config.Config, error) {
-	cfg, err := env.LoadConfig(nil)
-	if err == nil && cfg.Network == "" {
-		err = api.Errorf(api.CodeBadConfig, "%s: this host belongs to no network yet", cfg.File).
-			WithHint("`syncagent init` creates a network, `syncagent join TOKEN` joins one")
-	}
-	return cfg, err
-}
-
 // ConfigOverrides returns the settings that the global flags override, for LoadConfig.
 func (env *Env) ConfigOverrides() map[string]string {
 	o := map[string]string{}
@@ -87,13 +57,4 @@ func (env *Env) LogLevel() string {
 		return "error"
 	}
 	return "info"
-}
-
-// PageAddress returns the URL of this host's status page. It is empty if there is no page, or if the flags name another agent.
-func (env *Env) PageAddress() string {
-	cfg, err := env.LoadConfig(nil)
-	if err != nil || cfg.API.HTTP == "" || env.Socket != "" || env.Server.Address != "" {
-		return ""
-	}
-	return "http://" + strings.Replace(cfg.API.HTTP, "0.0.0.0", "localhost", 1) + "/"
 }

@@ -62,6 +62,11 @@ var exitCodes = map[api.Code]int{
 // Usagef returns an error for a wrong command line, with the exit code ExitUsage.
 func Usagef(format string, args ...any) *api.Error { return api.Errorf("usage", format, args...) }
 
+// NeedsLinux returns the error for a command or flag that the client lacks.
+func NeedsLinux(what string) *api.Error {
+	return Usagef("%s needs the program for Linux; this one is only a client", what).WithHint("run it on a host, for example through ssh")
+}
+
 // ExitCode returns the exit code for an error that Classify returned.
 func ExitCode(e *api.Error) int {
 	if exit, ok := exitCodes[e.Code]; ok && !errors.Is(e, ErrPolicyInForce) {

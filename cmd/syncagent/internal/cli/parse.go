@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"syncagent/agent/api"
-	"syncagent/agent/config"
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
@@ -88,10 +87,25 @@ func CheckOrder(command, prefix, dir string) error {
 
 // DurationVar adds a flag that reads durations as the configuration does, such as 500ms or 7d. The value of *to is the default.
 func DurationVar(f *pflag.FlagSet, to *time.Duration, name, usage string) {
-	f.TextVar((*config.Duration)(to), name, config.Duration(*to), usage)
+	f.TextVar((*duration)(to), name, duration(*to), usage)
 	shown := "" // zero is none
 	if *to != 0 {
 		shown = to.String()
 	}
 	f.Lookup(name).DefValue = shown
+}
+
+// duration is the value of such a flag.
+type duration time.Duration
+
+func (d *duration) UnmarshalText(text []byte) error {
+	parsed, err := api.ParseDuration(string(text))
+	if err == nil {
+		*d = duration(parsed)
+	}
+	return err
+}
+
+func (d duration) MarshalText() ([]byte, error) {
+	return []byte(usertext.FormatDuration(time.Duration(d))), nil
 }

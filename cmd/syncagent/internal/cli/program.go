@@ -8,14 +8,11 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
-	"syncagent/agent/config"
-	"syncagent/cmd/syncagent/internal/systemd"
-	"syncagent/internal/shell"
+	"syncagent/internal/logpipe"
 )
 
 // Program is a tree of commands. Package main has the whole tree; a test can run a part of it.
@@ -56,14 +53,15 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 	if e.Code == "usage" && e.Hint == "" {
 		e = e.WithHint("see `%s --help`", cmd.CommandPath())
 	}
-	const eitherStart = "syncagent agent (systemctl start syncagent)"
-	switch file := env.ConfigFile; {
-	case systemd.Agent.Reads(config.Find(file)):
-		e.Hint = strings.Replace(e.Hint, eitherStart, systemd.Agent.Prepare()+"systemctl start syncagent", 1)
-	case file != "" && env.Socket == "" && env.Server.Address == "":
-		e.Hint = strings.Replace(e.Hint, eitherStart, "syncagent agent --config "+shell.Quote(file), 1)
-	}
+	env.sayHowToStart(e)
 	hosts, _ := errors.AsType[HostProgressError](err)
 	printError(env.Stderr, e, hosts, env.wantsJSON(args))
 	return ExitCode(e)
+}
+
+// flushLog waits briefly for the last lines of a daemon.
+func (env *Env) flushLog() {
+	if log, ok := env.RawStderr.(*logpipe.Writer); ok {
+		log.Flush()
+	}
 }

@@ -124,6 +124,8 @@ func (env *Env) prepare(cmd *cobra.Command, words []string) error {
 		return err
 	}
 	switch s := env.Server; {
+	case ClientOnly && env.ConfigFile != "":
+		return NeedsLinux("--config")
 	case s.Address != "" && env.Socket != "":
 		return Usagef("--socket and --server exclude each other")
 	case s.Address == "" && (s.Cert != "" || s.Key != "" || s.CA != ""):

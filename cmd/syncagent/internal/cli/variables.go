@@ -12,9 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"syncagent/agent/config"
 	"syncagent/configs/usertext"
-	"syncagent/sync/mirror"
+	"syncagent/internal/filter"
 )
 
 // VariableOf returns the environment variable of a flag: SYNCAGENT_FLAG for a global flag, and SYNCAGENT_COMMAND_FLAG for a command's
@@ -52,14 +51,14 @@ func setFromText(cmd *cobra.Command, f *pflag.Flag, text string) error {
 	if !ok {
 		return wanted(cmd.Flags().Set(f.Name, text))
 	}
-	words := config.ParseList(text)
+	words := usertext.List(text)
 	if kind, _ := pflag.UnquoteUsage(f); kind == "PATTERN" {
 		for _, w := range words {
-			if err := mirror.CheckPattern(w); err != nil {
+			if err := filter.CheckPattern(w); err != nil {
 				return err
 			}
 		}
-		if !slices.Contains(words, text) && !json.Valid([]byte(text)) && mirror.CheckPattern(text) == nil {
+		if !slices.Contains(words, text) && !json.Valid([]byte(text)) && filter.CheckPattern(text) == nil {
 			words = append(words, text) // one name with spaces
 		}
 	}
@@ -106,9 +105,7 @@ func (env *Env) unknownVariables() (unknown, known []string) {
 
 // knownVariables lists the variables that set something in the configuration or a flag of some command.
 func (env *Env) knownVariables() (names []string) {
-	for _, key := range config.SettingKeys() {
-		names = append(names, config.EnvName(key))
-	}
+	names = settingVariables(true)
 	for _, cmd := range AllCommands(env.Program.Root()) {
 		add := func(f *pflag.Flag) { names = append(names, VariableOf(cmd, f)) }
 		cmd.PersistentFlags().VisitAll(add)
@@ -121,10 +118,8 @@ func (env *Env) knownVariables() (names []string) {
 // that no variable can set.
 func noEffect(name, near string) (text string, onlyFile bool) {
 	text = fmt.Sprintf("the variable %s has no effect", name)
-	for _, key := range config.FileKeys() {
-		if name == config.EnvName(key) {
-			return fmt.Sprintf("%s: %s can only be set in the configuration file", text, key), true
-		}
+	if key := settingOnlyInFile(name); key != "" {
+		return fmt.Sprintf("%s: %s can only be set in the configuration file", text, key), true
 	}
 	if near != "" {
 		text += fmt.Sprintf(" (did you mean %s?)", near)
@@ -151,13 +146,8 @@ func (env *Env) checkVariables(cmd *cobra.Command) error {
 	if len(unknown) == 0 || !cmd.HasParent() {
 		return nil
 	}
-	reads := []string{config.EnvName("api.socket")}
 	isAgent := cmd.CommandPath() == "syncagent agent"
-	if isAgent {
-		for _, key := range config.SettingKeys() {
-			reads = append(reads, config.EnvName(key))
-		}
-	}
+	reads := settingVariables(isAgent)
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if !f.Changed { // else the command line has what the variable was to say
 			reads = append(reads, VariableOf(cmd, f))

@@ -1,10 +1,10 @@
-// Package commands has the command tree, and the commands that are about the program itself: completion, manpage and version.
+//go:build linux && !client
+
 package commands
 
 import (
 	"github.com/spf13/cobra"
 
-	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/datacmd"
 	"syncagent/cmd/syncagent/internal/hostcmd"
@@ -17,29 +17,6 @@ import (
 
 // Add builds the command tree. The sections appear in the help in this order; within one, the help sorts the commands.
 func Add(env *cli.Env, root *cobra.Command) {
-	acl := aclcmd.ACL()
-	section(acl, "hosts", "Hosts:",
-		aclcmd.Pending(env),
-		aclcmd.Admit(env),
-		aclcmd.Invite(env),
-		aclcmd.Retire(env),
-		aclcmd.Revoke(env),
-		aclcmd.Handover(env),
-	)
-	section(acl, "policy", "Policy:",
-		aclcmd.Show(env),
-		aclcmd.Can(env),
-		aclcmd.Check(env),
-		aclcmd.Diff(env),
-		aclcmd.Apply(env),
-		aclcmd.Log(env),
-		aclcmd.Revert(env),
-	)
-	section(acl, cli.RareSection, "Less often:",
-		aclcmd.ImportReplds(env),
-		aclcmd.Test(env),
-	)
-
 	section(root, "data", "Read and write:",
 		valuecmd.Put(env),
 		valuecmd.Get(env),
@@ -80,7 +57,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 			servicescmd.Follow(env),
 			mirrorcmd.ServicesRemove(env),
 		),
-		acl,
+		aclCommand(env),
 	)
 	section(root, "look", "Is everything in step?",
 		statuscmd.Status(env),
@@ -116,19 +93,4 @@ func Add(env *cli.Env, root *cobra.Command) {
 		versionCommand(env),
 	)
 	root.SetHelpCommandGroupID(cli.RareSection)
-}
-
-// section adds commands to parent, under a title of their own in its help.
-func section(parent *cobra.Command, id, title string, commands ...*cobra.Command) {
-	parent.AddGroup(&cobra.Group{ID: id, Title: title})
-	for _, cmd := range commands {
-		cmd.GroupID = id
-	}
-	parent.AddCommand(commands...)
-}
-
-// nest adds subcommands to parent, and returns it.
-func nest(parent *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
-	parent.AddCommand(subcommands...)
-	return parent
 }

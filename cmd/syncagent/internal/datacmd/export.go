@@ -97,6 +97,12 @@ func zipped(name string) bool {
 // It is nil if it is damaged.
 type lister func(ctx context.Context, prefix string, values bool, fn func(e *apiv1.Entry, value io.Reader) error) error
 
+// unlisted is what a backup has below a prefix beside its list.
+type unlisted struct {
+	report  func() error // names the values that are left out, and fails unless that is to be expected
+	deletes bool         // some values were deleted, or have expired
+}
+
 // listAgent lists what the agent shows. Unless a part is enough, it fails before the first entry if values have not arrived.
 func listAgent(env *cli.Env, partial bool) lister {
 	return func(ctx context.Context, prefix string, values bool, fn func(*apiv1.Entry, io.Reader) error) error {
@@ -149,7 +155,7 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	if o.backup == "-" {
 		return cli.Usagef("--backup -: want a file, because the backup is read more than once")
 	}
-	var rest unlisted
+	rest := unlisted{report: func() error { return nil }}
 	if o.backup != "" {
 		list = listBackup(env, o, &rest)
 	} else {
@@ -240,7 +246,7 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	if err != nil {
 		return api.Errorf("file", "write %s: %w", dest, convert.Reason(err))
 	}
-	incomplete := reportOmitted(env, rest.omitted)
+	incomplete := rest.report()
 	if dest != "-" {
 		env.Note("%d exported", written)
 	}

@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package datacmd
 
 import (
@@ -11,12 +13,6 @@ import (
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
 )
-
-// unlisted is what a backup has below a prefix beside its list.
-type unlisted struct {
-	omitted []backup.Omission
-	deletes bool // some values were deleted, or have expired
-}
 
 // listBackup lists a backup. Each call opens the file again, because a backup can be read only once. It sets rest.
 func listBackup(env *cli.Env, o exportOptions, rest *unlisted) lister {
@@ -41,7 +37,8 @@ func listBackup(env *cli.Env, o exportOptions, rest *unlisted) lister {
 		if err != nil && !errors.Is(err, backup.ErrIncomplete) {
 			return err
 		}
-		*rest = unlisted{omitted: b.Omitted(), deletes: b.HasDeletes()}
+		omitted := b.Omitted()
+		*rest = unlisted{report: func() error { return reportOmitted(env, omitted) }, deletes: b.HasDeletes()}
 		return nil
 	}
 }

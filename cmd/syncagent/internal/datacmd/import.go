@@ -14,7 +14,6 @@ import (
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
-	"syncagent/cmd/syncagent/internal/mirrorcmd"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
@@ -146,7 +145,7 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	if !o.watch {
 		return err
 	}
-	return mirrorcmd.Push(ctx, env, prefix, source, o.Include, o.Exclude)
+	return watchImport(ctx, env, prefix, source, o.ImportOptions)
 }
 
 func openImport(env *cli.Env, name string, o *importOptions) (in writer.Input, err error) {
@@ -182,6 +181,8 @@ func (o *importOptions) checkInput(name string, dir bool) error {
 	switch {
 	case o.format != "" && name != "-" && dir != (o.format == formatDir):
 		return cli.Usagef("%s does not have the format %s", name, o.format)
+	case o.watch && cli.ClientOnly:
+		return cli.NeedsLinux("--watch")
 	case o.watch && !dir:
 		return cli.Usagef("--watch needs a directory, not %s", name)
 	case o.follow && !dir:

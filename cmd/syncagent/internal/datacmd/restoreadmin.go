@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package datacmd
 
 import (
@@ -121,7 +123,7 @@ func warnOfOtherAdmin(env *cli.Env, network *hostcmd.Network, adminKey string) {
 	if _, err := network.Admin(adminKey); err != nil {
 		env.Warn("%v", err)
 		env.Hint("this host trusts %s; if the backup is older than a handover, write the present keys into admins in %s, and restore again with --new-admin",
-			acl.JoinKeys(network.Admins.Keys(), ", "), network.Config.File)
+			acl.JoinKeys(network.Admins.Keys(), ", "), network.Config.Path())
 	}
 }
 

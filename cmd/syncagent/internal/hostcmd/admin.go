@@ -83,7 +83,7 @@ func (n *Network) whoIsAdmin() string {
 	case len(n.Admins.Followed()) > 0:
 		return hint + ", by a handover"
 	case n.Config != nil:
-		return hint + ", as listed under admins in " + n.Config.File
+		return hint + ", as listed under admins in " + n.Config.Path()
 	}
 	return hint
 }

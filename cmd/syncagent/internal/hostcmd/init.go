@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package hostcmd
 
 import (
@@ -95,7 +97,7 @@ func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
 	} else {
 		env.Note("next: run `%s`, and `syncagent join TOKEN` on every other host, with this token:", StartCommand(s.file, s.quotedFlag()))
 	}
-	warnUnreachable(env, &s.cfg, token.Bootstrap)
+	warnUnreachable(env, hostConfig{&s.cfg}, token.Bootstrap)
 	showToken(env, token)
 	return nil
 }
@@ -131,7 +133,7 @@ func writeNetwork(ctx context.Context, env *cli.Env, cfg *config.Config, g recor
 		return SignedToken{}, err
 	}
 	first := Admin{Network: &Network{ID: network, Admins: acl.Pin(network, g.Admins), policy: policy}, Key: admin}
-	token, err := first.signToken(g, tokenAddresses(ctx, env, cfg, nil), DefaultTokenLife)
+	token, err := first.signToken(g, tokenAddresses(ctx, env, hostConfig{cfg}, nil), DefaultTokenLife)
 	if err != nil {
 		return token, err
 	}

@@ -2,12 +2,10 @@ package hostcmd
 
 import (
 	"context"
-	"os"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
 )
@@ -15,40 +13,23 @@ import (
 // Network is what a command needs to know in order to sign for a network.
 type Network struct {
 	ID      record.NetworkID
-	Admins  acl.Admins     // has no keys if there is no configuration and the agent is too old to say
-	Config  *config.Config // nil: this machine has none for the network
-	Follows bool           // the agent is of a release that follows handovers
+	Admins  acl.Admins  // has no keys if there is no configuration and the agent is too old to say
+	Config  LocalConfig // nil: this machine has none for the network
+	Follows bool        // the agent is of a release that follows handovers
 
 	policy  *acl.Signed     // in force; nil if there is none
 	genesis *record.Genesis // as the agent says, if it fits ID
 	noAgent error           // why the agent did not answer; then policy is the copy beside the configuration
 }
 
-// FindNetwork returns the network of the configuration. With --server or --socket it is that of the agent, and a configuration that
-// nobody named counts only if it is for the same one.
-func FindNetwork(ctx context.Context, env *cli.Env) (*Network, error) {
-	cfg, noConfig := env.LoadNetworkConfig()
-	optional := env.ConfigFile == "" && (env.Server.Address != "" || env.Socket != "")
-	if noConfig != nil && !optional {
-		return nil, noConfig
-	}
-	n := askAgent(ctx, env)
-	if noConfig != nil || optional && n.noAgent == nil && n.ID.String() != cfg.Network {
-		return n, n.noAgent
-	}
-	return n, n.use(cfg)
-}
-
-// ownNetwork returns the network of a configuration, whatever agent the flags name.
-func ownNetwork(ctx context.Context, cfg config.Config) (*Network, error) {
-	n := askAgent(ctx, &cli.Env{Socket: cfg.API.Socket})
-	return n, n.use(cfg)
-}
-
-// NetworkOf returns the network of a configuration whose agent does not run, with the admins that the caller has found.
-func NetworkOf(cfg config.Config, admins acl.Admins) (*Network, error) {
-	id, err := record.ParseNetworkID(cfg.Network)
-	return &Network{ID: id, Admins: admins, Config: &cfg}, err
+// LocalConfig is the configuration of a host of the network, on this machine.
+type LocalConfig interface {
+	Path() string
+	AdminKeyFile() string
+	PolicyFile() string
+	token() (*acl.Token, error) // with which the host joined
+	tokenAddresses(ctx context.Context, env *cli.Env, given []string) []string
+	onlyLoopback() bool // no other host is meant to reach this one
 }
 
 // askAgent returns the network as the agent describes it.
@@ -97,22 +78,6 @@ func (n *Network) take(trust *apiv1.Trust) (err error) {
 	return err
 }
 
-// use replaces the agent's word on the admins by the pins of a configuration, and the handovers that lead on from them.
-func (n *Network) use(cfg config.Config) error {
-	pins, err := cfg.Pins()
-	if err != nil {
-		return err
-	}
-	if n.noAgent != nil {
-		text, _ := os.ReadFile(cfg.PolicyFile()) // most hosts have none
-		n.policy, _ = acl.ParseSigned(text)
-	}
-	n.Config = &cfg
-	n.Admins, _ = pins.Follow(n.Chain()) // a rival changes nothing
-	n.ID, err = record.ParseNetworkID(cfg.Network)
-	return err
-}
-
 // proven returns the admins that do not rest on the word of the agent, which may be on a stolen host.
 func (n *Network) proven() acl.Admins {
 	if n.Config != nil {
@@ -128,7 +93,7 @@ func (n *Network) proven() acl.Admins {
 // Genesis returns what the network was created from. Every token contains it.
 func (n *Network) Genesis() (record.Genesis, error) {
 	if n.Config != nil {
-		t, err := LoadToken(*n.Config)
+		t, err := n.Config.token()
 		if err != nil {
 			return record.Genesis{}, err
 		}

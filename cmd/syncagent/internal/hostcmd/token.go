@@ -2,20 +2,14 @@ package hostcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"syncagent/acl"
-	"syncagent/agent/api"
-	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/convert"
-	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/crdtstore/record"
 )
 
@@ -79,8 +73,8 @@ func printToken(ctx context.Context, env *cli.Env, n *Network, adminKey string, 
 
 // warnUnreachable warns if a token has no address at which other hosts can reach this one. That happens on a host without a network,
 // as in the build of an image. cfg may be nil.
-func warnUnreachable(env *cli.Env, cfg *config.Config, bootstrap []string) {
-	if anyRemote(bootstrap) || cfg != nil && len(cfg.Announce) == 0 && !anyRemote(cfg.Listen) {
+func warnUnreachable(env *cli.Env, cfg LocalConfig, bootstrap []string) {
+	if anyRemote(bootstrap) || cfg != nil && cfg.onlyLoopback() {
 		return
 	}
 	env.Warn("the token has no address at which other hosts reach this one")
@@ -95,32 +89,10 @@ func WarnUnproven(env *cli.Env, pins []record.PublicKey, proven acl.Admins, sign
 	}
 }
 
-// LoadToken reads the token with which this host joined.
-func LoadToken(cfg config.Config) (*acl.Token, error) {
-	t, err := cfg.Token()
-	if err == nil {
-		return t, nil
-	}
-	code := api.Code("bad_token")
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		code = "file"
-	case api.CodeOf(err) == api.CodeWrongNetwork:
-		code = api.CodeWrongNetwork
-	}
-	return nil, api.Errorf(code, "token file %s: %w", cfg.TokenFile(), convert.Reason(err)).
-		WithHint("copy it from another host, where it is beside the configuration, or run `syncagent join TOKEN` here")
-}
-
 // SignedToken is a join token with its signed text.
 type SignedToken struct {
 	*acl.Token
 	Text string
-}
-
-// save keeps the token beside the configuration: by it the host knows its network.
-func (t SignedToken) save(cfg config.Config) error {
-	return userfile.Write(cfg.TokenFile(), []byte(t.Text+"\n"), 0o644)
 }
 
 // NewToken signs a join token, and warns if it may be of no use.

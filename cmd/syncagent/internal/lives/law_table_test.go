@@ -88,7 +88,7 @@ var table = []row{
 	{of: "get", line: "get $P/sec/new", promise: "it prints the value", atOnce: gives(secondRound["sec/new"]), always: notFoundIsTrue},
 	{of: "get", line: "get $P/sec/b --at $THEN", promise: "it prints the value of that time", atOnce: gives(firstRound["sec/b"])},
 	{of: "get", line: "get $P/sec/b $OLD", promise: "it prints that version", atOnce: gives(firstRound["sec/b"])},
-	{of: "diff", line: "diff $P/sec/b $OLD --reveal", promise: "it compares with the newest value", atOnce: gives(firstRound["sec/b"], secondRound["sec/b"]), always: notFoundIsTrue},
+	{of: "diff", line: "diff $P/sec/b $OLD --reveal", promise: "it compares with the newest value", atOnce: gives(firstRound["sec/b"], secondRound["sec/b"])},
 	{of: "diff", line: "diff $P/sec/b", promise: "it shows no private value", atOnce: all(gives(), prints("differ"))},
 	{of: "import", line: "import $D/in $P --diff --reveal", promise: "it compares with the newest values, and writes nothing", before: writes("in/sec/b", "changed"),
 		effect: unchanged, atOnce: gives(secondRound["sec/b"])},

@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package services
 
 import (
@@ -7,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/acl"
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/crdtstore/record"
@@ -154,30 +155,6 @@ func (f *File) CheckAgainst(name string, policy *inforce.Policy) error {
 		}
 	}
 	return faults.ServicesErr(name)
-}
-
-// Host is a member of the network with its groups.
-type Host struct {
-	acl.Identity
-	Groups []string
-}
-
-// HostsOf returns the members by the policy in force, in its order.
-func HostsOf(policy *inforce.Policy) []Host { return membersOf(policy.All, policy.Member) }
-
-func membersOf(policy *acl.File, member func(record.PublicKey) bool) (hosts []Host) {
-	groups := map[string][]string{}
-	for _, g := range policy.Groups {
-		for _, alias := range g.Members {
-			groups[alias] = append(groups[alias], g.Name)
-		}
-	}
-	for _, id := range policy.Identities {
-		if member(id.Key) {
-			hosts = append(hosts, Host{id, groups[id.Alias]})
-		}
-	}
-	return hosts
 }
 
 // Change is what happens to one service.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"go.yaml.in/yaml/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"syncagent/acl"
@@ -25,12 +26,19 @@ func InUse(ctx context.Context, env *cli.Env) (groups []string) {
 			break
 		}
 		group := path.Base(e.Path)
-		s, _ := ParseSigned(e.Value) // hosts have an alarm for a value that is not one
-		if f, _ := s.file(); slices.ContainsFunc(f.definitions, func(d Definition) bool { return d.group == group }) {
+		s, err := ParseSigned(e.Value) // hosts have an alarm for a value that is not one
+		if err == nil && hasServices(s.Text, group) {
 			groups = append(groups, group)
 		}
 	}
 	return groups
+}
+
+// hasServices reports whether a file of services has any for a group. It checks none of them, so a client can ask, too.
+func hasServices(text []byte, group string) bool {
+	var groups map[string]struct{ Mirrors, Templates []yaml.Node }
+	_ = yaml.Unmarshal(text, &groups) // what it cannot read has no services
+	return len(groups[group].Mirrors)+len(groups[group].Templates) > 0
 }
 
 // NotRunning says, by peer ID, why hosts do not run the published services of their groups. Other hosts have timeout to answer; with

@@ -91,8 +91,11 @@ func Compare(path string, before, after Side, reveal bool) *Difference {
 		if before.Mode != after.Mode {
 			d.OldMode, d.NewMode = modeText(before.Mode), modeText(after.Mode)
 		}
-		if before.Expires != after.Expires {
-			d.Expiry = map[bool]string{true: "added", false: "removed"}[after.Expires]
+		if after.Expires && !before.Expires {
+			d.Expiry = "added"
+		}
+		if before.Expires && !after.Expires {
+			d.Expiry = "removed"
 		}
 	}
 	switch {

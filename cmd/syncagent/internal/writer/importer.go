@@ -18,7 +18,7 @@ import (
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/crdtstore/record"
-	"syncagent/sync/mirror"
+	"syncagent/internal/filter"
 )
 
 // shown describes the current value of a path, as far as an import compares it. The zero value means that the path has none.
@@ -45,7 +45,7 @@ type Importer struct {
 	ImportOptions
 	env    *cli.Env
 	prefix string
-	filter *mirror.Filter
+	filter *filter.Filter
 	stream bool // the input is no directory
 	writer *Writer
 	bar    *cli.Progress
@@ -81,14 +81,14 @@ type importReport struct {
 
 // NewImporter returns an Importer that writes below prefix. Source is the name of its input.
 func NewImporter(w *Writer, prefix string, o ImportOptions, source string) (*Importer, error) {
-	filter, err := mirror.NewFilter(o.Include, o.Exclude, prefix, source)
+	selection, err := filter.New(o.Include, o.Exclude, prefix, source)
 	if err != nil {
 		return nil, cli.Usagef("%v", err)
 	}
 	o.DryRun = o.DryRun || o.Diff
 	w.DryRun = o.DryRun
 	i := &Importer{
-		ImportOptions: o, env: w.env, prefix: prefix, filter: filter, writer: w, modes: modeWarnings{}, source: source,
+		ImportOptions: o, env: w.env, prefix: prefix, filter: selection, writer: w, modes: modeWarnings{}, source: source,
 		waits: map[string]incoming{}, rest: map[[16]byte]struct{}{}, empty: true, tools: map[string]bool{}, remarks: map[string][]string{},
 	}
 	return i, nil
@@ -194,7 +194,7 @@ func (i *Importer) selects(ctx context.Context, v *convert.Value) bool {
 	if !i.filter.Takes(name) || strings.Contains("/"+name, "/.syncagent") {
 		return false
 	}
-	tool := mirror.LeftOut(name)
+	tool := filter.LeftOut(name)
 	mac := i.stream && strings.HasPrefix(filepath.Base(tool), "._") // an archive shows by the content which of them are a Mac's
 	if v.File != 0 && !mac && tool != "" && !i.filter.Names(name) && !i.has(ctx, tool) {
 		v.Remark = "files of version control and temporary files of tools, which --include would take"
@@ -211,7 +211,7 @@ func (i *Importer) leavesRendered(v *convert.Value) bool {
 	if i.dir == "" || v.LeftOut != nil {
 		return false
 	}
-	rendered, running := mirror.Rendered(filepath.Join(i.dir, v.Name))
+	rendered, running := renderedByTemplate(filepath.Join(i.dir, v.Name))
 	switch {
 	case running:
 		i.bar.Clear()

@@ -11,7 +11,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/crdtstore/record"
-	"syncagent/sync/mirror"
+	"syncagent/internal/filter"
 )
 
 // CannotDelete returns an error if a prefix may have paths that its list lacks, so that a command could not delete them.
@@ -33,8 +33,8 @@ func Unchanged(err error) error {
 type scope struct{ only, except []string }
 
 // scopeOf returns the scope of a filter below a prefix. Where the agent could not take it, the scope is wider.
-func scopeOf(prefix string, filter *mirror.Filter) (s scope) {
-	only, except := filter.Bounds()
+func scopeOf(prefix string, selection *filter.Filter) (s scope) {
+	only, except := selection.Bounds()
 	for _, name := range only {
 		s.only = append(s.only, cli.PathBelow(prefix, name))
 	}
@@ -82,7 +82,7 @@ func (i *Importer) gapsIn(ctx context.Context, in Input) (count int64, err error
 	err = in.Read(func(v *convert.Value) error {
 		name := strings.TrimPrefix(v.Name, "/")
 		path := cli.PathBelow(i.prefix, name)
-		leftOut := v.Remark != "" || mirror.LeftOut(name) != "" || strings.Contains("/"+name, "/.syncagent") || checkWritable(path) != nil
+		leftOut := v.Remark != "" || filter.LeftOut(name) != "" || strings.Contains("/"+name, "/.syncagent") || checkWritable(path) != nil
 		inScope := len(within.only) == 0 || slices.ContainsFunc(within.only, func(prefix string) bool { return record.Covers(prefix, path) })
 		if leftOut || !inScope || seen[hashOf(path)] {
 			return nil

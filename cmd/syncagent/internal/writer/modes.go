@@ -9,7 +9,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/sync/mirror"
+	"syncagent/internal/filemode"
 )
 
 // An import takes modes from files, and most of them were not chosen by anyone. It ignores those where they would let more users at a
@@ -17,7 +17,7 @@ import (
 
 // modeFor returns the mode for the put of a value to a path whose mode is old, or 0 if it has none. With nil the path keeps its mode.
 func modeFor(v *convert.Value, old uint32) *uint32 {
-	mode := uint32(mirror.ModeOf(v.File, 0))
+	mode := uint32(filemode.Of(v.File, 0))
 	switch {
 	case v.Mode != nil && v.File != 0: // an export
 		return v.Mode
@@ -26,7 +26,7 @@ func modeFor(v *convert.Value, old uint32) *uint32 {
 	case v.FromGit && old != 0:
 		mode = withExecutable(old, v.File&0o100 != 0)
 	case v.File == 0o775:
-		mode = uint32(mirror.ModeOf(v.File, uint16(old)))
+		mode = uint32(filemode.Of(v.File, uint16(old)))
 	case mode == 0o666&^userfile.Umask() && old != 0 && mode&^old != 0: // a strict umask counts, unless the path is stricter
 		mode = 0
 	}

@@ -83,11 +83,11 @@ func signingAgent(env *cli.Env, keyFile string) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg, err := env.OptionalConfig()
+	network, err := env.ConfiguredNetwork()
 	if err != nil {
 		return nil, err
 	}
-	return env.Agent().WithKey(key, cfg.Network), nil // without a configuration the agent names the network
+	return env.Agent().WithKey(key, network), nil // without a configuration the agent names the network
 }
 
 // Write sends one atomic write. Content is the value of a large put, or nil; sending it has no time limit without --timeout. Other puts

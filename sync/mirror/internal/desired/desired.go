@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/sync/mirror/internal/filter"
+	"syncagent/internal/filter"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/twins"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/internal/filter"
 	"syncagent/internal/testseed"
-	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )

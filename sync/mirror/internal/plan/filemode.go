@@ -3,26 +3,9 @@ package plan
 import (
 	"io/fs"
 	"time"
-)
 
-// ModeOf returns the permission bits that a path with the mode old gets from a file; 0 means that the path keeps its mode. Modes that
-// nobody chose never widen a path: a umask gives new files 0644, 0664 and 0775, and disks without modes show 0666 or 0777.
-func ModeOf(file fs.FileMode, old uint16) uint16 {
-	mode := uint16(file.Perm())
-	if mode&^old == 0 {
-		return mode
-	}
-	switch mode {
-	case 0o644, 0o664, 0o666, 0o777:
-		return 0
-	case 0o775: // only its x bits were chosen
-		if old == 0o755 || old != 0 && old&0o044 != 0o044 {
-			return 0
-		}
-		return 0o755
-	}
-	return mode
-}
+	"syncagent/internal/filemode"
+)
 
 // stricter reports whether a mode lets fewer others read, write or run a file than another one, and nobody more.
 func stricter(mode, than fs.FileMode) bool { return than&^mode&0o077 != 0 && mode&^than&0o077 == 0 }
@@ -47,7 +30,7 @@ func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
 	case preserve && chosen, !preserve && stricter(i.OnDisk.Mode, old):
 		return uint16(i.OnDisk.Mode)
 	case preserve:
-		return ModeOf(i.OnDisk.Mode, i.Desired.SourceMode)
+		return filemode.Of(i.OnDisk.Mode, i.Desired.SourceMode)
 	}
 	return 0
 }

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"syncagent/internal/filter"
 	"syncagent/internal/safepath"
-	"syncagent/sync/mirror/internal/filter"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 )

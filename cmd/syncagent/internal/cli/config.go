@@ -1,0 +1,116 @@
+//go:build linux && !client
+
+package cli
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+
+	"syncagent/agent/api"
+	"syncagent/agent/client"
+	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/systemd"
+	"syncagent/internal/shell"
+)
+
+// ClientOnly says that the program was built without the agent and its configuration.
+const ClientOnly = false
+
+// LoadConfig reads the configuration that --config or its defaults name.
+func (env *Env) LoadConfig(overrides map[string]string) (config.Config, error) {
+	return config.Load(config.Find(env.ConfigFile), overrides)
+}
+
+// OptionalConfig is LoadConfig for commands that also work without a configuration: it then returns the defaults. A file that --config
+// names must exist.
+func (env *Env) OptionalConfig() (config.Config, error) {
+	cfg, err := env.LoadConfig(nil)
+	if errors.Is(err, fs.ErrNotExist) && env.ConfigFile == "" {
+		return config.Default(), nil
+	}
+	return cfg, err
+}
+
+// LoadNetworkConfig reads the configuration of a host that is part of a network.
+func (env *Env) LoadNetworkConfig() (config.Config, error) {
+	cfg, err := env.LoadConfig(nil)
+	if err == nil && cfg.Network == "" {
+		err = api.Errorf(api.CodeBadConfig, "%s: this host belongs to no network yet", cfg.File).
+			WithHint("`syncagent init` creates a network, `syncagent join TOKEN` joins one")
+	}
+	return cfg, err
+}
+
+// PageAddress returns the URL of this host's status page. It is empty if there is no page, or if the flags name another agent.
+func (env *Env) PageAddress() string {
+	cfg, err := env.LoadConfig(nil)
+	if err != nil || cfg.API.HTTP == "" || env.Socket != "" || env.Server.Address != "" {
+		return ""
+	}
+	return "http://" + strings.Replace(cfg.API.HTTP, "0.0.0.0", "localhost", 1) + "/"
+}
+
+// DialForFiles is Dial for commands that keep files up to date. They need a valid configuration, because it names the agent's own
+// directories, where they must not write.
+func (env *Env) DialForFiles() (*client.Client, error) {
+	if env.Server.Address == "" && env.Socket == "" {
+		if _, err := env.OptionalConfig(); err != nil {
+			return nil, err
+		}
+	}
+	return env.Dial()
+}
+
+// dialConfigured returns a client of the agent that the configuration names.
+func (env *Env) dialConfigured() (*client.Client, error) {
+	cfg, err := env.OptionalConfig()
+	if err != nil {
+		socket := config.Socket(config.Find(env.ConfigFile))
+		if socket == "" {
+			return nil, err
+		}
+		env.Warn("%v", err)
+		env.Hint("this command continues, because it only needs the socket; an agent that starts or reloads now refuses the file")
+		return client.Dial(socket)
+	}
+	return client.Dial(cfg.API.Socket)
+}
+
+// sayHowToStart makes the hint of an error name the command that starts the agent of this host.
+func (env *Env) sayHowToStart(e *api.Error) {
+	const eitherStart = "syncagent agent (systemctl start syncagent)"
+	switch file := env.ConfigFile; {
+	case systemd.Agent.Reads(config.Find(file)):
+		e.Hint = strings.Replace(e.Hint, eitherStart, systemd.Agent.Prepare()+"systemctl start syncagent", 1)
+	case file != "" && env.Socket == "" && env.Server.Address == "":
+		e.Hint = strings.Replace(e.Hint, eitherStart, "syncagent agent --config "+shell.Quote(file), 1)
+	}
+}
+
+// ConfiguredNetwork returns the network of this host's configuration, or nothing if it has none.
+func (env *Env) ConfiguredNetwork() (string, error) {
+	cfg, err := env.OptionalConfig()
+	return cfg.Network, err
+}
+
+// settingVariables lists the variables for settings that the agent reads, or else those that other commands read.
+func settingVariables(ofAgent bool) (names []string) {
+	if !ofAgent {
+		return []string{config.EnvName("api.socket")}
+	}
+	for _, key := range config.SettingKeys() {
+		names = append(names, config.EnvName(key))
+	}
+	return names
+}
+
+// settingOnlyInFile returns the setting that a variable is named after, if no variable can set it.
+func settingOnlyInFile(variable string) string {
+	for _, key := range config.FileKeys() {
+		if variable == config.EnvName(key) {
+			return key
+		}
+	}
+	return ""
+}

@@ -1,0 +1,66 @@
+//go:build !linux || client
+
+package commands
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/datacmd"
+	"syncagent/cmd/syncagent/internal/hostcmd"
+	"syncagent/cmd/syncagent/internal/statuscmd"
+	"syncagent/cmd/syncagent/internal/valuecmd"
+)
+
+// ofHosts are the commands that only the program for Linux has.
+var ofHosts = strings.Fields(`agent backup cert compact config doctor init join leave mirror peers playground reload render restore-backup
+	rollout services status`)
+
+// Add builds the command tree of the client.
+func Add(env *cli.Env, root *cobra.Command) {
+	root.Long = "This program is only a client: name an agent with --server. These commands need the program for\nLinux: " +
+		strings.Join(ofHosts, ", ") + ".\n\n" + root.Long
+	section(root, "data", "Read and write:",
+		valuecmd.Put(env),
+		valuecmd.Get(env),
+		valuecmd.Ls(env),
+		valuecmd.Rm(env),
+		valuecmd.Edit(env),
+		valuecmd.Cp(env),
+		valuecmd.Mv(env),
+		valuecmd.Diff(env, needsLinux("diff PEER")),
+		valuecmd.Watch(env),
+		valuecmd.History(env),
+		valuecmd.Restore(env),
+		datacmd.Import(env),
+		datacmd.Export(env),
+	)
+	section(root, "setup", "Hosts and rights:",
+		statuscmd.Hosts(env),
+		aclCommand(env),
+		nest(hostcmd.ID(env),
+			hostcmd.IDNew(env),
+		),
+	)
+	section(root, cli.RareSection, "Less often:",
+		valuecmd.Batch(env),
+		valuecmd.Count(env),
+		hostcmd.Token(env),
+		completionCommand(env),
+		manpageCommand(env),
+		versionCommand(env),
+	)
+	root.SetHelpCommandGroupID(cli.RareSection)
+	for _, name := range ofHosts {
+		root.AddCommand(&cobra.Command{
+			Use: name, Short: "This command needs the program for Linux", Hidden: true, DisableFlagParsing: true, Args: cobra.ArbitraryArgs,
+			RunE: needsLinux("syncagent " + name),
+		})
+	}
+}
+
+func needsLinux(what string) cli.RunFunc {
+	return func(*cobra.Command, []string) error { return cli.NeedsLinux(what) }
+}

@@ -1,0 +1,95 @@
+//go:build linux && !client
+
+package hostcmd
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"syncagent/agent/config"
+)
+
+// Free ports are picked below the range that Linux uses for outgoing connections, so that they are still free when the agent
+// starts.
+const (
+	firstPort = 20000
+	lastPort  = 32000
+)
+
+// triedPorts counts ports from a random one on. So processes that run at the same time choose different ports, and one process chooses
+// none twice: the agent that gets it may start much later.
+var triedPorts atomic.Uint32
+
+func init() { triedPorts.Store(rand.Uint32N(lastPort)) }
+
+// FreePort returns a port that is free for TCP and UDP. One process never gets the same port twice.
+func FreePort() (int, error) { return freePort(isFree) }
+
+// freePort returns the next port that free accepts.
+func freePort(free func(port int) bool) (int, error) {
+	const span = lastPort - firstPort
+	for range span {
+		port := firstPort + int(triedPorts.Add(1)%span)
+		if free(port) {
+			return port, nil
+		}
+	}
+	return 0, errors.New("no free port found: choose addresses with --listen")
+}
+
+// isFree reports whether the port is free for TCP and UDP on all addresses.
+func isFree(port int) bool {
+	address := ":" + strconv.Itoa(port)
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return false
+	}
+	defer l.Close() //nolint:errcheck // nothing was sent
+	u, err := net.ListenPacket("udp", address)
+	if err != nil {
+		return false
+	}
+	_ = u.Close()
+	return true
+}
+
+// listenAddresses returns the addresses for the configuration: the given ones, or the defaults. Port 0, and in a private
+// folder the default port, is replaced by a free one.
+func listenAddresses(given []string, private bool) ([]string, error) {
+	addresses, replaced := given, "0"
+	if len(given) == 0 {
+		addresses, replaced = config.Default().Listen, "7424"
+		if !private {
+			return addresses, nil
+		}
+	}
+	place := regexp.MustCompile("(/tcp/|/udp/)" + replaced + "(/|$)")
+	if !slices.ContainsFunc(addresses, place.MatchString) {
+		return addresses, nil
+	}
+	port, err := FreePort()
+	if err != nil {
+		return nil, err
+	}
+	out := make([]string, len(addresses))
+	for i, a := range addresses {
+		out[i] = place.ReplaceAllString(a, fmt.Sprintf("${1}%d${2}", port))
+	}
+	return out, nil
+}
+
+// freeHTTP returns a free address for health and metrics, beside those on which the agent will listen.
+func freeHTTP(listen []string) (string, error) {
+	port, err := freePort(func(port int) bool {
+		taken := func(a string) bool { return slices.Contains(strings.Split(a, "/"), strconv.Itoa(port)) }
+		return isFree(port) && !slices.ContainsFunc(listen, taken)
+	})
+	return fmt.Sprintf("127.0.0.1:%d", port), err
+}

@@ -1,0 +1,7 @@
+//go:build linux && !client
+
+package writer
+
+import "syncagent/sync/mirror"
+
+func renderedByTemplate(file string) (rendered, running bool) { return mirror.Rendered(file) }

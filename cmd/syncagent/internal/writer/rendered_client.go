@@ -1,0 +1,6 @@
+//go:build !linux || client
+
+package writer
+
+// renderedByTemplate reports nothing: no template runs where there is only a client.
+func renderedByTemplate(string) (rendered, running bool) { return false, false }

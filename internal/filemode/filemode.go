@@ -1,0 +1,23 @@
+// Package filemode decides which permission bits of a file become the mode of a value, for mirrors and imports alike. It only computes.
+package filemode
+
+import "io/fs"
+
+// Of returns the permission bits that a path with the mode old gets from a file; 0 means that the path keeps its mode. Modes that
+// nobody chose never widen a path: a umask gives new files 0644, 0664 and 0775, and disks without modes show 0666 or 0777.
+func Of(file fs.FileMode, old uint16) uint16 {
+	mode := uint16(file.Perm())
+	if mode&^old == 0 {
+		return mode
+	}
+	switch mode {
+	case 0o644, 0o664, 0o666, 0o777:
+		return 0
+	case 0o775: // only its x bits were chosen
+		if old == 0o755 || old != 0 && old&0o044 != 0o044 {
+			return 0
+		}
+		return 0o755
+	}
+	return mode
+}
