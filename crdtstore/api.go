@@ -20,6 +20,7 @@ var (
 	ErrNoPolicy     = apply.ErrNoPolicy
 	ErrPolicy       = apply.ErrPolicy // a policy text was refused
 	ErrPrecondition = apply.ErrPrecondition
+	ErrSignAgain    = apply.ErrSignAgain // beside ErrPrecondition: only the time of a relayed write is at fault
 	ErrTooLarge     = apply.ErrTooLarge
 	ErrClock        = apply.ErrClock
 	ErrFormat       = apply.ErrFormat // the policy asks for a newer format

@@ -70,7 +70,7 @@ func TestRelayOfAClientsWrite(t *testing.T) {
 	stale, staleEntries := clientWrite(t, n, b, "deploy", "/certs/key", "stale")
 	b.put("/certs/key", "newer")
 	b.put("/certs/key", "newest")
-	if _, err := b.RelayIf(ctx, stale, staleEntries, nil); !errors.Is(err, ErrPrecondition) {
+	if _, err := b.RelayIf(ctx, stale, staleEntries, nil); !errors.Is(err, ErrPrecondition) || !errors.Is(err, ErrSignAgain) {
 		t.Fatalf("a stale write: %v", err)
 	}
 	// What the relay or anybody else changed does not pass.
@@ -89,7 +89,7 @@ func TestRelayOfAClientsWrite(t *testing.T) {
 	far, farEntries := clientWrite(t, n, b, "deploy", "/certs/key", "far")
 	far.HLC = record.HLCFromMilli(n.clock.wall + 3_600_000)
 	far.Sign(testKey("deploy"), n.id)
-	if _, err := b.RelayIf(ctx, far, farEntries, nil); !errors.Is(err, ErrPrecondition) {
+	if _, err := b.RelayIf(ctx, far, farEntries, nil); !errors.Is(err, ErrPrecondition) || !errors.Is(err, ErrSignAgain) {
 		t.Fatalf("a write from the future: %v", err)
 	}
 }

@@ -34,6 +34,10 @@ const RenewalsHeader = "Syncagent-Renewals"
 // the default debounce does not delay commands. Without it only a small Batch is. It is no field because older agents would refuse that.
 const CompleteHeader = "Syncagent-Complete"
 
+// SignAgainHeader comes with an error of CodePrecondition. It says, with true or false, whether only the time of a relayed write is at
+// fault, so that it may pass with a new signature.
+const SignAgainHeader = "Syncagent-Sign-Again"
+
 // Complete returns what the value of a CompleteHeader says, or unsaid if that is neither true nor false.
 func Complete(header string, unsaid bool) bool {
 	return header == "true" || header != "false" && unsaid

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -42,8 +43,15 @@ func (s signing) relay(ctx context.Context, drafts []*draft) (*apiv1.WriteRespon
 
 // conflicted reports whether an agent refused a write only because somebody else wrote the same paths after it was signed.
 func conflicted(err error, drafts []*draft) bool {
-	e := api.ErrorOf(err)
-	return e != nil && e.Code == api.CodePrecondition && (!conditional(drafts) || strings.Contains(e.Message, "sign it again"))
+	refusal, ok := errors.AsType[*connect.Error](err)
+	if !ok || api.CodeOf(err) != api.CodePrecondition {
+		return false
+	}
+	again, err := strconv.ParseBool(refusal.Meta().Get(api.SignAgainHeader))
+	if err != nil { // an agent of an earlier release says it only in words
+		again = strings.Contains(refusal.Message(), "sign it again")
+	}
+	return again || !conditional(drafts)
 }
 
 // draft is an entry before it is signed.

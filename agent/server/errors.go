@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -12,6 +13,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/kv"
+	"syncagent/crdtstore"
 )
 
 // infoOf returns an error as callers get it.
@@ -29,6 +31,9 @@ func toConnect(err error) *connect.Error {
 	}
 	info := infoOf(err)
 	c := connect.NewError(api.Code(info.Code).Connect(), errors.New(info.Message))
+	if api.Code(info.Code) == api.CodePrecondition {
+		c.Meta().Set(api.SignAgainHeader, strconv.FormatBool(errors.Is(err, crdtstore.ErrSignAgain)))
+	}
 	detail, derr := connect.NewErrorDetail(info)
 	if derr == nil {
 		c.AddDetail(detail)

@@ -40,6 +40,7 @@ var (
 	ErrNoPolicy     = errors.New("no policy yet")
 	ErrPolicy       = errors.New("policy not accepted")
 	ErrPrecondition = errors.New("precondition failed")
+	ErrSignAgain    = errors.New("sign it again") // beside ErrPrecondition
 	ErrTooLarge     = errors.New("over a limit")
 	ErrClock        = errors.New("clock is off")
 	ErrFormat       = errors.New("the policy asks for a newer format")

@@ -24,10 +24,10 @@ func (t *Turn) relay(req *Write) error {
 	}
 	rules := t.rules()
 	if !rules.Due(version) {
-		return fmt.Errorf("%w: the write is dated more than %s ahead of this agent; sign it again", ErrPrecondition, view.DueAhead)
+		return fmt.Errorf("%w: the write is dated more than %s ahead of this agent; %w", ErrPrecondition, view.DueAhead, ErrSignAgain)
 	}
 	if age := t.now - w.HLC.Milli(); age > t.loop.Deletes.Milliseconds() {
-		return fmt.Errorf("%w: the write was signed %d days ago, and a delete since then may be forgotten; sign it again", ErrPrecondition, age/(24*hour))
+		return fmt.Errorf("%w: the write was signed %d days ago, and a delete since then may be forgotten; %w", ErrPrecondition, age/(24*hour), ErrSignAgain)
 	}
 	paths := make([]*pathState, len(w.Slots))
 	for i := range w.Slots {
@@ -46,7 +46,7 @@ func (t *Turn) relay(req *Write) error {
 		}
 		past := req.ops != nil && req.ops[i].Past && req.ops[i].IfVersion != nil
 		if top != nil && top.Version.Compare(version) > 0 && !past {
-			return fmt.Errorf("%w: this agent knows a newer version of a path of the write; sign it again", ErrPrecondition)
+			return fmt.Errorf("%w: this agent knows a newer version of a path of the write; %w", ErrPrecondition, ErrSignAgain)
 		}
 		paths[i] = p
 	}
