@@ -144,6 +144,11 @@ func TestStrandedValues(t *testing.T) {
 			if err != nil || !slices.Equal(holders, c.holders) {
 				t.Errorf("holders %v, want %v; %v", holders, c.holders, err)
 			}
+			listed := 0
+			err = snap.StrandedOrWithdrawn(t.Context(), acl.CompileFile(n.id, next), func(StrandedValue) error { listed++; return nil })
+			if err != nil || listed != 1 {
+				t.Errorf("%d values may be withdrawn, want the one that this host lacks; %v", listed, err)
+			}
 		})
 	}
 }

@@ -27,6 +27,16 @@ type StrandedValue struct {
 // and that may be only on hosts that would leave or lose the right to read them. It reads all slots.
 // It ends with ctx, or with an error of fn.
 func (n *Snapshot) Stranded(ctx context.Context, next *acl.Policy, fn func(StrandedValue) error) error {
+	return n.stranded(ctx, next, false, fn)
+}
+
+// StrandedOrWithdrawn is Stranded for a policy that removes a host which keeps withdrawn values. No other host knows which these are,
+// so it also calls fn for every live value that has a reader and that this agent does not keep.
+func (n *Snapshot) StrandedOrWithdrawn(ctx context.Context, next *acl.Policy, fn func(StrandedValue) error) error {
+	return n.stranded(ctx, next, true, fn)
+}
+
+func (n *Snapshot) stranded(ctx context.Context, next *acl.Policy, withdrawnGo bool, fn func(StrandedValue) error) error {
 	var failed error
 	rules := n.viewRules(&failed)
 	readers := readersByRule{now: n.policy, next: next, before: n.policy.Members(), after: next.Members(), known: map[record.Tag]*readerChange{}}
@@ -41,7 +51,7 @@ func (n *Snapshot) Stranded(ctx context.Context, next *acl.Policy, fn func(Stran
 		authorGoes := n.policy.Member(s.Author) && !authorStays
 		readerGoes := len(r.lose.hosts) > 0
 		unread := readerGoes && len(r.stay.hosts) == 0 && !r.come
-		holderGoes := readerGoes || authorGoes
+		holderGoes := readerGoes || authorGoes || withdrawnGo && r.read
 		if stranded := unread || holderGoes && !heldHere; !stranded || !n.mayBeValue(s) {
 			return failed
 		}
@@ -59,6 +69,7 @@ func (n *Snapshot) Stranded(ctx context.Context, next *acl.Policy, fn func(Stran
 // readerChange says how the members that may read a path differ between two policies.
 type readerChange struct {
 	stay, lose hostList
+	read       bool // there is one now
 	come       bool // there would be a new one
 }
 
@@ -82,6 +93,7 @@ func (c *readersByRule) at(tags []record.Tag) *readerChange {
 		if !c.now.MayRead(k, tags) {
 			continue
 		}
+		r.read = true
 		switch {
 		case !c.next.Member(k) || !c.next.MayRead(k, tags):
 			r.lose.hosts = append(r.lose.hosts, k)

@@ -22,10 +22,10 @@ func TestHolds(t *testing.T) {
 	older := start(t, "older", newFake(ka, policy), Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
 	b := start(t, "b", newFake(kb, policy), Options{Bootstrap: older.node.Addrs(),
 		Holds: func(asker record.PublicKey, q progress.HoldsQuestion) progress.HoldsAnswer {
-			return progress.HoldsAnswer{Stays: asker == older.self && q.Now.Equal(asked.Now) && slices.Equal(q.Of, asked.Of), Held: want}
+			return progress.HoldsAnswer{Stays: asker == older.self && q.Now.Equal(asked.Now) && slices.Equal(q.Of, asked.Of), Hides: true, Held: want}
 		}})
 	eventually(t, func() bool { return connectedPeers(older) == 1 && connectedPeers(b) == 1 }, "the two connect")
-	if got, err := older.node.Holds(t.Context(), b.self, asked); err != nil || !got.Stays || !slices.Equal(got.Held, want) {
+	if got, err := older.node.Holds(t.Context(), b.self, asked); err != nil || !got.Stays || !got.Hides || !slices.Equal(got.Held, want) {
 		t.Errorf("stays %v, %v", got.Stays, err)
 	}
 	if _, err := b.node.Holds(t.Context(), older.self, asked); !errors.Is(err, ErrNoHolds) {

@@ -19,5 +19,6 @@ type HoldsQuestion struct {
 // HoldsAnswer is the answer to a HoldsQuestion.
 type HoldsAnswer struct {
 	Stays bool   // false: the host is leaving, so it is no place for the last copy
+	Hides bool   // it keeps withdrawn values, which do not count as held, until a reader has them
 	Held  []bool // in the order of the question: the host keeps this version or a newer one, on its disk
 }

@@ -41,7 +41,8 @@ func (o Responder) Holds(asker record.PublicKey, q progress.HoldsQuestion) progr
 	if err != nil { // the agent stops, or has an alarm: nobody may rely on it, or take it for a host that lacks the versions
 		return progress.HoldsAnswer{Held: make([]bool, len(q.Of))}
 	}
-	return progress.HoldsAnswer{Stays: !o.Departure.begun() && !o.Store.Policy().Stopped(o.Self), Held: held}
+	stays := !o.Departure.begun() && !o.Store.Policy().Stopped(o.Self)
+	return progress.HoldsAnswer{Stays: stays, Hides: o.Store.Stats().Withdrawn > 0, Held: held}
 }
 
 // askHolds asks one host, which may be this one. It fails with p2p.ErrNoHolds for an earlier release.

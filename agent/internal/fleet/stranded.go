@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"syncagent/acl"
@@ -16,12 +18,22 @@ import (
 // strandedPatience is how long the guard of a policy change waits for hosts that are connecting, or fetching values.
 const strandedPatience = 2 * time.Second
 
+// withdrawnLister is a part of crdtstore.Snapshot that kv.Snapshot, which is public, cannot gain.
+type withdrawnLister interface {
+	StrandedOrWithdrawn(ctx context.Context, next *acl.Policy, fn func(crdtstore.StrandedValue) error) error
+}
+
 // Stranded counts the values that may end up on no member under another policy. Unread are those that no host could keep, and
 // undelivered those that no remaining host confirms. Without ask, no host is asked and undelivered is nil.
 func (o Responder) Stranded(ctx context.Context, snap kv.Snapshot, next *acl.Policy, ask bool) (unread, undelivered *apiv1.Stranded, err error) {
 	unread = &apiv1.Stranded{}
 	g := o.newGuard(ctx, next)
-	err = snap.Stranded(ctx, next, func(v crdtstore.StrandedValue) error {
+	list := snap.Stranded
+	wider, can := snap.(withdrawnLister)
+	if can && ask && o.removesHider(ctx, next) {
+		list, g.hiderGoes = wider.StrandedOrWithdrawn, true
+	}
+	err = list(ctx, next, func(v crdtstore.StrandedValue) error {
 		switch {
 		case len(v.Holders) == 0:
 			unread.Values++
@@ -39,6 +51,28 @@ func (o Responder) Stranded(ctx context.Context, snap kv.Snapshot, next *acl.Pol
 	return unread, g.undelivered, err
 }
 
+// removesHider reports whether a policy removes a member that says that it keeps withdrawn values. Only a member can hand them over.
+func (o Responder) removesHider(ctx context.Context, next *acl.Policy) bool {
+	ctx, cancel := context.WithTimeout(ctx, strandedPatience)
+	defer cancel()
+	var hides atomic.Bool
+	var asking sync.WaitGroup
+	rights := o.Store.Policy()
+	for _, k := range rights.Members() {
+		if next.Member(k) || rights.Stopped(k) {
+			continue
+		}
+		asking.Go(func() {
+			answer, err := o.askHolds(ctx, k, nil)
+			if err == nil && answer.Hides {
+				hides.Store(true)
+			}
+		})
+	}
+	asking.Wait()
+	return hides.Load()
+}
+
 // guard asks the hosts that would keep values whether they hold them. If none does, it asks the hosts that would lose them: a value that
 // is on no host already is no reason to refuse a policy.
 type guard struct {
@@ -46,6 +80,7 @@ type guard struct {
 	staying     *survey
 	losing      *survey
 	going       map[record.Version][]record.PublicKey // of the batch of staying
+	hiderGoes   bool                                  // a host that goes may have any value, hidden
 	undelivered *apiv1.Stranded
 }
 
@@ -81,7 +116,7 @@ func (g *guard) judge(ctx context.Context, unconfirmed []crdtstore.Copy) error {
 		return err
 	}
 	for _, c := range unconfirmed {
-		if nowhere[c.Version] {
+		if nowhere[c.Version] && !g.hiderGoes {
 			continue
 		}
 		u := g.undelivered

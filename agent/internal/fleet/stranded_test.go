@@ -46,7 +46,7 @@ func TestG1_GuardAsksForTheVersion(t *testing.T) {
 				n.all["db1"].copies = has
 				c.prepare(t.Context(), n.all["db1"], n.all["db2"])
 				snap := oneStranded{value: crdtstore.StrandedValue{Want: record.Want{Version: has[0].Version}, Holders: n.keys("db2"), Going: n.keys("db1")}}
-				_, got, err := n.all["web1"].own.Stranded(t.Context(), snap, nil, true)
+				_, got, err := n.all["web1"].own.Stranded(t.Context(), snap, n.all["web1"].store.InForce, true)
 				if err != nil || (got.GetValues() == 1) != c.refused || got.GetConfirmed() != c.confirmed {
 					t.Errorf("%v, %v", got, err)
 				}

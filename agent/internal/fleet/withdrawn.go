@@ -56,8 +56,12 @@ func (h *handover) look(ctx context.Context, o Responder) {
 		*h = handover{}
 		o.Alarms.Clear(alarm.CodeUndelivered, "")
 	case ctx.Err() == nil && len(h.readers) > 0 && (h.away || time.Since(h.began) >= withdrawnQuiet):
-		o.Alarms.Raise(alarm.CodeUndelivered, "", fmt.Sprintf("this host keeps %s hidden that it may no longer read, because no reader (%s) has confirmed a copy",
-			api.Counted(waiting, "value"), joined(h.readers)))
+		message := fmt.Sprintf("this host keeps %s hidden that it may no longer read, because no reader (%s) has confirmed a copy",
+			api.Counted(waiting, "value"), joined(h.readers))
+		if !h.policy.Member(o.Self) {
+			message += "; it is no member, so it can ask no reader and hand nothing over until it is admitted again"
+		}
+		o.Alarms.Raise(alarm.CodeUndelivered, "", message)
 	}
 }
 

@@ -30,9 +30,10 @@ func ParseHolds(b []byte) (q progress.HoldsQuestion, err error) {
 	return q, err
 }
 
-// EncodeHeld returns the payload of an answer: stays(u8), then held(u8) for each version.
+// EncodeHeld returns the payload of an answer: stays(u8), hides(u8), then held(u8) for each version.
 func EncodeHeld(a progress.HoldsAnswer) []byte {
-	b := appendFlag(make([]byte, 0, 1+len(a.Held)), a.Stays)
+	b := appendFlag(make([]byte, 0, 2+len(a.Held)), a.Stays)
+	b = appendFlag(b, a.Hides)
 	for _, held := range a.Held {
 		b = appendFlag(b, held)
 	}
@@ -42,7 +43,7 @@ func EncodeHeld(a progress.HoldsAnswer) []byte {
 // ParseHeld parses the answer to a question about count versions.
 func ParseHeld(b []byte, count int) (progress.HoldsAnswer, error) {
 	r := newReader(b)
-	a := progress.HoldsAnswer{Stays: flagFrom(&r), Held: make([]bool, count)}
+	a := progress.HoldsAnswer{Stays: flagFrom(&r), Hides: flagFrom(&r), Held: make([]bool, count)}
 	for i := range a.Held {
 		a.Held[i] = flagFrom(&r)
 	}
