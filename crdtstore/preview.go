@@ -40,7 +40,8 @@ func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, fn func(PathCh
 	live := map[string]acl.Live{}
 	now, then := n.viewRules(&failed), n.viewRules(&failed)
 	then.Allowed = func(s *view.Slot) bool { return next.Allowed(s.Author, s.Tags, s.Version) }
-	then.Reads = func(s *view.Slot) bool { return next.MayRead(n.s.self, s.Tags) }
+	var withdrawn []*view.Slot // of the present path: anybody can draft a policy, so they stay hidden
+	then.Reads = func(s *view.Slot) bool { return next.MayRead(n.s.self, s.Tags) && !slices.Contains(withdrawn, s) }
 	err := n.eachPath(ctx, func(slots []*view.Slot) error {
 		winner := winnerOf(slots, now)
 		if winner != nil {
@@ -49,9 +50,11 @@ func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, fn func(PathCh
 		if !slices.ContainsFunc(slots, func(s *view.Slot) bool { return !view.JudgeAlike(n.policy, next, n.s.self, s) }) {
 			return nil
 		}
+		present := view.Resolve(slots, now)
+		withdrawn = present.Withdrawn
 		path := n.nameOf(slots, now, then) // this agent holds what it wrote, even if it may not read it
 		change := PathChange{Path: path}
-		before, after := view.Resolve(slots, now).Shown, view.Resolve(slots, then).Shown
+		before, after := present.Shown, view.Resolve(slots, then).Shown
 		var err error
 		change.Now, err = n.liveItem(path, before)
 		if err != nil {
@@ -99,7 +102,8 @@ func (n *Snapshot) countLive(live map[string]acl.Live, winner *view.Slot, next *
 		return
 	}
 	prefix := closestRule(n.policy, next, winner.Tags)
-	if prefix == "/" && seen && len(live) < livePrefixes {
+	mayName := seen && (winner.Own || n.policy.MayRead(n.s.self, winner.Tags))
+	if prefix == "/" && mayName && len(live) < livePrefixes {
 		first, _, _ := strings.Cut(winner.Path[1:], "/")
 		prefix += first
 	}
