@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -120,6 +121,7 @@ func (q *Querier) confirmCopies(ctx context.Context, h *hostProgress, reached pr
 	for i, p := range h.placed {
 		wants[i] = record.Want{PathKey: q.own.Network.PathKey(p.Path), Version: p.Version}
 	}
+	slices.SortFunc(wants, func(a, b record.Want) int { return bytes.Compare(a.PathKey[:], b.PathKey[:]) }) // the fastest order to look up
 	for began := time.Now(); ; {
 		answer, err := q.own.askHolds(ctx, h.key, wants)
 		if errors.Is(err, p2p.ErrNoHolds) { // its progress is all that an earlier release tells

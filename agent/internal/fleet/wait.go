@@ -58,8 +58,8 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 			return nil, &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("%d agents are asked for, and %d may read %s", goal.copies, readers, path),
 				Hint: "syncagent acl show lists who may"}
 		}
-		for _, h := range hosts {
-			h.asCopy = q.own.Copies != nil
+		if q.own.Copies != nil {
+			q.askAsCopies(hosts, rights)
 		}
 	}
 	if len(r.Msg.GetHosts()) > 0 {
@@ -85,6 +85,14 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 		goal.of = hosts
 	}
 	return connect.NewResponse(goal.answer(hosts, c, q.values.Store.Policy())), nil
+}
+
+// askAsCopies has each host confirm each of its paths. For the paths that this host may read, place has done that.
+func (q *Querier) askAsCopies(hosts []*hostProgress, rights *acl.Policy) {
+	unreadable := func(p progress.PathVersion) bool { return !rights.MayReadPath(q.own.Self, p.Path) }
+	for _, h := range hosts {
+		h.asCopy = h.key != q.own.Self || slices.ContainsFunc(h.placed, unreadable)
+	}
 }
 
 // lastLook asks connected hosts where they stand if the timeout cut off their answer. A host holds a question open while it works, and
