@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"strings"
 
 	apiv1 "syncagent/agent/api/v1"
 )
@@ -18,8 +19,9 @@ func HiddenError(prefix string, gaps *apiv1.Gaps) error {
 		return Errorf(CodeDenied, "the caller may read only a part of %s", prefix).
 			WithHint("name a prefix that you may read as a whole, or act as the agent of a host that may read %s", prefix)
 	case gaps.GetNotReadable() > 0:
+		readers := cmp.Or(strings.Join(gaps.GetReaders(), ", "), "`syncagent acl show` lists the rights")
 		return Errorf(CodeDenied, "%s has %s that this host may not read", prefix, Counted(gaps.GetNotReadable(), "path")).
-			WithHint("run it on a host that may read all of %s (`syncagent acl show` lists the rights), or name a prefix further down", prefix)
+			WithHint("run it on a host that may read all of %s (%s), or name a prefix further down", prefix, readers)
 	}
 	return nil
 }

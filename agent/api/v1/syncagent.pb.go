@@ -2764,7 +2764,9 @@ type Gaps struct {
 	// Paths that show an older value, because their newest version has not arrived.
 	Outdated int64 `protobuf:"varint,4,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	// With changed_since: paths that were deleted since then may be forgotten.
-	HistoryGone   bool `protobuf:"varint,5,opt,name=history_gone,json=historyGone,proto3" json:"history_gone,omitempty"`
+	HistoryGone bool `protobuf:"varint,5,opt,name=history_gone,json=historyGone,proto3" json:"history_gone,omitempty"`
+	// With not_readable: a few hosts that may read the whole prefix, if the caller may see the policy.
+	Readers       []string `protobuf:"bytes,6,rep,name=readers,proto3" json:"readers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2832,6 +2834,13 @@ func (x *Gaps) GetHistoryGone() bool {
 		return x.HistoryGone
 	}
 	return false
+}
+
+func (x *Gaps) GetReaders() []string {
+	if x != nil {
+		return x.Readers
+	}
+	return nil
 }
 
 type ListResponse struct {
@@ -10250,14 +10259,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05check\x18\v \x01(\x0e2\x13.syncagent.v1.CheckR\x05check\x12\x1d\n" +
 	"\n" +
 	"check_only\x18\f \x03(\tR\tcheckOnly\x12!\n" +
-	"\fcheck_except\x18\r \x03(\tR\vcheckExcept\"\xa1\x01\n" +
+	"\fcheck_except\x18\r \x03(\tR\vcheckExcept\"\xbb\x01\n" +
 	"\x04Gaps\x12\x16\n" +
 	"\x06denied\x18\x01 \x01(\bR\x06denied\x12!\n" +
 	"\fnot_readable\x18\x02 \x01(\x03R\vnotReadable\x12\x1f\n" +
 	"\vnot_arrived\x18\x03 \x01(\x03R\n" +
 	"notArrived\x12\x1a\n" +
 	"\boutdated\x18\x04 \x01(\x03R\boutdated\x12!\n" +
-	"\fhistory_gone\x18\x05 \x01(\bR\vhistoryGone\"}\n" +
+	"\fhistory_gone\x18\x05 \x01(\bR\vhistoryGone\x12\x18\n" +
+	"\areaders\x18\x06 \x03(\tR\areaders\"}\n" +
 	"\fListResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.syncagent.v1.EntryR\aentries\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12&\n" +

@@ -79,7 +79,7 @@ func (s *Service) CheckWrite(ctx context.Context, ops []crdtstore.Op) error {
 	}
 	for i := range ops {
 		if !p.MayWritePath(s.Self, ops[i].Path) {
-			return fmt.Errorf("write %s: %w", ops[i].Path, crdtstore.ErrDenied)
+			return s.withHosts(ctx, fmt.Errorf("write %s: %w", ops[i].Path, crdtstore.ErrDenied), toWrite, ops[i].Path)
 		}
 	}
 	return nil
@@ -94,6 +94,9 @@ func (s *Service) Commit(ctx context.Context, ops []crdtstore.Op) (v record.Vers
 		}
 		return notArrived(err) && !s.Files // a mirror has other files to see to, and tries again
 	})
+	if errors.Is(err, crdtstore.ErrDenied) && !s.direct {
+		err = cmp.Or(s.CheckWrite(ctx, ops), err) // it names the hosts that may
+	}
 	return v, err
 }
 
@@ -144,7 +147,7 @@ func (s *Service) readable(ctx context.Context, path string) (Snapshot, error) {
 		if c, chooses := choiceOf(ctx); chooses && access.CallerOf(ctx).MayRead(p, path) {
 			c.refused()
 		}
-		return nil, access.CallerOf(ctx).Denied("read " + path)
+		return nil, s.withHosts(ctx, access.CallerOf(ctx).Denied("read "+path), toRead, path)
 	}
 	return s.Store.Snapshot()
 }

@@ -68,7 +68,7 @@ func (s *Service) Open(ctx context.Context, prefix string) (*Reading, error) {
 		return b, nil
 	}
 	b.Close()
-	return nil, cmp.Or(err, denied)
+	return nil, cmp.Or(err, s.withHosts(ctx, denied, toRead, clean))
 }
 
 // hidden reports whether the caller does not see a path of the snapshot.

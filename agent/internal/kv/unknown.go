@@ -114,9 +114,13 @@ func (s *Service) gaps(ctx context.Context, b *Reading, r *apiv1.ListRequest) (*
 		q.Prefixes = b.readableParts(s.Store.Policy())
 	}
 	found, err := b.gaps(ctx, q)
-	return &apiv1.Gaps{
+	out := &apiv1.Gaps{
 		Denied: denied, NotReadable: found.NotReadable, NotArrived: found.NotArrived, Outdated: found.Outdated, HistoryGone: found.HistoryGone,
-	}, err
+	}
+	if found.NotReadable > 0 {
+		out.Readers = s.hostsWith(ctx, toRead, b.Prefix)
+	}
+	return out, err
 }
 
 func (b *Reading) gaps(ctx context.Context, q crdtstore.GapQuery) (crdtstore.Gaps, error) {

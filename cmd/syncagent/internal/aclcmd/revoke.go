@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -144,7 +145,7 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 	if err != nil {
 		return err
 	}
-	now, err := env.Policy(ctx)
+	now, err := env.Policy(ctx, "/")
 	if err != nil {
 		return err
 	}
@@ -169,15 +170,40 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 	timeOf := cli.TimesOf(versions)
 	cli.ShowEach(env, written, func(w *apiv1.WrittenEntry) any { return writtenJSON{api.NewEntryJSON(w.GetEntry()), w.GetShown()} }, func() {
 		for _, w := range written {
-			e, state := w.GetEntry(), "superseded"
-			if e.GetDeleted() {
-				state = "delete"
-			} else if w.GetShown() {
-				state = "shown"
-			}
-			fmt.Fprintf(env.Stdout, "%s  %s  %s  %s\n", e.GetVersion(), timeOf(e), state, cmp.Or(e.GetPath(), "(hidden)"))
+			e := w.GetEntry()
+			fmt.Fprintf(env.Stdout, "%s  %s  %s  %s\n", e.GetVersion(), timeOf(e), stateOfWritten(w), cmp.Or(e.GetPath(), "(hidden)"))
 		}
 	})
+	if slices.ContainsFunc(versions, func(e *apiv1.Entry) bool { return e.GetPath() == "" }) {
+		env.Warn("this host cannot read the versions marked (hidden), which may be live values")
+		env.Hint("review them on %s", fullReader(now))
+	}
 	env.Note("%d versions by %s; nothing is revoked yet", len(written), key)
 	return nil
+}
+
+func stateOfWritten(w *apiv1.WrittenEntry) string {
+	switch {
+	case w.GetEntry().GetPath() == "":
+		return "unknown"
+	case w.GetEntry().GetDeleted():
+		return "delete"
+	case w.GetShown():
+		return "shown"
+	}
+	return "superseded"
+}
+
+// fullReader names the hosts that may read everything, for a hint.
+func fullReader(p *cli.Policy) string {
+	var names []string
+	for _, m := range p.Members() {
+		if len(names) < hostsNamed && p.May(m.Key, acl.Read, "/") {
+			names = append(names, m.Alias)
+		}
+	}
+	if len(names) == 0 {
+		return "the hosts that may read them"
+	}
+	return "a host that may read everything: " + strings.Join(names, ", ")
 }

@@ -3,6 +3,7 @@ package datacmd
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -19,6 +20,9 @@ func judgeExport(env *cli.Env, r *apiv1.ListRequest, gaps *apiv1.Gaps) error {
 	if hidden := api.HiddenError(prefix, gaps); hidden != nil && r.GetCheck() == apiv1.Check_CHECK_ALL {
 		env.Warn("the export may be incomplete: %v", hidden)
 		env.Hint("do not import it with --delete; --partial ends this warning")
+		if readers := gaps.GetReaders(); len(readers) > 0 {
+			env.Hint("a whole export comes from a host that may read all of %s: %s", prefix, strings.Join(readers, ", "))
+		}
 	}
 	return nil
 }

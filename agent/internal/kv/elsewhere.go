@@ -1,0 +1,53 @@
+package kv
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"syncagent/acl"
+	"syncagent/agent/server/access"
+	"syncagent/crdtstore/record"
+)
+
+// Where the rights of this host do not suffice, a refusal names the hosts whose rights do. That follows from the policy alone, and only
+// callers that may see the policy are told.
+
+// hostsNamed is how many hosts a refusal names.
+const hostsNamed = 5
+
+// right is the right to read, or to write.
+type right struct {
+	verb string
+	has  func(p *acl.Policy, host record.PublicKey, path string) bool
+}
+
+var (
+	toRead  = right{"read", (*acl.Policy).MayReadPath}
+	toWrite = right{"write", (*acl.Policy).MayWritePath}
+)
+
+// hostsWith returns the names of a few members that have a right to a path, if this host lacks it and the caller may know them.
+func (s *Service) hostsWith(ctx context.Context, r right, path string) (names []string) {
+	p := s.Store.Policy()
+	if !access.CallerOf(ctx).Policy || record.Reserved(path) || r.has(p, s.Self, path) {
+		return nil
+	}
+	for _, k := range p.Members() {
+		if r.has(p, k, path) && !p.Stopped(k) {
+			names = append(names, p.Alias(k))
+		}
+	}
+	slices.Sort(names)
+	return names[:min(len(names), hostsNamed)]
+}
+
+// withHosts adds the hosts that have a right to the error of a refusal.
+func (s *Service) withHosts(ctx context.Context, refusal error, r right, path string) error {
+	names := s.hostsWith(ctx, r, path)
+	if len(names) == 0 {
+		return refusal
+	}
+	e := ErrorOf(refusal)
+	return e.WithHint("use a host that may %s it: %s\n%s", r.verb, strings.Join(names, ", "), e.Hint)
+}
