@@ -296,6 +296,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 	}
 	if !slices.Equal(g.before, awaited) {
 		g.begin(change, awaited)
+		g.repeats = g.onlyRepeats(awaited)
 	}
 	g.turn.Members(members)
 	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer { return g.askAll(ctx, ids, hosts, asked) })
@@ -339,7 +340,7 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 		g.turn.MayRepair()
 	}
 	g.turn.Recall(o)
-	g.before, g.repeats = awaited, g.onlyRepeats(awaited)
+	g.before = awaited
 	g.outputs.Clear()
 }
 
