@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
+	"syncagent/internal/testslow"
 	"syncagent/p2p"
 )
 
@@ -45,6 +46,7 @@ func (a *testAgent) alarms() (list []string) {
 // Users, groups, directories and trigger files that a host lacks, and patterns and modes that earlier versions took for something
 // else, close what they belong to, and nothing else.
 func TestAgentStartsWithoutWhatTheHostLacks(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	a := newWritingAgent(t, "good", "owned", "linked", "triggered", "foreign", "decimal")
 	c := &a.config

@@ -18,6 +18,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testslow"
 )
 
 // rolloutFleet starts agents with a mirror of /certs that refuses files with the word bad, and whose command notes the paths.
@@ -214,6 +215,7 @@ func TestG13_ProbeTakesAChangeBack(t *testing.T) {
 }
 
 func TestRolloutNamesHostsWithoutTheChange(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	agents := rolloutFleet(t, 2)
 	agents[1].stop()

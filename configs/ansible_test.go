@@ -8,10 +8,13 @@ import (
 	"testing"
 
 	"github.com/goccy/go-yaml"
+
+	"syncagent/internal/testslow"
 )
 
 // TestAnsible holds that the example role parses, and that each task has a name and one module, by its full name.
 func TestAnsible(t *testing.T) {
+	testslow.Mark(t)
 	for _, file := range []string{"tasks", "handlers"} {
 		var tasks []map[string]any
 		if err := yaml.Unmarshal([]byte(read(t, filepath.Join("ansible/roles/syncagent", file, "main.yml"))), &tasks); err != nil || len(tasks) == 0 {

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/goccy/go-yaml"
+
+	"syncagent/internal/testslow"
 )
 
 func read(t *testing.T, name string) string {
@@ -68,6 +70,7 @@ func TestSysusers(t *testing.T) {
 
 // TestAlerts holds that each rule is complete; that its metrics exist is held where they are made.
 func TestAlerts(t *testing.T) {
+	testslow.Mark(t)
 	var file struct {
 		Groups []struct {
 			Name  string

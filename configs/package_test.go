@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"syncagent/internal/testslow"
 )
 
 // TestPackages builds each kind of package of a stand-in for the program, twice, and looks into it.
@@ -74,6 +76,7 @@ func TestPackages(t *testing.T) {
 
 // TestVersionsSort holds that package managers take a later commit for an upgrade, with tags and without.
 func TestVersionsSort(t *testing.T) {
+	testslow.Mark(t)
 	for _, tool := range []string{"dpkg", "dpkg-deb", "sh", "git"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip(tool + " is not installed: no package was built")

@@ -1,11 +1,8 @@
 package crdtstore
 
-import (
-	"flag"
-	"testing"
-)
+import "flag"
 
-// Tests that try many cases find more the longer they run. `make test` runs a sample of each, `make simulate` all cases,
+// Tests that try many cases find more the longer they run. `make test-all` runs a sample of each, `make simulate` all cases,
 // and -seeds or -seed what is asked for.
 var (
 	long     = flag.Bool("long", false, "run all cases, not a sample")
@@ -30,12 +27,4 @@ func seedsToRun(few, all int) (first, count uint64) {
 		return *oneSeed, 1
 	}
 	return 1, uint64(sample(few, all))
-}
-
-// slow leaves out, with -short, a test that takes a second of processor time or more.
-func slow(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"syncagent/internal/testseed"
+	"syncagent/internal/testslow"
 )
 
 // crashScenario is something that a host does while its power may fail.
@@ -228,7 +229,7 @@ func runCrash(p crashPoint) (asks int, failure string) {
 // TestG1_EveryCrashImageConverges cuts the power at every write of every scenario, and at every write of the start after
 // it. Whatever of the unsynced commits reached the disk, the host comes back, has what it promised, and becomes equal.
 func TestG1_EveryCrashImageConverges(t *testing.T) {
-	slow(t)
+	testslow.Mark(t)
 	t.Parallel()
 	var points []crashPoint
 	for i, scenario := range crashScenarios {

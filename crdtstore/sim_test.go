@@ -15,6 +15,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testslow"
 )
 
 // The simulation runs whole stores, their own turns, in one goroutine from a seed. Only clock, random numbers, disk and
@@ -331,7 +332,7 @@ func shrink(c simConfig) simConfig {
 
 // TestSimulation runs many seeds. A failure is run again by go test -run TestSimulation -seed=SEED ./crdtstore.
 func TestSimulation(t *testing.T) {
-	slow(t)
+	testslow.Mark(t)
 	t.Parallel()
 	first, count := seedsToRun(4, 200)
 	var next atomic.Uint64

@@ -14,6 +14,7 @@ import (
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testslow"
 )
 
 var hosts = []string{"a", "b", "c"}
@@ -235,7 +236,7 @@ func TestClockNeverGoesBack(t *testing.T) {
 }
 
 func TestLargestWriteAndBlockAreCommitted(t *testing.T) {
-	slow(t)
+	testslow.Mark(t)
 	t.Parallel()
 	n := newTestNet(t, 1)
 	a, b := n.startOn("a", nil, t.TempDir()), n.startOn("b", nil, t.TempDir())

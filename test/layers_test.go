@@ -219,8 +219,9 @@ func checkImport(dir string, imp *ast.ImportSpec) string {
 		return err.Error()
 	}
 	if ours, ok := strings.CutPrefix(name, module); ok {
-		// Most leaves do I/O. Only tests import testseed.
-		leaf := within(ours, "internal") && !slices.Contains(pure, dir) || ours == "internal/testseed"
+		// Most leaves do I/O. Only tests import testseed and testslow.
+		forTests := ours == "internal/testseed" || ours == "internal/testslow"
+		leaf := forTests || (within(ours, "internal") && !slices.Contains(pure, dir))
 		if !leaf && !slices.Contains(below[layerOf(dir)], layerOf(ours)) {
 			return fmt.Sprintf("%s may not import %s", dir, ours)
 		}

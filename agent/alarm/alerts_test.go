@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/testslow"
 )
 
 // Each alarm gives exactly one page by the shipped rules if docs/operations.md calls it "now", and else none. It also gives exactly one
 // alert with the labels of its host, by which users route.
 func TestAlertsPageForWhatIsUrgent(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"syncagent/internal/testslow"
 )
 
 // wantRunOn requires that so many hosts have run their command with a word.
@@ -32,6 +34,7 @@ func (w *world) block(h *simHost, name string) (unblock func()) {
 }
 
 func TestG14_FailedRolloutDoesNotExcuseTheNextChange(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.beginRollout("bad")
@@ -43,6 +46,7 @@ func TestG14_FailedRolloutDoesNotExcuseTheNextChange(t *testing.T) {
 }
 
 func TestG14_HostsThatCouldNotWriteAChangeWaitForAnotherTurn(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.byChance = true
 		w.bootAllButLast()
@@ -69,6 +73,7 @@ func TestG14_HostsThatCouldNotWriteAChangeWaitForAnotherTurn(t *testing.T) {
 }
 
 func TestG14_HostThatCanWriteOnlyHalfOfAChangeStopsNobody(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		w.block(w.hosts[0], "a-crt") // the commands compare the key with the first crt

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"syncagent/internal/bubble"
+	"syncagent/internal/testslow"
 )
 
 // Here nothing has time to settle: writes, restarts and the repair come in the middle of trials, rollbacks and retries. Some services
@@ -19,6 +20,7 @@ import (
 //
 // The flags -hosts.seed and -hosts.seeds choose the seeds.
 func TestG14_SimulatedHaste(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	for seed := *simSeed; seed < *simSeed+*simSeeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -3,6 +3,8 @@ package mirrors
 import (
 	"testing"
 	"time"
+
+	"syncagent/internal/testslow"
 )
 
 // The tests here let a rollout meet a stopped change of the same path.
@@ -18,6 +20,7 @@ func (w *world) wantAll(state string) {
 }
 
 func TestG13_RolloutDoesNotSplitAStoppedChange(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		good := w.state()
@@ -37,6 +40,7 @@ func TestG13_RolloutDoesNotSplitAStoppedChange(t *testing.T) {
 }
 
 func TestG13_TakingBackAfterABadWriteOfTheSamePath(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.bootAllButLast()
 		good := w.state()

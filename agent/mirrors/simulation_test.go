@@ -22,6 +22,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/bubble"
+	"syncagent/internal/testslow"
 )
 
 // The simulation runs unequal hosts in virtual time: real mirrors, templates, journals, commands, gates, services and views of
@@ -52,6 +53,7 @@ const (
 )
 
 func TestG14_SimulatedHosts(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	for seed := *simSeed; seed < *simSeed+*simSeeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -9,15 +9,15 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.yaml.in/yaml/v3"
+
+	"syncagent/internal/testslow"
 )
 
 const pipelineFile = "../../configs/github-actions.yml"
 
 // TestClient builds the program as it is for macOS, and runs it and the example pipeline against a real agent.
 func TestClient(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds a program")
-	}
+	testslow.Mark(t)
 	t.Parallel()
 	dir := t.TempDir()
 	client := filepath.Join(dir, "client")

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"testing"
+
+	"syncagent/internal/testslow"
 )
 
 // TestCloseWaitsForAMerge: the store is closed while badger still merges tables for a caller that has given up.
 // Close has to wait, or the merge reads unmapped memory and the process dies.
 func TestCloseWaitsForAMerge(t *testing.T) {
-	slow(t)
+	testslow.Mark(t)
 	t.Parallel()
 	dir := t.TempDir()
 	b := openTestBadger(t, dir)

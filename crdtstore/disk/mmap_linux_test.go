@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/crdtstore/disk/disktest"
+	"syncagent/internal/testslow"
 )
 
 // TestNewMappingsHaveBlocks holds that badger never writes to a page without a block: it also notices when
@@ -98,7 +99,7 @@ func checkRows(t *testing.T, b *DB, n int) {
 
 // TestDiskFillsUp holds that a store whose disk fills up refuses commits in time, is read meanwhile, and goes on.
 func TestDiskFillsUp(t *testing.T) {
-	slow(t)
+	testslow.Mark(t)
 	full := playFullDisk(t)
 	b, err := openBadger(t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -144,7 +145,7 @@ func TestDiskFillsUp(t *testing.T) {
 // TestStartOnAFullDisk holds that a store which was killed can be opened and read on a full disk, again and again, and that
 // what is committed there is on the disk as soon as there is space.
 func TestStartOnAFullDisk(t *testing.T) {
-	slow(t)
+	testslow.Mark(t)
 	full := playFullDisk(t)
 	b, err := openBadger(t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"syncagent/internal/testslow"
 )
 
 // A view shows its moment, whatever is committed and compacted meanwhile. Once it is closed, what only it could see goes.
 func TestViewShowsItsMoment(t *testing.T) {
-	slow(t)
+	testslow.Mark(t)
 	t.Parallel()
 	b, err := openBadger(t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {

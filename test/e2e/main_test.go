@@ -11,7 +11,7 @@ import (
 	"syncagent/test/process"
 )
 
-// long has tests that try many cases run all, not the sample that `make test` runs.
+// long has tests that try many cases run all, not the sample that `make system` runs.
 var long = flag.Bool("long", false, "run all cases, not a sample")
 
 // sample returns few, or with -long all.

@@ -14,6 +14,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/schema/schematest"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testslow"
 )
 
 var seeds = flag.Int("seeds", 50, "random histories of chains")
@@ -21,6 +22,7 @@ var seeds = flag.Int("seeds", 50, "random histories of chains")
 // TestRowsOfForks holds that the rows name the forks after every turn, that an upgrade finds the same, and that the heads which
 // others are told are the blocks that no other one follows.
 func TestRowsOfForks(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	for seed := range uint64(*seeds) {
 		rng := rand.New(rand.NewPCG(seed, 7))

@@ -14,6 +14,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/commands"
 	"syncagent/internal/bubble"
+	"syncagent/internal/testslow"
 )
 
 // This file tests the law of exit code 0. On any host, a command or a call of the API has the effect that it would have with full rights,
@@ -63,6 +64,7 @@ type trial struct {
 }
 
 func TestExitCodeZeroIsTrueOnEveryHost(t *testing.T) {
+	testslow.Mark(t)
 	t.Setenv("VISUAL", "printf changed >")
 	for _, s := range situations {
 		t.Run(s.name, func(t *testing.T) {

@@ -24,6 +24,7 @@ import (
 	"syncagent/acl"
 	"syncagent/internal/bubble"
 	"syncagent/internal/testseed"
+	"syncagent/internal/testslow"
 	"syncagent/p2p"
 	"syncagent/test/member"
 )
@@ -55,6 +56,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestLives(t *testing.T) {
+	testslow.Mark(t)
 	first := testseed.For(t)
 	for seed := first; seed < first+uint64(*count); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
