@@ -11,7 +11,7 @@ PREFIX   ?= /usr/local
 version := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 sources := $(shell find . -name '*.go' -not -path './.git/*' -not -path './bin/*')
 
-# make test race=-race: with the race detector, which needs a C compiler and twice the time. .ci/run does that.
+# make test race=-race: with the race detector, which needs a C compiler and five times as long. .ci/run does that.
 race ?=
 
 # On a fresh machine, compiling takes longer than the tests. It takes a quarter less without debug information and, outside the standard
@@ -54,6 +54,7 @@ hosts: deb ## the package on real Debian hosts, where the examples of the docume
 lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kubernetes files, generated code up to date
 	@bad=$$(gofmt -l $(sources)); test -z "$$bad" || { echo "gofmt: format $$bad" >&2; exit 1; }
 	$(GO) vet -tags browser ./...
+	$(GO) vet -tags client ./cmd/syncagent/internal/commands
 	$(GO) -C test/bench/stack vet ./...
 	$(GO) tool -modfile=tools/go.mod golangci-lint run --allow-parallel-runners
 	$(GO) run -modfile=tools/go.mod configs/manifests.go configs/k8s/*.yaml
@@ -62,14 +63,13 @@ lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kube
 fuzz: ## every fuzz target for FUZZTIME (10m)
 	@test/fuzz.sh $(FUZZTIME)
 
-simulate: ## simulations and other tests of many cases with all of them; `make test` runs a sample
+simulate: ## simulations and other tests of many cases with all of them; `make test-all` runs a sample
 	$(GO) test -timeout 30m ./crdtstore -long
 	$(GO) test ./crdtstore/internal/apply -seeds=300
 	$(GO) test ./agent/client/datastore -skip 'Suite////Combinations' -long # these would take two minutes more
 	$(GO) test ./sync/template -run NoFunction -calls=20
 	$(GO) test -timeout 30m ./test/e2e -run '^Test(G1_Kill9|G5_Batch|G10_GarbageOnStreams|G11_CatchUp)' -long
 	$(GO) test -timeout 30m ./sync/mirror -run '^TestG8_G9_CrashAtEveryOperation$$' -mirror.every=1
-	$(GO) test -timeout 30m ./cmd/syncagent -run '^TestScripts$$' -long
 
 chaos: export SYNCAGENT_TEST_SEED ?= random
 chaos: ## SEEDS (10000) simulated histories, partitions in virtual time, ROUNDS (40) of faults for real processes (root)
@@ -84,6 +84,8 @@ chaos: ## SEEDS (10000) simulated histories, partitions in virtual time, ROUNDS 
 	$(GO) test ./test/e2e -timeout 0 -run ThreeHostsEdit -v -both=2m
 	$(GO) test ./test/e2e -timeout 0 -run AlertsInPrometheus -v -prometheus
 	$(GO) test ./test/chaos -timeout 0 -v -rounds=$(ROUNDS)
+	$(MAKE) test-all race=-race
+	CGO_ENABLED=1 $(GO) test -race -timeout 0 ./cmd/syncagent -run '^TestScripts$$' -long
 	$(MAKE) hosts TESTFLAGS='-run WavesFromABuildHost -long'
 
 faults: ## tests of the tests: planted faults must be found, dying at any named step must be survived
