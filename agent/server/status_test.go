@@ -66,8 +66,12 @@ func fill(m protoreflect.Message, above string) {
 			return protoreflect.ValueOfString(above + string(f.Name()))
 		case protoreflect.BoolKind:
 			return protoreflect.ValueOfBool(true)
+		case protoreflect.EnumKind:
+			return protoreflect.ValueOfEnum(1)
 		case protoreflect.Int32Kind:
 			return protoreflect.ValueOfInt32(1)
+		case protoreflect.Uint32Kind:
+			return protoreflect.ValueOfUint32(1)
 		case protoreflect.Int64Kind:
 			return protoreflect.ValueOfInt64(1)
 		case protoreflect.Uint64Kind:
