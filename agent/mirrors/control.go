@@ -163,6 +163,8 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 	switch {
 	case c.GetListHeld() && one.template == nil: // the file of a template is no path of the store
 		r.Held = one.Held()
+	case c.GetConfirm() && one.template != nil && len(one.template.Kept()) > 0: // that backends are gone says nothing for a stopped change
+		r.Released = int64(one.template.Release())
 	case c.GetConfirm():
 		change := append(one.Waiting(), one.Refused()...)
 		one.Decide(change, mirror.Turn{Take: true, Confirmed: true})
@@ -172,7 +174,7 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 		} else {
 			r.Removals = int64(one.Mirror.Confirm())
 		}
-		if one.template != nil {
+		if one.template != nil && len(change) == 0 { // values that have stayed too briefly for an alarm
 			r.Released = int64(one.template.Release())
 		}
 	case c.GetStartAnew() != nil:

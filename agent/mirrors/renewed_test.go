@@ -111,6 +111,34 @@ func TestG14_BadBackendBehindAStoppedChangeReachesOneHostOnce(t *testing.T) {
 	}, hostKind{rollback: true}, hostKind{template: true, rollback: true, service: true})
 }
 
+func TestG14_BadBackendStaysStoppedWhenTheChangeBeforeItIsRepaired(t *testing.T) {
+	for _, repair := range []string{"good", "better"} { // the first gives the text that the hosts have
+		t.Run(repair, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				w.stopBadSite()
+				w.register("backend", "bad")
+				time.Sleep(simSettle / 2)
+				w.settle(map[string]string{"site": repair})
+				for _, h := range w.started() {
+					w.wantStatus(h, "crt=0 key=0 logo=0 site="+repair, "")
+				}
+				w.wantBadOn(1)
+			}, hostKind{rollback: true}, hostKind{template: true, check: true}, hostKind{template: true, rollback: true, service: true})
+		})
+	}
+}
+
+// A value also gets a new version without a new text when it returns to a host that was cut off.
+func TestG14_NewVersionOfARefusedTextStaysStopped(t *testing.T) {
+	withHosts(t, func(w *world) {
+		w.stopBadSite()
+		w.settle(map[string]string{"site": "bad"})
+		w.restartAll()
+		time.Sleep(simSettle)
+		w.wantBadOn(1)
+	}, hostKind{template: true, check: true}, hostKind{template: true, rollback: true, service: true})
+}
+
 func TestG14_StoppedWriteIsHeldByAllMirrors(t *testing.T) {
 	withHosts(t, func(w *world) {
 		w.hosts[2].hostKind = hostKind{idle: true, second: true} // only the first host can tell it about the site

@@ -62,6 +62,13 @@ func (g *gateState) of(p mirror.Planned, f *fileState) *gateState {
 	return g
 }
 
+// refusedSameText reports whether a template has refused its present text with an earlier version of a path. A version that leaves
+// the text as it is never comes to the gate, and must not end the refusal.
+func (g *gateState) refusedSameText(path string, f *fileState) bool {
+	clearly := f.Next.Result == progress.ResultRefused && f.Next.Failure != progress.FailureUnclear && !f.Next.Failure.WasDown()
+	return g.Tests&testsTemplate != 0 && g.tried[path] != "" && f.Fault != "" && !f.Kind.Holds() && clearly
+}
+
 // finding is what one mirror has made of one path of the change.
 type finding struct {
 	outcome outcome
@@ -158,6 +165,7 @@ func (q inquiry) findings(m *state, first *gateState) []finding {
 		case g.queued[p.Path] == p.Version:
 			found[i].outcome = q.atGate(g)
 		default:
+			letThrough = letThrough || g.refusedSameText(p.Path, &m.files[i])
 			found[i] = findingOf(&m.files[i], p.Version, q.stored[p.Path].deleted, letThrough)
 		}
 	}

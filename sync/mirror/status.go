@@ -113,9 +113,9 @@ func (s *session) pathFaults() map[string]pathFault {
 	for p := range s.held {
 		faults[p] = pathFault{reason: "its removal is held, with too many others"}
 	}
-	for p, next := range s.stepper.Pending.Waiting() {
+	for p := range s.stepper.Pending.Waiting() {
 		if s.stepper.Pending.Decision.Held {
-			faults[p] = pathFault{HeldBack + s.stepper.Pending.Decision.Why, next.Version, progress.FaultStopped}
+			faults[p] = pathFault{HeldBack + s.stepper.Pending.Decision.Why, s.desired.Files[p].Version, progress.FaultStopped}
 		}
 	}
 	return faults

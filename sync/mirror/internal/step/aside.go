@@ -2,6 +2,7 @@ package step
 
 import (
 	"context"
+	"crypto/sha256"
 	"maps"
 	"slices"
 
@@ -175,6 +176,13 @@ func (all *parts) valuesWithout(now Values, some []difference) Values {
 		now[d.Path] = all.top[d.Path]
 	}
 	return now
+}
+
+// textWithoutAside returns the name under which a composed file waits while values are set aside. Its whole text has these values before
+// and after the change passes, so under that version they would pass on the turn of the change.
+func (all *parts) textWithoutAside(whole Planned, change string) Planned {
+	whole.Version = record.Version{Write: sha256.Sum256([]byte(all.text.Version.String() + change))}
+	return whole
 }
 
 // wholeStep returns the step to the state of the source, less what is set aside.

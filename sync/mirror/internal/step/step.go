@@ -482,6 +482,9 @@ func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
 	for _, i := range all.change {
 		files[i.Path] = s.planned(i)
 	}
+	if s.Composer != nil && len(all.aside) > 0 {
+		files[s.File] = all.textWithoutAside(files[s.File], digest)
+	}
 	switch {
 	case all.accepted():
 		t = Turn{Take: true, Confirmed: true}
