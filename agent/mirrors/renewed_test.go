@@ -128,6 +128,28 @@ func TestG14_BadBackendStaysStoppedWhenTheChangeBeforeItIsRepaired(t *testing.T)
 	}
 }
 
+func TestG14_BackendAndChangeThatComeTogetherAreToldApart(t *testing.T) {
+	for _, c := range []struct{ site, backend, want string }{
+		{"bad", "good", "backend=good crt=0 key=0 logo=0 site=good"},
+		{"better", "bad", "crt=0 key=0 logo=0 site=better"},
+	} {
+		t.Run("site="+c.site, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				w.bootAllButLast()
+				w.register("backend", c.backend)
+				w.settle(map[string]string{"site": c.site})
+				for _, h := range w.started() {
+					w.wantStatus(h, c.want, "")
+				}
+				w.wantBadOn(1)
+				if ran := fmt.Sprint(w.hosts[0].saw("ran")); strings.Count(ran, "site=bad") > 1 {
+					w.t.Errorf("the first host saw %s", ran)
+				}
+			}, hostKind{rollback: true}, hostKind{template: true, check: true}, hostKind{template: true, rollback: true, service: true})
+		})
+	}
+}
+
 // A value also gets a new version without a new text when it returns to a host that was cut off.
 func TestG14_NewVersionOfARefusedTextStaysStopped(t *testing.T) {
 	withHosts(t, func(w *world) {

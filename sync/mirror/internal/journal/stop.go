@@ -10,11 +10,13 @@ type Stop struct {
 }
 
 // StoppedValue is a value with a TTL that is stopped. The zero value says that its path is part of the stopped change, in any version.
-// Otherwise this version was stopped later, on its own.
+// With a Version, that was stopped later, on its own.
 type StoppedValue struct {
 	Version string  `json:"version,omitempty"`
 	Refusal Refusal `json:"refusal,omitzero"` // by this mirror
 	Held    string  `json:"held,omitempty"`   // or why it waits for another host
+	// Suspect, alone, says that the value is not stopped, but was there when this mirror refused the change. It may have been the cause.
+	Suspect bool `json:"suspect,omitempty"`
 }
 
 // Stop returns a copy of what SetStop has recorded. Its map is not nil.

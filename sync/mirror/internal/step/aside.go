@@ -39,26 +39,47 @@ func (s *Stepper) itemDifferences(items []plan.Item) (all []difference) {
 // IsStopped reports whether a change is stopped.
 func (s *Stepper) IsStopped() bool { return s.Journal.Stop().On }
 
-// noteStop records that the change is stopped, if that is new. This mirror refuses all writes that it has tried together. Another host
-// names one, and the others are asked about on their own. It reports whether that may set values aside.
+// noteStop records that the change is stopped, if that is new. It reports whether that may set values aside.
 func (s *Stepper) noteStop(all parts, whole step, turn Turn) (setsAside bool, err error) {
 	if s.Once || s.fills || s.FillHeld != "" || len(all.differences) == 0 || s.IsStopped() {
 		return false, nil
 	}
-	named := all.differences
-	if _, refused := s.recordedRefusal(whole); !refused {
-		if !turn.Held {
-			return false, nil
-		}
-		named = writeOf(named, turn.Culprit)
+	_, refused := s.recordedRefusal(whole)
+	if !refused && !turn.Held {
+		return false, nil
 	}
 	stop := journal.Stop{On: true, Values: map[string]journal.StoppedValue{}}
-	for _, d := range named {
+	stopped, aside := separate(all.differences, stop)
+	switch {
+	case len(stopped) == 0: // all have a TTL
+		stopped = all.differences
+		if !refused { // another host names one write, and the others are asked about on their own
+			stopped = writeOf(stopped, turn.Culprit)
+		}
+	case refused && len(aside) > 0:
+		return true, s.blameWithout(stopped, aside)
+	}
+	for _, d := range stopped {
 		if d.expires {
 			stop.Values[d.Path] = journal.StoppedValue{}
 		}
 	}
-	return len(named) < len(all.differences), s.Journal.SetStop(stop)
+	return len(stopped) < len(all.differences), s.Journal.SetStop(stop)
+}
+
+// blameWithout leaves a refusal to the change without the backends that came at the same time. Their own try shows whether that is right,
+// see stopAlone.
+func (s *Stepper) blameWithout(stopped, backends []difference) error {
+	stop := journal.Stop{On: true, Values: map[string]journal.StoppedValue{}}
+	for _, d := range backends {
+		stop.Values[d.Path] = journal.StoppedValue{Suspect: true}
+	}
+	refusals := s.Journal.Summary().Refusals
+	if refusals.Attempt.Change == refusals.Whole.Change {
+		refusals.Attempt.Change = s.digestChange(stopped)
+	}
+	refusals.Whole.Change = s.digestChange(stopped)
+	return s.Journal.Append(journal.Record{Refused: &refusals, Stop: &stop})
 }
 
 // writeOf returns the differences that came with one write with a path; all if the path is not among them.
@@ -77,7 +98,7 @@ func writeOf(change []difference, path string) []difference {
 func separate(change []difference, stop journal.Stop) (stopped, aside []difference) {
 	belongs := func(d difference) bool {
 		v, named := stop.Values[d.Path]
-		return !d.expires || named && v.Version == ""
+		return !d.expires || named && v == journal.StoppedValue{}
 	}
 	writes := map[record.ID]bool{}
 	for _, d := range change {
@@ -257,14 +278,17 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 	return true, s.stopAlone(values, journal.StoppedValue{Refusal: refusal})
 }
 
-// stopAlone records that values which were set aside are stopped, too.
+// stopAlone records that values which were set aside are stopped, too. If the change was refused beside one of them, it gets another try.
 func (s *Stepper) stopAlone(values []difference, why journal.StoppedValue) error {
-	stop := s.Journal.Stop()
+	stop, refusals := s.Journal.Stop(), s.Journal.Summary().Refusals
 	for _, d := range values {
+		if stop.Values[d.Path].Suspect {
+			refusals.Whole, s.tried.refusal, s.tried.whole = journal.Refusal{}, "", false
+		}
 		why.Version = d.Version.String()
 		stop.Values[d.Path] = why
 	}
-	return s.Journal.SetStop(stop)
+	return s.Journal.Append(journal.Record{Refused: &refusals, Stop: &stop})
 }
 
 // Aside is a value that does not wait for the stopped change, and is not live yet.
