@@ -27,6 +27,9 @@ func Watch(env *cli.Env) *cobra.Command {
 		Long: `Print the current values at and below the prefixes, then "synced", then every change when it
 becomes visible on this agent, until interrupted.
 
+A time selects its version with --at. In a pipe or file it has milliseconds only if the path changes
+again within the second, so a line waits until its second is over. With -o json no line waits.
+
 With -o json, each line has a cursor. watch --since CURSOR resumes after that line without
 missing a change. If the cursor is too old or from another agent, it prints "reset" and starts
 over with the current values. "more":true means that the next line belongs to the same write.
@@ -54,8 +57,17 @@ func runWatch(ctx context.Context, env *cli.Env, prefixes []string, o watchOptio
 	}
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
+	piped := newPipedLines(env.Stdout)
+	defer piped.flush()
 	show := func(e *apiv1.Event) error {
-		printEvent(env, e)
+		switch {
+		case env.JSON():
+			cli.PrintJSON(env.Stdout, api.NewEventJSON(e))
+		case env.Stdout.IsTerminal(): // another version may follow within the second
+			fmt.Fprintln(env.Stdout, eventTime(e, cli.ExactTimeOf), eventText(e))
+		default:
+			return piped.add(e)
+		}
 		return env.Stdout.Err()
 	}
 	if env.Agent().Agents() > 1 {
@@ -69,6 +81,7 @@ func runWatch(ctx context.Context, env *cli.Env, prefixes []string, o watchOptio
 		}
 		return nil
 	})
+	piped.flush() // from here on nothing else writes
 	if e := api.ErrorOf(err); ctx.Err() == nil && env.Stdout.Err() == nil && (e == nil || e.Code == api.CodeUnreachable) {
 		// An agent closes the connections of callers that have lost their rights. The next call says so.
 		_, again := cli.Ask(ctx, env, env.Agent().Agent.ID, &apiv1.IDRequest{})
@@ -86,26 +99,23 @@ func runWatch(ctx context.Context, env *cli.Env, prefixes []string, o watchOptio
 		WithHint("run it again with --since and the last cursor, so that no change is missed")
 }
 
-func printEvent(env *cli.Env, e *apiv1.Event) {
-	entry := e.GetEntry()
-	if env.JSON() {
-		cli.PrintJSON(env.Stdout, api.NewEventJSON(e))
-		return
+// eventTime returns the time of an event's write in some format, or the present time if it has none.
+func eventTime(e *apiv1.Event, format func(hlc string) string) string {
+	if hlc := e.GetEntry().GetHlc(); hlc != "" {
+		return format(hlc)
 	}
-	when := time.Now().UTC().Format(time.RFC3339)
-	if entry.GetHlc() != "" {
-		when = cli.TimeOf(entry.GetHlc())
-	}
-	if entry.GetHlc() != "" && env.Stdout.IsTerminal() { // another version may follow within the second
-		when = cli.ExactTimeOf(entry.GetHlc())
-	}
-	name := api.EventName(e.GetType())
+	return time.Now().UTC().Format(time.RFC3339)
+}
+
+// eventText returns the line of an event without its time.
+func eventText(e *apiv1.Event) string {
+	name, entry := api.EventName(e.GetType()), e.GetEntry()
 	switch e.GetType() {
 	case apiv1.EventType_EVENT_TYPE_PUT:
-		fmt.Fprintf(env.Stdout, "%s %-6s %s  %d bytes  %s\n", when, name, entry.GetPath(), entry.GetSize(), cli.AuthorOf(entry))
+		return fmt.Sprintf("%-6s %s  %d bytes  %s", name, entry.GetPath(), entry.GetSize(), cli.AuthorOf(entry))
 	case apiv1.EventType_EVENT_TYPE_DELETE:
-		fmt.Fprintf(env.Stdout, "%s %-6s %s  %s\n", when, name, entry.GetPath(), cli.AuthorOf(entry))
+		return fmt.Sprintf("%-6s %s  %s", name, entry.GetPath(), cli.AuthorOf(entry))
 	default:
-		fmt.Fprintf(env.Stdout, "%s %s\n", when, name)
+		return name
 	}
 }
