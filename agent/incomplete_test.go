@@ -73,6 +73,23 @@ func listed(t *testing.T, c *client.Client, prefix string) (paths []string, err 
 	return paths, nil
 }
 
+// watched returns the paths with which a watch begins.
+func watched(t *testing.T, c *client.Client, prefix string) (paths []string, err error) {
+	t.Helper()
+	synced := errors.New("synced")
+	err = c.Follow(t.Context(), &apiv1.WatchRequest{Prefixes: []string{prefix}}, func(e *apiv1.Event) error {
+		if e.GetType() == apiv1.EventType_EVENT_TYPE_SYNCED {
+			return synced
+		}
+		paths = append(paths, e.GetEntry().GetPath())
+		return nil
+	})
+	if errors.Is(err, synced) {
+		err = nil
+	}
+	return paths, err
+}
+
 func TestDialNetworkTakesNoPartialList(t *testing.T) {
 	t.Parallel()
 	u := newUnevenAgents(t)
@@ -93,6 +110,9 @@ func TestDialNetworkTakesNoPartialList(t *testing.T) {
 		}
 		if _, err := dial().Get(t.Context(), "/app/key"); err != nil {
 			t.Fatal(err)
+		}
+		if paths, err := watched(t, dial(), "/app"); err != nil || !slices.Contains(paths, "/app/key") {
+			t.Fatalf("the watch begins with %q, %v", paths, err)
 		}
 	}
 	c := dial()
