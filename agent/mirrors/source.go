@@ -253,6 +253,9 @@ func fileOf(e *apiv1.Entry) (f mirror.File, err error) {
 
 // Write implements mirror.Sink.
 func (s Source) Write(ctx context.Context, edits []mirror.Edit) (record.Version, error) {
+	if err := s.checkHidden(ctx, edits); err != nil {
+		return record.Version{}, err
+	}
 	ops := make([]*apiv1.Op, len(edits))
 	for i := range edits {
 		ops[i] = opOf(&edits[i])

@@ -16,6 +16,7 @@ import (
 // transport carries the calls of a Source to the agent: a kv.Direct, which says what they do, or overHTTP.
 type transport interface {
 	Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*apiv1.Entry) error) (cursor string, err error)
+	CheckedEntries(ctx context.Context, r *apiv1.ListRequest, judge func(*apiv1.Gaps) error, fn func(*apiv1.Entry) error) (cursor string, err error)
 	Download(ctx context.Context, path, version string) (*apiv1.Entry, io.ReadCloser, error)
 	Known(ctx context.Context, versions []*apiv1.KnownRequest_Version) ([]*apiv1.KnownResponse_Answer, error)
 	Write(ctx context.Context, ops []*apiv1.Op, content io.Reader) (*apiv1.WriteResponse, error)

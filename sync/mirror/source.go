@@ -110,6 +110,9 @@ type Edit struct {
 	Shown   record.Version // the source must show this version at the path; zero: none
 	// Past adds the value to the history of the path alone, below the version that is shown. Such an edit comes alone.
 	Past bool
+	// Yields says that the mirror has never had the path, and would take a later value of the source instead. So a value that the source
+	// hides must not be replaced: the edit fails with ErrRefused.
+	Yields bool
 }
 
 // Errors of Sink.Write that concern one of the edits; any other is repeated later.

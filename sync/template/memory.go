@@ -82,9 +82,15 @@ func (s *Source) checkMissing(ctx context.Context, used *Used) error {
 // checkArrived returns an error that wraps errHeld if the first text would replace a file with content, and takes a value that is on its
 // way for none. That file may have the value.
 func (s *Source) checkArrived(ctx context.Context, used *Used) error {
+	if s.o.Once || stampOf(s.o.Path).size == 0 {
+		return nil
+	}
+	if err := s.checkListsArrived(ctx, used); err != nil {
+		return err
+	}
 	absent := maps.Clone(used.versions)
 	maps.DeleteFunc(absent, func(_ string, v record.Version) bool { return !v.IsZero() })
-	if len(absent) == 0 || s.o.Once || stampOf(s.o.Path).size == 0 {
+	if len(absent) == 0 {
 		return nil
 	}
 	absences, err := s.store.Absences(ctx, absent)
@@ -94,6 +100,27 @@ func (s *Source) checkArrived(ctx context.Context, used *Used) error {
 	for _, path := range slices.Sorted(maps.Keys(absences)) {
 		if absences[path] == mirror.Late {
 			return fmt.Errorf("%s: its value has not arrived on this host: %w until it has", path, errHeld)
+		}
+	}
+	return nil
+}
+
+// checkListsArrived returns an error that wraps errHeld if a list of the rendering lacks values that are on their way.
+func (s *Source) checkListsArrived(ctx context.Context, used *Used) error {
+	store, knows := s.store.(Awaiter)
+	if !knows {
+		return nil
+	}
+	for _, prefix := range used.paths() {
+		if !used.listed(prefix) {
+			continue
+		}
+		awaits, err := store.Awaits(ctx, prefix)
+		if err != nil {
+			return fmt.Errorf("ask for what %s lacks: %w", prefix, err)
+		}
+		if awaits {
+			return fmt.Errorf("%s: some of its values have not arrived on this host: %w until they have", prefix, errHeld)
 		}
 	}
 	return nil

@@ -38,6 +38,12 @@ type Store interface {
 	Watch(ctx context.Context, prefix, cursor string, fn func(mirror.Change) error) error
 }
 
+// Awaiter is a Store that knows which values are on their way to it.
+type Awaiter interface {
+	// Awaits reports whether a list of the prefix lacks such values.
+	Awaits(ctx context.Context, prefix string) (bool, error)
+}
+
 // Options of a Source.
 type Options struct {
 	// Path is what the rendered file is called: the mirror's prefix and its name.

@@ -24,9 +24,19 @@ func NewDirect(s Store) *Direct {
 
 // Entries calls fn for each entry that KV.List would return, and returns the cursor of the list.
 func (d *Direct) Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*apiv1.Entry) error) (cursor string, err error) {
+	return d.CheckedEntries(ctx, r, func(*apiv1.Gaps) error { return nil }, fn)
+}
+
+// CheckedEntries is Entries for a request with a check. It first calls judge with what the list lacks, and ends if that fails.
+func (d *Direct) CheckedEntries(ctx context.Context, r *apiv1.ListRequest, judge func(*apiv1.Gaps) error, fn func(*apiv1.Entry) error) (cursor string, err error) {
 	err = d.service.ListTo(access.WithCaller(ctx, access.AsAgent("agent")), r, func(m *apiv1.ListResponse) error {
 		if m.GetCursor() != "" {
 			cursor = m.GetCursor()
+		}
+		if m.GetGaps() != nil {
+			if err := judge(m.GetGaps()); err != nil {
+				return err
+			}
 		}
 		for _, e := range m.GetEntries() {
 			if err := fn(e); err != nil {

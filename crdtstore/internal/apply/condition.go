@@ -26,7 +26,8 @@ const flightTime = 5 * time.Second
 
 // precondition checks the conditions of an operation. They never pass because a version is hidden from this agent, or has not arrived.
 func (t *Turn) precondition(op *Op, p *pathState, r *view.Rules) error {
-	if op.IfVersion == nil && !op.MustExist {
+	unconditional, mirrorDeletes := op.IfVersion == nil && !op.MustExist, op.Mirrored && op.Delete
+	if unconditional && !mirrorDeletes {
 		return nil
 	}
 	shown, err := t.pick(p, func(slots []*view.Slot) *view.Slot { return view.Resolve(slots, r).Shown })
@@ -44,7 +45,10 @@ func (t *Turn) precondition(op *Op, p *pathState, r *view.Rules) error {
 		return err
 	}
 	why := r.WhyNotShown(latest)
-	if why == view.Known || why == view.NotReadable && op.Mirrored {
+	if why == view.NotReadable && mirrorDeletes && !latest.Holds() { // another host has written since, and a mirror deletes only what it has seen
+		return &UnknownError{Path: op.Path, Reason: why}
+	}
+	if unconditional || why == view.Known || why == view.NotReadable && op.Mirrored {
 		return op.check(shownValue)
 	}
 	if why == view.NotReadable && latest.Holds() {

@@ -25,8 +25,8 @@ type Op struct {
 	IfVersion *record.Version
 	// MustExist refuses the write with ErrNotFound when this agent shows nothing at the path.
 	MustExist bool
-	// Mirrored marks the edit of a mirror, whose condition is what it last saw: a path that this agent may not read counts as empty. For
-	// other operations, a condition on such a path is an UnknownError.
+	// Mirrored marks the edit of a mirror, whose condition is what it last saw: a path that this agent may not read counts as empty,
+	// unless the edit would delete what another host has written. For other operations, a condition on such a path is an UnknownError.
 	Mirrored bool
 	// Narrow keeps the path's mode if Mode would let more users read or write the mirrored file.
 	Narrow bool

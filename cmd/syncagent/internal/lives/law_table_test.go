@@ -55,6 +55,7 @@ var table = []row{
 	{of: "rm", line: "rm -f $P/sec/new --key $KEY", promise: "no host shows the value", client: true, effect: removed},
 	{of: "rm", line: "rm -f $P/sec/new --wait all --timeout 3s", promise: "no host shows the value now", remote: true, effect: removed,
 		atOnce: exits("depot", "get $P/sec/new", cli.ExitNotFound)},
+	{of: "rm", line: "rm -f $P/sec/new --dry-run", promise: "it names the path that it would delete", effect: unchanged, atOnce: prints("$P/sec/new")},
 	{of: "rm", line: "rm $P/sec/b --if-version $OLD", promise: "that was the newest version", refused: true},
 	{of: "rm", line: "rm -r -y $P", promise: "no host shows a value below the prefix", effect: noneLeft},
 	{of: "rm", line: "rm -r -f -y $P --wait all --timeout 3s", promise: "no host shows a value below the prefix now", remote: true, effect: noneLeft,
@@ -78,9 +79,13 @@ var table = []row{
 		effect: values{"pub/gone": firstRound["pub/gone"], "sec/gone": firstRound["sec/gone"]}},
 	{of: "import", line: "import $D/in $P", promise: "each file is a value", before: inputFiles, effect: values{"pub/a": "changed", "sec/b": firstRound["sec/b"]}},
 	{of: "import", line: "import $D/in $P --delete", promise: "the prefix has the files and nothing else", before: inputFiles, effect: onlyInput},
+	{of: "import", line: "import $D/in $P --delete --exclude sec", promise: "the prefix has the files, and what the pattern leaves out",
+		before: writes("in/pub/a", "changed"), effect: values{"pub/a": "changed", "pub/new": ""}},
 	{of: "import", line: "import $D/in $P --wait all --timeout 3s", promise: "all readers have the files", remote: true,
 		before: writes("in/sec/b", "changed"), effect: changed, atOnce: depotHasIt},
 	{of: "mirror", line: "mirror $P $D/in --once --mode push --state-dir $D/state", promise: "each file is a value", before: writes("in/sec/b", "changed"), effect: changed},
+	{of: "mirror", line: "mirror $P $D/in --once --mode both --state-dir $D/state", promise: "an older file replaces no value",
+		before: inTurn(writes("in/sec/new", "changed"), backdates("in/sec/new")), effect: unchanged},
 	{of: "compact", line: "compact", promise: "no value changes", effect: unchanged},
 
 	// Reading.
@@ -103,6 +108,10 @@ var table = []row{
 		before: writes("template", `{{ key "$P/sec/new" }}`, "out", "earlier"), atOnce: inFiles("out", gives(secondRound["sec/new"]))},
 	{of: "render", line: "render $D/template $D/out --state-dir $D/state", promise: "a default stands only for a value that does not exist",
 		before: writes("template", `{{ keyOrDefault "$P/sec/new" "none" }}`, "out", "earlier"), atOnce: inFiles("out", gives(secondRound["sec/new"]))},
+	{of: "reload", line: "reload", promise: "a new template puts no default for a value that is on its way",
+		before: addsTemplate(`{{ keyOrDefault "$P/sec/new" "none" }}`), atOnce: keepsNewValue, after: dropsTemplate},
+	{of: "reload", line: "reload", promise: "a new template drops no listed value that is on its way",
+		before: addsTemplate(`{{ range ls "$P/sec" }}{{ .Value }} {{ end }}`), atOnce: keepsNewValue, after: dropsTemplate},
 
 	// Backups.
 	{of: "backup", line: "backup $D/backup", promise: "the file has all that the host may read, and records the rest", before: copyOfBackup,
@@ -154,6 +163,7 @@ var table = []row{
 	// Looking at hosts.
 	{of: "status", line: "status -o json", promise: "it tells of values that the host lacks", atOnce: admitsGaps},
 	{of: "hosts", line: "hosts -o json --timeout 1s", promise: "it lists all hosts", atOnce: prints(`"depot"`, `"web"`, `"subject"`)},
+	{of: "hosts", line: "hosts $P --timeout 1s -o json", promise: "all readers have the newest versions", remote: true, atOnce: allHaveNewest},
 	{of: "hosts", line: "hosts $P/sec/b --timeout 1s -o json", promise: "all readers have the newest version", remote: true, atOnce: allHaveNewest},
 	{of: "peers", line: "peers -o json", promise: "it lists the other hosts", atOnce: prints("$DEPOT")},
 	{of: "doctor", line: "doctor depot --timeout 2s", promise: "both hosts show the same", remote: true, atOnce: sameAsDepot},
@@ -250,6 +260,40 @@ var table = []row{
 
 func putsChanged(tr *trial) {
 	tr.notes["VERSION"] = decode[struct{ Version string }](tr.t, tr.must(tr.subject, "put $P/sec/b changed -o json"))[0].Version
+}
+
+// backdates makes a file older than all values.
+func backdates(name string) step {
+	return func(tr *trial) {
+		long := time.Now().AddDate(-1, 0, 0)
+		must(tr.t, os.Chtimes(tr.file(name), long, long))
+	}
+}
+
+// addsTemplate configures a template on the subject, whose file already has the value of sec/new.
+func addsTemplate(text string) step {
+	return func(tr *trial) {
+		writes("template", text, "out", secondRound["sec/new"])(tr)
+		config, err := os.ReadFile(tr.subject.config())
+		must(tr.t, err)
+		tr.notes["CONFIG"] = string(config)
+		entry := tr.expand("\ntemplates: [{name: $CLIENT, source: $D/template, destination: $D/out}]\n")
+		must(tr.t, os.WriteFile(tr.subject.config(), append(config, entry...), 0o600))
+	}
+}
+
+func dropsTemplate(tr *trial) {
+	must(tr.t, os.WriteFile(tr.subject.config(), []byte(tr.notes["CONFIG"]), 0o600))
+	tr.must(tr.subject, "reload")
+}
+
+// keepsNewValue checks that the file out has the value of sec/new, if the subject may read that.
+func keepsNewValue(tr *trial, r result) error {
+	if !tr.readable("sec/new") {
+		return nil
+	}
+	time.Sleep(5 * time.Second) // the agent waits a while for values
+	return inFiles("out", prints(secondRound["sec/new"]))(tr, r)
 }
 
 func newIdentity(tr *trial) {

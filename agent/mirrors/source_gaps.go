@@ -1,0 +1,47 @@
+package mirrors
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/sync/mirror"
+)
+
+// gaps returns what a list would lack. It returns nil if the agent is of an earlier release, and cannot tell.
+func (s Source) gaps(ctx context.Context, r *apiv1.ListRequest) (lacks *apiv1.Gaps, err error) {
+	note := func(gaps *apiv1.Gaps) error {
+		lacks = gaps
+		return errFirst
+	}
+	_, err = s.agent().CheckedEntries(ctx, r, note, func(*apiv1.Entry) error { return errFirst })
+	if errors.Is(err, errFirst) {
+		err = nil
+	}
+	return lacks, err
+}
+
+// Awaits implements template.Awaiter.
+func (s Source) Awaits(ctx context.Context, prefix string) (bool, error) {
+	gaps, err := s.gaps(ctx, &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ARRIVED})
+	return gaps.GetNotArrived() > 0, err
+}
+
+// checkHidden refuses edits that would replace a value which this host may not read, though that value might win against them.
+func (s Source) checkHidden(ctx context.Context, edits []mirror.Edit) error {
+	r := &apiv1.ListRequest{Check: apiv1.Check_CHECK_ALL}
+	for _, e := range edits {
+		if e.Yields {
+			r.Paths = append(r.Paths, e.Path)
+		}
+	}
+	if len(r.Paths) == 0 {
+		return nil
+	}
+	gaps, err := s.gaps(ctx, r)
+	if gaps.GetNotReadable() > 0 {
+		return fmt.Errorf("%w: the path has a value that this host may not read; `syncagent put` or mode push replaces it", mirror.ErrRefused)
+	}
+	return editError(err)
+}
