@@ -125,6 +125,8 @@ var table = []row{
 	{of: "rollout", line: "rollout $P/sec/b --timeout 1s -o json", promise: "all readers have the newest version", remote: true, atOnce: allHaveNewest},
 	{of: "rollout start", line: "rollout start $P/pub --from $D/in --delete --hold 1s --steps all", promise: "the prefix has the files and nothing else", remote: true,
 		before: inTurn(writes("in/a", "changed"), mirrorsOn("web", "$P/pub")), effect: values{"pub/a": "changed", "pub/new": ""}},
+	{of: "rollout start", line: "rollout start $P/sec --from $D/in --delete --hold 1s --steps all", promise: "the prefix has the files and nothing else", remote: true,
+		before: inTurn(writes("in/b", "changed"), mirrorsOn("depot", "$P/sec")), effect: changed.with(removed)},
 	{of: "rollout status", line: "rollout status $P/pub", promise: "it names the hosts that have the change", remote: true, before: beginsRollout, atOnce: prints("web")},
 	{of: "rollout continue", line: "rollout continue $P/pub", promise: "all readers get the values", remote: true, before: beginsRollout, effect: values{"pub/a": "changed"}},
 	{of: "rollout stop", line: "rollout stop $P/pub", promise: "all hosts get their old files", remote: true, before: beginsRollout, inEnd: mirrorComesTo("web", "pub/")},
