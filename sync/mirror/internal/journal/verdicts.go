@@ -46,6 +46,8 @@ type change struct {
 	Failed  map[string]string `json:"failed,omitempty"` // trigger -> why its last run failed
 	End     StepEnd           `json:"end,omitzero"`     // its tests grow when a trigger succeeds
 	Verdict progress.Verdict  `json:"verdict,omitzero"` // as recorded; zero: none yet
+	// While it is open: its only path had passed in its turn before, with this template. A rollback brings that proof back with the text.
+	Replaces string `json:"replaces,omitempty"`
 }
 
 // resumption ends a rewritten journal. The lines after it open changes again.
@@ -127,6 +129,9 @@ func (all *changes) moved(o Outcome, paths map[string]Mark, alters bool) {
 		delete(c.Failed, name)
 	}
 	for path := range paths {
+		if from := all.of[path]; from != nil && from != c && from.End.InTurn && from.isSettled() {
+			c.Replaces = from.End.Template
+		}
 		all.move(path, c)
 	}
 	if !stays {
@@ -144,7 +149,10 @@ func (all *changes) end(e StepEnd) {
 		all.inPlace = e.Tests
 	}
 	e.Tests = all.inPlace | c.End.Tests // triggers have run already if there was a probe
-	c.Open, c.End, all.open = false, e, nil
+	if e.Undone && e.Template != "" && e.Template == c.Replaces {
+		e.InTurn = true
+	}
+	c.Open, c.End, c.Replaces, all.open = false, e, "", nil
 }
 
 // owe has a path wait for a run of a trigger: in its own change, unless that is settled.

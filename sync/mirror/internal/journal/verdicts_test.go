@@ -36,6 +36,11 @@ func TestG14_VerdictOnAChange(t *testing.T) {
 	open, refused := progress.Verdict{Result: progress.ResultOpen}, verdict(progress.ResultRefused, `trigger "t": exit 1`, 0)
 	fails := Record{Tried: &Ran{Trigger: "t", Seq: 1, Failed: "exit 1"}}
 	confirmed, rolledBack := Record{End: &StepEnd{}}, Record{End: &StepEnd{Undone: true}}
+	proof := progress.Evidence{Tests: probe, Template: "t", InTurn: true}
+	textPassed := Record{End: &StepEnd{Evidence: proof}}
+	textUndone := func(template string) Record {
+		return Record{End: &StepEnd{Evidence: progress.Evidence{Template: template}, Undone: true}}
+	}
 	for name, c := range map[string]struct {
 		lines []Record
 		want  progress.Verdict // on the path a
@@ -57,9 +62,14 @@ func TestG14_VerdictOnAChange(t *testing.T) {
 		"the check is blind":             {[]Record{{Blind: &Blind{Why: "x"}}, wrote("a", 1), ended(0)}, verdict(progress.ResultUnjudged, "the check could not see the files", 0)},
 		"a file is missing":              {[]Record{wrote("a", 1), {End: &StepEnd{Evidence: passed(check).Evidence, Incomplete: true}}}, passed(0)},
 		"it was confirmed":               {[]Record{wrote("a", 1), confirmed}, progress.Verdict{Result: progress.ResultPassed}},
-		"an equal write after a pass":    {[]Record{wrote("a", 1), ended(probe), wrote("a", 1), ended(0)}, passed(probe)},
-		"one after a confirmation":       {[]Record{wrote("a", 1), ended(probe), wrote("a", 2), confirmed, wrote("a", 2), ended(0)}, passed(0)},
-		"one after a rollback":           {[]Record{wrote("a", 1), ended(probe), wrote("a", 2), wrote("a", 1), rolledBack, wrote("a", 1), ended(0)}, passed(probe)},
+		"a text that passed is back":     {[]Record{wrote("a", 1), textPassed, wrote("a", 2), textUndone("t")}, progress.Verdict{Result: progress.ResultPassed, Evidence: proof}},
+		"the template is another by then": {
+			[]Record{wrote("a", 1), textPassed, wrote("a", 2), textUndone("u")},
+			progress.Verdict{Result: progress.ResultPassed},
+		},
+		"an equal write after a pass": {[]Record{wrote("a", 1), ended(probe), wrote("a", 1), ended(0)}, passed(probe)},
+		"one after a confirmation":    {[]Record{wrote("a", 1), ended(probe), wrote("a", 2), confirmed, wrote("a", 2), ended(0)}, passed(0)},
+		"one after a rollback":        {[]Record{wrote("a", 1), ended(probe), wrote("a", 2), wrote("a", 1), rolledBack, wrote("a", 1), ended(0)}, passed(probe)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
