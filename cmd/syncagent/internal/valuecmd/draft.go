@@ -11,8 +11,10 @@ import (
 	"os/signal"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -22,6 +24,7 @@ import (
 type draft struct {
 	dir, file string
 	original  [sha256.Size]byte // of the content before the editor ran
+	cutShort  bool              // a signal has ended the editor
 }
 
 // newDraft makes a file with the content that fill writes. It is named like the value, so that editors recognise its syntax.
@@ -56,18 +59,20 @@ func editorOf(env *cli.Env) (string, error) {
 	return cmp.Or(editor, "vi"), nil
 }
 
-// edit runs the editor on the streams of the process. An interrupt is left to the editor, since some use it as an ordinary key.
+// edit runs the editor on the streams of the process. The signals of the keyboard are left to the editor, since some use them as ordinary keys.
 func (d *draft) edit(ctx context.Context, editor string) error {
 	interrupts := make(chan os.Signal, 1)
-	signal.Notify(interrupts, os.Interrupt)
+	signal.Notify(interrupts, os.Interrupt, syscall.SIGQUIT)
 	defer signal.Stop(interrupts)
 	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", editor+` "$@"`, "editor", d.file) //nolint:gosec // the user's own command
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", scriptOf(editor), "editor", d.file) //nolint:gosec // the user's own command
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = rescueTime
 	err := cmd.Run()
+	d.cutShort = ctx.Err() != nil || err != nil && cmd.ProcessState.ExitCode() < 0
 	switch {
 	case ctx.Err() != nil:
 		return api.Errorf("interrupted", "interrupted, so nothing was written")
@@ -75,6 +80,28 @@ func (d *draft) edit(ctx context.Context, editor string) error {
 		return api.Errorf("editor", "the editor failed (%v), so nothing was written", err)
 	}
 	return nil
+}
+
+// rescueTime is how long an editor may take to put unsaved text aside when it is told to end.
+const rescueTime = 5 * time.Second
+
+// scriptOf returns a shell script that runs an editor on its argument. The shell must not die of a signal that the editor survives, so it
+// gives way to a single program, and otherwise catches those of the keyboard.
+func scriptOf(editor string) string {
+	_, err := exec.LookPath(strings.Fields(editor)[0])
+	if err == nil && !strings.ContainsAny(editor, ";&|\n") {
+		return "exec " + editor + ` "$@"`
+	}
+	return "trap : INT QUIT; " + editor + ` "$@"`
+}
+
+// rescued reports whether an editor that was cut short has left files of its own. They may have text that was not saved.
+func (d *draft) rescued() bool {
+	if !d.cutShort {
+		return false
+	}
+	files, _ := os.ReadDir(d.dir) // what cannot be listed cannot be removed either
+	return slices.ContainsFunc(files, func(f os.DirEntry) bool { return f.Name() != filepath.Base(d.file) })
 }
 
 // changed reports whether the file may have another content than at the start.

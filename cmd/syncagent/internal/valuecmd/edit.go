@@ -77,6 +77,9 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 		e.Err = nil // its cause is classified already
 		return e
 	}
+	if d.rescued() {
+		return api.ErrorOf(err).WithHint("the editor has left files in %s, which may have your text; remove them afterwards", shell.Quote(d.dir))
+	}
 	if failed := d.remove(); failed != nil {
 		env.Warn("a copy of the value stays behind: %v", failed)
 	}
