@@ -73,9 +73,22 @@ func damage(text []byte, whole int) string {
 	return ""
 }
 
-// namedLikePEM reports whether the name of a file suggests a certificate or key.
-func namedLikePEM(name string) bool {
+// homes are the usual names of directories with certificates and keys.
+var homes = strings.Fields("cert certs certificates ssl tls pki acme letsencrypt")
+
+// namedLikePEM reports whether the name of a file, or of a directory above it, suggests a certificate or key.
+func namedLikePEM(dir, name string) bool {
+	for segment := range strings.SplitSeq(dir, "/") {
+		if slices.Contains(homes, segment) {
+			return true
+		}
+	}
 	return slices.ContainsFunc(word.FindAllString(strings.ToLower(name), -1), func(w string) bool { return slices.Contains(roles, w) })
+}
+
+// blank reports whether a value has nothing but white space, as echo makes of an unset variable.
+func blank(value []byte) bool {
+	return len(bytes.TrimSpace(bytes.TrimPrefix(value, []byte(byteOrderMark)))) == 0
 }
 
 // emptyFault returns the fault of an empty file with this name. Kubernetes leaves ca.crt empty if there is no authority to name.

@@ -1,9 +1,12 @@
 package certs
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"testing"
+
+	"syncagent/crdtstore"
 )
 
 func TestDamage(t *testing.T) {
@@ -65,6 +68,30 @@ func TestDamage(t *testing.T) {
 		}
 		if got := replacement(versions); (got != "") != c.faulty {
 			t.Errorf("history %d: %q", i, got)
+		}
+	}
+}
+
+func TestBlankFilesAndNamesAtStart(t *testing.T) {
+	for _, c := range []struct {
+		path, value     string
+		faulty, suspect bool
+	}{
+		{"/web/www.crt", "", true, true},
+		{"/web/www.key", "\n", true, true},
+		{"/web/www.pem", byteOrderMark + "\r\n", true, true},
+		{"/certs/example.org", "<html>", false, true},
+		{"/web/example.org", "\n", false, false},
+	} {
+		var w Watch
+		w.clear(true)
+		item := crdtstore.Item{Path: c.path, Value: []byte(c.value), Size: int64(len(c.value))}
+		if err := w.take(crdtstore.Event{Type: crdtstore.EventPut, Item: item}); err != nil {
+			t.Fatal(err)
+		}
+		dir, name := path.Split(c.path)
+		if fault := w.files[dir][name].Fault; (fault != "") != c.faulty || w.changed[c.path] != c.suspect {
+			t.Errorf("%s: fault %q, history is read: %t", c.path, fault, w.changed[c.path])
 		}
 	}
 }

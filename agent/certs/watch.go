@@ -133,13 +133,13 @@ func (w *Watch) take(e crdtstore.Event) error {
 		w.count--
 	}
 	// To read the history of all other values would take too long.
-	suspect := known || w.changed[at] || w.replaced[at] != "" || namedLikePEM(name)
+	suspect := known || w.changed[at] || w.replaced[at] != "" || namedLikePEM(dir, name)
 	delete(w.changed, at)
 	delete(w.losses, at)
 	delete(w.replaced, at)
 
 	f, ok := Read(e.Item.Value)
-	if len(e.Item.Value) == 0 && e.Item.Size <= 0 {
+	if blank(e.Item.Value) && int(e.Item.Size) <= len(e.Item.Value) {
 		f.Fault = emptyFault(name)
 		ok = f.Fault != ""
 	}
