@@ -24,6 +24,9 @@ func printsNull(function string, f reflect.Type, args []reflect.Value) bool {
 	if !slices.Contains(escapers, function) && !slices.Contains(printers, function) {
 		return false
 	}
+	if function == "printf" && args[0].String() == "%T" { // the usual way to ask for the type of a field
+		return false
+	}
 	s := size{left: 2 * maxRead}
 	for _, arg := range spread(f, args) {
 		s.take(arg, 0)

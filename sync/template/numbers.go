@@ -100,7 +100,7 @@ func asWhole(v any) any {
 // Functions of sprig that look at the type of a number, and would not know a whole.
 var (
 	takeFloats = strings.Fields(`add add1 sub div mod mul max min biggest addf add1f subf divf mulf maxf minf ceil floor round float64
-		typeOf typeIs typeIsLike kindOf kindIs durationRound`)
+		typeOf typeIs typeIsLike kindOf kindIs durationRound deepEqual`)
 	takeIntegers = []string{"int", "int64"}
 )
 

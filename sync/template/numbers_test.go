@@ -23,6 +23,9 @@ func TestWholeNumbersKeepTheirDigits(t *testing.T) {
 		`{{ gt .age .small }} {{ lt .age .exp }} {{ eq .age 31536000.0 }}`:           "true false true",
 		`{{ ge 2 2 }} {{ le "b" "a" }} {{ lt -1 (parseUint "1") }}`:                  "true false true",
 		`{{ in .list 2000000.0 }} {{ sprig_has 2000000.0 .list }}`:                   "true true",
+		`{{ sprig_mustHas 2e6 .list }} {{ sprig_has .exp (sprig_list 1e7) }}`:        "true true",
+		`{{ sprig_without .list 2e6 | len }} {{ sprig_deepEqual .exp 1e7 }}`:         "1 true",
+		`{{ printf "%T" .age }} {{ eq (printf "%T" .none) "<nil>" }}`:                "float64 true",
 	} {
 		if got, err := renderWithJSON(t, text); err != nil || got != want {
 			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)

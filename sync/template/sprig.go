@@ -44,8 +44,17 @@ func (r *run) sprigs() template.FuncMap {
 	for _, name := range takeIntegers {
 		functions[name] = converting(functions[name], whole.integer)
 	}
-	has := functions["has"].(func(any, any) bool) //nolint:forcetypeassert // see above
-	functions["has"] = func(element, list any) bool { return has(element, list) || has(asWhole(element), list) }
+	has := functions["has"].(func(any, any) bool)             //nolint:forcetypeassert // see above
+	without := functions["without"].(func(any, ...any) []any) //nolint:forcetypeassert // see above
+	functions["has"] = func(element, list any) bool { return has(asFloat(element), list) || has(asWhole(element), list) }
+	functions["mustHas"] = functions["has"]
+	functions["without"] = func(list any, omit ...any) []any {
+		var forms []any
+		for _, v := range omit {
+			forms = append(forms, asFloat(v), asWhole(v))
+		}
+		return without(list, forms...)
+	}
 	for name, fn := range functions {
 		functions[name] = checked(fn, nil)
 	}

@@ -105,6 +105,9 @@ var wide = regexp.MustCompile(`%[-+# 0-9.\[\]*]*\d{4}`)
 
 // printf is that of fmt for formats that cannot make much of little.
 func printf(format string, args ...any) (string, error) {
+	if format == "%T" && len(args) == 1 {
+		return fmt.Sprintf("%T", asFloat(args[0])), nil
+	}
 	verbs := strings.ReplaceAll(format, "%%", "")
 	longest, padding := 1000, widest(verbs) // every element of a list is padded
 	for _, a := range args {
