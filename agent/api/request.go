@@ -27,7 +27,7 @@ const (
 	WholeValues = "values" // fail only if such paths exist at present
 )
 
-// RenewalsHeader, with any value, has the agent show a renewed value under the first version that it saw. FilesHeader includes that.
+// RenewalsHeader has the agent show a renewed value under the first version that it saw. Any value turns it on, and so does FilesHeader.
 const RenewalsHeader = "Syncagent-Renewals"
 
 // CompleteHeader says, with true or false, whether the write of a Put, Upload, Delete or Batch is complete: no other write belongs with it, so

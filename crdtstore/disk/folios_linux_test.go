@@ -85,7 +85,7 @@ func evict(t *testing.T, name string) {
 		var from, to uintptr
 		_, err := fmt.Sscanf(line, "%x-%x", &from, &to)
 		if err == nil && strings.HasSuffix(line, " "+name+"\n") {
-			unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED)
+			_, _, _ = unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED)
 		}
 	}
 	f, err := os.Open(name)

@@ -37,7 +37,7 @@ func TestFileIsOpenUntilItsWriterClosesIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		expect("after it was truncated", true)
-		w.WriteString("half")
+		_, _ = w.WriteString("half")
 		expect("after a part was written", true)
 		w.Close()
 		expect("after the close", false)

@@ -23,12 +23,12 @@ func TestHalfWrittenTemplateIsNotRendered(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer f.Close()
-			f.WriteString("first half")
+			_, _ = f.WriteString("first half")
 			time.Sleep(maxWriting - time.Second)
 			w.expect(t, "old", 0)
 			time.Sleep(2 * pollEvery)
 			w.expect(t, written+" open for writing", 1)
-			f.WriteString(", second half")
+			_, _ = f.WriteString(", second half")
 			f.Close()
 			time.Sleep(2 * pollEvery)
 			w.expect(t, "first half, second half", 2)
@@ -44,7 +44,7 @@ func TestOpenTemplateIsRenderedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	f.WriteString("whole")
+	_, _ = f.WriteString("whole")
 	text, err := NewSource(newFakeStore(), Options{From: f.Name(), Once: true}).Render(t.Context())
 	if err != nil || string(text) != "whole" {
 		t.Errorf("got %q, %v", text, err)

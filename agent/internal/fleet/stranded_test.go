@@ -35,9 +35,9 @@ func TestG1_GuardAsksForTheVersion(t *testing.T) {
 		"it is up to date without it": {func(context.Context, *member, *member) {}, true, true},
 		"an earlier release lacks it": {func(_ context.Context, _, k *member) { k.older = true }, true, true},
 		"it is away":                  {func(_ context.Context, _, k *member) { k.copies, k.away = has, true }, true, false},
-		"it has left":                 {func(ctx context.Context, _, k *member) { k.copies = has; k.leave(ctx, true) }, true, false},
+		"it has left":                 {func(ctx context.Context, _, k *member) { k.copies = has; _, _ = k.leave(ctx, true) }, true, false},
 		"no host has it":              {func(_ context.Context, l, _ *member) { l.copies = nil }, false, false},
-		"a host that has left has it": {func(ctx context.Context, l, _ *member) { l.leave(ctx, true) }, true, true},
+		"a host that has left has it": {func(ctx context.Context, l, _ *member) { _, _ = l.leave(ctx, true) }, true, true},
 		"an absent host may have it":  {func(_ context.Context, l, _ *member) { l.copies, l.away = nil, true }, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -185,7 +185,7 @@ func TestG1_WaitCountsCopiesOfEachPath(t *testing.T) {
 		"one of an earlier release":    {2, func(_ context.Context, m *member) { m.older = true }, true},
 		"one path has none":            {2, func(_ context.Context, m *member) { m.away = true }, false},
 		"its reader lacks the value":   {2, func(_ context.Context, m *member) { m.copies = nil }, false},
-		"its reader has left":          {2, func(ctx context.Context, m *member) { m.leave(ctx, true) }, false},
+		"its reader has left":          {2, func(ctx context.Context, m *member) { _, _ = m.leave(ctx, true) }, false},
 		"more than may read each path": {3, func(context.Context, *member) {}, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -4,10 +4,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"syncagent/internal/bubble"
 )
 
 func TestHeldRowsComeWithoutARelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var h Holdback
 		for first := uint64(1); first < 5; first += 2 {
 			h.Hold(Row{Place: Place{Number: first}}, 2*time.Second)

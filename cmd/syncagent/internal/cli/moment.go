@@ -12,8 +12,8 @@ import (
 // second stands for its last millisecond, and milliseconds are printed where that would select another version.
 
 const (
-	withMillis = "2006-01-02T15:04:05.000Z07:00"
-	lastMilli  = time.Second - time.Millisecond
+	withMillis  = "2006-01-02T15:04:05.000Z07:00"
+	endOfSecond = time.Second - time.Millisecond
 )
 
 var wholeSecond = regexp.MustCompile(`:\d\d:\d\d($|[^.,])`)
@@ -28,14 +28,14 @@ func ParseAt(what, s string, now time.Time) (time.Time, error) {
 		t, err = ParseMoment(what, s, now)
 	}
 	if err == nil && wholeSecond.MatchString(s) {
-		t = t.Add(lastMilli)
+		t = t.Add(endOfSecond)
 	}
 	return t, err
 }
 
 // FormatAt returns the text for which ParseAt returns the millisecond of t.
 func FormatAt(t time.Time) string {
-	if time.Duration(t.Nanosecond()) >= lastMilli {
+	if time.Duration(t.Nanosecond()) >= endOfSecond {
 		return t.UTC().Format(time.RFC3339)
 	}
 	return t.UTC().Format(withMillis)

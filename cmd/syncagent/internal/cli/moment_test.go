@@ -13,12 +13,12 @@ var someSecond = time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
 func TestParseAt(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]time.Duration{
-		"2026-03-04T05:06:07Z":      lastMilli,
-		"2026-03-04T07:06:07+02:00": lastMilli,
+		"2026-03-04T05:06:07Z":      endOfSecond,
+		"2026-03-04T07:06:07+02:00": endOfSecond,
 		"2026-03-04T05:06:07.000Z":  0,
 		"2026-03-04T05:06:07.25Z":   250 * time.Millisecond,
 		"2026-03-04T07:06+02:00":    -7 * time.Second,
-		"2026-03-04T05:07:07Z":      time.Minute + lastMilli, // by a clock that is ahead
+		"2026-03-04T05:07:07Z":      time.Minute + endOfSecond, // by a clock that is ahead
 		"0s":                        500 * time.Millisecond,
 	} {
 		got, err := ParseAt("--at", text, someSecond.Add(500*time.Millisecond))

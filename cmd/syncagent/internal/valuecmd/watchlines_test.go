@@ -3,16 +3,16 @@ package valuecmd
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 )
 
 func TestPipedWatchTellsVersionsOfOneSecondApart(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		lines := newPipedLines(&out)
 		for _, path := range []string{"/a", "/b", "/a", "/a", "/b"} {
