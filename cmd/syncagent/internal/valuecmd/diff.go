@@ -38,6 +38,7 @@ earlier version, and 9 if one of the two has not arrived yet.
 			return runDiff(cmd.Context(), env, args, o)
 		},
 	}
+	cmd.ValidArgsFunction = env.CompleteArgumentOrPeer
 	o.AddRevealFlag(cmd)
 	return cmd
 }
