@@ -141,7 +141,7 @@ var bugs = []bug{
 	}},
 	{"no-sync", by("p2p", "TestConvergeBySync"), []edit{
 		{"n.sessions[p] = s\n\tif role == member", `SAME && !BUG`},
-		{`lacksNothing := sy.holdsAllOf(d.Digest)`, `if BUG { return d.Ask, nil }; SAME`},
+		{`lacksNothing := sy.holdsAllOf(d.Digest)`, `if BUG { return d, nil }; SAME`},
 	}},
 
 	// Files and commands.
