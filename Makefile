@@ -8,7 +8,9 @@ ROUNDS   ?= 40
 TESTFLAGS ?=
 PREFIX   ?= /usr/local
 
-version := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+# The release and the commit in one word, such as 0.1.0+2c06cbec. A source without git has only the release.
+release := $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/syncagent/internal/cli/version.go)
+version := $(release)$(addprefix +,$(shell git describe --always --dirty --exclude='*' 2>/dev/null))
 sources := $(shell find . -name '*.go' -not -path './.git/*' -not -path './bin/*')
 
 # make test race=-race: with the race detector, which needs a C compiler and five times as long. .ci/run does that.

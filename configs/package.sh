@@ -10,10 +10,12 @@ cd "$(dirname "$0")/.."
 kind=$1 version=${2#v} arch=$3 program=$4 host=$5
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 export SOURCE_DATE_EPOCH
-# Package managers sort what follows ~ before the release itself. A commit without a tag sorts by its time, as a hash does not.
+# Package managers sort what follows ~ before the release itself. A commit sorts by its time, as a hash does not.
+build=git$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S)
 case $version in
+*+*) version=${version%%+*}+$build.${version#*+} ;;
 [0-9]*.*) version=$(echo "$version" | sed -E '/^[0-9.]+-([0-9]+-g[0-9a-f]+|dirty)/!s/-/~/') ;;
-*) version=0.0.0~git$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).$version ;;
+*) version=0.0.0~$build.$version ;;
 esac
 umask 022
 work=$(mktemp -d)

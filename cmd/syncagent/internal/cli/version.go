@@ -1,10 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"runtime/debug"
 )
+
+// release is the number of this release. The Makefile reads it from this line, for the program and the packages.
+const release = "0.1.0"
 
 // BuildInfo describes how this binary was built. Unknown fields are "unknown".
 type BuildInfo struct {
@@ -17,28 +21,36 @@ type BuildInfo struct {
 
 // BuildInfo returns the version of the program, and what the Go toolchain recorded of its build.
 func (p Program) BuildInfo() BuildInfo {
+	var settings []debug.BuildSetting
+	if info, ok := debug.ReadBuildInfo(); ok {
+		settings = info.Settings
+	}
+	return describeBuild(p.Version, settings)
+}
+
+// describeBuild prefers the version that the linker has set. Without one, it joins the release and the commit as the Makefile does.
+// The version is always one word, because scripts take it from the output of `syncagent version` by its position.
+func describeBuild(linked string, settings []debug.BuildSetting) BuildInfo {
 	b := BuildInfo{
-		Version: p.Version, Commit: "unknown", Date: "unknown",
+		Version: release, Commit: "unknown", Date: "unknown",
 		Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		info = new(debug.BuildInfo)
-	}
-	if b.Version == "" {
-		b.Version = info.Main.Version
-	}
-	if b.Version == "" || b.Version == "(devel)" {
-		b.Version = "devel"
-	}
-	for _, s := range info.Settings {
+	modified := false
+	for _, s := range settings {
 		switch s.Key {
 		case "vcs.revision":
 			b.Commit = s.Value
+			b.Version = fmt.Sprintf("%s+%.8s", release, s.Value)
 		case "vcs.time":
 			b.Date = s.Value
+		case "vcs.modified":
+			modified = s.Value == "true"
 		}
 	}
+	if modified {
+		b.Version += "-dirty"
+	}
+	b.Version = cmp.Or(linked, b.Version)
 	return b
 }
 
