@@ -298,8 +298,9 @@ func (n *simNode) checkSent(msg simMsg) {
 	}
 }
 
-// checkDisk holds G7 at rest: no value lies where it may not be read, except at its origin.
-func (n *simNode) checkDisk() string {
+// checkDisk holds G7 at rest: no value lies where it may not be read, except at its origin. Until seven days have passed, which
+// patient says, a withdrawn value may wait for a reader.
+func (n *simNode) checkDisk(patient bool) string {
 	if c := n.disk.counters(); c.Judging() {
 		return ""
 	}
@@ -315,7 +316,8 @@ func (n *simNode) checkDisk() string {
 			value := string(rest[i:end]) //nolint:staticcheck // it is used twice more
 			asked, ok := n.sim.model.asked[value]
 			rest = rest[end:]
-			if ok && asked.host != n.id && !n.handed[value] && !n.sim.model.reads(r, n.id, asked.path) {
+			foreign := ok && asked.host != n.id && !n.handed[value]
+			if foreign && !n.sim.model.reads(r, n.id, asked.path) && (!patient || !n.mayHide(asked.path)) {
 				problem = fmt.Sprintf("G7: a value of %s lies on the disk of %s in %s", asked.path, n.name, where)
 			}
 		}

@@ -46,7 +46,7 @@ func (n *simNode) problem(available map[record.Version]bool, patient bool) strin
 			return p
 		}
 	}
-	return n.checkDisk()
+	return n.checkDisk(patient)
 }
 
 // missed names an acknowledged winner that nobody can give any more, or an acknowledged write that a host lacks.
@@ -143,6 +143,7 @@ func (s *sim) converge(patient bool) {
 					a.sync(b.id, true)
 					a.fetch(b.id)
 					s.deliver()
+					a.handOver(b)
 				}
 			}
 		}
