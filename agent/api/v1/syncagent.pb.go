@@ -2248,7 +2248,9 @@ type ClockRequest struct {
 	// 1 to 1024.
 	Paths []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
 	// Asks for modes. It is for the paths joined by newlines, and its author has to have the right to write them.
-	Permit        *UploadPermit `protobuf:"bytes,2,opt,name=permit,proto3" json:"permit,omitempty"`
+	Permit *UploadPermit `protobuf:"bytes,2,opt,name=permit,proto3" json:"permit,omitempty"`
+	// Fail with denied unless the caller could write the paths with the agent as their author.
+	CheckRights   bool `protobuf:"varint,3,opt,name=check_rights,json=checkRights,proto3" json:"check_rights,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2295,6 +2297,13 @@ func (x *ClockRequest) GetPermit() *UploadPermit {
 		return x.Permit
 	}
 	return nil
+}
+
+func (x *ClockRequest) GetCheckRights() bool {
+	if x != nil {
+		return x.CheckRights
+	}
+	return false
 }
 
 type ClockResponse struct {
@@ -2610,7 +2619,7 @@ type ListRequest struct {
 	// Only paths and versions, which costs a tenth of the rest. Without the others.
 	Names bool `protobuf:"varint,7,opt,name=names,proto3" json:"names,omitempty"`
 	// Only these paths, at most 1024, all of them below the prefix. What is not shown or cannot be read is left out: Get says why.
-	// Without the others, except values.
+	// Without the others, except values and changed_since.
 	Paths []string `protobuf:"bytes,8,rep,name=paths,proto3" json:"paths,omitempty"`
 	// List deleted paths instead, each with its last value. If this agent no longer holds that value, the entry is marked as dropped.
 	// Expired values are left out. Of the other options, only values can be combined with this one.
@@ -10216,10 +10225,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1d\n" +
 	"\n" +
-	"if_version\x18\x03 \x01(\tR\tifVersion\"X\n" +
+	"if_version\x18\x03 \x01(\tR\tifVersion\"{\n" +
 	"\fClockRequest\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x122\n" +
-	"\x06permit\x18\x02 \x01(\v2\x1a.syncagent.v1.UploadPermitR\x06permit\"Q\n" +
+	"\x06permit\x18\x02 \x01(\v2\x1a.syncagent.v1.UploadPermitR\x06permit\x12!\n" +
+	"\fcheck_rights\x18\x03 \x01(\bR\vcheckRights\"Q\n" +
 	"\rClockResponse\x12\x10\n" +
 	"\x03hlc\x18\x01 \x01(\tR\x03hlc\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\x12\x14\n" +
