@@ -64,16 +64,25 @@ type waits struct {
 	file string
 	log  *slog.Logger
 
+	// began is when this host began to keep the file. Nothing says how long a rollout had been without a driver for it before then: an
+	// earlier release kept no ages, and a new host was not there.
+	began   time.Time
 	oldest  map[waitKey]wait
-	saved   map[waitKey]wait      // in the file
+	saved   map[waitKey]wait      // in the file; nil: it has yet to be written
 	watched map[waitKey]time.Time // since when this process has seen it without a break
 	failing bool                  // to write the file
 }
 
+// waitsFile is the content of the file.
+type waitsFile struct {
+	Began   time.Time                    `json:"began"`
+	Mirrors map[string]map[waitKind]wait `json:"mirrors,omitempty"`
+}
+
 // openWaits reads the file. What cannot be read counts anew.
-func openWaits(file string, log *slog.Logger) *waits {
-	w := &waits{file: file, log: log, oldest: map[waitKey]wait{}}
-	var saved map[string]map[waitKind]wait
+func openWaits(file string, now time.Time, log *slog.Logger) *waits {
+	w := &waits{file: file, log: log, began: now, oldest: map[waitKey]wait{}}
+	var saved waitsFile
 	text, err := os.ReadFile(file)
 	if err == nil {
 		err = json.Unmarshal(text, &saved)
@@ -81,12 +90,14 @@ func openWaits(file string, log *slog.Logger) *waits {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Warn("it is not known any more how long mirrors have waited", "file", file, "error", err)
 	}
-	for name, kinds := range saved {
+	for name, kinds := range saved.Mirrors {
 		for kind, its := range kinds {
 			w.oldest[waitKey{name, kind}] = its
 		}
 	}
-	w.saved = maps.Clone(w.oldest)
+	if !saved.Began.IsZero() && saved.Began.Before(now) { // else the clock was set back
+		w.began, w.saved = saved.Began, maps.Clone(w.oldest)
+	}
 	return w
 }
 
@@ -208,7 +219,7 @@ func (s *state) describeWait(kind waitKind, w wait) string {
 func (w *waits) save(now time.Time) {
 	lasting := maps.Clone(w.oldest)
 	maps.DeleteFunc(lasting, func(_ waitKey, its wait) bool { return its.Since.Equal(now) })
-	if maps.Equal(lasting, w.saved) && !w.failing {
+	if w.saved != nil && maps.Equal(lasting, w.saved) && !w.failing {
 		return
 	}
 	byMirror := map[string]map[waitKind]wait{}
@@ -218,7 +229,7 @@ func (w *waits) save(now time.Time) {
 		}
 		byMirror[key.mirror][key.kind] = its
 	}
-	text, err := json.Marshal(byMirror)
+	text, err := json.Marshal(waitsFile{w.began, byMirror})
 	if err == nil {
 		err = atomicfile.Write(w.file, text, 0o600)
 	}
@@ -249,7 +260,7 @@ func (s *Set) updateOverdue() {
 	select {
 	case <-s.o.CatchUp.done:
 		// The store has alarms of its own for a value that cannot be read.
-		rollouts, _ := s.rollouts.abandoned(s.o.Store.Store, s.o.Store.Self(), s.Shown)
+		rollouts, _ := s.rollouts.abandoned(s.o.Store.Store, s.o.Store.Self(), s.waits.began, s.Shown)
 		for prefix, message := range rollouts {
 			messages[prefix] = cmp.Or(messages[prefix], message)
 		}

@@ -19,7 +19,7 @@ const (
 	searchEveryMax = overdueAfter / 2
 )
 
-// rolloutWatch finds rollouts that nobody continues. Their age is that of a value, so it needs no file. One goroutine uses it.
+// rolloutWatch finds rollouts that nobody continues. Their age is that of a value, so restarts do not reset it. One goroutine uses it.
 type rolloutWatch struct {
 	prefixes []string // of the rollouts at the last search
 	cursor   string   // of the store then
@@ -27,8 +27,8 @@ type rolloutWatch struct {
 }
 
 // abandoned returns the message for each rollout that has been without a driver for too long, by its prefix. Only those count that
-// concern the files of this host, whose prefixes are shown, or that it has driven last.
-func (w *rolloutWatch) abandoned(store *crdtstore.Store, self record.PublicKey, shown func() []string) (map[string]string, error) {
+// concern the files of this host, whose prefixes are shown, or that it has driven last. No time counts before began, see waits.
+func (w *rolloutWatch) abandoned(store *crdtstore.Store, self record.PublicKey, began time.Time, shown func() []string) (map[string]string, error) {
 	snap, err := store.Snapshot()
 	if err != nil {
 		return nil, err
@@ -46,8 +46,8 @@ func (w *rolloutWatch) abandoned(store *crdtstore.Store, self record.PublicKey, 
 		if err != nil {
 			return nil, err
 		}
-		since := driver.SilentSince(last.Version.HLC.Time())
-		if store.AgentTime().Sub(since) <= overdueAfter {
+		now, since := store.AgentTime(), driver.SilentSince(last.Version.HLC.Time())
+		if min(now.Sub(since), now.Sub(began)) <= overdueAfter {
 			continue
 		}
 		if last.Author == self || slices.ContainsFunc(shown(), func(p string) bool { return overlap(p, prefix) }) {

@@ -86,7 +86,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	}
 	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
 	s.waves = &waves{Options: o, memory: openWaveMemory(filepath.Join(c.DataDir, "waves.json"), o.Log)}
-	s.waits = openWaits(filepath.Join(c.DataDir, "waits.json"), o.Log)
+	s.waits = openWaits(filepath.Join(c.DataDir, "waits.json"), o.Store.AgentTime(), o.Log)
 	s.silence = newSilence(o, filepath.Join(c.DataDir, "contacts.json"))
 	var err error
 	s.services, err = newServices(s.waves, filepath.Join(c.DataDir, "services.json"), o.Log)
@@ -180,6 +180,7 @@ func (s *Set) titles() (titles []string) {
 // Run keeps the files until ctx ends or a mirror fails.
 func (s *Set) Run(ctx context.Context) error {
 	defer s.silence.contacts.save()
+	s.waits.save(s.o.Store.AgentTime()) // also a short run counts as the first
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return s.runGroups(ctx) })
 	all.Go(func() error { s.waves.run(ctx); return nil })
