@@ -8166,7 +8166,9 @@ type WaveQuestion struct {
 	// Digest of the asking mirror's template. The success of another template does not count.
 	Template string `protobuf:"bytes,8,opt,name=template,proto3" json:"template,omitempty"`
 	// The asking mirror holds a stopped change, and has set these values aside to try them without it.
-	Aside         bool `protobuf:"varint,40,opt,name=aside,proto3" json:"aside,omitempty"`
+	Aside bool `protobuf:"varint,40,opt,name=aside,proto3" json:"aside,omitempty"`
+	// In place of all the above, and no question: `syncagent leave` has succeeded on the asker. It repeats this until its agent ends.
+	Left          bool `protobuf:"varint,41,opt,name=left,proto3" json:"left,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8264,6 +8266,13 @@ func (x *WaveQuestion) GetAside() bool {
 	return false
 }
 
+func (x *WaveQuestion) GetLeft() bool {
+	if x != nil {
+		return x.Left
+	}
+	return false
+}
+
 // WaveAnswer is wave.Answer, whose comments say what the fields mean.
 type WaveAnswer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -8281,7 +8290,9 @@ type WaveAnswer struct {
 	// To a question with prefixes, with the kind WELL or REFUSED: the values whose last good version is the one in had.
 	Behind []*WaitingValue `protobuf:"bytes,10,rep,name=behind,proto3" json:"behind,omitempty"`
 	// Of a refusal, as progress.FailureKind.
-	Grounds       uint32 `protobuf:"varint,11,opt,name=grounds,proto3" json:"grounds,omitempty"`
+	Grounds uint32 `protobuf:"varint,11,opt,name=grounds,proto3" json:"grounds,omitempty"`
+	// To a question with a change: the host has no mirror with these waves, so its answer about other paths would be the same.
+	NoMirror      bool `protobuf:"varint,40,opt,name=no_mirror,json=noMirror,proto3" json:"no_mirror,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8391,6 +8402,13 @@ func (x *WaveAnswer) GetGrounds() uint32 {
 		return x.Grounds
 	}
 	return 0
+}
+
+func (x *WaveAnswer) GetNoMirror() bool {
+	if x != nil {
+		return x.NoMirror
+	}
+	return false
 }
 
 // WaveObstacle is wave.Blocker.
@@ -10694,7 +10712,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fadmins_fixed\x18\x15 \x01(\bR\vadminsFixed\x12#\n" +
 	"\rasker_stopped\x18\x16 \x01(\bR\faskerStopped\x12\x1f\n" +
 	"\vpolicy_hash\x18\x1e \x01(\tR\n" +
-	"policyHash\"\xfe\x01\n" +
+	"policyHash\"\x92\x02\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -10704,7 +10722,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\astopped\x18\x06 \x01(\bR\astopped\x12\x14\n" +
 	"\x05works\x18\a \x01(\bR\x05works\x12\x1a\n" +
 	"\btemplate\x18\b \x01(\tR\btemplate\x12\x14\n" +
-	"\x05aside\x18( \x01(\bR\x05aside\"\xd5\x03\n" +
+	"\x05aside\x18( \x01(\bR\x05aside\x12\x12\n" +
+	"\x04left\x18) \x01(\bR\x04left\"\xf2\x03\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -10718,7 +10737,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06output\x18\t \x01(\tR\x06output\x122\n" +
 	"\x06behind\x18\n" +
 	" \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12\x18\n" +
-	"\agrounds\x18\v \x01(\rR\agrounds\"m\n" +
+	"\agrounds\x18\v \x01(\rR\agrounds\x12\x1b\n" +
+	"\tno_mirror\x18( \x01(\bR\bnoMirror\"m\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
