@@ -154,8 +154,8 @@ func mirrorAtRest(dir string, n sizes, r results) error {
 	c.write()
 	c.await(1)
 	h.Stop()
-	h.Start() // the first check after a fill belongs to it: it reads the newest files, which sets their access times
-	time.Sleep(n.window)
+	h.Start()          // the first check after a fill belongs to it: it reads the newest files, which sets their access times
+	time.Sleep(n.rest) // a minute after each start, the store writes one page
 	began, before := time.Now(), bytesWritten(pidsOf(h)...)
 	time.Sleep(n.rest)
 	r["mirror rest disk"] = (bytesWritten(pidsOf(h)...) - before) / time.Since(began).Seconds()
