@@ -360,6 +360,9 @@ func (n *Node) Addrs() []string {
 	return out
 }
 
+// BootstrapIsSelf reports whether all bootstrap addresses have turned out to lead to this host and no other.
+func (n *Node) BootstrapIsSelf() bool { return n.dialer.BootstrapIsSelf() }
+
 // Pause closes all connections and refuses and makes no new ones until Resume.
 func (n *Node) Pause() {
 	n.gate.paused.Store(true)

@@ -172,7 +172,7 @@ func (s *Server) plainRoutes() map[string]route {
 		"/":        {everyone, status},
 		"/events":  {everyone, status},
 		"/healthz": {everyone, func(w http.ResponseWriter, _ *http.Request) { s.probe(w, true, "ok") }},
-		"/readyz":  {everyone, func(w http.ResponseWriter, _ *http.Request) { s.probe(w, s.service.Serves(), "ready") }},
+		"/readyz":  {everyone, s.readiness},
 		"/metrics": {everyone, promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}).ServeHTTP},
 	}
 }

@@ -20,6 +20,9 @@ import (
 	"syncagent/agent/api/health/v1/healthv1connect"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/agent/internal/fake"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
 )
 
 // overHTTP2 returns a client that speaks HTTP/2 without TLS on the socket, as gRPC does.
@@ -152,6 +155,29 @@ func TestHealthWhileTheDiskHangs(t *testing.T) {
 		}
 		if r, err := s.client.Agent.Status(t.Context(), connect.NewRequest(&apiv1.StatusRequest{})); err != nil || r.Msg.GetReady() == hang {
 			t.Errorf("disk hangs %t: status %v, %v", hang, r, err)
+		}
+	}
+}
+
+// TestReadyOnceAdmitted holds that only /readyz?admitted asks for membership.
+func TestReadyOnceAdmitted(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		change   func(*Server)
+		admitted int
+	}{
+		"member":    {func(*Server) {}, http.StatusOK},
+		"no policy": {func(s *Server) { s.service.Store.(*fake.Store).InForce = nil }, http.StatusServiceUnavailable},
+		"refused":   {func(s *Server) { s.service.Alarms.Raise(p2p.AlarmInvitation, "", "withdrawn") }, http.StatusServiceUnavailable},
+		"not named": {func(s *Server) { s.service.Self = record.PublicKey{99} }, http.StatusServiceUnavailable},
+	} {
+		s := startServer(t, c.change)
+		for url, want := range map[string]int{"/readyz": http.StatusOK, "/healthz": http.StatusOK, "/readyz?admitted": c.admitted} {
+			w := httptest.NewRecorder()
+			s.plainHandler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, url, nil))
+			if w.Code != want {
+				t.Errorf("%s: GET %s: %d %s", name, url, w.Code, w.Body)
+			}
 		}
 	}
 }

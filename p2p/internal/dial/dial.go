@@ -75,6 +75,7 @@ type Dialer struct {
 	needed   map[peer.ID]int           // peers that callers wait for, and how many do
 	failures map[peer.ID]string        // why peers could not be reached
 	leftQUIC map[peer.ID]*rate.Limiter // see mayLeaveQUIC
+	own      map[string]bool           // bootstrap addresses that led to this host alone at the last attempt
 }
 
 // New returns a Dialer that does not run yet.
@@ -86,7 +87,7 @@ func New(o Options) (*Dialer, error) {
 	return &Dialer{
 		Lookup: net.DefaultResolver.LookupIP,
 		o:      o, secret: sha256.Sum256(append([]byte("syncagent rank of peers"), raw...)), wake: pause.NewSignal(),
-		needed: map[peer.ID]int{}, failures: map[peer.ID]string{}, leftQUIC: map[peer.ID]*rate.Limiter{},
+		needed: map[peer.ID]int{}, failures: map[peer.ID]string{}, leftQUIC: map[peer.ID]*rate.Limiter{}, own: map[string]bool{},
 	}, nil
 }
 
@@ -171,14 +172,26 @@ func (d *Dialer) report(r result, isNews bool) {
 		d.o.Log.Debug("peer not reachable", "addr", r.of.Text, "err", r.err)
 	}
 	id := cmp.Or(r.id, r.of.Found)
-	reached := r.err == nil || d.isConnected(id)
+	reached := r.err == nil || id != "" && d.isConnected(id)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	delete(d.own, r.of.Text)
+	if r.self && r.err == nil {
+		d.own[r.of.Text] = true
+	}
 	if id == "" || reached || len(d.failures) >= maxFailures && d.failures[id] == "" {
 		delete(d.failures, id)
 		return
 	}
 	d.failures[id] = cmp.Or(nethost.Cause(r.err), "no answer in time")
+}
+
+// BootstrapIsSelf reports whether all bootstrap addresses have turned out to lead to this host and no other.
+func (d *Dialer) BootstrapIsSelf() bool {
+	targets := d.o.Gate.Bootstrap()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return !slices.ContainsFunc(targets, func(t peeraddr.Target) bool { return !d.own[t.Text] })
 }
 
 // Failure returns why the last attempt to dial a peer failed, or "" if it did not.
