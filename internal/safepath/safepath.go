@@ -76,6 +76,17 @@ func OpenRoot(dir string) (*os.Root, error) {
 	return root, nil
 }
 
+// IsReadOnlyVolume reports whether a directory is the top of a read-only mount, whose mode lets nobody write. It is false if that
+// cannot be found out.
+func IsReadOnlyVolume(dir string) bool {
+	w, err := walk(dir, 0)
+	if err != nil {
+		return false
+	}
+	defer w.close() //nolint:errcheck // it only names a place
+	return w.at.isReadOnlyVolume()
+}
+
 // Readlink is os.Readlink for a caller that will create or replace the target. So it refuses every link of another user, whoever owns
 // the target, and whether the process is privileged or not.
 func Readlink(name string) (string, error) {

@@ -251,9 +251,11 @@ func explain(err error, text []byte) error {
 	return fmt.Errorf("%q: want a text in quotes, not %s", wrong.Field, found+wrong.Value)
 }
 
-// checkTrusted refuses a file or directory that somebody else than root or the caller can write.
+// checkTrusted refuses a file or directory that somebody else than root or the caller can write. Kubernetes mounts a ConfigMap
+// read-only, with mode 0777.
 func checkTrusted(name string, info fs.FileInfo) error {
-	if perm := info.Mode().Perm(); perm&0o022 != 0 {
+	perm := info.Mode().Perm()
+	if perm&0o022 != 0 && !safepath.IsReadOnlyVolume(name) {
 		return fmt.Errorf("%s is writable by others (mode %04o): run chmod go-w on it", name, perm)
 	}
 	owner := int(info.Sys().(*syscall.Stat_t).Uid)
