@@ -3,6 +3,8 @@
 # /data holds identity, configuration and store. docs/install.md shows how to make and run it.
 FROM scratch AS empty
 WORKDIR /data
+# podman makes that directory only when a later step writes something.
+COPY bin/syncagent /syncagent
 
 FROM scratch
 COPY bin/syncagent /syncagent
@@ -12,6 +14,11 @@ USER 65532:65532
 WORKDIR /data
 VOLUME /data
 ENV SYNCAGENT_CONFIG=/data/syncagent.yaml
+# With --dir, init and join would pick free ports. These defaults have them write the exposed ones into a new configuration, where they
+# can be changed. SYNCAGENT_API_HTTP would override that file.
+ENV SYNCAGENT_INIT_HTTP=0.0.0.0:7425 SYNCAGENT_JOIN_HTTP=0.0.0.0:7425
+ENV SYNCAGENT_INIT_LISTEN=/ip4/0.0.0.0/tcp/7424,/ip4/0.0.0.0/udp/7424/quic-v1,/ip6/::/tcp/7424,/ip6/::/udp/7424/quic-v1
+ENV SYNCAGENT_JOIN_LISTEN=/ip4/0.0.0.0/tcp/7424,/ip4/0.0.0.0/udp/7424/quic-v1,/ip6/::/tcp/7424,/ip6/::/udp/7424/quic-v1
 EXPOSE 7424/tcp 7424/udp 7425/tcp
 HEALTHCHECK --interval=30s --timeout=5s CMD ["/syncagent", "status", "-q"]
 ENTRYPOINT ["/syncagent"]

@@ -140,7 +140,7 @@ func TestDashboard(t *testing.T) {
 // TestDockerfile holds that the container has nothing but the program and a directory of its own, and does not run as root.
 func TestDockerfile(t *testing.T) {
 	empty, image, _ := strings.Cut(read(t, "Dockerfile"), "\n\n")
-	if !strings.HasSuffix(empty, "\nFROM scratch AS empty\nWORKDIR /data") {
+	if !strings.Contains(empty, "\nFROM scratch AS empty\nWORKDIR /data\n") {
 		t.Errorf("another first stage:\n%s", empty)
 	}
 	got := map[string]string{}

@@ -23,7 +23,7 @@ func TestKubernetes(t *testing.T) {
 		"$.spec.template.spec.volumes[0].secret.secretName": `"syncagent-token"`,
 		join + ".args[0]":                                            `"join"`,
 		container + ".volumeMounts[0].mountPath":                     `"/data"`,
-		container + ".readinessProbe.httpGet.path":                   `"/readyz"`,
+		container + ".readinessProbe.httpGet.path":                   `"/readyz?admitted"`,
 		container + ".livenessProbe.httpGet.path":                    `"/healthz"`,
 		container + ".startupProbe.httpGet.path":                     `"/healthz"`,
 		container + ".startupProbe.failureThreshold":                 `360`,
@@ -65,13 +65,25 @@ func TestKubernetes(t *testing.T) {
 			}
 		}
 	}
-	service, _, _ := strings.Cut(read(t, "k8s/statefulset.yaml"), "\n---\n")
-	if ip, selector := valueAt(t, service, "$.spec.clusterIP"), valueAt(t, service, "$.spec.selector"); ip != `"None"` || selector != `{"app.kubernetes.io/name":"syncagent-set"}` {
-		t.Errorf("the set's service has the address %s and selects %s", ip, selector)
-	}
 	if kubectl, err := exec.LookPath("kubectl"); err == nil {
 		if out, err := exec.Command(kubectl, "kustomize", "k8s").CombinedOutput(); err != nil || !strings.Contains(string(out), "image: syncagent:0.1.0") {
 			t.Errorf("%v\n%s", err, out)
+		}
+	}
+}
+
+// TestPodsJoinThroughEachOther holds that join is given the name of a Service that leads to the agents of its own set.
+func TestPodsJoinThroughEachOther(t *testing.T) {
+	for file, domain := range map[string]string{"k8s/daemonset.yaml": "", "k8s/statefulset.yaml": ".syncagent.svc"} {
+		service, set, _ := strings.Cut(read(t, file), "\n---\n")
+		ip, selector := valueAt(t, service, "$.spec.clusterIP"), valueAt(t, service, "$.spec.selector")
+		if ip != `"None"` || selector != valueAt(t, set, "$.spec.template.metadata.labels") {
+			t.Errorf("%s: the service has the address %s and selects %s", file, ip, selector)
+		}
+		name := strings.Trim(valueAt(t, service, "$.metadata.name"), `"`)
+		args := valueAt(t, set, "$.spec.template.spec.initContainers[0].args")
+		if !strings.Contains(args, `"--peer","`+name+domain+`:7424"`) {
+			t.Errorf("%s: join does not get the service %s: %s", file, name, args)
 		}
 	}
 }

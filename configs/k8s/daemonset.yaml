@@ -1,6 +1,18 @@
-# One agent on every node. Identity, configuration and store are on the node, so a new pod there stays the same member. Every new node
-# needs an invitation. Make it first, on the host with the admin key:
-#   syncagent acl invite @hosts --until 3650d | kubectl -n syncagent create secret generic syncagent-token --from-file=token=/dev/stdin
+# One agent on every node, and a mirror of /certs into a directory of that node. Identity, configuration and store are on the node, so
+# a new pod there stays the same host. New nodes join with the secret syncagent-token, which docs/install.md shows how to make.
+apiVersion: v1
+kind: Service
+metadata:
+  name: syncagent-nodes # a name for all agents: a new node joins through any of them
+  namespace: syncagent
+  labels: {app.kubernetes.io/name: syncagent}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # the first agents of a network find each other before they are ready
+  selector: {app.kubernetes.io/name: syncagent}
+  ports:
+    - {name: tcp, port: 7424, protocol: TCP}
+---
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -16,6 +28,7 @@ spec:
   template:
     metadata:
       labels: {app.kubernetes.io/name: syncagent}
+      annotations: {kubectl.kubernetes.io/default-container: syncagent}
     spec:
       automountServiceAccountToken: false
       hostNetwork: true # peers see the node's address
@@ -24,12 +37,13 @@ spec:
       tolerations:
         - {operator: Exists, effect: NoSchedule} # on control-plane and other reserved nodes, too
       securityContext:
-        runAsUser: 0 # owns the directory on the node, and has no capabilities
+        runAsUser: 0 # owns the directories on the node
+        supplementalGroups: [7424] # the group of the socket
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: join
           image: syncagent
-          args: [join, "@/run/token/token", --dir, /data, --name, $(NODE), --listen, "/ip4/0.0.0.0/tcp/7424,/ip4/0.0.0.0/udp/7424/quic-v1,/ip6/::/tcp/7424,/ip6/::/udp/7424/quic-v1"]
+          args: [join, "@/run/token/token", --dir, /data, --name, $(NODE), --peer, "syncagent-nodes:7424", --listen, "/ip4/0.0.0.0/tcp/7424,/ip4/0.0.0.0/udp/7424/quic-v1,/ip6/::/tcp/7424,/ip6/::/udp/7424/quic-v1"]
           env:
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
           securityContext:
@@ -44,7 +58,9 @@ spec:
           image: syncagent
           args: [agent, --config, /data/syncagent.yaml]
           env:
-            - {name: SYNCAGENT_API_HTTP, value: "127.0.0.1:7425"}
+            - {name: SYNCAGENT_API_HTTP, value: "127.0.0.1:7425"} # 0.0.0.0:7425 lets Prometheus in
+            - {name: SYNCAGENT_API_SOCKET, value: /run/syncagent/agent.sock} # apart from the keys in /data
+            - {name: SYNCAGENT_API_SOCKET_GROUP, value: "7424"}
           ports:
             - {name: tcp, containerPort: 7424, protocol: TCP}
             - {name: quic, containerPort: 7424, protocol: UDP}
@@ -53,7 +69,7 @@ spec:
             periodSeconds: 5
             failureThreshold: 360
           readinessProbe:
-            httpGet: {host: 127.0.0.1, path: /readyz, port: 7425}
+            httpGet: {host: 127.0.0.1, path: "/readyz?admitted", port: 7425}
             periodSeconds: 5
           livenessProbe:
             httpGet: {host: 127.0.0.1, path: /healthz, port: 7425}
@@ -68,8 +84,32 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: socket, mountPath: /run/syncagent}
+        - name: certs # for another prefix, copy this container and its two volumes
+          image: syncagent
+          # The files belong to the user of the pods that read them, so that these can read a key with mode 0600.
+          args: [mirror, /certs, /certs, --owner, "65532", --group, "65532", --swap, directory, --state-dir, /state]
+          env:
+            - {name: SYNCAGENT_SOCKET, value: /run/syncagent/agent.sock}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {memory: 256Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL], add: [CHOWN, FOWNER, DAC_OVERRIDE]} # to write and compare the files of that user
+          volumeMounts:
+            - {name: certs, mountPath: /certs}
+            - {name: certs-state, mountPath: /state}
+            - {name: socket, mountPath: /run/syncagent, readOnly: true}
       volumes:
         - name: token
-          secret: {secretName: syncagent-token}
+          secret: {secretName: syncagent-token, defaultMode: 0400}
         - name: data
           hostPath: {path: /var/lib/syncagent, type: DirectoryOrCreate}
+        - name: socket
+          hostPath: {path: /run/syncagent, type: DirectoryOrCreate}
+        - name: certs
+          hostPath: {path: /var/lib/syncagent-certs, type: DirectoryOrCreate}
+        - name: certs-state
+          hostPath: {path: /var/lib/syncagent-certs-state, type: DirectoryOrCreate}

@@ -42,7 +42,7 @@ spec:
       initContainers:
         - name: join
           image: syncagent
-          args: [join, "@/run/token/token", --dir, /data/agent, --name, $(POD), --listen, "/ip4/0.0.0.0/tcp/7424,/ip4/0.0.0.0/udp/7424/quic-v1,/ip6/::/tcp/7424,/ip6/::/udp/7424/quic-v1"]
+          args: [join, "@/run/token/token", --dir, /data/agent, --name, $(POD), --peer, "syncagent.syncagent.svc:7424", --listen, "/ip4/0.0.0.0/tcp/7424,/ip4/0.0.0.0/udp/7424/quic-v1,/ip6/::/tcp/7424,/ip6/::/udp/7424/quic-v1"]
           env:
             - {name: SYNCAGENT_CONFIG, value: /data/agent/syncagent.yaml} # for all commands, also by kubectl exec
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -71,7 +71,7 @@ spec:
             periodSeconds: 5
             failureThreshold: 360
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: "/readyz?admitted", port: http}
             periodSeconds: 5
           livenessProbe:
             httpGet: {path: /healthz, port: http}

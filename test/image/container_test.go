@@ -45,41 +45,46 @@ func read(t *testing.T, file string) string {
 	return string(text)
 }
 
-// enter starts the program as a container of configs/Dockerfile does: nothing else is there, / is read-only but for /data, and
-// all ports are free. $0 is the root, $1 the directory for /data, $2 the user.
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// enter starts the program as a container of configs/Dockerfile does: nothing else is there, / is read-only but for the volumes, and
+// all ports are free. $0 is the root. Then come the source, target and access of each volume, --, and the command that changes the root.
 const enter = `set -e
 ip link set lo up
 mount --bind "$0" "$0"
-mount --bind "$1" "$0/data"
+while [ "$1" != -- ]; do
+	mkdir -p "$0$2"
+	mount --bind -o "$3" "$1" "$0$2"
+	shift 3
+done
+shift
 mount -o remount,bind,ro "$0"
-user=$2
-shift 2
-exec chroot --userspec="$user:$user" "$0" "$@"`
+exec "$@"`
 
 // container is a host whose folder is /data, and which has nothing else but the program.
 type container struct {
 	*process.Host
-	root string // its file system
+	root string   // its file system
+	env  []string // the variables of the image
 }
 
-// newContainer returns one that runs as this user, with these variables.
-func newContainer(t *testing.T, user int, variables ...string) container {
+// newContainer returns one that runs as this user.
+func newContainer(t *testing.T, user int) container {
 	t.Helper()
 	needs(t, "unshare", "ip", "mount", "chroot", "sh")
-	c := container{process.NewHost(t, filepath.Join(process.TempDir(t), "data")), t.TempDir()}
+	c := container{process.NewHost(t, filepath.Join(process.TempDir(t), "data")), t.TempDir(), instructions(t, "ENV")}
 	c.install(t, process.Program, "/syncagent")
 	for _, library := range sharedLibraries(process.Program) {
 		c.install(t, library, library)
 	}
-	err := os.Mkdir(filepath.Join(c.root, "data"), 0o755)
-	if err == nil {
-		err = os.Chown(c.Dir, user, user)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Chown(c.Dir, user, user))
 	c.Program = "/syncagent"
-	c.as(user, variables...)
+	c.as(user)
 	return c
 }
 
@@ -103,10 +108,86 @@ func (c container) install(t *testing.T, file, to string) {
 	}
 }
 
-// as has the next commands run as this user, with these variables.
-func (c container) as(user int, variables ...string) {
-	c.Enter = append([]string{"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=/", "SYNCAGENT_CONFIG=/data/syncagent.yaml"}, variables...)
-	c.Enter = append(c.Enter, "unshare", "--mount", "--net", "sh", "-c", enter, c.root, c.Dir, strconv.Itoa(user))
+// setting is what a runtime adds to the image.
+type setting struct {
+	user     int
+	groups   []int // beside the one with the user's number
+	env      []string
+	mounts   []mount
+	dropsAll bool     // root has no capabilities
+	keeps    []string // but these
+}
+
+type mount struct {
+	from, to string
+	readOnly bool
+}
+
+// as has the next commands run as this user, with the container's folder as /data.
+func (c container) as(user int) { c.with(setting{user: user, mounts: []mount{{c.Dir, "/data", false}}}) }
+
+// with has the next commands run in this setting.
+func (c container) with(s setting) {
+	c.Enter = slices.Concat([]string{"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=/"}, c.env, s.env)
+	c.Enter = append(c.Enter, "unshare", "--mount", "--net", "sh", "-c", enter, c.root)
+	for _, m := range s.mounts {
+		access := "rw"
+		if m.readOnly {
+			access = "ro"
+		}
+		c.Enter = append(c.Enter, m.from, m.to, access)
+	}
+	c.Enter = append(c.Enter, "--")
+	if s.dropsAll {
+		kept := append([]string{"sys_chroot", "setuid", "setgid"}, s.keeps...) // chroot needs the first three
+		c.Enter = append(c.Enter, "setpriv", "--inh-caps=-all", "--bounding-set=-all,+"+strings.ToLower(strings.Join(kept, ",+")))
+	}
+	groups := strconv.Itoa(s.user)
+	for _, g := range s.groups {
+		groups += "," + strconv.Itoa(g)
+	}
+	c.Enter = append(c.Enter, "chroot", fmt.Sprintf("--userspec=%d:%[1]d", s.user), "--groups="+groups, c.root)
+}
+
+// instructions returns the words after all instructions of configs/Dockerfile with this name.
+func instructions(t *testing.T, name string) (words []string) {
+	t.Helper()
+	for line := range strings.Lines(read(t, "../../configs/Dockerfile")) {
+		if rest, ok := strings.CutPrefix(line, name+" "); ok {
+			words = append(words, strings.Fields(rest)...)
+		}
+	}
+	return words
+}
+
+// inNetwork runs a command of this machine in the network of the container's agent, and returns its output.
+func (c container) inNetwork(command ...string) string {
+	out, _ := exec.Command("nsenter", append([]string{"--net", "--target", strconv.Itoa(c.Agent.Process.Pid)}, command...)...).CombinedOutput()
+	return string(out)
+}
+
+// get returns the HTTP status with which the container's agent answers.
+func (c container) get(url string) string {
+	return c.inNetwork("curl", "--silent", "--show-error", "--noproxy", "*", "--output", os.DevNull, "--write-out", "%{http_code}", "http://"+url)
+}
+
+// TestExposedPorts holds that an agent that init or join has set up listens on the ports of the image, at all addresses.
+func TestExposedPorts(t *testing.T) {
+	needs(t, "nsenter", "ss")
+	t.Parallel()
+	first, second := newContainer(t, 65532), newContainer(t, 65532)
+	first.Must("init", "--dir", "/data", "--name", "web1")
+	second.Must("join", strings.TrimSpace(read(t, filepath.Join(first.Dir, "network.token"))), "--dir", "/data", "--name", "web2")
+	for _, c := range []container{first, second} {
+		c.Start()
+		for _, exposed := range instructions(t, "EXPOSE") {
+			port, protocol, _ := strings.Cut(exposed, "/")
+			sockets := c.inNetwork("ss", "--listening", "--numeric", "--"+protocol)
+			if !strings.Contains(sockets, " 0.0.0.0:"+port+" ") && !strings.Contains(sockets, " *:"+port+" ") {
+				t.Errorf("nothing listens on %s:\n%s", exposed, sockets)
+			}
+		}
+	}
 }
 
 // TestReadOnlyRoot runs an agent and commands of every kind in such a container.

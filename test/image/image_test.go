@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// TestImage builds configs/Dockerfile, and holds that the image is the container in which the other tests run the program.
+// TestImage builds configs/Dockerfile, and holds that the image is the container in which the other tests run the program. It
+// caches layers, as podman does.
 func TestImage(t *testing.T) {
 	needs(t, "buildah")
 	store, source := t.TempDir(), t.TempDir()
@@ -32,7 +33,7 @@ func TestImage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	buildah("build", "--isolation=chroot", "--format=docker", "--file=../../configs/Dockerfile", "--tag=localhost/syncagent", source)
+	buildah("build", "--layers", "--isolation=chroot", "--format=docker", "--file=../../configs/Dockerfile", "--tag=localhost/syncagent", source)
 	root := buildah("mount", buildah("from", "--pull-never", "localhost/syncagent"))
 
 	got := map[string]uint32{}

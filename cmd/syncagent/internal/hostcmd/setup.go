@@ -31,6 +31,7 @@ import (
 type setupOptions struct {
 	dir, name string
 	listen    []string
+	http      string
 	services  bool
 }
 
@@ -39,6 +40,7 @@ func (o *setupOptions) add(cmd *cobra.Command) {
 	f.StringVar(&o.dir, "dir", "", "put all files into `DIR` and use free ports (default: the standard directories of the system or user)")
 	f.StringVar(&o.name, "name", "", "`NAME` of this host in the policy (default: the host name)")
 	f.StringSliceVar(&o.listen, "listen", nil, "`MULTIADDR` on which to listen for other agents; port 0 picks a free one")
+	f.StringVar(&o.http, "http", "", "`HOST:PORT` of the status page, health and metrics (default 127.0.0.1:7425; with --dir, a free port)")
 	f.BoolVar(&o.services, "services", false, "start the agent, and run the services of this host's groups as root (see syncagent services apply)")
 }
 
@@ -49,6 +51,9 @@ func noteIgnored(env *cli.Env, o setupOptions, cfg config.Config) {
 	}
 	if len(o.listen) > 0 && !slices.Equal(o.listen, cfg.Listen) {
 		env.Note("--listen is ignored: change listen in %s", cfg.File)
+	}
+	if o.http != "" && o.http != cfg.API.HTTP {
+		env.Note("--http is ignored: change api.http in %s", cfg.File)
 	}
 }
 
@@ -191,7 +196,9 @@ func (s *setup) newConfig(o setupOptions) (config.Config, error) {
 	if err != nil {
 		return cfg, err
 	}
-	if fresh && s.private {
+	if o.http != "" {
+		cfg.API.HTTP = o.http
+	} else if fresh && s.private {
 		cfg.API.HTTP, err = freeHTTP(cfg.Listen)
 		if err != nil {
 			return cfg, err
