@@ -124,7 +124,9 @@ type mount struct {
 }
 
 // as has the next commands run as this user, with the container's folder as /data.
-func (c container) as(user int) { c.with(setting{user: user, mounts: []mount{{c.Dir, "/data", false}}}) }
+func (c container) as(user int) {
+	c.with(setting{user: user, mounts: []mount{{c.Dir, "/data", false}}})
+}
 
 // with has the next commands run in this setting.
 func (c container) with(s setting) {
