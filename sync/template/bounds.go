@@ -81,12 +81,18 @@ func (r *run) shown(pipe string, v any) (any, error) {
 	if v == nil {
 		return nil, fmt.Errorf("{{ %s }} is %w: use {{ with %[1]s }}{{ . }}{{ else }}...{{ end }}", pipe, errAbsent)
 	}
-	s := size{left: 2 * MaxText}
+	madeOfNull := false
+	s := size{left: 2 * MaxText, visit: func(text string) { madeOfNull = madeOfNull || r.placeholders[text] }}
 	s.take(reflect.ValueOf(v), 0)
-	if s.null && s.err() == nil {
+	switch {
+	case s.err() != nil:
+		return nil, s.err()
+	case s.null:
 		return nil, fmt.Errorf("{{ %s }} has an element that is %w: print the others one by one, or write it as JSON", pipe, errAbsent)
+	case madeOfNull:
+		return nil, fmt.Errorf("{{ %s }}: %w", pipe, errNull)
 	}
-	return v, s.err()
+	return v, nil
 }
 
 // errAbsent is wrapped when a template would print something that does not exist.
@@ -118,6 +124,8 @@ type size struct {
 	deep bool // nested beyond maxNested
 	null bool // it is null, or has a null in it
 
+	visit func(text string) // called for each text in it; may be nil
+
 	text, items, maps int // found so far: bytes of texts, values of any kind, and maps with entries
 }
 
@@ -132,6 +140,9 @@ func (s *size) take(v reflect.Value, depth int) {
 	case reflect.String:
 		s.left -= v.Len()
 		s.text += v.Len()
+		if s.visit != nil {
+			s.visit(v.String())
+		}
 	case reflect.Invalid:
 		s.null = true
 	case reflect.Interface, reflect.Pointer:

@@ -49,6 +49,8 @@ func (r *run) guarded(functions template.FuncMap) template.FuncMap {
 		changes, shares := slices.Contains(changing, name), slices.Contains(sharing, plain)
 		isShallow, merges := slices.Contains(shallow, name), slices.Contains(merging, name)
 		prints := printsAnything(f.Type()) && !slices.Contains(passing, plain)
+		passesOn := shares || isShallow || merges
+		makesTexts := !passesOn && f.Type().Out(0).Kind() != reflect.Bool
 		out[name] = reflect.MakeFunc(f.Type(), func(args []reflect.Value) []reflect.Value {
 			r.changed = r.changed || changes
 			_, err := r.step()
@@ -64,7 +66,10 @@ func (r *run) guarded(functions template.FuncMap) template.FuncMap {
 			if err != nil {
 				panic(err) // text/template makes it the error of the call
 			}
-			null := printsNull(plain, f.Type(), args) // before the call: escapers replace their arguments
+			var null nullArguments
+			if makesTexts {
+				null = r.placeholders.before(plain, f.Type(), args)
+			}
 			results := call(f, args)
 			if isShallow || merges {
 				return results
@@ -72,8 +77,8 @@ func (r *run) guarded(functions template.FuncMap) template.FuncMap {
 			if err := r.allocate(results[0], shares); err != nil {
 				panic(err)
 			}
-			if null && hasPlaceholder(plain, results[0]) {
-				panic(errNull)
+			if err := r.placeholders.after(plain, null, results[0]); err != nil {
+				panic(err)
 			}
 			return results
 		}).Interface()

@@ -37,6 +37,9 @@ func TestNullIsNeverPrinted(t *testing.T) {
 	for _, text := range []string{
 		".none", ".map", ".list", ".none | urlquery", "html .none", "js .none", "print .none", `println "a" .map`, `printf "%s" .none`,
 		`printf "%d" .list`, "sprig_toString .none", "sprig_quote .map", `index . "other" | print`,
+		"print .none | toUpper", "print .none | sha256Hex", "print .none | urlquery", "print .none | toJSON", `print .none | replaceAll "<" ""`,
+		`$s := print "a:" .none }}{{ $s`, `print .none | split "i" | join ""`, `sprig_list (print .none) | sprig_first`,
+		`sprig_dict "a" (print .none) | toYAML`, `scratch.Set "a" (print .none) }}{{ scratch.Get "a"`, `keyOrDefault "x" (print .none)`,
 	} {
 		got, err := renderWithJSON(t, "{{ "+text+" }}")
 		if err == nil || !strings.Contains(err.Error(), "null") {
@@ -46,5 +49,20 @@ func TestNullIsNeverPrinted(t *testing.T) {
 	got, err := renderWithJSON(t, `{{ toJSON .none }} {{ sprig_default "d" .none }}{{ sprig_quote .none }}{{ with .none }}x{{ end }} {{ print "<nil>" }}`)
 	if err != nil || got != "null d <nil>" {
 		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestTemplatesMayTestForThePlaceholder(t *testing.T) {
+	for text, want := range map[string]string{
+		`{{ eq (sprig_toString .none) "<nil>" }} {{ ne (printf "%v" .small) "<nil>" }}`:         "true true",
+		`{{ $s := print .none }}{{ if ne $s "<nil>" }}{{ $s }}{{ else }}none{{ end }}`:          "none",
+		`{{ print .none | toLower | trimSpace | regexMatch "nil" }} {{ len (print .none) }}`:    "true 5",
+		`{{ print "a" .none | replaceAll "<nil>" "" }}{{ print .none | trimPrefix "<nil>" }}`:   "a",
+		`{{ $s := print .none }}{{ sprig_ternary "-" $s (sprig_has $s (sprig_list "<nil>")) }}`: "-",
+		`{{ keyOrDefault (print "db/" .none) "other" }} {{ print "a <nil> of its own" }}`:       "other a <nil> of its own",
+	} {
+		if got, err := renderWithJSON(t, text); err != nil || got != want {
+			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
+		}
 	}
 }

@@ -131,6 +131,8 @@ type run struct {
 	missing []string
 	readErr error // of the reader
 	foreign error // why the template may not read the host; nil: it may
+
+	placeholders placeholders
 	bounds
 }
 
@@ -145,7 +147,10 @@ func newRun(ctx context.Context, t Template, from Reader, now time.Time) (*run, 
 	if strings.Contains(t.Text, "{\x00{") { // it would render as it is
 		return nil, fmt.Errorf("%s: it is UTF-16; save it as UTF-8", t.Name)
 	}
-	return &run{ctx: ctx, t: t, root: root, from: from, now: now, mode: record.MaxMode, used: newUsed(), scratch: scratch{}, counted: map[*parse.Tree]bool{}}, nil
+	return &run{
+		ctx: ctx, t: t, root: root, from: from, now: now, mode: record.MaxMode,
+		used: newUsed(), scratch: scratch{}, counted: map[*parse.Tree]bool{}, placeholders: placeholders{},
+	}, nil
 }
 
 func (r *run) execute() ([]byte, error) {
