@@ -36,8 +36,9 @@ func convertCommand(command, destination string, isCheck bool) string {
 	return out.String() + command[copied:]
 }
 
-// openQuote returns the quotation mark that is open at the end of a shell text, if any.
+// openQuote returns the quotation mark that is open at the end of a shell text, if any. Quoting begins anew within $(...).
 func openQuote(text string) (open string) {
+	var outer []string // for each open parenthesis, the mark that was open before it
 	for i := 0; i < len(text); i++ {
 		switch c := text[i : i+1]; {
 		case c == open:
@@ -46,6 +47,10 @@ func openQuote(text string) (open string) {
 			i++
 		case open == "" && (c == "'" || c == `"`):
 			open = c
+		case open != "'" && strings.HasPrefix(text[i:], "$("):
+			outer, open = append(outer, open), ""
+		case open == "" && c == ")" && len(outer) > 0:
+			outer, open = outer[:len(outer)-1], outer[len(outer)-1]
 		}
 	}
 	return open

@@ -7,7 +7,7 @@ import (
 
 func TestConvertedCommandsFindTheirFile(t *testing.T) {
 	for _, name := range []string{"a.cfg", "it's a $file"} {
-		for _, word := range []string{"{{.src}}", "'{{ .src }}'", `"{{.src }}"`, `''"{{- .src -}}"`} {
+		for _, word := range []string{"{{.src}}", "'{{ .src }}'", `"{{.src }}"`, `''"{{- .src -}}"`, `"$(echo '{{.src}}')"`, `"$(:){{.src}}"`} {
 			for isCheck, dir := range map[bool]string{true: "/staged/", false: "/etc/"} {
 				cmd := exec.Command("sh", "-c", convertCommand(`: "'" \'; printf '%s|' `+word+" {{.dest}}", "/etc/"+name, isCheck))
 				cmd.Env = []string{"SYNCAGENT_STAGED=/staged"}
