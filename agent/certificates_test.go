@@ -15,6 +15,7 @@ import (
 	"syncagent/agent"
 	"syncagent/agent/certs"
 	"syncagent/agent/config"
+	"syncagent/internal/testslow"
 )
 
 func TestAlarmOfMirroredCertificates(t *testing.T) {
@@ -100,6 +101,54 @@ func TestAlarmOfACertificateThatLostItsName(t *testing.T) {
 		}
 		return len(raised) == 1 && strings.Contains(raised["/certs/replaced"], www)
 	})
+}
+
+func TestAlarmOfAReplacedCertificate(t *testing.T) {
+	testslow.Mark(t)
+	t.Parallel()
+	files := certs.Files{Cert: filepath.Join(t.TempDir(), "ca.crt"), Key: filepath.Join(t.TempDir(), "ca.key")}
+	if err := certs.CreateAuthority(files, "test", 90*24*time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(files.Cert)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := startAgent(t, func(c *agent.Config) {
+		m := config.Alike[agent.MirrorConfig](config.DefaultMirror())
+		m.Prefix, m.Dir = "/certs", t.TempDir()
+		c.Mirrors = []agent.MirrorConfig{m}
+	})
+	put := func(name string, values ...string) {
+		t.Helper()
+		for _, value := range values {
+			if _, err := a.client.PutFrom(t.Context(), "/certs/"+name, strings.NewReader(value)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	alarmsAbout := func(want ...string) {
+		t.Helper()
+		eventually(t, fmt.Sprint("alarms about ", want), func() bool {
+			var about []string
+			for _, alarm := range a.status().GetAlarms() {
+				if alarm.GetCode() == certs.AlarmFaulty {
+					about = append(about, filepath.Base(alarm.GetSubject()))
+				}
+			}
+			slices.Sort(about)
+			return slices.Equal(about, want)
+		})
+	}
+	cert := string(text)
+	put("bundle", cert, strings.Repeat(cert, 1000))
+	put("large", cert, strings.Repeat("<html>", 50_000))
+	put("repeated", cert, "<html>")
+	alarmsAbout("large", "repeated")
+
+	put("repeated", slices.Repeat([]string{"<html>"}, 40)...) // the history no longer reaches the certificate
+	put("large", cert)
+	alarmsAbout("repeated")
 }
 
 func TestCredentialsOfServices(t *testing.T) {

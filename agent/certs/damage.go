@@ -93,25 +93,30 @@ func blank(value []byte) bool {
 
 // emptyFault returns the fault of an empty file with this name. Kubernetes leaves ca.crt empty if there is no authority to name.
 func emptyFault(name string) string {
-	if name == "ca.crt" || !slices.Contains([]string{".pem", ".crt", ".key"}, path.Ext(name)) {
+	if name == "ca.crt" || !slices.Contains([]string{".pem", ".crt", ".cer", ".cert", ".key"}, path.Ext(name)) {
 		return ""
 	}
 	return "it is empty"
 }
 
-// replacement says what the last of a path's versions, oldest first, has replaced by something else. The oldest PEM file decides what the
-// path is for, so a repair is no replacement.
-func replacement(versions []version) string {
-	var meant kind
+// replacement returns what the last of a path's versions, oldest first, has replaced by something else, if anything. Meant is what the
+// path had before them, if that is known. The oldest PEM file decides what the path is for, so a repair is no replacement.
+func replacement(meant kind, versions []version) kind {
 	for _, v := range versions {
 		meant = cmp.Or(meant, v.kind)
 	}
-	if meant == "" {
+	if len(versions) == 0 {
 		return ""
 	}
 	last := versions[len(versions)-1]
-	if last.kind == meant || meant == kindKey && len(last.private) > 0 {
+	hasKey := len(last.private) > 0
+	if last.kind == meant || (meant == kindKey && hasKey) {
 		return ""
 	}
-	return "it replaced a " + string(meant) + ", and has none; if that is intended, delete the path and put the value again"
+	return meant
+}
+
+// replacedFault returns the fault of a value that stands in place of a file of this kind.
+func replacedFault(k kind) string {
+	return "it replaced a " + string(k) + ", and has none; if that is intended, delete the path and put the value again"
 }

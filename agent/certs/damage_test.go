@@ -66,7 +66,7 @@ func TestDamage(t *testing.T) {
 			f, _ := Read([]byte(text))
 			versions = append(versions, version{File: f})
 		}
-		if got := replacement(versions); (got != "") != c.faulty {
+		if got := replacement("", versions); (got != "") != c.faulty {
 			t.Errorf("history %d: %q", i, got)
 		}
 	}
@@ -90,8 +90,9 @@ func TestBlankFilesAndNamesAtStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		dir, name := path.Split(c.path)
-		if fault := w.files[dir][name].Fault; (fault != "") != c.faulty || w.changed[c.path] != c.suspect {
-			t.Errorf("%s: fault %q, history is read: %t", c.path, fault, w.changed[c.path])
+		_, suspect := w.changed[c.path]
+		if fault := w.files[dir][name].Fault; (fault != "") != c.faulty || suspect != c.suspect {
+			t.Errorf("%s: fault %q, history is read: %t", c.path, fault, suspect)
 		}
 	}
 }

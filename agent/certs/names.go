@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -97,34 +98,51 @@ func lossOf(versions []version) (l loss) {
 
 // versionsOf returns the values that a path has had since it was last deleted, oldest first. They come from the history of
 // the store, so a restart forgets no loss, and a host that was off sees the same as the others.
-func versionsOf(n *crdtstore.Snapshot, path string) (versions []version, err error) {
+// Deleted says that the history has that delete, so nothing before these versions counts.
+func versionsOf(s historian, n *crdtstore.Snapshot, path string) (versions []version, deleted bool, err error) {
 	shown, visible, err := n.Shown(path)
 	if err != nil || !visible {
-		return nil, err
+		return nil, false, err
 	}
 	history, err := n.History(path, false)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	// Versions before the one that is shown are not due yet, or not allowed.
 	history = history[max(0, slices.IndexFunc(history, func(i crdtstore.Item) bool { return i.Version == shown })):]
 	for _, item := range history[:min(len(history), maxVersions)] {
 		if item.Deleted {
+			deleted = true
 			break
 		}
-		if item.Size < 0 || item.Size > maxText {
+		if item.Size < 0 {
 			continue
 		}
-		item, err = n.Version(path, item.Version)
+		f, err := readVersion(s, n, item)
 		if errors.Is(err, crdtstore.ErrNotFound) || errors.Is(err, crdtstore.ErrCorrupt) {
 			continue
 		}
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
-		f, _ := Read(item.Value)
 		versions = append(versions, version{f, time.UnixMilli(item.Version.HLC.Milli())})
 	}
 	slices.Reverse(versions)
-	return versions, nil
+	return versions, deleted, nil
+}
+
+// readVersion reads an item of a history. Of a value over maxText it finds only the kind, by its beginning.
+func readVersion(s historian, n *crdtstore.Snapshot, item crdtstore.Item) (File, error) {
+	item, err := n.Version(item.Path, item.Version)
+	if err != nil {
+		return File{}, err
+	}
+	content := s.Content(&item)
+	defer content.Close() //nolint:errcheck // read only
+	text, err := io.ReadAll(io.LimitReader(content, maxText))
+	f, _ := Read(text)
+	if item.Size > maxText {
+		f = File{kind: f.kind}
+	}
+	return f, err
 }

@@ -1,10 +1,11 @@
 package certs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
-	"maps"
 	"math"
 	"path"
 	"slices"
@@ -38,6 +39,7 @@ type Store interface {
 // historian is a Store that also knows earlier versions, as a crdtstore.Store does.
 type historian interface {
 	Snapshot() (*crdtstore.Snapshot, error)
+	Content(i *crdtstore.Item) io.ReadCloser
 }
 
 // Watch looks at each value once when it comes, and at the dates of the certificates every few seconds.
@@ -51,10 +53,10 @@ type Watch struct {
 	mu       sync.Mutex
 	files    map[string]map[string]File // by directory and name
 	count    int
-	changed  map[string]bool   // paths of files whose history has to be read
-	losses   map[string]loss   // by path
-	replaced map[string]string // by path: what stands in place of a certificate or key
-	whole    bool              // files has all that there are
+	changed  map[string]kind // paths whose history has to be read, with what they had before: quick writes push that out of the history
+	losses   map[string]loss // by path
+	replaced map[string]kind // by path: what something else has replaced
+	whole    bool            // files has all that there are
 }
 
 // New returns a Watch of the values below the prefixes, which may change. Alarms gets the messages of a code by the paths that they are
@@ -110,7 +112,7 @@ func (w *Watch) clear(whole bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.files, w.count, w.whole = map[string]map[string]File{}, 0, whole
-	w.changed, w.losses, w.replaced = map[string]bool{}, map[string]loss{}, map[string]string{}
+	w.changed, w.losses, w.replaced = map[string]kind{}, map[string]loss{}, map[string]kind{}
 }
 
 // take takes an event of the store.
@@ -127,31 +129,32 @@ func (w *Watch) take(e crdtstore.Event) error {
 	}
 	at := strings.Clone(e.Item.Path)
 	dir, name := path.Split(at)
-	_, known := w.files[dir][name]
+	old, known := w.files[dir][name]
 	if known {
 		delete(w.files[dir], name)
 		w.count--
 	}
-	// To read the history of all other values would take too long.
-	suspect := known || w.changed[at] || w.replaced[at] != "" || namedLikePEM(dir, name)
+	meant := cmp.Or(w.replaced[at], w.changed[at], old.kind)
 	delete(w.changed, at)
 	delete(w.losses, at)
 	delete(w.replaced, at)
 
 	f, ok := Read(e.Item.Value)
-	if blank(e.Item.Value) && int(e.Item.Size) <= len(e.Item.Value) {
+	complete := !e.Item.Damaged && int(e.Item.Size) <= len(e.Item.Value)
+	if complete && blank(e.Item.Value) {
 		f.Fault = emptyFault(name)
 		ok = f.Fault != ""
 	}
-	judged := e.Type == crdtstore.EventPut && e.Item.Size <= maxText
-	if judged && suspect && len(w.changed)+len(w.replaced) < maxFiles {
-		w.changed[at] = true
+	isPut := e.Type == crdtstore.EventPut
+	suspect := meant != "" || namedLikePEM(dir, name) // to read the history of all other values would take too long
+	if isPut && suspect && len(w.changed)+len(w.replaced) < maxFiles {
+		w.changed[at] = meant
 	}
-	if judged && ok && w.count < maxFiles {
+	if isPut && ok && w.count < maxFiles {
 		if w.files[dir] == nil {
 			w.files[dir] = map[string]File{}
 		}
-		w.files[dir][name], w.changed[at] = f, true
+		w.files[dir][name], w.changed[at] = f, meant
 		w.count++
 	}
 	if len(w.files[dir]) == 0 {
@@ -170,7 +173,10 @@ func (w *Watch) look(now time.Time) {
 	if err := w.readHistories(); err != nil {
 		w.log.Error("earlier certificates cannot be looked at, trying again", "error", err)
 	}
-	left, ends, faulty := math.Inf(1), map[string]string{}, maps.Clone(w.replaced)
+	left, ends, faulty := math.Inf(1), map[string]string{}, map[string]string{}
+	for at, meant := range w.replaced {
+		faulty[at] = replacedFault(meant)
+	}
 	for dir, files := range w.files {
 		for name, why := range faults(files) {
 			faulty[dir+name] = why
@@ -212,13 +218,16 @@ func (w *Watch) readHistories() error {
 		return err
 	}
 	defer n.Close()
-	for at := range w.changed {
-		versions, err := versionsOf(n, at)
+	for at, meant := range w.changed {
+		versions, deleted, err := versionsOf(store, n, at)
 		if err != nil {
 			return fmt.Errorf("%s: %w", at, err)
 		}
-		if why := replacement(versions); why != "" {
-			w.replaced[at] = why
+		if deleted {
+			meant = ""
+		}
+		if lost := replacement(meant, versions); lost != "" {
+			w.replaced[at] = lost
 		}
 		dir, name := path.Split(at)
 		certificates := slices.DeleteFunc(versions, func(v version) bool { return v.Ends.IsZero() })
