@@ -63,6 +63,8 @@ type Importer struct {
 	skipped []string              // paths that were left out; --delete keeps everything at and below them
 	links   int                   // of them, symbolic links
 	remarks map[string][]string   // what was left out because nobody misses it
+
+	unwritten unwritten // only with --diff
 }
 
 // incoming is a value of the input.
@@ -308,9 +310,6 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 
 // link imports a file of an archive whose content came before under another name. The store has it by now.
 func (i *Importer) link(ctx context.Context, path string, v *convert.Value) error {
-	if i.Diff {
-		return i.diffLink(path, v)
-	}
 	target := cli.PathBelow(i.prefix, v.Link)
 	err := i.compareBatch(ctx)
 	if err == nil {
@@ -323,9 +322,12 @@ func (i *Importer) link(ctx context.Context, path string, v *convert.Value) erro
 	if !i.filter.Takes(v.Link) || slices.Contains(i.skipped, target) {
 		return i.skip(path, v.Name, lost)
 	}
+	if content, changed := i.unwritten.contents[target]; changed {
+		return i.diffLink(ctx, path, v, content)
+	}
 	_, content, err := i.env.Agent().Download(ctx, target, "")
 	switch {
-	case api.CodeOf(err) == api.CodeNotFound && i.DryRun:
+	case api.CodeOf(err) == api.CodeNotFound && i.DryRun && !i.Diff:
 		i.report.Written++
 		i.writer.Announce("put", path)
 		return nil
