@@ -7,12 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/crdtstore/record"
-	"syncagent/internal/shell"
 )
 
 type copyOptions struct {
@@ -103,16 +101,6 @@ func (o copyOptions) places(source, target string) (from, to string, err error) 
 		return "", "", cli.Usagef("cannot copy or move %s onto or into itself", from)
 	}
 	return from, to, nil
-}
-
-// checkNoPrefix refuses a new value at a path that has others below it: no mirror could write a file there.
-func checkNoPrefix(ctx context.Context, env *cli.Env, at, hint string) error {
-	below, _ := cli.Ask(ctx, env, env.Agent().KV.Count, &apiv1.CountRequest{Prefix: at}) // a caller that may only write gets no answer
-	if below.GetCount() == 0 {
-		return nil
-	}
-	return cli.Usagef("%s is a prefix with %s below it", at, api.Counted(below.GetCount(), "path")).
-		WithHint("`syncagent ls %s` lists them; %s", shell.Quote(at), hint)
 }
 
 // putLike returns a put without a value, with the mode and expiry of an entry.

@@ -48,7 +48,7 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 	}
 	opened, err := env.Newest(ctx, path)
 	if err == nil && opened == nil {
-		err = checkNoPrefix(ctx, env, path, "name one of them")
+		err = checkNoPrefix(ctx, env, path)
 	}
 	if err != nil {
 		return err
@@ -93,6 +93,16 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 		w.Expect(path, opened.GetVersion())
 	}
 	return w.Await(ctx)
+}
+
+// checkNoPrefix refuses a new value at a path that has others below it: no mirror could write a file there.
+func checkNoPrefix(ctx context.Context, env *cli.Env, at string) error {
+	below, _ := cli.Ask(ctx, env, env.Agent().KV.Count, &apiv1.CountRequest{Prefix: at}) // a caller that may only write gets no answer
+	if below.GetCount() == 0 {
+		return nil
+	}
+	return cli.Usagef("%s is a prefix with %s below it", at, api.Counted(below.GetCount(), "path")).
+		WithHint("`syncagent ls %s` lists them; name one of them", shell.Quote(at))
 }
 
 // fetch copies the value of an entry, which may be nil.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -17,7 +18,7 @@ import (
 )
 
 // transfer is a copy or a move. It first reads all sources and targets, so that a refusal changes nothing, and collects one atomic
-// write on the way. If that does not fit, it reads them again and writes in parts. Only a page of values is in memory then.
+// write on the way. If that does not fit, it reads them again and writes in parts. Only the paths and a page of values are in memory then.
 //
 // Every delete names the version that was copied, and without force every put requires an empty target. So a write that reaches the
 // agent in between is never lost.
@@ -42,48 +43,90 @@ const (
 	pageBytes = 4 << 20
 )
 
+// maxAttempts is how often an atomic write is planned, while its values expire or are renewed before it arrives.
+const maxAttempts = 10
+
 func (t *transfer) run(ctx context.Context) error {
-	var ops []*apiv1.Op
-	values, size, fits := 0, 0, true
+	for attempt := 1; ; attempt++ {
+		p, err := t.plan(ctx)
+		if err != nil {
+			return err
+		}
+		if attempt == 1 {
+			for _, warning := range p.warnings {
+				t.env.Warn("%s", warning)
+			}
+		}
+		err = t.write(ctx, p)
+		again := p.fits && p.expiring && t.writer.Written == 0 && writer.Overtaken(err)
+		if !again || attempt == maxAttempts {
+			return err
+		}
+	}
+}
+
+// plan is what a transfer has to write.
+type plan struct {
+	ops      []*apiv1.Op // the atomic write; nil if it does not fit
+	fits     bool
+	values   int
+	expiring bool // some of the values have an expiry
+	warnings []string
+}
+
+// plan reads all sources and targets. It fails if the transfer is refused.
+func (t *transfer) plan(ctx context.Context) (plan, error) {
+	all, size, targets := plan{fits: true}, 0, newTargets()
 	err := t.eachPair(ctx, func(p pair) error {
-		values++
-		t.warnOfWiderMode(p)
+		all.values++
+		all.expiring = all.expiring || p.source.GetExpires() != nil
+		targets.add(p.path, p.target == nil)
+		if p.widensMode() {
+			warning := fmt.Sprintf("%s had the mode %04o, and gets the wider one of %s", p.path, p.target.GetMode(), p.source.GetPath())
+			all.warnings = append(all.warnings, warning)
+		}
 		if t.keeps(p) {
 			t.writer.Expect(p.path, p.target.GetVersion())
 		} else {
-			ops = append(ops, writer.PutOps(t.put(p))...)
+			all.ops = append(all.ops, writer.PutOps(t.put(p))...)
 			size += len(p.path) + len(p.source.GetValue())
-			fits = fits && !p.source.GetLarge()
+			all.fits = all.fits && !p.source.GetLarge()
 		}
 		if t.move {
-			ops = append(ops, deleteOf(p.source.GetPath(), p.source.GetVersion()))
+			all.ops = append(all.ops, deleteOf(p.source.GetPath(), p.source.GetVersion()))
 		}
-		fits = fits && len(ops) <= record.MaxSlots && size <= record.MaxWriteBytes
-		if !fits {
-			ops = nil
+		all.fits = all.fits && len(all.ops) <= record.MaxSlots && size <= record.MaxWriteBytes
+		if !all.fits {
+			all.ops = nil
 		}
 		return nil
 	})
-	switch {
-	case err != nil:
-		return err
-	case values == 0:
-		return t.nothingThere(ctx)
-	case fits && len(ops) == 0:
+	if err != nil {
+		return all, err
+	}
+	if all.values == 0 {
+		return all, t.nothingThere(ctx)
+	}
+	return all, targets.check(ctx, t.env, t.to)
+}
+
+// write carries out a plan, in one write if it fits.
+func (t *transfer) write(ctx context.Context, p plan) error {
+	if p.fits && len(p.ops) == 0 {
 		t.env.Note("nothing to do: %s has the same already", t.to)
 		return nil
 	}
 	t.writer.OnWrite = func(r *apiv1.WriteResponse) {
 		printWrite(t.env, r, api.Counted(t.writer.Written, "path")+" changed")
 	}
-	if fits {
-		_, err = t.writer.Batch(ctx, ops)
+	if p.fits {
+		_, err := t.writer.Batch(ctx, p.ops)
 		if api.CodeOf(err) != api.CodeTooLarge { // long paths take more room in a block
 			return err
 		}
 	}
 	if !t.split {
-		return api.Errorf(api.CodeTooLarge, "the move of %s is too large for one atomic write; nothing was changed", api.Counted(values, "value")).
+		return api.Errorf(api.CodeTooLarge, "the move of %s is too large for one atomic write; nothing was changed", api.Counted(p.values, "value")).
 			WithHint("one write moves at most %d values of up to 256 KiB, and 16 MiB in all\n"+
 				"--split makes several writes, with every copy before any delete", record.MaxSlots/2)
 	}
@@ -92,19 +135,24 @@ func (t *transfer) run(ctx context.Context) error {
 
 // writeInParts writes all copies, and then all deletes.
 func (t *transfer) writeInParts(ctx context.Context) error {
-	var copied writer.Spool // "VERSION PATH"
+	var copied writer.Spool // "EXPIRY VERSION PATH"
 	defer copied.Close()
 	err := t.eachPair(ctx, func(p pair) error {
 		if t.move {
-			copied.Add(p.source.GetVersion() + " " + p.source.GetPath())
+			copied.Add(p.expires().Format(time.RFC3339Nano) + " " + p.source.GetVersion() + " " + p.source.GetPath())
 		}
 		switch {
 		case t.keeps(p):
 			return nil
 		case p.source.GetLarge():
-			return t.copyLarge(ctx, p)
+			err := t.copyLarge(ctx, p)
+			expired := !p.expires().IsZero() && time.Now().After(p.expires())
+			if expired && writer.Overtaken(err) {
+				return nil
+			}
+			return err
 		}
-		return t.writer.Add(ctx, p.path, len(p.source.GetValue()), writer.PutOps(t.put(p))[0])
+		return t.writer.AddUntil(ctx, p.expires(), p.path, len(p.source.GetValue()), writer.PutOps(t.put(p))[0])
 	})
 	if err == nil && t.move {
 		err = t.writer.Flush(ctx) // a delete that fails must not take copies with it
@@ -113,8 +161,13 @@ func (t *transfer) writeInParts(ctx context.Context) error {
 		return err
 	}
 	err = copied.Each(func(line string) error {
-		version, path, _ := strings.Cut(line, " ")
-		return t.writer.Add(ctx, path, 0, deleteOf(path, version))
+		fields := strings.SplitN(line, " ", 3)
+		version, path := fields[1], fields[2]
+		expires, err := time.Parse(time.RFC3339Nano, fields[0])
+		if err != nil {
+			return err
+		}
+		return t.writer.AddUntil(ctx, expires, path, 0, deleteOf(path, version))
 	})
 	if err != nil {
 		return err
@@ -150,12 +203,20 @@ func deleteOf(path, version string) *apiv1.Op {
 	return &apiv1.Op{Op: &apiv1.Op_Delete{Delete: &apiv1.DeleteRequest{Path: path, IfVersion: version}}}
 }
 
-func (t *transfer) warnOfWiderMode(p pair) {
+// widensMode reports whether more users may read or write the target afterwards.
+func (p pair) widensMode() bool {
 	const usual, others = 0o644, 0o066
 	old := p.target.GetMode()
-	if old != 0 && cmp.Or(p.source.GetMode(), usual)&^old&others != 0 {
-		t.env.Warn("%s had the mode %04o, and gets the wider one of %s", p.path, old, p.source.GetPath())
+	added := cmp.Or(p.source.GetMode(), usual) &^ old
+	return old != 0 && added&others != 0
+}
+
+// expires returns when the source expires, and the zero time for never.
+func (p pair) expires() time.Time {
+	if p.source.GetExpires() == nil {
+		return time.Time{}
 	}
+	return p.source.GetExpires().AsTime()
 }
 
 // eachPair calls fn for all values of the source, as they are at one moment. It fails if this host does not know all of them, or if one
@@ -168,7 +229,7 @@ func (t *transfer) eachPair(ctx context.Context, fn func(pair) error) error {
 			return err
 		}
 		for _, p := range page {
-			if err := cmp.Or(t.check(ctx, p), ctx.Err()); err != nil {
+			if err := cmp.Or(t.check(p), ctx.Err()); err != nil {
 				return err
 			}
 			if err := fn(p); err != nil {
@@ -257,14 +318,12 @@ func sameValue(a, b *apiv1.Entry) bool {
 }
 
 // check returns an error if a value may not go to its target.
-func (t *transfer) check(ctx context.Context, p pair) error {
+func (t *transfer) check(p pair) error {
 	switch {
 	case record.Covers(t.from, p.path):
 		return cli.Usagef("cannot copy or move %s into itself: %s would become %s", t.from, p.source.GetPath(), p.path)
 	case p.target != nil && !p.same && !t.force:
 		return api.Errorf(api.CodePrecondition, "%s exists already", p.path).WithHint("-f overwrites it")
-	case p.target == nil && p.path == t.to:
-		return checkNoPrefix(ctx, t.env, t.to, fmt.Sprintf("the target %s/ puts a value below it", t.to))
 	}
 	return nil
 }
