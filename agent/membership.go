@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/agent/alarm"
 	"syncagent/agent/config"
 	"syncagent/agent/internal/fleet"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 )
 
@@ -23,16 +23,16 @@ func (a *Agent) checkMembership(p *acl.Policy) {
 	if p == nil {
 		return
 	}
-	a.alarms.Clear(alarm.CodeNoPolicy, "")
-	a.alarms.Clear(alarm.CodeBadPolicy, "") // the file is for who has none
+	a.alarms.Clear(alarmcode.NoPolicy, "")
+	a.alarms.Clear(alarmcode.BadPolicy, "") // the file is for who has none
 	self := record.KeyOf(a.key)
 	switch {
 	case p.Member(self):
-		a.alarms.Clear(alarm.CodeNoMember, "")
+		a.alarms.Clear(alarmcode.NoMember, "")
 	case p.Revoked(self):
-		a.alarms.RaiseFor(cause.Revoked, alarm.CodeNoMember, "", fmt.Sprintf("the policy with serial %d revokes the key of this host: its writes are void, and no peer connects", p.Serial()))
+		a.alarms.RaiseFor(cause.Revoked, alarmcode.NoMember, "", fmt.Sprintf("the policy with serial %d revokes the key of this host: its writes are void, and no peer connects", p.Serial()))
 	default:
-		a.alarms.RaiseFor(cause.Unlisted, alarm.CodeNoMember, "", fmt.Sprintf("the policy with serial %d does not have this host as a member: no peer connects, and nothing is replicated; %s", p.Serial(), a.howToAdmit()))
+		a.alarms.RaiseFor(cause.Unlisted, alarmcode.NoMember, "", fmt.Sprintf("the policy with serial %d does not have this host as a member: no peer connects, and nothing is replicated; %s", p.Serial(), a.howToAdmit()))
 	}
 }
 
@@ -56,12 +56,12 @@ func (r *running) takeFirstPolicy(ctx context.Context) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		alarms.Raise(alarm.CodeBadPolicy, "", fmt.Sprintf("%s: %v", r.config.PolicyFile(), err))
+		alarms.Raise(alarmcode.BadPolicy, "", fmt.Sprintf("%s: %v", r.config.PolicyFile(), err))
 	}
 	switch {
 	case r.store.Policy() != nil:
 	case len(r.store.PolicyLog()) > 0:
-		alarms.Raise(alarm.CodeNoPolicy, "", "no key in admins has signed a policy of this host: nothing can be read or written; "+
+		alarms.Raise(alarmcode.NoPolicy, "", "no key in admins has signed a policy of this host: nothing can be read or written; "+
 			"correct admins, or sign one with a new key on one host: syncagent acl log, then syncagent acl revert SERIAL --admin-key FILE")
 	default:
 		message := "no policy yet: nothing can be read or written, and peers are not connected"
@@ -73,7 +73,7 @@ func (r *running) takeFirstPolicy(ctx context.Context) {
 			advice = "the invitation admits this host once it reaches a member; if those under bootstrap are gone, name another: " +
 				"syncagent join @FILE --peer HOST:PORT, then syncagent reload"
 		}
-		alarms.Raise(alarm.CodeNoPolicy, "", message+"; "+advice)
+		alarms.Raise(alarmcode.NoPolicy, "", message+"; "+advice)
 	}
 }
 
@@ -93,11 +93,11 @@ func (a *Agent) checkNames(time.Time) {
 		}
 		if reported(f.Key) {
 			missing[f.Key] = true
-			a.alarms.Raise(alarm.CodeClosed, f.Key, f.Message)
+			a.alarms.Raise(alarmcode.PartClosed, f.Key, f.Message)
 		}
 	}
 	for _, old := range a.alarms.List() {
-		if old.Code == alarm.CodeClosed && reported(old.Subject) && !missing[old.Subject] {
+		if old.Code == alarmcode.PartClosed && reported(old.Subject) && !missing[old.Subject] {
 			a.alarms.Clear(old.Code, old.Subject)
 		}
 	}

@@ -9,9 +9,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/internal/host"
-	"syncagent/agent/server/listen"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/stall"
-	"syncagent/p2p"
 )
 
 // Reload puts those settings of c in force that can change while the agent runs. It returns the key paths that changed
@@ -89,7 +88,7 @@ func (a *Agent) reload() (*apiv1.ReloadResponse, error) {
 	var r *apiv1.ReloadResponse
 	// The file may be on a mount that hangs, and nobody waits for the result of SIGHUP.
 	late := time.AfterFunc(stall.Limit, func() {
-		a.alarms.Raise("bad-reload", "", "the old settings stay in force: "+a.currentConfig().File+": "+stall.ErrHangs.Error())
+		a.alarms.Raise(alarmcode.BadReload, "", "the old settings stay in force: "+a.currentConfig().File+": "+stall.ErrHangs.Error())
 	})
 	c, err := a.options.Load()
 	late.Stop()
@@ -97,13 +96,13 @@ func (a *Agent) reload() (*apiv1.ReloadResponse, error) {
 		r, err = a.apply(c.own())
 	}
 	if err != nil {
-		a.alarms.Raise("bad-reload", "", "the old settings stay in force: "+err.Error())
+		a.alarms.Raise(alarmcode.BadReload, "", "the old settings stay in force: "+err.Error())
 		return nil, err
 	}
-	a.alarms.Clear("bad-reload", "")
+	a.alarms.Clear(alarmcode.BadReload, "")
 	a.checkNames(time.Now())
 	for _, alarm := range a.alarms.List() { // an error here would hold up what else changed
-		if alarm.Code == listen.AlarmTLSFiles || alarm.Code == p2p.AlarmClosed {
+		if alarm.Code == alarmcode.TLSFiles || alarm.Code == alarmcode.PartClosed {
 			r.Warnings = append(r.Warnings, strings.TrimPrefix(alarm.Subject+": "+alarm.Message, ": "))
 		}
 	}

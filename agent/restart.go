@@ -8,6 +8,7 @@ import (
 	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
@@ -52,6 +53,6 @@ func (w workingDirs) unbound(mirrors []*apiv1.Mirror) string {
 // losesOnRestart reports whether a restart would end something that is for the operator to end: a pause, or the alarm of an event.
 func losesOnRestart(alarms []alarm.Alarm) bool {
 	return slices.ContainsFunc(alarms, func(a alarm.Alarm) bool {
-		return a.Code == "paused" || slices.ContainsFunc(alarm.Kinds, func(k alarm.Kind) bool { return k.Code == a.Code && k.Restart })
+		return a.Code == alarmcode.Paused || alarmcode.Of(a.Code).Ends == alarmcode.AtRestart
 	})
 }

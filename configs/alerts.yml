@@ -2,6 +2,7 @@
 #
 # Alarms that docs/operations.md calls "now" have the severity page. One cause gives one page. If one value or one host can raise an
 # alarm on many hosts, its page counts them and has no label instance. Each of these hosts also gets a warning, with that label.
+# A comment "Generated" marks a list of codes that comes from the table of alarms in the program.
 groups:
   - name: syncagent
     rules:
@@ -15,8 +16,9 @@ groups:
 
       # Alarms about one host. Only agents of earlier releases raise those of mirrors without syncagent_mirror_alarm.
       - alert: SyncagentAlarm
+        # Generated: urgent on one host
         expr: >-
-          (syncagent_alarm{code=~"disk-full|disk-hangs|clock-off|identity-reused|old-version|mirror-(failing|gone|halted|incomplete|stalled)|trigger-failed"} > 0
+          (syncagent_alarm{code=~"old-version|disk-full|disk-hangs|clock-off|identity-reused|trigger-failed|mirror-halted|mirror-incomplete|mirror-gone|mirror-stalled|mirror-failing"} > 0
             or syncagent_alarm{code="not-stored"} > 0 unless on (instance) syncagent_alarm{code="disk-full"})
           unless on (instance, code) syncagent_mirror_alarm
         for: 2m
@@ -25,10 +27,9 @@ groups:
           summary: "{{ $labels.instance }} raises {{ $labels.code }}"
           description: "syncagent status there says since when and what to do."
       - alert: SyncagentAlarm
+        # Generated: alarms with another alert
         expr: >-
-          syncagent_alarm{
-            code!~"disk-full|disk-hangs|clock-off|identity-reused|old-version|mirror-(failing|gone|halted|incomplete|stalled)|trigger-failed|not-stored",
-            code!="isolated"} > 0
+          syncagent_alarm{code!~"isolated|old-version|disk-full|not-stored|disk-hangs|clock-off|identity-reused|trigger-failed|mirror-halted|mirror-incomplete|mirror-gone|mirror-stalled|mirror-failing"} > 0
           unless on (instance, code) syncagent_mirror_alarm
         for: 2m
         labels: {severity: warning}
@@ -36,7 +37,8 @@ groups:
 
       # Alarms that many hosts raise for one cause.
       - alert: SyncagentAlarm
-        expr: count by (job, code) (syncagent_alarm{code=~"certificate-.*|fork|invalid-data|revocation-lost", code!="certificate-ends"} > 0)
+        # Generated: urgent on many hosts
+        expr: count by (job, code) (syncagent_alarm{code=~"revocation-lost|certificate-faulty|certificate-names|invalid-data|fork"} > 0)
         for: 2m
         labels: {severity: page}
         annotations:
@@ -62,15 +64,17 @@ groups:
 
       # Mirrors: a page for each host if the cause is there, and one for all hosts if a value can be the cause.
       - alert: SyncagentMirrorFailing
-        expr: syncagent_mirror_alarm{code=~"mirror-(failing|gone|halted|stalled)"} > 0
+        # Generated: urgent for one mirror
+        expr: syncagent_mirror_alarm{code=~"mirror-halted|mirror-gone|mirror-stalled|mirror-failing"} > 0
         for: 2m
         labels: {severity: page}
         annotations: &mirror
           summary: "mirror {{ $labels.mirror }} on {{ $labels.instance }} raises {{ $labels.code }}"
           description: "syncagent status there shows the error."
       - alert: SyncagentMirrorFailing
+        # Generated: urgent for many mirrors
         expr: >-
-          count by (job, mirror, code) (syncagent_mirror_alarm{code="mirror-incomplete"} > 0
+          count by (job, mirror, code) (syncagent_mirror_alarm{code=~"mirror-incomplete"} > 0
             or on (instance, mirror) syncagent_mirror_alarm{code="trigger-failed"} > 0)
         for: 2m
         labels: {severity: page}
@@ -78,7 +82,8 @@ groups:
           summary: "mirror {{ $labels.mirror }} raises {{ $labels.code }} on {{ $value }} host(s)"
           description: "syncagent hosts -l names them, and says what to do."
       - alert: SyncagentMirrorFailing
-        expr: syncagent_mirror_alarm{code!~"mirror-(failing|gone|halted|stalled)"} > 0
+        # Generated: mirrors with another alert
+        expr: syncagent_mirror_alarm{code!~"mirror-halted|mirror-gone|mirror-stalled|mirror-failing"} > 0
         for: 2m
         labels: {severity: warning}
         annotations: *mirror

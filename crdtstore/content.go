@@ -11,6 +11,7 @@ import (
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/view"
+	"syncagent/internal/alarmcode"
 )
 
 // Content reads the value of an item that was read with its value. A large value is read chunk by chunk: only one is in
@@ -97,7 +98,7 @@ func (s *Store) lost(sl *view.Slot, chunk chunks.Ref, cause error) error {
 	}
 	if !errors.Is(cause, chunks.ErrMissing) || !now.Lacking && !s.loop.Wants.Has(chunk.Path, sl.Version) {
 		s.chunks.CheckAll(chunk.Path, now.Chunks) // whatever took this file may have taken others
-		s.alarm("corrupt", "a part of the value of "+sl.Path+" is damaged or missing in data_dir/chunks; it is fetched again from the other agents")
+		s.alarm(alarmcode.Corrupt, "a part of the value of "+sl.Path+" is damaged or missing in data_dir/chunks; it is fetched again from the other agents")
 	}
 	s.loop.Wants.LookAgain(missing.Look{Path: chunk.Path, Version: sl.Version})
 	s.loop.Wake()

@@ -7,6 +7,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 )
 
 // Readers meet two kinds of damage. A damaged entry is one missing value: it is fetched again, and lists go on past it
@@ -15,7 +16,7 @@ import (
 // entryDamaged has the entry of a slot fetched again, after a reader found it damaged.
 func (s *Store) entryDamaged(sl *view.Slot) {
 	if sl.State != view.Lost {
-		s.alarm("corrupt", "a stored value is damaged; it is fetched again from the other agents")
+		s.alarm(alarmcode.Corrupt, "a stored value is damaged; it is fetched again from the other agents")
 		s.loop.Suspect(sl)
 	}
 }
@@ -66,6 +67,6 @@ func (s *Store) rowsDamaged(err error) {
 		if s.options.OnDamage != nil {
 			s.options.OnDamage()
 		}
-		s.alarm("corrupt", err.Error()+"; restart the agent: it rebuilds its store from all that is intact")
+		s.alarm(alarmcode.Corrupt, err.Error()+"; restart the agent: it rebuilds its store from all that is intact")
 	}
 }

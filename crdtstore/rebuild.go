@@ -13,6 +13,7 @@ import (
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/mend"
 	"syncagent/crdtstore/internal/schema"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/atomicfile"
 )
 
@@ -69,7 +70,7 @@ func (s *Store) openDir(dir string) error {
 	if len(asides) == 0 {
 		return nil
 	}
-	s.alarm("store-damaged", describeAsides(asides)) // neither a restart nor a crash may hide it
+	s.alarm(alarmcode.StoreDamaged, describeAsides(asides)) // neither a restart nor a crash may hide it
 	return s.finishMending()
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/pending"
@@ -72,7 +73,7 @@ func (ad *admission) joinLoop(ctx context.Context) {
 			next, refusal = time.Time{}, ""
 		}
 		if raised || refusal != "" {
-			ad.n.o.Alarm(AlarmInvitation, refusal)
+			ad.n.o.Alarm(alarmcode.Invitation, refusal)
 		}
 	}
 }
@@ -149,7 +150,7 @@ func (ad *admission) proofLoop(ctx context.Context) {
 		}
 		if message != alarm {
 			alarm = message
-			ad.n.o.Alarm(AlarmUnproven, message)
+			ad.n.o.Alarm(alarmcode.PeerUnknown, message)
 		}
 	}
 }
@@ -195,11 +196,11 @@ func (ad *admission) offerLoop(ctx context.Context) {
 		switch {
 		case len(refuse) == 0:
 		case untaken != "":
-			now[AlarmInvitation] = "members refuse this host: " + untaken.Error()
+			now[alarmcode.Invitation] = "members refuse this host: " + untaken.Error()
 		case ad.n.replica.Rights().Member(ad.n.self): // a host that knows it was retired has another alarm
-			now[AlarmRefused] = "these members refuse this host, although its policy names them: " + strings.Join(refuse, ", ")
+			now[alarmcode.Refused] = "these members refuse this host, although its policy names them: " + strings.Join(refuse, ", ")
 		}
-		for _, code := range []string{AlarmRefused, AlarmInvitation} {
+		for _, code := range []string{alarmcode.Refused, alarmcode.Invitation} {
 			if now[code] != alarms[code] {
 				ad.n.o.Alarm(code, now[code])
 			}

@@ -13,6 +13,7 @@ import (
 
 	ma "github.com/multiformats/go-multiaddr"
 
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
@@ -43,7 +44,7 @@ func (ad *admission) waitWhileCloned(ctx context.Context) {
 	}
 	for at != "" {
 		ad.noteOriginal(at)
-		ad.n.o.Alarm(AlarmCopied, "an agent with the same identity was seen at "+at+": this host is a copy, and stays disconnected")
+		ad.n.o.Alarm(alarmcode.Copied, "an agent with the same identity was seen at "+at+": this host is a copy, and stays disconnected")
 		if !ad.resumed.Wait(ctx) {
 			return
 		}
@@ -51,7 +52,7 @@ func (ad *admission) waitWhileCloned(ctx context.Context) {
 	}
 	if ctx.Err() == nil { // else the question was cut short
 		ad.noteOriginal("")
-		ad.n.o.Alarm(AlarmCopied, "")
+		ad.n.o.Alarm(alarmcode.Copied, "")
 	}
 }
 
@@ -65,8 +66,8 @@ func (ad *admission) lookForOriginal(ctx context.Context, expected time.Duration
 		return at
 	case <-time.After(expected):
 	}
-	ad.n.o.Alarm(AlarmCopied, "something at a former address of this host does not answer, and may be its original: this host waits for up to a minute")
-	defer ad.n.o.Alarm(AlarmCopied, "")
+	ad.n.o.Alarm(alarmcode.Copied, "something at a former address of this host does not answer, and may be its original: this host waits for up to a minute")
+	defer ad.n.o.Alarm(alarmcode.Copied, "")
 	return <-found
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"syncagent/internal/alarmcode"
 )
 
 // ErrPortInUse is wrapped by the error of New if another process listens on one of the addresses.
@@ -61,7 +63,7 @@ func (n *Node) listenAgain() {
 		}
 		return err == nil
 	})
-	n.o.Alarm(AlarmClosed, strings.Join(failed, "; "))
+	n.o.Alarm(alarmcode.PartClosed, strings.Join(failed, "; "))
 }
 
 // open listens on one address.

@@ -10,6 +10,7 @@ import (
 
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"
@@ -199,7 +200,7 @@ func (sy *syncer) noteStored(ctx context.Context, s *session, stored delivery, r
 	r.missing = append(r.missing, got.Missing[:min(len(got.Missing), codec.MaxDigests-len(r.missing))]...) // more are not asked for
 	if got.Invalid != nil {
 		sy.n.violation(s.id)
-		sy.n.o.Alarm(AlarmInvalid, fmt.Sprintf("%s sent invalid data: %v", s.id, got.Invalid))
+		sy.n.o.Alarm(alarmcode.InvalidData, fmt.Sprintf("%s sent invalid data: %v", s.id, got.Invalid))
 		return fmt.Errorf("invalid data: %w", got.Invalid)
 	}
 	if after := uptime() - r.began; r.blocks > 0 && after > syncSlice && r.transfer.Interruptible(got.New > 0) && sy.shouldYield(s, after) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/nethost"
 )
@@ -26,7 +27,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 		n.addrs.noteConnected()
 		if message := n.divergence(); message != diverged {
 			diverged = message
-			n.o.Alarm(AlarmDiverged, message)
+			n.o.Alarm(alarmcode.Diverged, message)
 		}
 		now := time.Now()
 		if d := n.replica.BlockDigest(); d != sent {

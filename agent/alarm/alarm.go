@@ -2,8 +2,7 @@
 // that hangs, a clock that is off, peers with another policy, and replication that makes no progress.
 //
 // Raise puts an alarm on the list, and Clear takes it off. An alarm that is raised again keeps its time and is not logged
-// again, so a part may raise it at each look. Kinds describes every code; to add one, add it there and to the table of
-// docs/operations.md, which a test compares.
+// again, so a part may raise it at each look. Package internal/alarmcode has the table of all codes.
 //
 // All methods of Alarms are safe for concurrent use, and none of them waits for the disk or the network. The list holds
 // 1000 alarms at most. Messages go to logs, to other hosts and to support: never put a value or a command into one.
@@ -20,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/alarmcode"
 )
 
 // Alarm is something that an operator must look at.
@@ -57,7 +57,7 @@ func (a *Alarms) Raise(code, subject, message string) { a.RaiseFor("", code, sub
 
 // RaiseFor is Raise with the advice for one of the alarm's causes, see package cause.
 func (a *Alarms) RaiseFor(why, code, subject, message string) {
-	hint := cmp.Or(advice[why], hintOf(code))
+	hint := alarmcode.Hint(code, why)
 	a.mu.Lock()
 	key := alarmKey{code, subject}
 	old, known := a.active[key]
@@ -119,10 +119,10 @@ func (a *Alarms) ReplaceFor(causes map[string]string, code string, now map[strin
 // SetClosed reports why the part that needs a setting is off; nil: it is on.
 func (a *Alarms) SetClosed(key string, err error) {
 	if err == nil {
-		a.Clear(CodeClosed, key)
+		a.Clear(alarmcode.PartClosed, key)
 		return
 	}
-	a.Raise(CodeClosed, key, strings.TrimPrefix(err.Error(), key+": ")) // the subject says it
+	a.Raise(alarmcode.PartClosed, key, strings.TrimPrefix(err.Error(), key+": ")) // the subject says it
 }
 
 // List returns the active alarms, the oldest first.
@@ -141,7 +141,7 @@ func (a *Alarms) List() []Alarm {
 
 // Passing returns an alarm that is found out when somebody asks, and that is too short-lived for the list and the log.
 func Passing(code, subject, message string, since time.Time) *apiv1.Alarm {
-	return &apiv1.Alarm{Code: code, Subject: subject, Since: timestamppb.New(since), Message: message, Hint: hintOf(code)}
+	return &apiv1.Alarm{Code: code, Subject: subject, Since: timestamppb.New(since), Message: message, Hint: alarmcode.Of(code).Hint}
 }
 
 // Messages returns the active alarms as the API has them, the oldest first.
@@ -155,5 +155,5 @@ func (a *Alarms) Messages() []*apiv1.Alarm {
 
 // OfMirror reports whether an alarm is about a mirror, or about one of its commands.
 func OfMirror(a *apiv1.Alarm, m *apiv1.Mirror) bool {
-	return a.GetSubject() == m.GetName() && (strings.HasPrefix(a.GetCode(), "mirror-") || strings.HasPrefix(a.GetCode(), "trigger-"))
+	return a.GetSubject() == m.GetName() && alarmcode.IsOfMirror(a.GetCode())
 }

@@ -5,15 +5,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
 
-	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/testslow"
 )
 
-// Each alarm gives exactly one page by the shipped rules if docs/operations.md calls it "now", and else none. It also gives exactly one
+// Each alarm gives exactly one page by the shipped rules if it is urgent, and else none. It also gives exactly one
 // alert with the labels of its host, by which users route.
 func TestAlertsPageForWhatIsUrgent(t *testing.T) {
 	testslow.Mark(t)
@@ -22,19 +20,14 @@ func TestAlertsPageForWhatIsUrgent(t *testing.T) {
 	if err != nil {
 		t.Skip("promtool is not installed: the rules were not run")
 	}
-	page, err := os.ReadFile("../../docs/operations.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	urgent := strings.Join(regexp.MustCompile(`(?m)^\|[^|]*\| now\b`).FindAllString(string(page), -1), "")
 	rules, err := filepath.Abs("../../configs/alerts.yml")
 	if err != nil {
 		t.Fatal(err)
 	}
 	text := fmt.Sprintf("rule_files: [%q]\ntests:\n", rules)
-	for _, k := range Kinds {
+	for _, k := range alarmcode.All() {
 		pages := 0
-		if strings.Contains(urgent, "`"+k.Code+"`") {
+		if k.Urgency.Pages {
 			pages = 1
 		}
 		text += "- name: " + k.Code + "\n  interval: 1m\n  input_series:\n"
@@ -44,7 +37,7 @@ func TestAlertsPageForWhatIsUrgent(t *testing.T) {
 		code := fmt.Sprintf("code=%q", k.Code)
 		series("alarm", code, 1)
 		series("certificate_seconds", "", 0)
-		if OfMirror(&apiv1.Alarm{Code: k.Code}, nil) {
+		if alarmcode.IsOfMirror(k.Code) {
 			series("mirror_alarm", code+`,mirror="web"`, 1)
 		}
 		if k.Code == "paused" {

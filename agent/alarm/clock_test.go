@@ -8,6 +8,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/alarmcode"
 	"syncagent/p2p"
 )
 
@@ -64,7 +65,7 @@ func TestClockGuard(t *testing.T) {
 		if (step.want == "") != (refused == "") || !strings.Contains(refused, step.want) || (len(list) == 1) != (step.want != "") {
 			t.Errorf("skew %v: refused %q, alarms %v", skew, refused, list)
 		}
-		if len(list) == 1 && (list[0].Code != codeClock || list[0].Hint == "") {
+		if len(list) == 1 && (list[0].Code != alarmcode.ClockOff || list[0].Hint == "") {
 			t.Errorf("alarm %+v", list[0])
 		}
 	}
@@ -149,7 +150,7 @@ func TestClockOfARefusedHost(t *testing.T) {
 		skew = step.skew
 		g.Alarms.Set(p2p.AlarmInvitation, step.refusal)
 		g.Look(time.Time{})
-		list := slices.DeleteFunc(g.Alarms.List(), func(a Alarm) bool { return a.Code != codeClock })
+		list := slices.DeleteFunc(g.Alarms.List(), func(a Alarm) bool { return a.Code != alarmcode.ClockOff })
 		if (len(list) == 1) != (step.want != "") || len(list) == 1 && !strings.Contains(list[0].Message, step.want) {
 			t.Errorf("%+v: alarms %v", step, list)
 		}

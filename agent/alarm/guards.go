@@ -8,9 +8,8 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
-	"syncagent/p2p"
 )
 
 const (
@@ -19,8 +18,6 @@ const (
 	ClockLimit = 5 * time.Minute
 	clockPeers = 3 // so few clocks prove nothing about ours
 )
-
-const codeClock = "clock-off"
 
 // clockOff decides whether this agent's clock is to be blamed: it is far from that of most of at least three connected
 // peers. Skews are theirs minus ours. What was found stays as long as nobody is there who tells otherwise.
@@ -140,25 +137,23 @@ func (g *Clock) look() {
 			ahead.Round(time.Second))
 	default:
 		g.alarm = ""
-		g.Alarms.Clear(codeClock, "")
+		g.Alarms.Clear(alarmcode.ClockOff, "")
 		return
 	}
 	why := cause.WrongClock
 	if refused != "" || agreesWithClock(ahead, skews) {
 		why = cause.TimeAhead
 	}
-	g.Alarms.RaiseFor(why, codeClock, "", g.alarm)
+	g.Alarms.RaiseFor(why, alarmcode.ClockOff, "", g.alarm)
 }
 
 // isRefused reports whether members refuse the invitation of this host. It then has no connected peer to compare clocks with.
 func (g *Clock) isRefused() bool {
-	return slices.ContainsFunc(g.Alarms.List(), func(a Alarm) bool { return a.Code == p2p.AlarmInvitation })
+	return slices.ContainsFunc(g.Alarms.List(), func(a Alarm) bool { return a.Code == alarmcode.Invitation })
 }
 
 // hangsAfter is how long a step of the store may wait for the disk. A slow disk finishes each within some seconds.
 const hangsAfter = 10 * time.Second
-
-const codeDiskHangs = "disk-hangs"
 
 // Disk notices a disk that no longer answers. None of its methods waits for the disk.
 type Disk struct {
@@ -174,19 +169,17 @@ func (g Disk) Hangs() bool { return g.AtWork() >= hangsAfter }
 func (g Disk) Look(now time.Time) {
 	since := g.AtWork()
 	if since < hangsAfter {
-		g.Alarms.Clear(codeDiskHangs, "")
+		g.Alarms.Clear(alarmcode.DiskHangs, "")
 		return
 	}
-	g.Alarms.Raise(codeDiskHangs, "", fmt.Sprintf("the disk of %s has not finished a write since %s: writes wait until it does",
+	g.Alarms.Raise(alarmcode.DiskHangs, "", fmt.Sprintf("the disk of %s has not finished a write since %s: writes wait until it does",
 		g.Dir, now.Add(-since).UTC().Format(time.RFC3339)))
 }
 
 // DiskHangs reports whether an agent with this status waits for its disk.
 func DiskHangs(s *apiv1.StatusResponse) bool {
-	return slices.ContainsFunc(s.GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetCode() == codeDiskHangs })
+	return slices.ContainsFunc(s.GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetCode() == alarmcode.DiskHangs })
 }
-
-const codePolicyDiffers = "policy-differs"
 
 // policyLag is how long connected members may go by different policies: they swap them at once, and say every ten seconds
 // which one they have.
@@ -226,5 +219,5 @@ func (g *Policies) Look(now time.Time) {
 		}
 	}
 	g.lags = lags
-	g.Alarms.Replace(codePolicyDiffers, late)
+	g.Alarms.Replace(alarmcode.PolicyDiffers, late)
 }

@@ -9,14 +9,12 @@ import (
 	"time"
 
 	"syncagent/agent/api"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/stall"
 	"syncagent/p2p"
 )
 
 const (
-	codeIsolated    = "isolated"
-	codeSyncStalled = "sync-stalled"
-
 	// aloneLimit is how long a host may reach no other member. It covers the reboot of its only peer.
 	aloneLimit = 5 * time.Minute
 	namedPeers = 3 // in a message
@@ -25,9 +23,9 @@ const (
 // One cause has one alarm. These already say why a host syncs with nobody.
 var (
 	explainIsolation = []string{
-		CodeNoPolicy, CodeNoMember, "paused", p2p.AlarmRefused, p2p.AlarmInvitation, p2p.AlarmCopied, "disk-full", "not-stored", codeDiskHangs,
+		alarmcode.NoPolicy, alarmcode.NoMember, alarmcode.Paused, alarmcode.Refused, alarmcode.Invitation, alarmcode.Copied, alarmcode.DiskFull, alarmcode.NotStored, alarmcode.DiskHangs,
 	}
-	explainStall = append([]string{codeIsolated}, explainIsolation...)
+	explainStall = append([]string{alarmcode.Isolated}, explainIsolation...)
 )
 
 // Replication applies the rule of package stall to what this host lacks, and notices a host that reaches no other member. Arrived is
@@ -70,8 +68,8 @@ func (g *Replication) Look(now time.Time) {
 	g.lookAtValues()
 	g.looked, g.crawled = now, crawls
 
-	g.set(codeIsolated, g.isolation(members, now), explainIsolation)
-	g.set(codeSyncStalled, g.stall(), explainStall)
+	g.set(alarmcode.Isolated, g.isolation(members, now), explainIsolation)
+	g.set(alarmcode.SyncStalled, g.stall(), explainStall)
 }
 
 func (g *Replication) lookAtBlocks(connected []p2p.PeerStatus, now time.Time) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
 	"syncagent/p2p"
 )
@@ -31,14 +32,14 @@ func TestReplication(t *testing.T) {
 		"the only member":      {at: func(int) moment { return with() }},
 		"in step":              {at: func(int) moment { return with(equal, away) }},
 		"a peer is behind":     {at: func(int) moment { return with(equal, differs) }},
-		"never found a member": {func(int) moment { return with(away) }, codeIsolated, 300},
-		"only a stranger":      {func(int) moment { return with(away, p2p.PeerStatus{Connected: true}) }, codeIsolated, 300},
-		"blocks do not come":   {func(int) moment { return with(equal, ahead) }, codeSyncStalled, 30},
+		"never found a member": {func(int) moment { return with(away) }, alarmcode.Isolated, 300},
+		"only a stranger":      {func(int) moment { return with(away, p2p.PeerStatus{Connected: true}) }, alarmcode.Isolated, 300},
+		"blocks do not come":   {func(int) moment { return with(equal, ahead) }, alarmcode.SyncStalled, 30},
 		"a value does not come": {func(int) moment {
 			synced := equal
 			synced.LastSync = time.Now()
 			return moment{peers: []p2p.PeerStatus{synced}, missing: 1}
-		}, codeSyncStalled, 30},
+		}, alarmcode.SyncStalled, 30},
 		"large packets vanish, so connections come and go": {func(second int) moment {
 			p := ahead
 			switch second % 12 {
@@ -48,13 +49,13 @@ func TestReplication(t *testing.T) {
 				p = away
 			}
 			return with(p)
-		}, codeSyncStalled, 30},
+		}, alarmcode.SyncStalled, 30},
 		"connections that end before a sync": {func(second int) moment {
 			if second%60 == 0 {
 				return with(differs)
 			}
 			return with(away)
-		}, codeIsolated, 300},
+		}, alarmcode.Isolated, 300},
 		"a frame crawls": {at: func(int) moment {
 			p := ahead
 			p.LastArriving = time.Now()

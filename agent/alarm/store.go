@@ -3,10 +3,9 @@ package alarm
 import (
 	"sync/atomic"
 
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 )
-
-const codeCorrupt = "corrupt"
 
 // Store passes the alarms of the store on, and gives damage the advice for its cause. It is safe for concurrent use.
 type Store struct {
@@ -21,7 +20,7 @@ func (s *Store) RowsDamaged() { s.rebuild.Store(true) }
 // Set is Alarms.Set.
 func (s *Store) Set(code, message string) {
 	switch {
-	case code != codeCorrupt || message == "":
+	case code != alarmcode.Corrupt || message == "":
 		s.Alarms.Set(code, message)
 	case s.rebuild.Load():
 		s.Alarms.RaiseFor(cause.DamagedRows, code, "", message)

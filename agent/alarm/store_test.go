@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"syncagent/internal/alarmcode"
 )
 
 func TestDamageGetsTheAdviceForItsWorstCause(t *testing.T) {
@@ -14,10 +16,10 @@ func TestDamageGetsTheAdviceForItsWorstCause(t *testing.T) {
 			t.Errorf("restart now: %t, but got %+v", want, list)
 		}
 	}
-	s.Set(codeCorrupt, "a value")
+	s.Set(alarmcode.Corrupt, "a value")
 	wantRestartNow(false)
 	s.RowsDamaged()
-	s.Set(codeCorrupt, "rows")
-	s.Set(codeCorrupt, "another value")
+	s.Set(alarmcode.Corrupt, "rows")
+	s.Set(alarmcode.Corrupt, "another value")
 	wantRestartNow(true)
 }

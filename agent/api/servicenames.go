@@ -1,11 +1,10 @@
 package api
 
 import (
-	"strings"
-
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/alarmcode"
 )
 
 // ServicesByDir returns a status that calls each service by its directory, as scripts expect. Mirror.service keeps the name.
@@ -30,7 +29,7 @@ func renameServices(r *apiv1.StatusResponse, nameOf func(*apiv1.Mirror) string) 
 	}
 	for _, a := range out.GetAlarms() {
 		name, ok := names[a.GetSubject()]
-		if ok && (strings.HasPrefix(a.GetCode(), "mirror-") || strings.HasPrefix(a.GetCode(), "trigger-")) {
+		if ok && alarmcode.IsOfMirror(a.GetCode()) {
 			a.Subject = name
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"syncagent/crdtstore"
+	"syncagent/internal/alarmcode"
 )
 
 const (
@@ -195,8 +196,8 @@ func (w *Watch) look(now time.Time) {
 		}
 	}
 	w.first.Set(left)
-	w.alarms(AlarmEnds, ends)
-	w.alarms(AlarmFaulty, faulty)
+	w.alarms(alarmcode.CertificateEnds, ends)
+	w.alarms(alarmcode.CertificateFaulty, faulty)
 
 	lost := map[string]string{}
 	for at, l := range w.losses {
@@ -204,7 +205,7 @@ func (w *Watch) look(now time.Time) {
 			lost[at] = l.String()
 		}
 	}
-	w.alarms(AlarmNames, lost)
+	w.alarms(alarmcode.CertificateNames, lost)
 }
 
 // readHistories compares the files that have changed with their earlier versions.

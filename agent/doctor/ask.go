@@ -23,6 +23,7 @@ import (
 	"syncagent/agent/internal/fleet"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 	"syncagent/internal/inforce"
 	"syncagent/internal/shell"
@@ -100,7 +101,7 @@ func (d *diagnosis) alarms(s *apiv1.StatusResponse) {
 // alarmHint says what to do about an alarm. The hint of mirror-failing sends the reader to doctor, so it is replaced. The packaged
 // agent can write a directory only if it owns it and its unit names it; the hint has both steps, as each error hides the other.
 func alarmHint(a *apiv1.Alarm, mirrors []*apiv1.Mirror) string {
-	if a.GetCode() != "mirror-failing" {
+	if a.GetCode() != alarmcode.MirrorFailing {
 		return a.GetHint()
 	}
 	i := slices.IndexFunc(mirrors, func(m *apiv1.Mirror) bool { return m.GetName() == a.GetSubject() })
@@ -164,7 +165,7 @@ func (d *diagnosis) peers(s *apiv1.StatusResponse, over map[string]bool) {
 		}
 	}
 	switch {
-	case len(peers) == 0 && slices.ContainsFunc(s.GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetCode() == alarm.CodeNoPolicy }):
+	case len(peers) == 0 && slices.ContainsFunc(s.GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetCode() == alarmcode.NoPolicy }):
 	case len(peers) == 0:
 		d.warn("peers", "syncagent join on another host, then syncagent acl admit here", "this agent is alone: no other host has its data")
 	case s.GetPaused():

@@ -6,28 +6,20 @@ import (
 	"strings"
 	"time"
 
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
 )
 
-// alarmingStates are the states that raise an alarm, whose code has the state at its end.
-var alarmingStates = []mirror.State{mirror.StateHalted, mirror.StateHeld, mirror.StateIncomplete, mirror.StateFailing, statePaused}
-
-const (
-	alarmState         = "mirror-" // before a state
-	alarmGone          = "mirror-gone"
-	alarmStalled       = "mirror-stalled"
-	alarmUnchecked     = "mirror-unchecked"
-	alarmCutOff        = "mirror-cut-off"
-	alarmOverdue       = "mirror-overdue"
-	alarmServices      = "services"
-	alarmTriggerFiles  = "trigger-files"
-	alarmTriggerFailed = "trigger-failed"
-)
+// stateAlarms are the states that raise an alarm, with its code.
+var stateAlarms = map[mirror.State]string{
+	mirror.StateHalted: alarmcode.MirrorHalted, mirror.StateHeld: alarmcode.MirrorHeld, mirror.StateIncomplete: alarmcode.MirrorIncomplete,
+	mirror.StateFailing: alarmcode.MirrorFailing, statePaused: alarmcode.MirrorPaused,
+}
 
 // faultCodes are the alarms that state.faults raises.
-var faultCodes = []string{alarmUnchecked, alarmCutOff, alarmServices, alarmTriggerFiles, alarmTriggerFailed}
+var faultCodes = []string{alarmcode.MirrorUnchecked, alarmcode.MirrorCutOff, alarmcode.Services, alarmcode.TriggerFiles, alarmcode.TriggerFailed}
 
 // restartTime is how long a service may be away before that is an alarm.
 const restartTime = stall.Limit
@@ -50,7 +42,7 @@ func (t alarmTexts) add(code, name, message string) {
 // addState adds what the state of a mirror means. While it writes changes the outcome is not known, so what was true before stays.
 func (t alarmTexts) addState(name string, state mirror.State, why, because string, before alarmTexts) {
 	if because == cause.Stalled {
-		t.add(alarmStalled, name, why)
+		t.add(alarmcode.MirrorStalled, name, why)
 		return
 	}
 	if state == mirror.StateSyncing {
@@ -58,8 +50,7 @@ func (t alarmTexts) addState(name string, state mirror.State, why, because strin
 	}
 	t.add(causesKey, name, because)
 	why = strings.TrimPrefix(why, "mirror "+name+": ") // an alarm is shown after the name
-	for _, bad := range alarmingStates {
-		code := alarmState + string(bad)
+	for bad, code := range stateAlarms {
 		switch state {
 		case bad:
 			t.add(code, name, cmp.Or(why, string(state)))
@@ -75,13 +66,13 @@ func alarmsOf(mirrors []state, before alarmTexts, now time.Time) alarmTexts {
 	for _, m := range mirrors {
 		name, why := m.status.GetName(), m.status.GetLastError()
 		if !m.gone.IsZero() && now.Sub(m.gone) > restartTime {
-			found.add(alarmGone, name, why)
+			found.add(alarmcode.MirrorGone, name, why)
 		}
 		found.addState(name, m.word(), why, m.status.GetCause(), before)
 		for code, fault := range m.faults {
 			found.add(code, name, fault)
 		}
-		held, because := alarmState+string(mirror.StateHeld), found[causesKey][name]
+		held, because := alarmcode.MirrorHeld, found[causesKey][name]
 		wasStopped := found[held][name] != "" && (because == cause.Stopped || because == cause.Services)
 		if waits := m.status.GetWaits(); wasStopped && waits != "" { // do not blame a value that is gone
 			found.add(held, name, mirror.HeldBack+mirror.WaitsForTurn+waits)
@@ -94,11 +85,10 @@ func alarmsOf(mirrors []state, before alarmTexts, now time.Time) alarmTexts {
 func (s *Set) updateAlarms() {
 	s.services.endSilent(time.Now())
 	now := alarmsOf(s.states(), s.raised, time.Now())
-	for _, code := range slices.Concat(faultCodes, []string{alarmGone, alarmStalled}) {
+	for _, code := range slices.Concat(faultCodes, []string{alarmcode.MirrorGone, alarmcode.MirrorStalled}) {
 		s.o.Alarms.Replace(code, now[code])
 	}
-	for _, bad := range alarmingStates {
-		code := alarmState + string(bad)
+	for _, code := range stateAlarms {
 		s.o.Alarms.ReplaceFor(now[causesKey], code, now[code])
 	}
 	s.raised = now

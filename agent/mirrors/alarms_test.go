@@ -19,6 +19,7 @@ import (
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
@@ -40,7 +41,7 @@ func TestAlarmOfTwoTriggersWithOneCommand(t *testing.T) {
 		t.Fatal("none failed")
 	}
 	found := alarmsOf([]state{m.state()}, nil, time.Now())
-	if why := found[alarmTriggerFailed]["m"]; why == "" || strings.Contains(why, "yes") {
+	if why := found[alarmcode.TriggerFailed]["m"]; why == "" || strings.Contains(why, "yes") {
 		t.Errorf("it must be there without the command, which can hold a secret: %q", why)
 	}
 }
@@ -51,7 +52,7 @@ func TestAlarmStaysUntilTheOutcomeIsKnown(t *testing.T) {
 	before, now, after := alarmTexts{}, alarmTexts{}, alarmTexts{}
 	before.addState("m", mirror.StateIncomplete, "a file is in the way", "", nil)
 	now.addState("m", mirror.StateSyncing, "", "", before)
-	if got := now[alarmState+"incomplete"]["m"]; got != "a file is in the way" {
+	if got := now[alarmcode.MirrorIncomplete]["m"]; got != "a file is in the way" {
 		t.Errorf("the message is %q", got)
 	}
 	after.addState("m", mirror.StateOK, "", "", now)
@@ -65,7 +66,7 @@ func TestAlarmDoesNotBlameAValueThatWasRepaired(t *testing.T) {
 	held := &apiv1.Mirror{Name: "m", State: string(mirror.StateHeld), Cause: cause.Stopped, LastError: mirror.HeldBack + "web1 stopped it"}
 	waits := &apiv1.Mirror{Name: "m", State: string(mirror.StateSyncing), Waits: "web1 is trying it"}
 	now := alarmsOf([]state{{status: waits}}, alarmsOf([]state{{status: held}}, nil, time.Now()), time.Now())
-	if got := now[alarmState+"held"]["m"]; strings.Contains(got, "stopped") || !strings.Contains(got, "web1 is trying it") {
+	if got := now[alarmcode.MirrorHeld]["m"]; strings.Contains(got, "stopped") || !strings.Contains(got, "web1 is trying it") {
 		t.Errorf("the message is %q", got)
 	}
 }
@@ -159,7 +160,7 @@ func TestAlarmNamesItsMirrorOnce(t *testing.T) {
 	t.Parallel()
 	found := alarmTexts{}
 	found.addState("/srv/a", mirror.StateHeld, "mirror /srv/a: too many files", "", nil)
-	if got := found[alarmState+"held"]["/srv/a"]; got != "too many files" {
+	if got := found[alarmcode.MirrorHeld]["/srv/a"]; got != "too many files" {
 		t.Errorf("the message is %q", got)
 	}
 }

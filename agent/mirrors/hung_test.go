@@ -13,6 +13,7 @@ import (
 
 	"syncagent/agent/alarm"
 	"syncagent/agent/config"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
 	"syncagent/internal/cause"
 	"syncagent/internal/stall"
@@ -44,7 +45,7 @@ func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
 		}
 		for _, one := range set.last().list {
 			found := alarmsOf([]state{one.state()}, nil, time.Now())
-			if healthy := one.title == "local"; one.runs() != healthy || (found[alarmStalled][one.title] == "") != healthy {
+			if healthy := one.title == "local"; one.runs() != healthy || (found[alarmcode.MirrorStalled][one.title] == "") != healthy {
 				t.Errorf("%s runs: %t, with the alarms %v", one.title, one.runs(), found)
 			}
 		}
@@ -83,7 +84,7 @@ func TestFilesDoNotWaitForTriggersOnAHungMount(t *testing.T) {
 		}
 		one := set.now.list[0]
 		found := alarmsOf([]state{one.state()}, nil, time.Now())
-		if !one.runs() || one.triggers.Empty() || !strings.Contains(found[alarmTriggerFiles]["/p"], stall.ErrHangs.Error()) {
+		if !one.runs() || one.triggers.Empty() || !strings.Contains(found[alarmcode.TriggerFiles]["/p"], stall.ErrHangs.Error()) {
 			t.Errorf("it runs: %t, and owes no commands: %t, with the alarms %v", one.runs(), one.triggers.Empty(), found)
 		}
 		close(answers)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
@@ -266,11 +267,11 @@ func (s *Set) updateOverdue() {
 		}
 	default: // a rollout may have ended while this host was off
 	}
-	s.o.Alarms.Replace(alarmOverdue, messages)
+	s.o.Alarms.Replace(alarmcode.MirrorOverdue, messages)
 }
 
 // explainsWait reports whether an alarm of a mirror says why it waits, so that a second one would add nothing.
 func explainsWait(code string) bool {
-	ofState := slices.ContainsFunc(alarmingStates, func(s mirror.State) bool { return code == alarmState+string(s) })
-	return ofState || slices.Contains([]string{alarmGone, alarmStalled, alarmTriggerFailed, alarmTriggerFiles}, code)
+	ofState := slices.Contains(slices.Collect(maps.Values(stateAlarms)), code)
+	return ofState || slices.Contains([]string{alarmcode.MirrorGone, alarmcode.MirrorStalled, alarmcode.TriggerFailed, alarmcode.TriggerFiles}, code)
 }

@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/fleet"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 )
 
@@ -79,7 +80,7 @@ func TestServicesAreRemembered(t *testing.T) {
 		}
 	}
 	gone := func(after time.Duration) map[string]string {
-		return alarmsOf(s.states(nil), nil, time.Now().Add(after))[alarmGone]
+		return alarmsOf(s.states(nil), nil, time.Now().Add(after))[alarmcode.MirrorGone]
 	}
 	if list := gone(0); len(list) > 0 {
 		t.Errorf("an alarm during a restart: %v", list)
@@ -151,7 +152,7 @@ func TestServiceWhoseCheckSawOldFilesIsNotUpToDate(t *testing.T) {
 		}
 		found := alarmsOf(s.states(nil), nil, time.Now())
 		p := progressOf(s, progress.PathVersion{Path: "/p/a", Version: v})
-		if found[alarmUnchecked]["/d"] != why || (p.Stage >= progress.StageMirrored) != (why == "") || strings.Contains(p.Fault, "check_in_place") != (why != "") {
+		if found[alarmcode.MirrorUnchecked]["/d"] != why || (p.Stage >= progress.StageMirrored) != (why == "") || strings.Contains(p.Fault, "check_in_place") != (why != "") {
 			t.Errorf("%q: alarms %v, progress %+v", why, found, p)
 		}
 	}
@@ -173,7 +174,7 @@ func TestHostThatLacksAServiceOfItsGroupIsNotUpToDate(t *testing.T) {
 		}
 		found := alarmsOf(s.states(nil), nil, time.Now())
 		p := progressOf(s, at)
-		if found[alarmServices]["/d"] != why || len(found[alarmUnchecked]) > 0 || (p.Stage == progress.StageTriggered) != (why == "") || !strings.HasSuffix(p.Fault, why) {
+		if found[alarmcode.Services]["/d"] != why || len(found[alarmcode.MirrorUnchecked]) > 0 || (p.Stage == progress.StageTriggered) != (why == "") || !strings.HasSuffix(p.Fault, why) {
 			t.Errorf("%q: alarms %v, progress %+v", why, found, p)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
@@ -58,7 +59,7 @@ func TestOnlyAMirrorWithoutProgressIsStalled(t *testing.T) {
 				time.Sleep(time.Second)
 				synctest.Wait() // a byte may arrive at this very instant
 				found := alarmsOf([]state{m.state()}, nil, time.Now())
-				if found[alarmStalled]["m"] == "" {
+				if found[alarmcode.MirrorStalled]["m"] == "" {
 					continue
 				}
 				stalled = true

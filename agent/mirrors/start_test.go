@@ -16,6 +16,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/internal/kv"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
 	"syncagent/internal/stall"
 )
@@ -68,13 +69,13 @@ func TestServiceThatHangsAtItsStart(t *testing.T) {
 			if found, known := after(stall.Limit - 5*time.Second); len(found) > 0 || known != 1 {
 				t.Errorf("%s: a slow start gives %d services, and %v", name, known, found)
 			}
-			if found, _ := after(10 * time.Second); found[alarmStalled]["/nfs/a"] == "" {
+			if found, _ := after(10 * time.Second); found[alarmcode.MirrorStalled]["/nfs/a"] == "" {
 				t.Errorf("%s: a start that hangs gives %v", name, found)
 			}
 			if dir == "" {
 				stop()
 				service.Wait()
-				if found, _ := after(2 * restartTime); !errors.Is(err, context.Canceled) || found[alarmGone]["/nfs/a"] == "" {
+				if found, _ := after(2 * restartTime); !errors.Is(err, context.Canceled) || found[alarmcode.MirrorGone]["/nfs/a"] == "" {
 					t.Errorf("%s: %v, with the alarms %v", name, err, found)
 				}
 				return

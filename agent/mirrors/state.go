@@ -7,6 +7,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
@@ -92,7 +93,7 @@ func (one *Mirror) state() state {
 		s.status.Verdict = &apiv1.Verdict{}
 	}
 	s.unsettled = s.unsettled[max(0, len(s.unsettled)-maxUnsettled):]
-	if why := s.faults[alarmServices]; why != "" { // earlier agents and scripts look for it there
+	if why := s.faults[alarmcode.Services]; why != "" { // earlier agents and scripts look for it there
 		s.status.Unchecked = why
 	}
 	if one.template != nil {
@@ -115,12 +116,12 @@ func (one *Mirror) changes(waiting, aside []mirror.Planned) changes {
 // faults returns state.faults. It names the path of a failed command and not the command, which can hold a secret: alarms go to logs,
 // to other hosts and to support.
 func (one *Mirror) faults(status mirror.Status) map[string]string {
-	faults := map[string]string{alarmUnchecked: status.Unchecked, alarmServices: one.notRun()}
+	faults := map[string]string{alarmcode.MirrorUnchecked: status.Unchecked, alarmcode.Services: one.notRun()}
 	if !one.standsIn { // else it has not read the files
-		faults[alarmTriggerFiles] = one.triggerErr
+		faults[alarmcode.TriggerFiles] = one.triggerErr
 	}
 	if one.template != nil {
-		faults[alarmCutOff] = describeKept(one.template.Kept())
+		faults[alarmcode.MirrorCutOff] = describeKept(one.template.Kept())
 	}
 	var triggers []trigger.Status
 	if one.triggers != nil {
@@ -128,7 +129,7 @@ func (one *Mirror) faults(status mirror.Status) map[string]string {
 	}
 	for _, t := range triggers {
 		if t.LastError != "" {
-			faults[alarmTriggerFailed] = cmp.Or(faults[alarmTriggerFailed], triggerFailure(t.Path, t.LastError))
+			faults[alarmcode.TriggerFailed] = cmp.Or(faults[alarmcode.TriggerFailed], triggerFailure(t.Path, t.LastError))
 		}
 	}
 	return faults

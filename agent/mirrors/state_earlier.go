@@ -8,6 +8,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/cause"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
@@ -91,12 +92,12 @@ func (s *state) completeEarlier(r *apiv1.ReportMirrorRequest) {
 	m := s.status
 	CompleteStatus(m, s.triggers)
 	if m.GetPrefix() == api.ServicesPrefix { // its check runs in place, and is never blind
-		s.faults[alarmServices] = m.GetUnchecked()
+		s.faults[alarmcode.Services] = m.GetUnchecked()
 	} else {
-		s.faults[alarmUnchecked] = m.GetUnchecked()
+		s.faults[alarmcode.MirrorUnchecked] = m.GetUnchecked()
 	}
 	if t := failedTrigger(s.triggers); t != nil {
-		s.faults[alarmTriggerFailed] = triggerFailure(t.GetPath(), exitOf(t))
+		s.faults[alarmcode.TriggerFailed] = triggerFailure(t.GetPath(), exitOf(t))
 	}
 	if progress.Tests(waveSettingsOf(r).Tests).Has(progress.TestCommand) {
 		s.commands = []string{"/"}

@@ -18,6 +18,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/bubble"
 	"syncagent/internal/cause"
 	"syncagent/internal/pause"
@@ -44,7 +45,7 @@ func TestServiceRaisesTheAlarmsOfAMirrorInTheAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	own, reported := alarmsOf([]state{m.state()}, nil, time.Now()), alarmsOf(agent.states(nil), nil, time.Now())
-	if len(own) != 3 || !strings.Contains(own[alarmTriggerFailed]["m"], "/p/site: run command: timed out") || !maps.EqualFunc(own, reported, maps.Equal) {
+	if len(own) != 3 || !strings.Contains(own[alarmcode.TriggerFailed]["m"], "/p/site: run command: timed out") || !maps.EqualFunc(own, reported, maps.Equal) {
 		t.Errorf("in the agent: %v\nas a service: %v", own, reported)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 )
@@ -92,7 +93,7 @@ func fileStateOf(a *apiv1.MirrorAnswer, with *state, now time.Time) fileState {
 	}
 	return fileState{mirrored: true, Progress: mirror.Progress{
 		Version: version(a.GetFileVersion()), Missing: a.GetMissing(), Trial: a.GetTrial(), Due: a.GetDue(),
-		Unchecked: with.faults[alarmUnchecked] != "",
+		Unchecked: with.faults[alarmcode.MirrorUnchecked] != "",
 		Fault:     a.GetFault(), FaultOf: version(a.GetFaultVersion()), Kind: progress.FaultKind(min(a.GetFaultKind(), math.MaxUint8)),
 		Verdict: verdictOf(a.GetVerdict(), now), Next: verdictOf(a.GetNext(), now), Aside: a.GetAside(),
 	}}

@@ -8,6 +8,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
@@ -37,7 +38,7 @@ func (w *waves) askEarlier(ctx context.Context, host record.PublicKey, change []
 // wasFailing reports whether the files or commands of a host have been failing since long before a version.
 func wasFailing(report *apiv1.HostReport, v record.Version) bool {
 	return slices.ContainsFunc(report.GetAlarms(), func(a *apiv1.Alarm) bool {
-		ofFiles := strings.HasPrefix(a.GetCode(), "mirror-") || a.GetCode() == "trigger-failed"
+		ofFiles := strings.HasPrefix(a.GetCode(), "mirror-") || a.GetCode() == alarmcode.TriggerFailed
 		return ofFiles && v.HLC.Time().Sub(a.GetSince().AsTime()) > failingBefore
 	})
 }
@@ -51,7 +52,7 @@ func holdsBack(report *apiv1.HostReport, prefixes []string, tests uint32) bool {
 	}
 	return slices.ContainsFunc(report.GetAlarms(), func(a *apiv1.Alarm) bool {
 		concerns := slices.ContainsFunc(prefixes, func(p string) bool { return overlap(p, a.GetPrefix()) })
-		return concerns && a.GetCode() == alarmState+string(mirror.StateHeld) && strings.Contains(a.GetMessage(), reason)
+		return concerns && a.GetCode() == alarmcode.MirrorHeld && strings.Contains(a.GetMessage(), reason)
 	})
 }
 

@@ -19,6 +19,7 @@ import (
 	"syncagent/agent/internal/kv"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/printable"
 )
 
@@ -44,13 +45,13 @@ func (s *service) Peers(ctx context.Context, _ *connect.Request[apiv1.PeersReque
 
 func (s *service) PausePeers(ctx context.Context, _ *connect.Request[apiv1.PausePeersRequest]) (*connect.Response[apiv1.PausePeersResponse], error) {
 	s.Options.Peers.Pause()
-	s.Alarms.Raise("paused", "", "all connections to peers are closed until syncagent peers resume")
+	s.Alarms.Raise(alarmcode.Paused, "", "all connections to peers are closed until syncagent peers resume")
 	return connect.NewResponse(&apiv1.PausePeersResponse{}), nil
 }
 
 func (s *service) ResumePeers(ctx context.Context, _ *connect.Request[apiv1.ResumePeersRequest]) (*connect.Response[apiv1.ResumePeersResponse], error) {
 	s.Options.Peers.Resume()
-	s.Alarms.Clear("paused", "")
+	s.Alarms.Clear(alarmcode.Paused, "")
 	return connect.NewResponse(&apiv1.ResumePeersResponse{}), nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
+	"syncagent/internal/alarmcode"
 )
 
 // spareStatuses is how many calls of Status each caller may have under way besides its quota. Status has to say who uses that up.
@@ -112,7 +113,7 @@ func (s *Server) busy() (alarms []*apiv1.Alarm) {
 		for i, r := range []*room{&q.requests, &q.watches} {
 			if who, since := r.holders(); who != "" {
 				setting := []string{"limits.requests", "limits.watches"}[i]
-				alarms = append(alarms, alarm.Passing(alarm.CodeBusy, setting, who, since))
+				alarms = append(alarms, alarm.Passing(alarmcode.APIBusy, setting, who, since))
 			}
 		}
 	}

@@ -12,11 +12,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"syncagent/acl"
-	"syncagent/agent/alarm"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/p2p"
 )
 
@@ -154,7 +154,7 @@ func (q *Querier) describe(ctx context.Context, h *apiv1.Host, key record.Public
 
 // stateOfHost sums up a report. A value that no host has is listed as a problem, but is not the fault of the host that reports it.
 func stateOfHost(h *apiv1.Host) apiv1.HostState {
-	ofHost := func(a *apiv1.Alarm) bool { return a.GetCode() != alarm.CodeEntryLost }
+	ofHost := func(a *apiv1.Alarm) bool { return a.GetCode() != alarmcode.EntryLost }
 	switch r := h.GetReport(); {
 	case slices.ContainsFunc(r.GetAlarms(), ofHost):
 		return apiv1.HostState_HOST_STATE_ALARM

@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 )
 
 const (
@@ -60,7 +61,7 @@ func (o Responder) policyReport() *apiv1.HostReport {
 // forOthers returns an alarm with the prefix that it is about.
 func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
 	out := &apiv1.Alarm{Code: a.GetCode(), Since: a.GetSince(), Hint: a.GetHint(), Subject: a.GetSubject(), Message: a.GetMessage(), Prefix: "/"}
-	if out.GetCode() == "mirror-overdue" && strings.HasPrefix(out.GetSubject(), "/") { // about a rollout, unless a mirror has that name
+	if out.GetCode() == alarmcode.MirrorOverdue && strings.HasPrefix(out.GetSubject(), "/") { // about a rollout, unless a mirror has that name
 		out.Prefix = out.GetSubject()
 	}
 	for _, m := range mirrors {
@@ -82,7 +83,7 @@ func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
 // ofTemplate returns the message of an alarm about a template, for those who may read its prefix. They may not be those who may read
 // the template, which errors name and quote.
 func ofTemplate(code string, m *apiv1.Mirror) string {
-	if code == "mirror-"+m.GetState() && m.GetPublicError() != "" {
+	if code == alarmcode.OfMirrorState(m.GetState()) && m.GetPublicError() != "" {
 		return m.GetPublicError()
 	}
 	return "the file is not up to date: syncagent status there says why"

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/pause"
 )
 
@@ -54,14 +54,14 @@ func (h *handover) look(ctx context.Context, o Responder) {
 	switch {
 	case waiting == 0:
 		*h = handover{}
-		o.Alarms.Clear(alarm.CodeUndelivered, "")
+		o.Alarms.Clear(alarmcode.ValueUndelivered, "")
 	case ctx.Err() == nil && len(h.readers) > 0 && (h.away || time.Since(h.began) >= withdrawnQuiet):
 		message := fmt.Sprintf("this host keeps %s hidden that it may no longer read, because no reader (%s) has confirmed a copy",
 			api.Counted(waiting, "value"), joined(h.readers))
 		if !h.policy.Member(o.Self) {
 			message += "; it is no member, so it can ask no reader and hand nothing over until it is admitted again"
 		}
-		o.Alarms.Raise(alarm.CodeUndelivered, "", message)
+		o.Alarms.Raise(alarmcode.ValueUndelivered, "", message)
 	}
 }
 

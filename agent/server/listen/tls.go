@@ -20,6 +20,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/shell"
 	"syncagent/internal/stall"
 )
@@ -143,16 +144,16 @@ func (a *tlsAuth) refresh() error {
 	switch {
 	case err == nil:
 		a.files.Store(f)
-		a.options.Alarm(AlarmTLSFiles, "", "")
+		a.options.Alarm(alarmcode.TLSFiles, "", "")
 		if f != old {
 			a.options.Log.Info("tls files read")
 		}
 	case old == nil:
 		return err
 	case errors.Is(err, stall.ErrHangs):
-		a.options.Alarm(AlarmTLSFiles, "", "the TLS files that were read last stay in use: "+err.Error())
+		a.options.Alarm(alarmcode.TLSFiles, "", "the TLS files that were read last stay in use: "+err.Error())
 	default:
-		a.options.Alarm(AlarmTLSFiles, "", "the new TLS files are invalid; the old ones stay in use: "+err.Error())
+		a.options.Alarm(alarmcode.TLSFiles, "", "the new TLS files are invalid; the old ones stay in use: "+err.Error())
 	}
 	return nil
 }
@@ -271,7 +272,7 @@ func (l *Listeners) reportExpiry(now time.Time) {
 		}
 	}
 	for setting, message := range messages {
-		l.options.Alarm(AlarmTLSExpiry, setting, message)
+		l.options.Alarm(alarmcode.TLSEnds, setting, message)
 	}
 }
 

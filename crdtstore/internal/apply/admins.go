@@ -7,6 +7,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
+	"syncagent/internal/alarmcode"
 )
 
 // The handovers that an agent has followed have no rows of their own: they are in the stored policies. A policy with a rival handover is
@@ -26,7 +27,7 @@ func (l *Loop) publishAdmins() {
 func (l *Loop) Accept(admins acl.Admins, p *acl.Signed) (acl.Admins, error) {
 	next, err := admins.Accept(p)
 	if errors.Is(err, acl.ErrRival) {
-		l.Alarm("rival-handover", fmt.Sprintf("%v; this host keeps trusting %s", err, acl.JoinKeys(admins.Keys(), ", ")))
+		l.Alarm(alarmcode.RivalHandover, fmt.Sprintf("%v; this host keeps trusting %s", err, acl.JoinKeys(admins.Keys(), ", ")))
 	}
 	if err != nil {
 		return admins, fmt.Errorf("%w: %w", ErrPolicy, err)
@@ -78,7 +79,7 @@ func (l *Loop) reportLostRevocations(in *acl.Signed) {
 	}
 	if alarm != l.voidAlarm {
 		l.voidAlarm = alarm
-		l.Alarm("revocation-lost", alarm)
+		l.Alarm(alarmcode.RevocationLost, alarm)
 	}
 }
 

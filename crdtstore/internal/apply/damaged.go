@@ -10,6 +10,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 )
 
 // A damaged entry is one missing value, and stops no turn. Whoever meets it calls Suspect. The turn that judges its path then
@@ -134,7 +135,7 @@ func (t *Turn) forgetDamagedOf(p *pathState, row schema.Shown) error {
 			continue
 		}
 		if s.State != view.Lost {
-			t.loop.Alarm("corrupt", fmt.Sprintf("a stored version of %s is damaged; if it is needed, it is fetched again from the other agents", nameOrUnknown(p.path)))
+			t.loop.Alarm(alarmcode.Corrupt, fmt.Sprintf("a stored version of %s is damaged; if it is needed, it is fetched again from the other agents", nameOrUnknown(p.path)))
 		}
 		if s != p.result.Shown {
 			if err := t.dropEntry(s); err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/disk"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/pause"
 )
 
@@ -43,14 +44,14 @@ func (l *Loop) diskIsFull() bool {
 	l.full = full
 	switch {
 	case !full:
-		l.Alarm("disk-full", "")
+		l.Alarm(alarmcode.DiskFull, "")
 	case disk.OutOfInodes(l.Dir):
-		l.Alarm("disk-full", "writes and data from other agents are refused: "+noInodes)
+		l.Alarm(alarmcode.DiskFull, "writes and data from other agents are refused: "+noInodes)
 	case ok && free >= max(l.MinFree, ampleSpace):
-		l.Alarm("disk-full", fmt.Sprintf("the store cannot make a file in data_dir, although %d MiB are free: writes and data from other agents "+
+		l.Alarm(alarmcode.DiskFull, fmt.Sprintf("the store cannot make a file in data_dir, although %d MiB are free: writes and data from other agents "+
 			"are refused; check quotas, permissions and the limit of open files", free>>20))
 	default:
-		l.Alarm("disk-full", fmt.Sprintf("%d MiB free, %d MiB are kept in reserve: writes and data from other agents are refused; "+
+		l.Alarm(alarmcode.DiskFull, fmt.Sprintf("%d MiB free, %d MiB are kept in reserve: writes and data from other agents are refused; "+
 			"free some space or lower store.min_free", free>>20, l.MinFree>>20))
 	}
 	return full

@@ -10,6 +10,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 )
 
 // loadUnready reads the writes that wait. The first turns find out for which of their slots.
@@ -39,7 +40,7 @@ func (l *Loop) loadSlots() error {
 	scan.endPath()
 	l.Wants.Load(scan.wanted)
 	if scan.damaged > 0 {
-		l.Alarm("corrupt", fmt.Sprintf("chunks of %d large values are missing in data_dir/chunks; they are fetched again", scan.damaged))
+		l.Alarm(alarmcode.Corrupt, fmt.Sprintf("chunks of %d large values are missing in data_dir/chunks; they are fetched again", scan.damaged))
 	}
 	l.alarmLost(0)
 	return nil

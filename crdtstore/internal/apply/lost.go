@@ -10,6 +10,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 )
 
 // Package missing gives up the wants that no host has. This file reports each such path once: in the log, and in the alarm
@@ -104,7 +105,7 @@ func (l *Loop) alarmGivenUp() {
 	}
 	l.lost.changed = false
 	if len(l.lost.alarmed) == 0 {
-		l.Alarm("entry-lost", "")
+		l.Alarm(alarmcode.EntryLost, "")
 		return
 	}
 	var names []string // the first in sorted order
@@ -117,7 +118,7 @@ func (l *Loop) alarmGivenUp() {
 	if more := len(l.lost.alarmed) - len(names); more > 0 {
 		message += fmt.Sprintf(" and %d more paths, which the log names", more)
 	}
-	l.Alarm("entry-lost", message)
+	l.Alarm(alarmcode.EntryLost, message)
 }
 
 // dropAbandoned drops the parts of large values in place of which a newer version is fetched.

@@ -10,6 +10,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 )
 
 // PolicyTask takes a signed text.
@@ -132,7 +133,7 @@ func (l *Loop) publishTexts() {
 	}
 	if alarm != l.forkAlarm {
 		l.forkAlarm = alarm
-		l.Alarm("policy-twins", alarm)
+		l.Alarm(alarmcode.PolicyTwins, alarm)
 	}
 	l.reportLostRevocations(in)
 }
@@ -144,9 +145,9 @@ func (l *Loop) enforce(p *acl.Policy) {
 	l.force.Store(&InForce{p, l.counters.Generation})
 	switch f := p.Format(); {
 	case f > record.LastFormat:
-		l.Alarm("old-version", fmt.Sprintf("the policy requires format %d; this agent supports up to %d, and writes nothing", f, record.LastFormat))
+		l.Alarm(alarmcode.OldVersion, fmt.Sprintf("the policy requires format %d; this agent supports up to %d, and writes nothing", f, record.LastFormat))
 	case before > record.LastFormat:
-		l.Alarm("old-version", "")
+		l.Alarm(alarmcode.OldVersion, "")
 	}
 }
 

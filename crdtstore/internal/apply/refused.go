@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"sync"
+
+	"syncagent/internal/alarmcode"
 )
 
 // probeEvery is how often a chunk is fetched while chunks cannot be stored, in milliseconds.
@@ -31,7 +33,7 @@ func (r *Refusals) Note(err error, now int64) {
 	r.probed = now
 	if message != r.message {
 		r.message = message
-		r.alarm("not-stored", message)
+		r.alarm(alarmcode.NotStored, message)
 	}
 }
 
@@ -48,7 +50,7 @@ func (r *Refusals) expire(now int64) {
 	defer r.mu.Unlock()
 	if r.message != "" && now-r.probed >= 60_000 {
 		r.message = ""
-		r.alarm("not-stored", "")
+		r.alarm(alarmcode.NotStored, "")
 	}
 }
 

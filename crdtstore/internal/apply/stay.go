@@ -10,6 +10,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 )
 
 // A mark is the word of one agent, which judged by its own clock, policy and settings. This file decides what this agent keeps of a
@@ -129,7 +130,7 @@ func (l *Loop) alarmOrphans(o orphans) {
 	}
 	if message != l.orphanAlarm {
 		l.orphanAlarm = message
-		l.Alarm("value-orphaned", message)
+		l.Alarm(alarmcode.ValueOrphaned, message)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 )
 
 // Bounds of one turn. A transaction of badger holds about 1.2 MB with our settings. The largest block makes twice as
@@ -166,11 +167,11 @@ func (t *Turn) noteFork(b *record.Block) error {
 	id := chain.Of(b)
 	if t.loop.madeHere(id) {
 		// Made by this store, which does not have it: it was rolled back, or the identity is used twice.
-		t.loop.Alarm("identity-reused", "a block signed by this agent came back that this store does not have; "+
+		t.loop.Alarm(alarmcode.IdentityReused, "a block signed by this agent came back that this store does not have; "+
 			"the store was rolled back or another agent uses the same identity.key")
 	}
 	if t.madeByClone(b) {
-		t.loop.Alarm("identity-reused", "another agent writes with this agent's identity.key, since this one was started")
+		t.loop.Alarm(alarmcode.IdentityReused, "another agent writes with this agent's identity.key, since this one was started")
 	}
 	if c, ok := t.chains.Ends[id]; !ok || b.Seq > c.Seq || t.chains.Marks[id].Covers(b.Seq) {
 		return nil
@@ -186,7 +187,7 @@ func (t *Turn) noteFork(b *record.Block) error {
 		_, _, other, _ = schema.ParseChainKey(k)
 		return false, nil
 	})
-	t.loop.Alarm("fork", fmt.Sprintf("%s signed two blocks with number %d, %s and %s; its store was rolled back, "+
+	t.loop.Alarm(alarmcode.Fork, fmt.Sprintf("%s signed two blocks with number %d, %s and %s; its store was rolled back, "+
 		"two hosts use its identity, or it is hostile", b.Origin, b.Seq, b.Digest, other))
 	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"syncagent/crdtstore/internal/view"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 )
 
 const (
@@ -59,6 +60,6 @@ func (l *Loop) alarmLost(since int64) {
 	}
 	if message != l.lostAlarm {
 		l.lostAlarm = message
-		l.Alarm("value-lost", message)
+		l.Alarm(alarmcode.ValueLost, message)
 	}
 }

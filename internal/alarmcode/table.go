@@ -1,0 +1,359 @@
+package alarmcode
+
+import "syncagent/internal/cause"
+
+// The urgencies. An alarm without one can wait for the next working day.
+var (
+	refusesWrites = Urgency{Pages: true, Text: "now: the host refuses writes"}
+	filesNeeded   = Urgency{Pages: true, Text: "now, if a service on that host needs the new files"}
+	readsAgain    = Urgency{Pages: true, Text: "now: a revoked or retired host can read again"}
+	lastDay       = Urgency{Pages: true, Text: "now, if the certificate has less than a day left"}
+	maybeStolen   = Urgency{Pages: true, Text: "now, if a host may have been stolen or copied: [revoke its key](policy.md#a-host-goes)"}
+	unusable      = Urgency{Text: "today: the host cannot read or write. A new host has it until it is admitted"}
+	oldFiles      = Urgency{Text: "today: the host works with old files, and a renewal may be stuck"}
+	checkDisk     = Urgency{Text: "today: check the disk of that host. It fetches what the others have"}
+	lastCopy      = Urgency{Text: "today: start a reader, or the host erases what may be the last copy after seven days"}
+)
+
+// The codes of all alarms, in the order of the manual.
+var (
+	NoPolicy = define(Kind{
+		Code: "no-policy", Urgency: unusable,
+		Means: "this host has no policy yet: nothing can be read or written",
+		Hint: "on the host with the admin key: syncagent acl admit NAME; after a change of `admins`: syncagent acl log, then acl " +
+			"revert SERIAL --admin-key FILE",
+	})
+	NoMember = define(Kind{
+		Code:  "no-member",
+		Means: "the policy in force does not let this host replicate",
+		Hint: "if that is a mistake: syncagent acl admit NAME on the host with the admin key; if its key was revoked, join again with " +
+			"a new identity (`--dir`)",
+		ByCause: map[string]string{
+			cause.Revoked: "a revoked key never counts again: join with a new identity, in another directory (syncagent join TOKEN " +
+				"--dir DIR)",
+			cause.Unlisted: "if that is a mistake: syncagent acl admit NAME on the host with the admin key",
+		},
+	})
+	BadPolicy = define(Kind{
+		Code:  "bad-policy",
+		Means: "the policy file beside the configuration is invalid",
+		Hint:  "syncagent acl check, then syncagent acl apply",
+	})
+	PolicyTwins = define(Kind{
+		Code:  "policy-twins",
+		Means: "the policy was changed in two places at once, and the one in force lacks the changes of the other",
+		Hint: "syncagent acl log lists the missing changes; add those that you want to the output of syncagent acl show, then " +
+			"syncagent acl apply FILE --merge",
+	})
+	RivalHandover = define(Kind{
+		Code: "rival-handover", Ends: AtRestart,
+		Means: "the same admin keys have handed the network over twice, to different keys; one of the two may be a thief's",
+		Hint: "on every host: write the right keys into `admins`, and restart the agent; syncagent acl handover, without arguments, " +
+			"shows whom each host trusts",
+	})
+	RevocationLost = define(Kind{
+		Code: "revocation-lost", Urgency: readsAgain, Spreads: true,
+		Means: "a change of the admin keys has voided a policy that was not merged, so hosts that it revoked or retired are members " +
+			"again, and versions that it kept are void",
+		Hint: "on this host, syncagent acl log lists its lines; repeat them with syncagent acl revoke or acl retire; if they are a " +
+			"thief's, apply the output of syncagent acl show with --merge",
+	})
+	PolicyDiffers = define(Kind{
+		Code:  "policy-differs",
+		Means: "a connected peer has had another policy for more than 30 seconds",
+		Hint: "one of the two hosts rejects the other's policy: compare `admins` in their configurations, and look for \"policy from a " +
+			"peer not taken\" in their logs",
+	})
+	Refused = define(Kind{
+		Code: "refused",
+		Means: "other hosts refuse this one, although it showed them its policy: they run an older version, or do not know the admin " +
+			"who signed it",
+		Hint: "on the host that refuses: syncagent join TOKEN --peer HOST:PORT, with the token that syncagent token prints here, and " +
+			"an address of this host; compare `admins` in both configurations",
+	})
+	PeerUnknown = define(Kind{
+		Code: "peer-unknown",
+		Means: "this host is connected only to hosts that it cannot take for members, so it gets no values; they may be invited hosts " +
+			"that run an older version",
+		Hint: "name another member: syncagent join TOKEN --peer HOST:PORT, then syncagent reload; or install this version on that host",
+	})
+	Invitation = define(Kind{
+		Code:  "invitation",
+		Means: "other hosts reject the invitation of this host; the message says why",
+		Hint: "do what the message says; or, on the host with the admin key, admit this host: syncagent acl admit NAME, as syncagent " +
+			"acl pending lists it; or make a new invitation: syncagent acl invite @GROUP; then here: syncagent join @FILE, and " +
+			"restart the agent",
+	})
+	PartClosed = define(Kind{
+		Code:  "part-closed",
+		Means: "a part of the configuration cannot work on this host, so it is disabled; everything else runs",
+		Hint:  "correct what the message names; the part then starts without a restart (except after a change of `api.socket_mode`)",
+	})
+	BadReload = define(Kind{
+		Code:  "bad-reload",
+		Means: "the configuration has an error; the old settings stay in force",
+		Hint:  "correct what the message names, then run syncagent reload; syncagent config check lists all errors",
+	})
+	TLSFiles = define(Kind{
+		Code:  "tls-files",
+		Means: "the new TLS files of the API are invalid or cannot be read; the old ones stay in use",
+		Hint:  "replace them (syncagent cert server --renew --dir DIR); valid files are used without a restart",
+	})
+	TLSEnds = define(Kind{
+		Code:  "tls-ends",
+		Means: "a certificate of the API over TLS expires within two weeks, or has expired",
+		Hint: "make a new one (syncagent cert server --renew --dir DIR; for `client_ca`: syncagent cert ca); the agent uses it without " +
+			"a restart",
+	})
+	CertificateEnds = define(Kind{
+		Code: "certificate-ends", Urgency: lastDay, Spreads: true, OwnRule: true,
+		Means: "a certificate in files of this host has expired or expires soon: within two weeks, or in the last quarter of a lifetime " +
+			"below 56 days",
+		Hint: "find out why it was not renewed: `syncagent history PATH` names the host that wrote it, and the ACME client there has a " +
+			"log",
+	})
+	CertificateFaulty = define(Kind{
+		Code: "certificate-faulty", Urgency: filesNeeded, Spreads: true,
+		Means: "servers cannot use a certificate in files of this host: it or its key is damaged or was replaced by something else, the " +
+			"two do not match, or its chain is broken",
+		Hint: "import the certificate and its key again, in one write: syncagent import DIR PREFIX",
+	})
+	CertificateNames = define(Kind{
+		Code: "certificate-names", Urgency: filesNeeded, Spreads: true,
+		Means: "a certificate in files of this host was replaced by one that lacks some of its names; the alarm lasts for three days",
+		Hint: "put the right certificate and its key back: `syncagent history PATH` shows when and by whom they were replaced. To " +
+			"accept the new one, put it once more",
+	})
+	Paused = define(Kind{
+		Code:  "paused",
+		Means: "all connections to peers are closed, and no new ones are made",
+		Hint:  "syncagent peers resume",
+	})
+	Isolated = define(Kind{
+		Code: "isolated", Urgency: oldFiles, OwnRule: true,
+		Means: "this host has reached no other member for five minutes: it reads, writes and mirrors with what it has",
+		Hint: "syncagent doctor there names the addresses that do not answer; if the other hosts are gone for good: syncagent acl " +
+			"retire NAME",
+	})
+	SyncStalled = define(Kind{
+		Code: "sync-stalled", Urgency: oldFiles,
+		Means: "this host lacks blocks or values, and nothing of them has arrived for 30 seconds",
+		Hint: "syncagent hosts shows whether the host that has them is away; syncagent doctor on this host finds a network that drops " +
+			"large packets",
+	})
+	OldVersion = define(Kind{
+		Code: "old-version", Urgency: refusesWrites,
+		Means: "the policy requires a block format that this version does not support: this host writes nothing",
+		Hint:  "install the version of syncagent that the other hosts run",
+	})
+	DiskFull = define(Kind{
+		Code: "disk-full", Urgency: refusesWrites,
+		Means: "less than store.min_free is left: the agent refuses writes and data from other agents",
+		Hint:  "free space on the disk of data_dir, or lower store.min_free",
+	})
+	NotStored = define(Kind{
+		Code: "not-stored", Urgency: refusesWrites, OwnRule: true,
+		Means: "the disk of data_dir refused a write: large values do not arrive, and writes may wait or fail",
+		Hint: "fix what the message names: check free space and inodes (df -h, df -i), quotas, and the permissions of data_dir. The " +
+			"agent tries again",
+	})
+	DiskHangs = define(Kind{
+		Code: "disk-hangs", Urgency: refusesWrites,
+		Means: "the disk of data_dir has not finished a write for more than ten seconds: writes wait, and only data in memory can be " +
+			"read",
+		Hint: "check the disk and the kernel's log (dmesg); writes continue when the disk answers",
+	})
+	ClockOff = define(Kind{
+		Code: "clock-off", Urgency: refusesWrites,
+		Means: "the clock of this host or of its agent differs from that of other hosts by more than five minutes: writes are refused, " +
+			"unless the message says that they continue",
+		Hint: "fix the time service of this host; if the agent's clock is still ahead afterwards, run syncagent doctor --reset-clock",
+		ByCause: map[string]string{
+			cause.WrongClock: "compare the clocks of the hosts (date -u), and fix the time service where it is wrong",
+			cause.TimeAhead:  "if the clock of this host is right, run syncagent doctor --reset-clock; otherwise fix its time service",
+		},
+	})
+	Corrupt = define(Kind{
+		Code: "corrupt", Urgency: checkDisk, Ends: AtRestart,
+		Means: "stored data no longer matches its hash",
+		Hint: "check the disk. If the message says \"fetched again\", the repair is automatic; restart the agent later to clear the " +
+			"alarm. Otherwise restart it now: it rebuilds its store",
+		ByCause: map[string]string{
+			cause.DamagedValue: "check the disk; the repair is automatic. Restart the agent later to clear the alarm",
+			cause.DamagedRows:  "check the disk, and restart the agent now: it rebuilds its store",
+		},
+	})
+	ValueLost = define(Kind{
+		Code: "value-lost", Urgency: checkDisk,
+		Means: "a value, or a part of it, is damaged or missing here, and no other agent has sent it: the value cannot be read",
+		Hint: "start a host that may still have it, write or delete the value again, or export it from a backup (syncagent export " +
+			"--backup)",
+	})
+	StoreDamaged = define(Kind{
+		Code: "store-damaged", Urgency: checkDisk, Ends: AtRestart,
+		Means: "the store was damaged, and was rebuilt from all that is intact; the message says what was lost",
+		Hint: "check the disk, and what the message names. The old store may hold the only copy of something: docs/recovery.md says " +
+			"when it is no longer needed",
+	})
+	ValueOrphaned = define(Kind{
+		Code: "value-orphaned",
+		Means: "this host shows values that the host which published them has dropped, so new hosts do not get them: they were deleted " +
+			"while this host was away, or a revoked key withdrew or replaced them",
+		Hint: "write the values that you need again, and delete the others; unless a revocation caused this, they go after a week",
+	})
+	ValueUndelivered = define(Kind{
+		Code: "value-undelivered", Urgency: lastCopy,
+		Means: "this host has lost the right to read some values, and no remaining reader has confirmed a copy: it keeps them hidden, " +
+			"and erases them seven days after the policy came",
+		Hint: "start a host that may read them (syncagent hosts shows which are away), or let another host read them; it fetches them " +
+			"from this one",
+	})
+	EntryLost = define(Kind{
+		Code: "entry-lost", Urgency: checkDisk, Ends: WithCauseOrRestart,
+		Means: "no host that answers has the newest value of a path, so this host stopped waiting for it: the path shows an older value " +
+			"or none. It is reported once: a restart ends the alarm",
+		Hint: "write the value again, start a host that may still have it, or export it from a backup (syncagent export --backup)",
+	})
+	Diverged = define(Kind{
+		Code: "diverged", Urgency: checkDisk,
+		Means: "a peer has different data, and nothing explains it: a disk is damaged, or the program has a bug",
+		Hint:  "run syncagent doctor PEER on both hosts, and syncagent doctor; report the bug with what they print",
+	})
+	InvalidData = define(Kind{
+		Code: "invalid-data", Urgency: maybeStolen, Ends: AtRestart, Spreads: true,
+		Means: "another host sent data that a working agent never sends",
+		Hint:  "check the host that the message names: it may be damaged or compromised",
+	})
+	Fork = define(Kind{
+		Code: "fork", Urgency: maybeStolen, Ends: AtRestart, Spreads: true,
+		Means: "an agent signed two blocks with the same number: its store was rolled back, or two hosts use its identity",
+		Hint:  "check the host that the message names; nothing is lost: both blocks count",
+	})
+	Copied = define(Kind{
+		Code:  "copied",
+		Means: "this host is a copy, and has seen its original run with the same identity: it stays disconnected",
+		Hint: "if this host replaces the other one, stop the agent there and run syncagent peers resume here; otherwise give it a new " +
+			"identity, or a test copy its own network: see /usr/share/doc/syncagent/docs/recovery.md",
+	})
+	IdentityReused = define(Kind{
+		Code: "identity-reused", Urgency: maybeStolen, Ends: AtRestart,
+		Means: "another agent has a block of this agent that is missing in this store: the store was rolled back, or two hosts use this " +
+			"identity",
+		Hint: "if the disk of this host was restored, restart the agent: it has its writes back from the others; if two hosts use the " +
+			"identity, stop one, remove its identity.key, and run syncagent join there again",
+	})
+	APIBusy = define(Kind{
+		Code: "api-busy",
+		Means: "callers hold all requests or watches that the limits allow, so further ones are refused; only `syncagent status` on " +
+			"that host shows this",
+		Hint: "stop the program of the caller that the message names, or raise the limit",
+	})
+	TriggerFiles = define(Kind{
+		Code:  "trigger-files",
+		Means: "a file in triggers_dir is invalid or cannot be read; the other triggers run",
+		Hint:  "correct the files that the message names; the agent then reads them again",
+	})
+	TriggerFailed = define(Kind{
+		Code: "trigger-failed", Urgency: filesNeeded, Spreads: true,
+		Means: "a command that runs after a change failed; it is repeated at growing intervals, as often as `retries` allows",
+		Hint:  "syncagent status on that host shows the end of its output",
+	})
+	MirrorHalted = define(Kind{
+		Code: "mirror-halted", Urgency: filesNeeded,
+		Means: "the directory of a mirror was removed or replaced, or was emptied while the mirror publishes it: nothing is written or " +
+			"removed",
+		Hint: "restore the directory; if it moved, set `dir` to the one in the message; to accept it as it is: syncagent mirror reset " +
+			"NAME",
+		ByCause: map[string]string{
+			cause.Replaced: "restore or mount the directory; to accept it as it is: syncagent mirror reset NAME",
+			cause.Link:     "set `dir` to the directory that the message names, then run syncagent reload",
+			cause.Unbound: "restart the service (systemctl restart syncagent), and do not reset the mirror; if deployments replace " +
+				"the directory, name its parent in ReadWritePaths=",
+		},
+	})
+	MirrorHeld = define(Kind{
+		Code: "mirror-held", Urgency: oldFiles,
+		Means: "files stay as they are until you repair or confirm the change: it would remove more than max_delete allows at once, the " +
+			"policy no longer lets this host read them, or another host stopped a change that spreads in waves",
+		Hint: "repair it: write a better value (syncagent hosts PATH names the file and the host), put back what was deleted, or " +
+			"restore the read right (syncagent acl revert SERIAL); only if the change is right: syncagent mirror confirm NAME " +
+			"(--all-hosts: on every host)",
+		ByCause: map[string]string{
+			cause.Removals: "if the values were deleted by mistake: syncagent restore PREFIX --at TIME, or put the files back that " +
+				"this host publishes; if they should go: syncagent mirror confirm NAME (--all-hosts: on every host)",
+			cause.Retained: "if this host lost the right to read them by mistake: syncagent acl revert SERIAL; if the files should " +
+				"go: syncagent mirror confirm NAME",
+			cause.Stopped: "write a better value: syncagent hosts PATH names the host that stopped the change, and syncagent status " +
+				"there says why; only if the change is right: syncagent mirror confirm NAME (--all-hosts: on every host)",
+			cause.Services: "publish the services again, corrected if need be: syncagent services apply FILE; if no admin made this " +
+				"change, syncagent history PATH names its author",
+		},
+	})
+	MirrorPaused = define(Kind{
+		Code:  "mirror-paused",
+		Means: "a mirror is paused in the configuration, and changes nothing",
+		Hint:  "to continue: remove `paused` and run syncagent reload",
+	})
+	MirrorIncomplete = define(Kind{
+		Code: "mirror-incomplete", Urgency: filesNeeded, Spreads: true,
+		Means: "some paths cannot be written in the directory of a mirror, or a template cannot be rendered; all other files are in " +
+			"place",
+		Hint: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way, a value that a " +
+			"template needs); if a check refused the change, syncagent status there shows its output. The agent tries again",
+		ByCause: map[string]string{
+			cause.Refused: "write a better value, or repair the command: syncagent status on that host shows what it printed",
+			cause.Drifted: "make the file and its value equal again, or fix what the message names: the mirror only reports the " +
+				"difference",
+			cause.Unwritable: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way); " +
+				"the mirror tries again",
+			cause.Unrendered: "correct the template, write the value that it needs, or make its file writable: syncagent status on " +
+				"that host says which",
+		},
+	})
+	MirrorUnchecked = define(Kind{
+		Code: "mirror-unchecked",
+		Means: "the new files of a mirror or template could not be shown to its check, which ran on the old ones: --wait fails, and " +
+			"waves do not count this host",
+		Hint: "set `check_in_place: true` (--check-in-place), or let the check read the files in $SYNCAGENT_STAGED",
+	})
+	Services = define(Kind{
+		Code:  "services",
+		Means: "this host does not run all services of its groups, or cannot verify them: --wait fails, and waves do not count this host",
+		Hint:  "fix what the message names; to give up a service that was made by hand: syncagent services remove NAME",
+	})
+	MirrorGone = define(Kind{
+		Code: "mirror-gone", Urgency: filesNeeded,
+		Means: "a service that keeps files of this host (syncagent mirror or render --follow) no longer runs",
+		Hint: "start it again (systemctl enable --now syncagent-mirror@NAME); if it was removed on purpose: syncagent mirror confirm " +
+			"NAME",
+	})
+	MirrorStalled = define(Kind{
+		Code: "mirror-stalled", Urgency: filesNeeded,
+		Means: "a mirror or template has made no progress for 30 seconds, without an error: its files may be old",
+		Hint:  "check the file system of its directory, and of the files that it reads (findmnt, dmesg); it continues when that answers",
+	})
+	MirrorCutOff = define(Kind{
+		Code: "mirror-cut-off", Urgency: oldFiles,
+		Means: "a template keeps values in a list after their expiry, because this host has heard from fewer than half of its members " +
+			"since: they may still be renewed",
+		Hint: "syncagent doctor there names the hosts that do not answer; if the values are really gone: syncagent mirror confirm " +
+			"NAME; if the hosts are gone for good: syncagent acl retire NAME",
+	})
+	MirrorOverdue = define(Kind{
+		Code: "mirror-overdue", Urgency: oldFiles,
+		Means: "a change has waited ten minutes longer than the settings of its mirror or template explain, or nobody has continued a " +
+			"rollout for ten minutes",
+		Hint: "for a change, syncagent hosts PREFIX shows where it stands on each host; for a rollout: syncagent rollout continue " +
+			"PREFIX, or syncagent rollout stop PREFIX",
+	})
+	MirrorFailing = define(Kind{
+		Code: "mirror-failing", Urgency: filesNeeded,
+		Means: "a mirror has failed and tries again",
+		Hint: "run syncagent doctor there: if the agent may not write to the directory, it prints what to type; otherwise fix what the " +
+			"message says",
+		ByCause: map[string]string{
+			cause.Closed: "correct the setting that the message names, or add what this host lacks; syncagent config check lists " +
+				"all errors",
+		},
+	})
+)
