@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"syncagent/agent"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/certs"
 	"syncagent/agent/config"
 	"syncagent/internal/testslow"
@@ -122,7 +123,7 @@ func TestAlarmOfAReplacedCertificate(t *testing.T) {
 	put := func(name string, values ...string) {
 		t.Helper()
 		for _, value := range values {
-			if _, err := a.client.PutFrom(t.Context(), "/certs/"+name, strings.NewReader(value)); err != nil {
+			if _, err := a.client.Upload(t.Context(), &apiv1.PutRequest{Path: "/certs/" + name}, strings.NewReader(value)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -91,12 +91,21 @@ func blank(value []byte) bool {
 	return len(bytes.TrimSpace(bytes.TrimPrefix(value, []byte(byteOrderMark)))) == 0
 }
 
-// emptyFault returns the fault of an empty file with this name. Kubernetes leaves ca.crt empty if there is no authority to name.
-func emptyFault(name string) string {
-	if name == "ca.crt" || !slices.Contains([]string{".pem", ".crt", ".cer", ".cert", ".key"}, path.Ext(name)) {
+// webPage matches the beginning of an error page that a download has saved.
+var webPage = regexp.MustCompile(`(?i)^\s*<(?:!doctype html|html)`)
+
+// faultByName returns the fault of a value that cannot be what its name says, whatever the path had before. Kubernetes leaves ca.crt empty
+// if there is no authority to name.
+func faultByName(name string, value []byte) string {
+	switch {
+	case !slices.Contains([]string{".pem", ".crt", ".cer", ".cert", ".key"}, path.Ext(name)):
 		return ""
+	case blank(value) && name != "ca.crt":
+		return "it is empty"
+	case webPage.Match(value):
+		return "it is a web page"
 	}
-	return "it is empty"
+	return ""
 }
 
 // replacement returns what the last of a path's versions, oldest first, has replaced by something else, if anything. Meant is what the

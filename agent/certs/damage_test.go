@@ -80,6 +80,7 @@ func TestBlankFilesAndNamesAtStart(t *testing.T) {
 		{"/web/www.crt", "", true, true},
 		{"/web/www.key", "\n", true, true},
 		{"/web/www.pem", byteOrderMark + "\r\n", true, true},
+		{"/web/www.pem", "<!DOCTYPE html>\n<title>404", true, true},
 		{"/certs/example.org", "<html>", false, true},
 		{"/web/example.org", "\n", false, false},
 	} {

@@ -142,8 +142,8 @@ func (w *Watch) take(e crdtstore.Event) error {
 
 	f, ok := Read(e.Item.Value)
 	complete := !e.Item.Damaged && int(e.Item.Size) <= len(e.Item.Value)
-	if complete && blank(e.Item.Value) {
-		f.Fault = emptyFault(name)
+	if complete && !ok {
+		f.Fault = faultByName(name, e.Item.Value)
 		ok = f.Fault != ""
 	}
 	isPut := e.Type == crdtstore.EventPut
