@@ -43,7 +43,7 @@ const (
 	pageBytes = 4 << 20
 )
 
-// maxAttempts is how often an atomic write is planned, while its values expire or are renewed before it arrives.
+// maxAttempts is how often an atomic write is planned, while its values are renewed before it arrives.
 const maxAttempts = 10
 
 func (t *transfer) run(ctx context.Context) error {
@@ -58,7 +58,8 @@ func (t *transfer) run(ctx context.Context) error {
 			}
 		}
 		err = t.write(ctx, p)
-		again := p.fits && p.expiring && t.writer.Written == 0 && writer.Overtaken(err)
+		mayBeRenewed := len(p.expiries) > 0 && api.CodeOf(err) == api.CodePrecondition
+		again := mayBeRenewed && p.fits && t.writer.Written == 0
 		if !again || attempt == maxAttempts {
 			return err
 		}
@@ -70,8 +71,13 @@ type plan struct {
 	ops      []*apiv1.Op // the atomic write; nil if it does not fit
 	fits     bool
 	values   int
-	expiring bool // some of the values have an expiry
+	expiries writer.Expiries // of ops
 	warnings []string
+}
+
+func (p *plan) add(op *apiv1.Op, expires time.Time) {
+	p.ops = append(p.ops, op)
+	p.expiries.Note(op, expires)
 }
 
 // plan reads all sources and targets. It fails if the transfer is refused.
@@ -79,7 +85,6 @@ func (t *transfer) plan(ctx context.Context) (plan, error) {
 	all, size, targets := plan{fits: true}, 0, newTargets()
 	err := t.eachPair(ctx, func(p pair) error {
 		all.values++
-		all.expiring = all.expiring || p.source.GetExpires() != nil
 		targets.add(p.path, p.target == nil)
 		if p.widensMode() {
 			warning := fmt.Sprintf("%s had the mode %04o, and gets the wider one of %s", p.path, p.target.GetMode(), p.source.GetPath())
@@ -88,16 +93,16 @@ func (t *transfer) plan(ctx context.Context) (plan, error) {
 		if t.keeps(p) {
 			t.writer.Expect(p.path, p.target.GetVersion())
 		} else {
-			all.ops = append(all.ops, writer.PutOps(t.put(p))...)
+			all.add(writer.PutOps(t.put(p))[0], p.expires())
 			size += len(p.path) + len(p.source.GetValue())
 			all.fits = all.fits && !p.source.GetLarge()
 		}
 		if t.move {
-			all.ops = append(all.ops, deleteOf(p.source.GetPath(), p.source.GetVersion()))
+			all.add(deleteOf(p.source.GetPath(), p.source.GetVersion()), p.expires())
 		}
 		all.fits = all.fits && len(all.ops) <= record.MaxSlots && size <= record.MaxWriteBytes
 		if !all.fits {
-			all.ops = nil
+			all.ops, all.expiries = nil, nil
 		}
 		return nil
 	})
@@ -120,7 +125,7 @@ func (t *transfer) write(ctx context.Context, p plan) error {
 		printWrite(t.env, r, api.Counted(t.writer.Written, "path")+" changed")
 	}
 	if p.fits {
-		_, err := t.writer.Batch(ctx, p.ops)
+		err := t.writer.BatchUntil(ctx, p.ops, p.expiries)
 		if api.CodeOf(err) != api.CodeTooLarge { // long paths take more room in a block
 			return err
 		}

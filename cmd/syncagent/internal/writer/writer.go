@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -54,9 +52,9 @@ type Writer struct {
 	DryRun  bool                       // Change prints the change instead of adding it
 	hold    bool                       // nothing is sent: a rollout takes ops
 
-	ops              []*apiv1.Op             // collected, and not sent yet
-	bytes, slotBytes int                     // of ops
-	until            map[*apiv1.Op]time.Time // for some of ops: when they become needless
+	ops              []*apiv1.Op // collected, and not sent yet
+	bytes, slotBytes int         // of ops
+	expiries         Expiries    // of ops
 
 	wait     *apiv1.WaitRequest // nil without --wait
 	expected expected
@@ -174,33 +172,6 @@ func (w *Writer) Add(ctx context.Context, path string, size int, op *apiv1.Op) e
 	return nil
 }
 
-// AddUntil is Add for a change that concerns a value with this expiry, and is left out once that has passed. Zero means never.
-func (w *Writer) AddUntil(ctx context.Context, expires time.Time, path string, size int, op *apiv1.Op) error {
-	if err := w.Add(ctx, path, size, op); err != nil || expires.IsZero() {
-		return err
-	}
-	if w.until == nil {
-		w.until = map[*apiv1.Op]time.Time{}
-	}
-	w.until[op] = expires
-	return nil
-}
-
-// dropExpired removes the collected changes whose time has passed, and reports whether there were any.
-func (w *Writer) dropExpired() bool {
-	now, before := time.Now(), len(w.ops)
-	w.ops = slices.DeleteFunc(w.ops, func(op *apiv1.Op) bool {
-		until, limited := w.until[op]
-		return limited && !until.After(now)
-	})
-	return len(w.ops) < before
-}
-
-// Overtaken reports whether the agent has refused a write in a way that an expiry or another write in the meantime can explain.
-func Overtaken(err error) bool {
-	return slices.Contains([]api.Code{api.CodeBadRequest, api.CodePrecondition, api.CodeNotFound}, api.CodeOf(err))
-}
-
 // putLarge writes a value over 256 KiB, after the collected changes. Last says that no change follows.
 func (w *Writer) putLarge(ctx context.Context, put *apiv1.PutRequest, content io.Reader, last bool) error {
 	if err := w.Flush(ctx); err != nil {
@@ -220,17 +191,10 @@ func (w *Writer) flush(ctx context.Context, last bool) error {
 	if len(w.ops) == 0 || w.hold {
 		return nil
 	}
-	_, err := w.send(ctx, w.ops, nil, last)
-	for Overtaken(err) && w.dropExpired() {
-		err = nil
-		if len(w.ops) > 0 {
-			_, err = w.send(ctx, w.ops, nil, last)
-		}
-	}
-	if err != nil {
+	if err := w.sendUnexpired(ctx, w.ops, w.expiries, last); err != nil {
 		return err
 	}
-	w.ops, w.bytes, w.slotBytes, w.until = nil, 0, 0, nil
+	w.ops, w.bytes, w.slotBytes, w.expiries = nil, 0, 0, nil
 	return nil
 }
 
