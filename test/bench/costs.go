@@ -155,7 +155,7 @@ func mirrorAtRest(dir string, n sizes, r results) error {
 	c.await(1)
 	h.Stop()
 	h.Start()          // the first check after a fill belongs to it: it reads the newest files, which sets their access times
-	time.Sleep(n.rest) // a minute after each start, the store writes one page
+	time.Sleep(n.rest) // the kernel charges the agent one page a minute after its start, without a sync, and none later
 	began, before := time.Now(), bytesWritten(pidsOf(h)...)
 	time.Sleep(n.rest)
 	r["mirror rest disk"] = (bytesWritten(pidsOf(h)...) - before) / time.Since(began).Seconds()
