@@ -131,7 +131,8 @@ packages: ## all packages for amd64 and arm64, with SHA256SUMS
 	@for arch in amd64 arm64; do for kind in deb rpm tar macos; do $(MAKE) --no-print-directory $$kind GOARCH=$$arch || exit; done; done
 	cd dist && sha256sum *.deb *.rpm *.tar.gz syncagent-darwin-* >SHA256SUMS && cat SHA256SUMS
 
-proto: ## generate the API code from its .proto file, and the example and the released types of the configuration
+proto: ## generate the API code from its .proto file, what follows from the settings, and the lists of alarms
+	$(GO) test ./internal/alarmcode -update
 	$(GO) test ./agent/config -run 'TestExample$$|TestReleasedTypes' -update
 	$(GO) run -modfile=tools/go.mod tools/protogen/main.go agent/api/v1/syncagent.proto agent/api/health/v1/health.proto agent/api/reflection/v1/reflection.proto
 

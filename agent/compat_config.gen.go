@@ -216,58 +216,58 @@ type MirrorConfig struct {
 	// for logs and status; default: the prefix
 	Name string `yaml:"name" example:"certs"`
 	// what to mirror
-	Prefix string `yaml:"prefix" example:"/certs"`
+	Prefix string `yaml:"prefix" required:"true" example:"/certs"`
 	// where to
-	Dir string `yaml:"dir" path:"true" example:"/etc/ssl/synced"`
+	Dir string `yaml:"dir" required:"true" path:"true" example:"/etc/ssl/synced"`
 	// pull: the directory follows the store; push: the store follows it; both
 	Mode string `yaml:"mode" default:"pull" oneof:"pull push both" flag:"<MODE> pull: DIR follows PREFIX; push: PREFIX follows DIR; or both"`
 	// mode of files whose value has none; default 0644
 	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"<MODE> of files whose value has none, such as 0644"`
 	// push and both: also store the modes of files
-	PreserveMode bool `yaml:"preserve_mode" example:"true" flag:"with push and both: also store the modes of files, except the usual 0644"`
+	PreserveMode bool `yaml:"preserve_mode" modes:"push both" example:"true" flag:"with push and both: also store the modes of files, except the usual 0644"`
 	// both: keep a copy of a local edit that loses, as another file
-	ConflictCopy bool `yaml:"conflict_copy" example:"true" flag:"with both: keep a copy of a local change that loses a conflict"`
+	ConflictCopy bool `yaml:"conflict_copy" modes:"both" example:"true" flag:"with both: keep a copy of a local change that loses a conflict"`
 	// default: the user and group that the agent runs as
-	Owner string `yaml:"owner" example:"root" flag:"<USER> who owns the files"`
-	Group string `yaml:"group" example:"ssl-cert" flag:"<GROUP> of the files"`
+	Owner string `yaml:"owner" is:"user" example:"root" flag:"<USER> who owns the files"`
+	Group string `yaml:"group" is:"group" example:"ssl-cert" flag:"<GROUP> of the files"`
 	// only these; a pattern without a slash matches a name anywhere
-	Include []string `yaml:"include" example:"['*.pem', 'web/**']" flag:"mirror only what matches <PATTERN>; may be repeated"`
+	Include []string `yaml:"include" is:"pattern" example:"['*.pem', 'web/**']" flag:"mirror only what matches <PATTERN>; may be repeated"`
 	// not these, and nothing below them; wins over include
-	Exclude []string `yaml:"exclude" example:"['*.bak']" flag:"leave out what matches <PATTERN>; may be repeated"`
+	Exclude []string `yaml:"exclude" is:"pattern" example:"['*.bak']" flag:"leave out what matches <PATTERN>; may be repeated"`
 	// local changes: restore (undo), keep (until the store changes) or report;
 	// with push: changes by others in the store, default report
-	Drift string `yaml:"drift" oneof:"restore keep report" example:"restore" flag:"<ACTION> for local changes: restore (default), keep or report"`
+	Drift string `yaml:"drift" modes:"pull push" tolerated:"flags" oneof:"restore keep report" example:"restore" flag:"<ACTION> for local changes: restore (default), keep or report"`
 	// pull: all files change at one instant, seen through links (docs/mirrors.md);
 	// default: files, which are renamed one after the other
-	Swap string `yaml:"swap" oneof:"files directory" example:"directory" flag:"<UNIT> that a change replaces at once: files (one by one) or directory"`
+	Swap string `yaml:"swap" modes:"pull" why:"only with mode pull" unset:"files" oneof:"files directory" example:"directory" flag:"<UNIT> that a change replaces at once: files (one by one) or directory"`
 	// more removals at once (and more than 20) wait for `syncagent mirror confirm`
 	MaxDelete Share `yaml:"max_delete" example:"50%" flag:"<PART> of the files that may be removed at once, such as 0.2 or 20%; 1 means all"`
 	// run before a change goes live; if it fails the old files stay
-	Check []string `yaml:"check" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
+	Check []string `yaml:"check" is:"command" modes:"pull both" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
 	// put the files in place for the check, and take them back if it fails: for sudo, docker exec and containers
-	CheckInPlace bool `yaml:"check_in_place" example:"true" flag:"put the files in place for --check, and take them back if it fails"`
+	CheckInPlace bool `yaml:"check_in_place" needs:"check" why:"to run" example:"true" flag:"put the files in place for --check, and take them back if it fails"`
 	// run after it is live; default: nothing. A plain string is run by the shell
-	OnChange []string `yaml:"on_change" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
+	OnChange []string `yaml:"on_change" is:"command" modes:"pull both" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
 	// if on_change fails, bring back the files before the change
-	Rollback bool `yaml:"rollback" example:"true" flag:"restore the old files if --on-change fails"`
+	Rollback bool `yaml:"rollback" needs:"on_change probe" why:"whose failure could be seen" example:"true" flag:"restore the old files if --on-change fails"`
 	// run every second after on_change; the change stays if it succeeds for all of hold, and is rolled back otherwise
-	Probe []string `yaml:"probe" example:"[curl, -fsS, 'http://localhost/']" flag:"shell <COMMAND> that has to succeed for --hold after a change, which is rolled back otherwise"`
+	Probe []string `yaml:"probe" is:"command" modes:"pull both" example:"[curl, -fsS, 'http://localhost/']" flag:"shell <COMMAND> that has to succeed for --hold after a change, which is rolled back otherwise"`
 	// of check, on_change and each run of probe
-	Timeout Duration `yaml:"timeout" example:"30s" flag:"<D> that --check, --on-change and each run of --probe may take"`
+	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" flag:"<D> that --check, --on-change and each run of --probe may take"`
 	// commands wait for a pause in the changes (not with rollback); files never wait
-	Debounce DebounceConfig `yaml:"debounce" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
+	Debounce DebounceConfig `yaml:"debounce" conflicts:"rollback" why:"which runs on_change at once; only triggers wait" tolerated:"file services" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
 	// then for a random time up to this, so that hosts do not restart a service all at once
-	Splay Duration `yaml:"splay" example:"30s" flag:"delay commands by a random time of up to <D>, different on each host"`
+	Splay Duration `yaml:"splay" is:"splay" conflicts:"rollback" why:"which runs on_change at once" example:"30s" flag:"delay commands by a random time of up to <D>, different on each host"`
 	// a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
-	Waves []string `yaml:"waves" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
+	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"flags" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
 	// how long these hosts must be free of errors before others follow, and how long the probe must succeed
 	Hold Duration `yaml:"hold" example:"10s" flag:"<D> for which these hosts must be free of errors before others follow, and --probe must succeed (default 10s)"`
 	// with waves: hosts that hold a change back may show what the command printed that refused it here, which may be secret
-	ShareOutput bool `yaml:"share_output" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
+	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
 	// JSON files {"path", "command"}: what to run after a change
 	TriggersDir string `yaml:"triggers_dir" path:"true" example:"/etc/syncagent/triggers.d" flag:"<DIR> of JSON files with commands to run after a change"`
 	// change nothing and run no command; to continue, remove this and run `syncagent reload`
-	Paused bool `yaml:"paused" example:"true"`
+	Paused bool `yaml:"paused" no_service:"a service cannot be paused: leave it out, and its files stay" example:"true"`
 }
 
 // DebounceConfig delays commands: they start when nothing changed for Min, but at the latest Max after the first change.
@@ -281,19 +281,19 @@ type TriggerConfig struct {
 	// remembered over restarts; default: the path
 	Name string `yaml:"name" example:"nginx"`
 	// runs when this path or one below it changed on disk
-	Path string `yaml:"path" example:"/certs/web"`
+	Path string `yaml:"path" required:"true" example:"/certs/web"`
 	// the program and its arguments; a plain string is run by the shell
-	Command []string `yaml:"command" example:"[systemctl, reload-or-restart, nginx]"`
+	Command []string `yaml:"command" required:"true" is:"command" example:"[systemctl, reload-or-restart, nginx]"`
 	// then it and its children are killed
-	Timeout Duration `yaml:"timeout" example:"30s"`
+	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s"`
 	// wait until nothing has changed for min, at most for max; default: the mirror's
 	Debounce DebounceConfig `yaml:"debounce" example:"{min: 100ms, max: 2s}"`
 	// then wait for a random time up to this; default: the mirror's
-	Splay Duration `yaml:"splay" example:"30s"`
+	Splay Duration `yaml:"splay" is:"splay" example:"30s"`
 	// added to the agent's environment
 	Env []string `yaml:"env" example:"['MODE=fast']"`
 	// default: the user that the agent runs as
-	User string `yaml:"user" example:"nginx"`
+	User string `yaml:"user" is:"user" example:"nginx"`
 	// after a failure, at growing intervals; or a number
 	Retries Retries `yaml:"retries" example:"forever"`
 	// true: changed paths end in NUL bytes
@@ -312,10 +312,10 @@ type TemplateConfig struct {
 	// for logs and status; default: the destination
 	Name string `yaml:"name" example:"haproxy"`
 	// the template: a file of this host
-	Source string `yaml:"source" path:"true" example:"/etc/syncagent/templates/haproxy.cfg"`
+	Source string `yaml:"source" required:"true" path:"true" example:"/etc/syncagent/templates/haproxy.cfg"`
 	// or a value of the store, which sees neither files nor variables of this host
 	FromStore   bool   `yaml:"from_store" example:"true" flag:"TEMPLATE is the path of a value"`
-	Destination string `yaml:"destination" path:"true" example:"/etc/haproxy/haproxy.cfg"`
+	Destination string `yaml:"destination" required:"true" path:"true" example:"/etc/haproxy/haproxy.cfg"`
 	// keys are looked up below it; default: all of the store
 	Prefix string `yaml:"prefix" example:"/config" flag:"look up keys below this <PATH>"`
 	// in place of those of consul-template
@@ -328,33 +328,33 @@ type TemplateConfig struct {
 	// renewed values leave lists at their expiry even if this host hears nobody
 	StrictExpiry bool `yaml:"strict_expiry" example:"true" flag:"drop renewed values from lists at their expiry, even if this host is cut off"`
 	// this and the following as for mirrors
-	Owner string `yaml:"owner" example:"haproxy" flag:"<USER> who owns FILE (default: unchanged)"`
-	Group string `yaml:"group" example:"haproxy" flag:"<GROUP> of FILE (default: unchanged)"`
+	Owner string `yaml:"owner" is:"user" example:"haproxy" flag:"<USER> who owns FILE (default: unchanged)"`
+	Group string `yaml:"group" is:"group" example:"haproxy" flag:"<GROUP> of FILE (default: unchanged)"`
 	// check: haproxy -c -f $SYNCAGENT_STAGED/haproxy.cfg
 	// on_change: [systemctl, reload-or-restart, haproxy]
 	// run before a change goes live; if it fails the old files stay
-	Check []string `yaml:"check" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
+	Check []string `yaml:"check" is:"command" modes:"pull both" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
 	// put the files in place for the check, and take them back if it fails: for sudo, docker exec and containers
-	CheckInPlace bool `yaml:"check_in_place" example:"true" flag:"put the files in place for --check, and take them back if it fails"`
+	CheckInPlace bool `yaml:"check_in_place" needs:"check" why:"to run" example:"true" flag:"put the files in place for --check, and take them back if it fails"`
 	// run after it is live; default: nothing. A plain string is run by the shell
-	OnChange []string `yaml:"on_change" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
+	OnChange []string `yaml:"on_change" is:"command" modes:"pull both" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
 	// if on_change fails, bring back the files before the change
-	Rollback bool `yaml:"rollback" example:"true" flag:"restore the old files if --on-change fails"`
+	Rollback bool `yaml:"rollback" needs:"on_change probe" why:"whose failure could be seen" example:"true" flag:"restore the old files if --on-change fails"`
 	// run every second after on_change; the change stays if it succeeds for all of hold, and is rolled back otherwise
-	Probe []string `yaml:"probe" example:"[curl, -fsS, 'http://localhost/']" flag:"shell <COMMAND> that has to succeed for --hold after a change, which is rolled back otherwise"`
+	Probe []string `yaml:"probe" is:"command" modes:"pull both" example:"[curl, -fsS, 'http://localhost/']" flag:"shell <COMMAND> that has to succeed for --hold after a change, which is rolled back otherwise"`
 	// of check, on_change and each run of probe
-	Timeout Duration `yaml:"timeout" example:"30s" flag:"<D> that --check, --on-change and each run of --probe may take"`
+	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" flag:"<D> that --check, --on-change and each run of --probe may take"`
 	// commands wait for a pause in the changes (not with rollback); files never wait
-	Debounce DebounceConfig `yaml:"debounce" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
+	Debounce DebounceConfig `yaml:"debounce" conflicts:"rollback" why:"which runs on_change at once; only triggers wait" tolerated:"file services" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
 	// then for a random time up to this, so that hosts do not restart a service all at once
-	Splay Duration `yaml:"splay" example:"30s" flag:"delay commands by a random time of up to <D>, different on each host"`
+	Splay Duration `yaml:"splay" is:"splay" conflicts:"rollback" why:"which runs on_change at once" example:"30s" flag:"delay commands by a random time of up to <D>, different on each host"`
 	// a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
-	Waves []string `yaml:"waves" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
+	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"flags" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
 	// how long these hosts must be free of errors before others follow, and how long the probe must succeed
 	Hold Duration `yaml:"hold" example:"10s" flag:"<D> for which these hosts must be free of errors before others follow, and --probe must succeed (default 10s)"`
 	// with waves: hosts that hold a change back may show what the command printed that refused it here, which may be secret
-	ShareOutput bool `yaml:"share_output" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
-	Paused      bool `yaml:"paused" example:"true"`
+	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
+	Paused      bool `yaml:"paused" no_service:"a service cannot be paused: leave it out, and its files stay" example:"true"`
 }
 
 // Duration is a time.Duration that is written as in Go ("1h30m") or in whole days ("7d").

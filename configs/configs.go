@@ -8,3 +8,8 @@ import _ "embed"
 //
 //go:embed syncagent.yaml
 var Example []byte
+
+// Schema is a JSON Schema of that file. Like the example, it is generated from the types of package config.
+//
+//go:embed syncagent.schema.json
+var Schema []byte

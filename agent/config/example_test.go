@@ -32,18 +32,22 @@ const exampleHead = "# Configuration of a syncagent. Every value shown is the de
 # private key is in identity.key, beside this file.
 `
 
-// TestExample holds that configs/syncagent.yaml has every setting with its default and its comment. With -update it writes the file.
+// TestExample holds that configs/syncagent.yaml and its schema have every setting with its default and its comment. With -update it
+// writes the files.
 func TestExample(t *testing.T) {
-	const file = "../../configs/syncagent.yaml"
-	c := Default()
-	want := head(&c) + readComments(t).section(reflect.ValueOf(c), "")
-	if *update {
-		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
+	c, comments := Default(), readComments(t)
+	for file, want := range map[string]string{
+		"../../configs/syncagent.yaml":        head(&c) + comments.section(reflect.ValueOf(c), ""),
+		"../../configs/syncagent.schema.json": comments.schemaText(t),
+	} {
+		if *update {
+			if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	if got, err := os.ReadFile(file); err != nil || string(got) != want {
-		t.Errorf("%s is not up to date: make proto (%v)", file, err)
+		if got, err := os.ReadFile(file); err != nil || string(got) != want {
+			t.Errorf("%s is not up to date: make proto (%v)", file, err)
+		}
 	}
 }
 

@@ -21,46 +21,41 @@ func FlagName(key string) string {
 }
 
 // MirrorFlags returns the settings that are not empty by their flags, as `syncagent mirror` reads them from variables.
-func MirrorFlags(m *MirrorConfig) map[string]string {
-	return flagsOf(reflect.ValueOf(m).Elem(), &m.ChangeConfig)
-}
+func MirrorFlags(m *MirrorConfig) map[string]string { return flagsOf(reflect.ValueOf(m).Elem()) }
 
 // TemplateFlags is MirrorFlags for `syncagent render`.
-func TemplateFlags(t *TemplateConfig) map[string]string {
-	return flagsOf(reflect.ValueOf(t).Elem(), &t.ChangeConfig)
-}
+func TemplateFlags(t *TemplateConfig) map[string]string { return flagsOf(reflect.ValueOf(t).Elem()) }
 
-func flagsOf(of reflect.Value, c *ChangeConfig) map[string]string {
-	flags := map[string]string{}
-	for _, s := range fields(of, "") {
-		if s.tag.Get("flag") == "" {
+// flagsOf leaves out a setting without a meaning if its flag would be refused.
+func flagsOf(of reflect.Value) map[string]string {
+	flags, e := map[string]string{}, entryOf(of)
+	for key, s := range e {
+		refused := e.meaningless(s) != "" && !s.toleratedFrom(fromFlags)
+		if s.tag.Get("flag") == "" || s.value.IsZero() || refused {
 			continue
 		}
-		if text := c.flagText(s); text != "" {
-			flags[FlagName(s.key)] = text
+		if text := s.flagText(); text != "" {
+			flags[FlagName(key)] = text
 		}
 	}
 	return flags
 }
 
 // flagText returns the value of a setting's flag; empty: it needs none.
-func (c *ChangeConfig) flagText(s setting) string {
-	list, isList := s.value.Interface().([]string)
-	switch {
-	case s.value.IsZero(), isList && len(list) == 0:
-		return ""
-	case s.key == "check", s.key == "on_change", s.key == "probe":
-		return shellLine(list)
-	case isList:
-		text, _ := json.Marshal(list) // texts only
+func (s setting) flagText() string {
+	switch value := s.value.Interface().(type) {
+	case []string:
+		if len(value) == 0 || s.tag.Get("is") == "command" {
+			return shellLine(value)
+		}
+		text, _ := json.Marshal(value) // texts only
 		return string(text)
-	case s.key == "debounce" && c.Rollback: // it has no effect then, and the flag is refused
-		return ""
-	case s.key == "debounce" && c.Debounce.Max == 0:
-		return c.Debounce.Min.String()
-	case s.key == "debounce":
-		quiet := cmp.Or(c.Debounce.Min, min(Duration(trigger.DefaultDebounceMin), c.Debounce.Max))
-		return quiet.String() + ":" + c.Debounce.Max.String()
+	case DebounceConfig:
+		if value.Max == 0 {
+			return value.Min.String()
+		}
+		quiet := cmp.Or(value.Min, min(Duration(trigger.DefaultDebounceMin), value.Max))
+		return quiet.String() + ":" + value.Max.String()
 	}
 	return s.word()
 }

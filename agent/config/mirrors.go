@@ -23,63 +23,63 @@ type MirrorConfig struct {
 	// for logs and status; default: the prefix
 	Name string `yaml:"name" example:"certs"`
 	// what to mirror
-	Prefix string `yaml:"prefix" example:"/certs"`
+	Prefix string `yaml:"prefix" required:"true" example:"/certs"`
 	// where to
-	Dir string `yaml:"dir" path:"true" example:"/etc/ssl/synced"`
+	Dir string `yaml:"dir" required:"true" path:"true" example:"/etc/ssl/synced"`
 	// pull: the directory follows the store; push: the store follows it; both
 	Mode string `yaml:"mode" default:"pull" oneof:"pull push both" flag:"<MODE> pull: DIR follows PREFIX; push: PREFIX follows DIR; or both"`
 	// mode of files whose value has none; default 0644
 	FileMode FileMode `yaml:"file_mode" example:"'0640'" flag:"<MODE> of files whose value has none, such as 0644"`
 	// push and both: also store the modes of files
-	PreserveMode bool `yaml:"preserve_mode" example:"true" flag:"with push and both: also store the modes of files, except the usual 0644"`
+	PreserveMode bool `yaml:"preserve_mode" modes:"push both" example:"true" flag:"with push and both: also store the modes of files, except the usual 0644"`
 	// both: keep a copy of a local edit that loses, as another file
-	ConflictCopy bool `yaml:"conflict_copy" example:"true" flag:"with both: keep a copy of a local change that loses a conflict"`
+	ConflictCopy bool `yaml:"conflict_copy" modes:"both" example:"true" flag:"with both: keep a copy of a local change that loses a conflict"`
 	// default: the user and group that the agent runs as
-	Owner string `yaml:"owner" example:"root" flag:"<USER> who owns the files"`
-	Group string `yaml:"group" example:"ssl-cert" flag:"<GROUP> of the files"`
+	Owner string `yaml:"owner" is:"user" example:"root" flag:"<USER> who owns the files"`
+	Group string `yaml:"group" is:"group" example:"ssl-cert" flag:"<GROUP> of the files"`
 	// only these; a pattern without a slash matches a name anywhere
-	Include []string `yaml:"include" example:"['*.pem', 'web/**']" flag:"mirror only what matches <PATTERN>; may be repeated"`
+	Include []string `yaml:"include" is:"pattern" example:"['*.pem', 'web/**']" flag:"mirror only what matches <PATTERN>; may be repeated"`
 	// not these, and nothing below them; wins over include
-	Exclude []string `yaml:"exclude" example:"['*.bak']" flag:"leave out what matches <PATTERN>; may be repeated"`
+	Exclude []string `yaml:"exclude" is:"pattern" example:"['*.bak']" flag:"leave out what matches <PATTERN>; may be repeated"`
 	// local changes: restore (undo), keep (until the store changes) or report;
 	// with push: changes by others in the store, default report
-	Drift string `yaml:"drift" oneof:"restore keep report" example:"restore" flag:"<ACTION> for local changes: restore (default), keep or report"`
+	Drift string `yaml:"drift" modes:"pull push" tolerated:"flags" oneof:"restore keep report" example:"restore" flag:"<ACTION> for local changes: restore (default), keep or report"`
 	// pull: all files change at one instant, seen through links (docs/mirrors.md);
 	// default: files, which are renamed one after the other
-	Swap string `yaml:"swap" oneof:"files directory" example:"directory" flag:"<UNIT> that a change replaces at once: files (one by one) or directory"`
+	Swap string `yaml:"swap" modes:"pull" why:"only with mode pull" unset:"files" oneof:"files directory" example:"directory" flag:"<UNIT> that a change replaces at once: files (one by one) or directory"`
 	// more removals at once (and more than 20) wait for `syncagent mirror confirm`
 	MaxDelete    Share `yaml:"max_delete" example:"50%" flag:"<PART> of the files that may be removed at once, such as 0.2 or 20%; 1 means all"`
 	ChangeConfig `yaml:",inline"`
 	// JSON files {"path", "command"}: what to run after a change
 	TriggersDir string `yaml:"triggers_dir" path:"true" example:"/etc/syncagent/triggers.d" flag:"<DIR> of JSON files with commands to run after a change"`
 	// change nothing and run no command; to continue, remove this and run `syncagent reload`
-	Paused bool `yaml:"paused" example:"true"`
+	Paused bool `yaml:"paused" no_service:"a service cannot be paused: leave it out, and its files stay" example:"true"`
 }
 
 // ChangeConfig says how a change of files goes live: what is run around it, and when. Mirrors and templates have these settings.
 type ChangeConfig struct {
 	// run before a change goes live; if it fails the old files stay
-	Check []string `yaml:"check" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
+	Check []string `yaml:"check" is:"command" modes:"pull both" example:"[nginx, -t]" flag:"shell <COMMAND> that checks a change before it goes live"`
 	// put the files in place for the check, and take them back if it fails: for sudo, docker exec and containers
-	CheckInPlace bool `yaml:"check_in_place" example:"true" flag:"put the files in place for --check, and take them back if it fails"`
+	CheckInPlace bool `yaml:"check_in_place" needs:"check" why:"to run" example:"true" flag:"put the files in place for --check, and take them back if it fails"`
 	// run after it is live; default: nothing. A plain string is run by the shell
-	OnChange []string `yaml:"on_change" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
+	OnChange []string `yaml:"on_change" is:"command" modes:"pull both" example:"[systemctl, reload-or-restart, nginx]" flag:"shell <COMMAND> that runs after a change"`
 	// if on_change fails, bring back the files before the change
-	Rollback bool `yaml:"rollback" example:"true" flag:"restore the old files if --on-change fails"`
+	Rollback bool `yaml:"rollback" needs:"on_change probe" why:"whose failure could be seen" example:"true" flag:"restore the old files if --on-change fails"`
 	// run every second after on_change; the change stays if it succeeds for all of hold, and is rolled back otherwise
-	Probe []string `yaml:"probe" example:"[curl, -fsS, 'http://localhost/']" flag:"shell <COMMAND> that has to succeed for --hold after a change, which is rolled back otherwise"`
+	Probe []string `yaml:"probe" is:"command" modes:"pull both" example:"[curl, -fsS, 'http://localhost/']" flag:"shell <COMMAND> that has to succeed for --hold after a change, which is rolled back otherwise"`
 	// of check, on_change and each run of probe
-	Timeout Duration `yaml:"timeout" example:"30s" flag:"<D> that --check, --on-change and each run of --probe may take"`
+	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" flag:"<D> that --check, --on-change and each run of --probe may take"`
 	// commands wait for a pause in the changes (not with rollback); files never wait
-	Debounce DebounceConfig `yaml:"debounce" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
+	Debounce DebounceConfig `yaml:"debounce" conflicts:"rollback" why:"which runs on_change at once; only triggers wait" tolerated:"file services" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
 	// then for a random time up to this, so that hosts do not restart a service all at once
-	Splay Duration `yaml:"splay" example:"30s" flag:"delay commands by a random time of up to <D>, different on each host"`
+	Splay Duration `yaml:"splay" is:"splay" conflicts:"rollback" why:"which runs on_change at once" example:"30s" flag:"delay commands by a random time of up to <D>, different on each host"`
 	// a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
-	Waves []string `yaml:"waves" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
+	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"flags" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`
 	// how long these hosts must be free of errors before others follow, and how long the probe must succeed
 	Hold Duration `yaml:"hold" example:"10s" flag:"<D> for which these hosts must be free of errors before others follow, and --probe must succeed (default 10s)"`
 	// with waves: hosts that hold a change back may show what the command printed that refused it here, which may be secret
-	ShareOutput bool `yaml:"share_output" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
+	ShareOutput bool `yaml:"share_output" needs:"waves" why:"setting, so no other host asks for the output" tolerated:"file flags services" example:"true" flag:"with --waves, let other hosts show what a command printed that refused a change"`
 }
 
 // DebounceConfig delays commands: they start when nothing changed for Min, but at the latest Max after the first change.
@@ -93,19 +93,19 @@ type TriggerConfig struct {
 	// remembered over restarts; default: the path
 	Name string `yaml:"name" example:"nginx"`
 	// runs when this path or one below it changed on disk
-	Path string `yaml:"path" example:"/certs/web"`
+	Path string `yaml:"path" required:"true" example:"/certs/web"`
 	// the program and its arguments; a plain string is run by the shell
-	Command []string `yaml:"command" example:"[systemctl, reload-or-restart, nginx]"`
+	Command []string `yaml:"command" required:"true" is:"command" example:"[systemctl, reload-or-restart, nginx]"`
 	// then it and its children are killed
-	Timeout Duration `yaml:"timeout" example:"30s"`
+	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s"`
 	// wait until nothing has changed for min, at most for max; default: the mirror's
 	Debounce DebounceConfig `yaml:"debounce" example:"{min: 100ms, max: 2s}"`
 	// then wait for a random time up to this; default: the mirror's
-	Splay Duration `yaml:"splay" example:"30s"`
+	Splay Duration `yaml:"splay" is:"splay" example:"30s"`
 	// added to the agent's environment
 	Env []string `yaml:"env" example:"['MODE=fast']"`
 	// default: the user that the agent runs as
-	User string `yaml:"user" example:"nginx"`
+	User string `yaml:"user" is:"user" example:"nginx"`
 	// after a failure, at growing intervals; or a number
 	Retries Retries `yaml:"retries" example:"forever"`
 	// true: changed paths end in NUL bytes
@@ -167,24 +167,31 @@ func (c *Config) checkMirrors(k *check, names map[string]string) {
 	var dirs mirror.Dirs
 	for i, m := range c.Mirrors {
 		key := fmt.Sprintf("mirrors[%d]", i)
-		k.prefix(key+".prefix", m.Prefix)
-		if m.Dir == "" {
-			k.add(key+".dir", "missing")
-		} else if c.DataDir != "" && overlap(m.Dir, c.DataDir) {
-			k.add(key+".dir", "%s and data_dir overlap", m.Dir)
-		} else if c.File != "" && below(filepath.Dir(c.File), m.Dir) {
-			k.add(key+".dir", "%s holds the configuration and the identity", m.Dir)
+		if m.Prefix != "" {
+			k.prefix(key+".prefix", m.Prefix)
 		}
-		if other := dirs.Overlap(filepath.Clean(m.Dir)); m.Dir != "" && other != "" {
-			k.add(key+".dir", "%s overlaps %s.dir", m.Dir, other)
-		} else if m.Dir != "" {
-			dirs.Add(filepath.Clean(m.Dir), key)
+		if m.Dir != "" {
+			c.checkDir(k, key, m.Dir, &dirs)
 		}
 		if m.TriggersDir != "" && m.Dir != "" && below(m.TriggersDir, m.Dir) {
 			k.add(key+".triggers_dir", "%s lies in the mirrored directory, so that the store could say what is run here", m.TriggersDir)
 		}
 		m.check(k, key)
 		k.name(names, key, m.Title())
+	}
+}
+
+// checkDir checks the directory of a mirror, and adds it to those of the mirrors before it.
+func (c *Config) checkDir(k *check, key, dir string, others *mirror.Dirs) {
+	if c.DataDir != "" && overlap(dir, c.DataDir) {
+		k.add(key+".dir", "%s and data_dir overlap", dir)
+	} else if c.File != "" && below(filepath.Dir(c.File), dir) {
+		k.add(key+".dir", "%s holds the configuration and the identity", dir)
+	}
+	if other := others.Overlap(filepath.Clean(dir)); other != "" {
+		k.add(key+".dir", "%s overlaps %s.dir", dir, other)
+	} else {
+		others.Add(filepath.Clean(dir), key)
 	}
 }
 
@@ -197,67 +204,22 @@ func (c *Config) OwnFiles() []string {
 // Title is the mirror's name, or its prefix.
 func (m *MirrorConfig) Title() string { return cmp.Or(m.Name, m.Prefix) }
 
-// check looks at what the mirror does, wherever it lies. Earlier releases took patterns of other programs, which would publish the
-// files that they exclude there, and a prefix with a pattern, below which there is nothing to pull: such a mirror stays off.
+// check looks at what the mirror does, wherever it lies. Earlier releases took a prefix with a pattern, below which there is nothing to
+// pull: such a mirror stays off.
 func (m *MirrorConfig) check(k *check, key string) {
 	if m.Mode == string(mirror.ModePull) {
 		k.missing(key+".prefix", usertext.CheckPath(m.Prefix))
 	}
-	m.checkMode(k, key)
-	for _, list := range []struct {
-		name     string
-		patterns []string
-	}{{"include", m.Include}, {"exclude", m.Exclude}} {
-		for i, p := range list.patterns {
-			key := fmt.Sprintf("%s.%s[%d]", key, list.name, i)
-			if err := mirror.CheckPattern(p); errors.Is(err, mirror.ErrForeign) {
-				k.missing(key, err)
-			} else if err != nil {
-				k.add(key, "%v", err)
-			}
-		}
-	}
-	m.checkFiles(k, key)
+	k.rules(m, key)
 }
 
-// checkFiles looks at the owner of files and at what runs around their changes, which templates have as well.
-func (m *MirrorConfig) checkFiles(k *check, key string) {
-	k.user(key+".owner", m.Owner)
-	k.group(key+".group", m.Group)
-	k.missing(key+".file_mode", m.FileMode.fault())
-	m.ChangeConfig.check(k, key)
-}
-
-func (c *ChangeConfig) check(k *check, key string) {
-	if c.Rollback && len(c.OnChange)+len(c.Probe) == 0 {
-		k.add(key+".rollback", "there is no on_change whose failure could be seen")
-	}
-	if c.CheckInPlace && len(c.Check) == 0 {
-		k.add(key+".check_in_place", "there is no check to run")
-	}
-	checkCommand(k, key+".check", c.Check)
-	checkCommand(k, key+".on_change", c.OnChange)
-	checkCommand(k, key+".probe", c.Probe)
-	k.atMost(key+".timeout", c.Timeout, trigger.MaxTimeout)
-	c.Debounce.check(k, key+".debounce")
-	k.atMost(key+".splay", c.Splay, trigger.MaxSplay)
-	if c.Splay != 0 && c.Rollback {
-		k.add(key+".splay", "has no meaning with rollback, which runs on_change at once")
-	}
-	hold := c.Hold
-	if len(c.Probe) > 0 && len(c.Waves) == 0 { // it is only the probe's
-		k.atMost(key+".hold", hold, maxHold)
-		hold = 0
-	}
-	if err := CheckWaves(c.Waves, time.Duration(hold), time.Duration(c.Splay)); err != nil {
-		k.add(key+".waves", "%v", err)
-	}
-}
-
-// Faults returns what is wrong with the settings, by their keys.
+// Faults returns what is wrong with the settings. Each key begins with a dot.
 func (c *ChangeConfig) Faults() Faults {
 	var k check
-	c.check(&k, "")
+	k.rules(c, "")
+	for i := range k.faults {
+		k.faults[i].Key = "." + k.faults[i].Key
+	}
 	return k.faults
 }
 
@@ -277,61 +239,20 @@ func CheckWaves(steps []string, hold, splay time.Duration) error {
 	return wave.Steps(steps).Check()
 }
 
-// checkMode finds keys that say nothing in the mirror's mode.
-func (m *MirrorConfig) checkMode(k *check, key string) {
-	for _, c := range []struct {
-		name   string
-		set    bool
-		wanted []mirror.Mode
-	}{
-		{"preserve_mode", m.PreserveMode, []mirror.Mode{mirror.ModePush, mirror.ModeBoth}},
-		{"conflict_copy", m.ConflictCopy, []mirror.Mode{mirror.ModeBoth}},
-		{"drift", m.Drift != "", []mirror.Mode{mirror.ModePull, mirror.ModePush}},
-		{"swap", m.Swap == string(mirror.SwapDirectory), []mirror.Mode{mirror.ModePull}},
-		{"check", len(m.Check) > 0, []mirror.Mode{mirror.ModePull, mirror.ModeBoth}},
-		{"on_change", len(m.OnChange) > 0, []mirror.Mode{mirror.ModePull, mirror.ModeBoth}},
-		{"probe", len(m.Probe) > 0, []mirror.Mode{mirror.ModePull, mirror.ModeBoth}},
-		{"waves", len(m.Waves) > 0, []mirror.Mode{mirror.ModePull, mirror.ModeBoth}},
-	} {
-		if c.set && !slices.Contains(c.wanted, mirror.Mode(m.Mode)) {
-			k.add(key+"."+c.name, "has no meaning in mode %s", m.Mode)
-		}
-	}
-}
-
-func checkCommand(k *check, key string, args []string) {
-	if len(args) > 0 && args[0] == "" {
-		k.add(key, "the program is empty; want a list such as [systemctl, reload, nginx]")
-	}
-	if slices.ContainsFunc(args, func(a string) bool { return strings.ContainsRune(a, 0) }) {
-		k.add(key, "a NUL byte cannot be in an argument")
-	}
-}
-
-func (d DebounceConfig) check(k *check, key string) {
-	if d.Min < 0 || d.Max < 0 || d.Max > 0 && d.Min > d.Max {
-		k.add(key, "want min at most max, both from 0s on")
-	}
-}
-
 func (c *Config) checkTriggers(k *check) {
 	names := map[string]string{}
 	for i, t := range c.Triggers {
 		key := fmt.Sprintf("triggers[%d]", i)
-		if prefix, err := record.CleanPrefix(t.Path); t.Path == "" {
-			k.add(key+".path", "missing")
-		} else if err != nil {
+		prefix, err := record.CleanPrefix(t.Path)
+		covers := func(m MirrorConfig) bool { return prefixesOverlap(m.Prefix, prefix) }
+		switch {
+		case t.Path == "": // the rules say that it is missing
+		case err != nil:
 			k.add(key+".path", "%v", err)
-		} else if !slices.ContainsFunc(c.Mirrors, func(m MirrorConfig) bool { return prefixesOverlap(m.Prefix, prefix) }) {
+		case !slices.ContainsFunc(c.Mirrors, covers):
 			k.add(key+".path", "no mirror covers %s: triggers run after files changed", prefix)
 		}
-		if len(t.Command) == 0 {
-			k.add(key+".command", "missing; want a list such as [systemctl, reload, nginx]")
-		}
-		checkCommand(k, key+".command", t.Command)
-		k.atMost(key+".timeout", t.Timeout, trigger.MaxTimeout)
-		t.Debounce.check(k, key+".debounce")
-		k.atMost(key+".splay", t.Splay, trigger.MaxSplay)
+		k.rules(&t, key)
 		for n, e := range t.Env {
 			if name, _, ok := strings.Cut(e, "="); !ok || name == "" || strings.ContainsRune(e, 0) {
 				k.add(fmt.Sprintf("%s.env[%d]", key, n), "want NAME=VALUE")
@@ -339,7 +260,6 @@ func (c *Config) checkTriggers(k *check) {
 		}
 		k.name(names, key, t.Title())
 		k.missing(key+".path", usertext.CheckPath(t.Path))
-		k.user(key+".user", t.User)
 	}
 }
 

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -19,7 +18,8 @@ type Group struct {
 	Mirrors   []MirrorConfig   `yaml:"mirrors"`
 	Templates []TemplateConfig `yaml:"templates"`
 
-	places map[string]*token.Position // by key path; that of the group itself is empty
+	places   map[string]*token.Position // by key path; that of the group itself is empty
+	warnings Faults
 }
 
 // Fault returns a fault of the group at a key such as mirrors[0].dir, with its place in the file. An empty key is the group itself.
@@ -75,29 +75,24 @@ func readGroup(name string, n ast.Node) (Group, Faults) {
 	r.faults = slices.DeleteFunc(r.faults, func(f Fault) bool {
 		return f.Missing && (strings.HasSuffix(f.Key, ".owner") || strings.HasSuffix(f.Key, ".group"))
 	})
+	found := slices.Clone(r.faults)
 	for i, f := range r.faults {
 		r.faults[i].Key = strings.TrimSuffix(name+"."+f.Key, ".")
 	}
-	for _, s := range r.config.each() {
-		if why := notForServices(s, &g); why != "" {
-			r.faults = append(r.faults, g.Fault(s.key, why))
+	faults, warnings := r.validate(fromServices)
+	for _, f := range faults {
+		if !slices.ContainsFunc(found, func(known Fault) bool { return known.Key == f.Key }) {
+			r.faults = append(r.faults, g.Fault(f.Key, f.Message))
 		}
+	}
+	for _, w := range warnings {
+		g.warnings = append(g.warnings, g.Fault(w.Key, w.Message))
 	}
 	return g, r.faults
 }
 
-// notForServices says why a setting that a configuration may have cannot be that of a service; empty: it can.
-func notForServices(s setting, g *Group) string {
-	switch {
-	case g.places[s.key] == nil:
-		return ""
-	case strings.HasSuffix(s.key, ".paused") && s.value.Bool():
-		return "a service cannot be paused: leave it out, and its files stay"
-	case s.tag.Get("path") == "true" && s.value.String() != "" && !filepath.IsAbs(s.value.String()):
-		return "want a path that begins with /"
-	}
-	return ""
-}
+// Warnings returns the settings of the group that are accepted, but have no effect.
+func (g *Group) Warnings() Faults { return g.warnings }
 
 // nameAfter returns the name of a service that has none: certs-web for /certs/web.
 func nameAfter(path string) string {

@@ -17,10 +17,10 @@ type TemplateConfig struct {
 	// for logs and status; default: the destination
 	Name string `yaml:"name" example:"haproxy"`
 	// the template: a file of this host
-	Source string `yaml:"source" path:"true" example:"/etc/syncagent/templates/haproxy.cfg"`
+	Source string `yaml:"source" required:"true" path:"true" example:"/etc/syncagent/templates/haproxy.cfg"`
 	// or a value of the store, which sees neither files nor variables of this host
 	FromStore   bool   `yaml:"from_store" example:"true" flag:"TEMPLATE is the path of a value"`
-	Destination string `yaml:"destination" path:"true" example:"/etc/haproxy/haproxy.cfg"`
+	Destination string `yaml:"destination" required:"true" path:"true" example:"/etc/haproxy/haproxy.cfg"`
 	// keys are looked up below it; default: all of the store
 	Prefix string `yaml:"prefix" example:"/config" flag:"look up keys below this <PATH>"`
 	// in place of those of consul-template
@@ -33,12 +33,12 @@ type TemplateConfig struct {
 	// renewed values leave lists at their expiry even if this host hears nobody
 	StrictExpiry bool `yaml:"strict_expiry" example:"true" flag:"drop renewed values from lists at their expiry, even if this host is cut off"`
 	// this and the following as for mirrors
-	Owner string `yaml:"owner" example:"haproxy" flag:"<USER> who owns FILE (default: unchanged)"`
-	Group string `yaml:"group" example:"haproxy" flag:"<GROUP> of FILE (default: unchanged)"`
+	Owner string `yaml:"owner" is:"user" example:"haproxy" flag:"<USER> who owns FILE (default: unchanged)"`
+	Group string `yaml:"group" is:"group" example:"haproxy" flag:"<GROUP> of FILE (default: unchanged)"`
 	// check: haproxy -c -f $SYNCAGENT_STAGED/haproxy.cfg
 	// on_change: [systemctl, reload-or-restart, haproxy]
 	ChangeConfig `yaml:",inline"`
-	Paused       bool `yaml:"paused" example:"true"`
+	Paused       bool `yaml:"paused" no_service:"a service cannot be paused: leave it out, and its files stay" example:"true"`
 }
 
 // Title is the template's name, or its destination.
@@ -102,20 +102,17 @@ func (c *Config) Taken(file string) string {
 
 // check looks at a template by itself.
 func (t *TemplateConfig) check(k *check, key string) {
-	if t.Source == "" {
-		k.add(key+".source", "missing")
-	} else if err := record.CheckPath(t.Source); t.FromStore && err != nil {
+	if err := record.CheckPath(t.Source); t.Source != "" && t.FromStore && err != nil {
 		k.add(key+".source", "%v", err)
 	}
-	if t.Destination == "" {
-		k.add(key+".destination", "missing")
-	} else if err := record.CheckPath(filepath.Clean(t.Destination)); err != nil || path.Dir(t.Destination) == "/" {
+	noFile := record.CheckPath(filepath.Clean(t.Destination)) != nil || path.Dir(t.Destination) == "/"
+	if t.Destination != "" && noFile {
 		k.add(key+".destination", "want a file in a directory, such as /etc/haproxy/haproxy.cfg")
 	}
 	if t.Prefix != "" {
 		k.prefix(key+".prefix", t.Prefix)
 	}
-	t.AsMirror("").checkFiles(k, key)
+	k.rules(t, key)
 }
 
 // Closed says why the template cannot be rendered on this host at present; empty: it can.

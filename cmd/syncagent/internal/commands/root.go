@@ -46,6 +46,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 		nest(hostcmd.Config(),
 			hostcmd.ConfigCheck(env),
 			hostcmd.ConfigShow(env),
+			hostcmd.ConfigSchema(env),
 		),
 		hostcmd.Playground(env),
 		datacmd.Backup(env),

@@ -8,6 +8,6 @@ import "github.com/spf13/cobra"
 func Config() *cobra.Command {
 	return &cobra.Command{
 		Use:   "config",
-		Short: "Check or show the configuration",
+		Short: "Check or show the configuration, or print its schema",
 	}
 }

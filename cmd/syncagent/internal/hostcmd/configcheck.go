@@ -25,7 +25,8 @@ triggers_dir. Run it as a user who can read these files. The agent itself skips 
 trigger files and raises an alarm.
 
 Missing files and addresses of the API are reported on standard error. They are not errors:
-the agent starts without that part.
+the agent starts without that part. Settings of mirrors and templates that have no effect
+get a warning.
 
 Run as root on a host with the service, it also checks that the user syncagent can read the
 files. An unreadable configuration or trigger is an error; other files count as missing.`,
@@ -46,6 +47,9 @@ func runConfigCheck(ctx context.Context, env *cli.Env, _ []string) error {
 	unreadable, err := systemd.Agent.Unreadable(ctx, &cfg)
 	if err != nil {
 		return err
+	}
+	for _, warning := range config.Warnings(cfg.File) {
+		env.Warn("%s: %s", cfg.File, warning)
 	}
 	env.Show(map[string]any{"file": cfg.File, "ok": true}, func() {
 		env.Passed("%s: ok", cfg.File)

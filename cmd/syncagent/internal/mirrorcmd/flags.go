@@ -17,7 +17,6 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/sync/trigger"
 )
 
 // fileFlags are the flags that mirror and render share, except those of settings.
@@ -54,8 +53,8 @@ func settingFlag(cmd *cobra.Command, tag reflect.StructTag, to any) {
 	case *int:
 		fl.IntVar(to, name, *to, usage)
 	case *[]string:
-		switch name {
-		case "check", "on-change", "probe":
+		switch tag.Get("is") {
+		case "command":
 			fl.Var((*shellLine)(to), name, usage)
 		case "waves":
 			fl.StringSliceVar(to, name, nil, usage)
@@ -76,17 +75,24 @@ func settingFlag(cmd *cobra.Command, tag reflect.StructTag, to any) {
 	}
 }
 
-// newSetup checks the flags, and returns what a mirror or template needs besides its settings.
-func newSetup(env *cli.Env, f *fileFlags, m *config.ChangeConfig) (s mirrors.Setup, err error) {
-	for _, fault := range m.Faults() {
-		return s, cli.Usagef("--%s: %s", config.FlagName(strings.TrimPrefix(fault.Key, ".")), strings.ReplaceAll(fault.Message, "on_change", "--on-change"))
+// checkSettings checks the settings that the flags have made, and warns of those that have no effect.
+func checkSettings[T config.MirrorConfig | config.TemplateConfig](env *cli.Env, settings *T) error {
+	describe := func(f config.Fault) string {
+		key, _, _ := strings.Cut(f.Key, "[")
+		return "--" + config.FlagName(key) + ": " + strings.ReplaceAll(f.Message, "on_change", "--on-change")
 	}
-	switch {
-	case m.Timeout == 0:
-		return s, cli.Usagef("--command-timeout 0s: want a duration up to %s", trigger.MaxTimeout)
-	case m.Debounce.Min > 0 && m.Rollback:
-		return s, cli.Usagef("--debounce cannot be used with --rollback, which runs --on-change at once")
+	faults, warnings := config.CheckFlags(settings)
+	if len(faults) > 0 {
+		return cli.Usagef("%s", describe(faults[0]))
 	}
+	for _, w := range warnings {
+		env.Warn("%s", describe(w))
+	}
+	return nil
+}
+
+// newSetup returns what a mirror or template needs besides its settings.
+func newSetup(env *cli.Env, f *fileFlags) (s mirrors.Setup, err error) {
 	if err := f.keepFromCommands(); err != nil {
 		return s, err
 	}

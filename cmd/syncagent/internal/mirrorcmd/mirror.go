@@ -97,6 +97,9 @@ func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions
 	if err := cli.CheckOrder("mirror", args[0], args[1]); err != nil {
 		return err
 	}
+	if err := checkSettings(env, &f.settings); err != nil {
+		return err
+	}
 	if !f.once && !f.dryRun && f.service == "" {
 		env.BecomeDaemon(ctx)
 	}
@@ -196,18 +199,10 @@ func openMirror(ctx context.Context, env *cli.Env, client *client.Client, prefix
 	return m, faults, err
 }
 
-// mirrorSettings checks the flags, and returns the settings that they make. It does not look at the disk.
+// mirrorSettings returns the settings that the flags make. It does not look at the disk.
 func mirrorSettings(env *cli.Env, prefix, dir string, f mirrorOptions) (_ *config.MirrorConfig, s mirrors.Setup, err error) {
 	set := f.settings
-	switch {
-	case set.Mode == "pull" && (set.PreserveMode || set.ConflictCopy):
-		return nil, s, cli.Usagef("--preserve-mode and --conflict-copy cannot be used with --mode pull")
-	case set.Mode == "push" && (len(set.Check)+len(set.OnChange) > 0 || set.ConflictCopy):
-		return nil, s, cli.Usagef("--check, --on-change and --conflict-copy cannot be used with --mode push, which changes no files")
-	case set.Mode == "push" && len(set.Probe) > 0:
-		return nil, s, cli.Usagef("--probe cannot be used with --mode push, which changes no files")
-	}
-	s, err = newSetup(env, &f.fileFlags, &set.ChangeConfig)
+	s, err = newSetup(env, &f.fileFlags)
 	if err != nil {
 		return nil, s, err
 	}

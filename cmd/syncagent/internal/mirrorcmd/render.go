@@ -97,15 +97,15 @@ func runRender(ctx context.Context, env *cli.Env, args []string, f renderOptions
 	return render(ctx, env, args[0], args[1], f)
 }
 
-// templateFrom returns the settings of a template, and the store that it is rendered from. It does not look at the disk.
+// templateFrom checks and returns the settings of a template, and the store that it is rendered from. It does not look at the disk.
 func templateFrom(env *cli.Env, from, file string, f renderOptions) (t *config.TemplateConfig, store mirrors.Source, err error) {
 	t = &f.template
 	t.Prefix, err = env.CleanPrefix(t.Prefix)
 	if err != nil {
 		return nil, store, err
 	}
-	if t.Functions != string(template.Consul) && t.Functions != string(template.Confd) {
-		return nil, store, cli.Usagef("--functions %s: want %s or %s", t.Functions, template.Consul, template.Confd)
+	if err := checkSettings(env, t); err != nil {
+		return nil, store, err
 	}
 	if t.FromStore {
 		from, err = env.CleanPrefix(from)
@@ -154,6 +154,7 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 		return cli.Usagef("--follow needs a regular file, which %s is not", file)
 	}
 	env.IgnoredExcept("the text does not go into a regular file", "from-store", "prefix", "functions", "left-delimiter", "right-delimiter", "dry-run")
+	f.template.ChangeConfig = config.ChangeConfig{Timeout: config.Duration(trigger.DefaultTimeout)} // ignored flags cannot be wrong
 	t, store, err := templateFrom(env, from, cmp.Or(file, "/stdout"), f)
 	if err == nil {
 		err = checkSource(t)
@@ -271,9 +272,9 @@ func openTemplate(env *cli.Env, t config.TemplateConfig, store mirrors.Source, f
 	return newTemplate(env, &t, store, f)
 }
 
-// newTemplate checks the flags, and makes what keeps the file of a template. It does not look at the disk.
+// newTemplate makes what keeps the file of a template. It does not look at the disk.
 func newTemplate(env *cli.Env, t *config.TemplateConfig, store mirrors.Source, f renderOptions) (*mirrors.Mirror, error) {
-	s, err := newSetup(env, &f.fileFlags, &t.ChangeConfig)
+	s, err := newSetup(env, &f.fileFlags)
 	if err != nil {
 		return nil, err
 	}

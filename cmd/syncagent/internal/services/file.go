@@ -82,6 +82,14 @@ func Parse(name string, text []byte) (f File, err error) {
 	return f, faults.ServicesErr(name)
 }
 
+// Warnings returns the settings that are accepted, but have no effect.
+func (f *File) Warnings() (all config.Faults) {
+	for i := range f.groups {
+		all = append(all, f.groups[i].Warnings()...)
+	}
+	return all
+}
+
 // complete checks what only services require, and writes the text. Reads are files that the service has to see.
 func (d *Definition) complete(reads []string) (err error) {
 	if err := unit.CheckName("name", d.Name); err != nil {

@@ -69,6 +69,9 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	if err != nil {
 		return err
 	}
+	for _, warning := range file.Warnings() {
+		env.Warn("%s: %s", name, warning)
+	}
 	policy, err := env.Policy(ctx, api.ServicesPrefix)
 	if err != nil {
 		return err
