@@ -6,8 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
-	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +17,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/internal/kv"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/interrupt"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
@@ -212,8 +211,7 @@ var ErrSuperseded = errors.New("another mirror takes its place")
 // SIGTERM, also when the host goes down.
 func endedOnPurpose(ctx context.Context) bool {
 	cause := context.Cause(ctx)
-	return errors.Is(cause, ErrHangup) || errors.Is(cause, ErrSuperseded) ||
-		cause != nil && strings.HasPrefix(cause.Error(), os.Interrupt.String()) // see signal.NotifyContext
+	return errors.Is(cause, interrupt.ErrSignal) || errors.Is(cause, ErrHangup) || errors.Is(cause, ErrSuperseded) || isEarlierInterrupt(cause)
 }
 
 func (one *Mirror) answer(q *apiv1.MirrorQuestion) *apiv1.MirrorAnswer {

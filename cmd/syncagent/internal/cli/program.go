@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"syncagent/internal/interrupt"
 	"syncagent/internal/logpipe"
 )
 
@@ -28,9 +26,8 @@ func (p Program) Root() *cobra.Command { return (&Env{Program: p}).newRoot() }
 // Run executes one command line and returns its exit code. The first SIGINT or SIGTERM cancels the context of the command,
 // the second kills the process.
 func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	ctx, stop := interrupt.Context(ctx)
 	defer stop()
-	context.AfterFunc(ctx, stop)
 
 	env := NewEnv(ctx, stdin, stdout, stderr)
 	env.Program = p
