@@ -80,7 +80,7 @@ func (s *session) takesAway(c Change) bool {
 		return c.Deleted || c.Version.Compare(had.Version) < 0
 	}
 	now := step.ParseValues(c.MadeOf)
-	for path, v := range step.ParseValues(had.MadeOf) {
+	for path, v := range step.ParseValues(had.MadeOf).Shown() {
 		if now[path].Compare(v) < 0 {
 			return true
 		}

@@ -66,17 +66,24 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 	if !ok {
 		return f, false, nil
 	}
+	edition, templates := values.Edition(), s.editions.find(values.Edition())
+	if templates == nil && !edition.IsZero() {
+		return f, false, nil
+	}
 	limited, cancel := context.WithTimeout(ctx, maxTime)
 	defer cancel()
 	next, kept := &rendering{}, s.expiring.stillKept()
 	_, err = s.store.View(limited, func(now Reader) error {
-		next.Result, next.err = s.from(limited, earlierReader{limited, earlier, values, newKeepingReader(now, kept)})
+		next.Result, next.err = s.from(limited, earlierReader{limited, earlier, values, templates, newKeepingReader(now, kept)})
 		return ctx.Err()
 	})
 	if err != nil {
 		return f, false, fmt.Errorf("render %s: %w", s.o.From, err)
 	}
-	next.file = s.fileOf(next)
+	if edition.IsZero() {
+		edition = s.editionOf(next)
+	}
+	next.file = s.fileOf(next, edition)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.composed = next
@@ -85,10 +92,11 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 
 // earlierReader reads the given versions of values, and the present ones of paths on which these do not depend.
 type earlierReader struct {
-	ctx    context.Context
-	store  archive
-	values mirror.Values
-	now    Reader
+	ctx       context.Context
+	store     archive
+	values    mirror.Values
+	templates map[string]templateFile // of their edition
+	now       Reader
 }
 
 var errNotKept = errors.New("the store does not have an earlier version any more")
@@ -109,8 +117,8 @@ func (r earlierReader) Get(path string) (value Value, there bool, err error) {
 // List implements Reader.
 func (r earlierReader) List(prefix string, texts bool, fn func(Value) error) error {
 	left := map[string]record.Version{}
-	for path, v := range r.values {
-		if !v.IsZero() && record.Covers(prefix, path) {
+	for path, v := range r.values.Shown() {
+		if record.Covers(prefix, path) {
 			left[path] = v
 		}
 	}

@@ -131,6 +131,23 @@ func (r *run) hostname() (string, error) {
 	return os.Hostname()
 }
 
+// useTemplate is useFile for a template that is included.
+func (r *run) useTemplate(name string) (hostFile, error) {
+	if kept, pinned := pinnedFile(r.from, name); pinned && r.foreign == nil {
+		r.mode &= kept.Mode
+		return kept.hostFile(), r.reads(len(kept.Text))
+	}
+	f, err := r.useFile(name)
+	if err != nil {
+		return f, err
+	}
+	if f.writing {
+		r.used.unfinished = name
+	}
+	r.used.sources[name] = templateFileOf(f, r.used.files[name].mode)
+	return f, nil
+}
+
 // include renders another template of the same directory, or below it.
 func (r *run) include(name string, data ...any) (string, error) {
 	if !filepath.IsLocal(name) {
@@ -138,12 +155,9 @@ func (r *run) include(name string, data ...any) (string, error) {
 	}
 	name = filepath.Join(filepath.Dir(r.t.Name), name)
 	if r.parsed.Lookup(name) == nil {
-		f, err := r.useFile(name)
+		f, err := r.useTemplate(name)
 		if err != nil {
 			return "", err
-		}
-		if f.writing {
-			r.used.unfinished = name
 		}
 		r.foreign = f.foreign // for the rest of the rendering: the file can define templates that run later
 		if _, err := r.parsed.New(name).Parse(f.text); err != nil {

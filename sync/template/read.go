@@ -114,6 +114,7 @@ type Used struct {
 	versions map[string]record.Version // by path; zero: there was no value
 	prefixes map[string]struct{}       // everything at and below them
 	files    map[string]stamp          // of this host
+	sources  map[string]templateFile   // those of the files that were run as templates
 
 	templates [sha256.Size]byte // see addTemplate
 
@@ -122,7 +123,9 @@ type Used struct {
 }
 
 func newUsed() Used {
-	return Used{versions: map[string]record.Version{}, prefixes: map[string]struct{}{}, files: map[string]stamp{}}
+	return Used{
+		versions: map[string]record.Version{}, prefixes: map[string]struct{}{}, files: map[string]stamp{}, sources: map[string]templateFile{},
+	}
 }
 
 // add records values that were listed.

@@ -78,6 +78,7 @@ type Source struct {
 	work   stall.Timer // runs while Watch does, except while it waits for a change
 
 	expiring *expiring
+	editions *editions
 
 	mu       sync.Mutex
 	last     *rendering
@@ -92,7 +93,9 @@ func (s *Source) Path() string { return s.o.Path }
 // NewSource returns a Source.
 func NewSource(store Store, o Options) *Source {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	return &Source{store: store, o: o, expiring: newExpiring(o.Memory), last: &rendering{}, composed: &rendering{}}
+	return &Source{
+		store: store, o: o, expiring: newExpiring(o.Memory), editions: openEditions(o.Memory), last: &rendering{}, composed: &rendering{},
+	}
 }
 
 // rendering is the outcome of one Render.
@@ -152,7 +155,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	if next.err == nil {
 		s.rememberListed(next)
 	}
-	next.file, next.at = s.fileOf(next), time.Now()
+	next.file, next.at = s.fileOf(next, s.editionOf(next)), time.Now()
 	next.took = next.at.Sub(start)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -167,14 +170,19 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 	var v Value
 	var file stamp
 	var source hostFile
-	if s.o.Stored {
+	kept, pinned := pinnedFile(r, s.o.From)
+	switch {
+	case s.o.Stored:
 		var there bool
 		v, there, err = r.Get(s.o.From)
 		if err == nil && !there {
 			err = &MissingError{[]string{s.o.From}}
 		}
 		v.Mode = cmp.Or(v.Mode, record.MaxMode)
-	} else {
+	case pinned:
+		source = kept.hostFile()
+		v.Text, v.Mode = source.text, kept.Mode
+	default:
 		file = stampOf(s.o.From) // before it is read: a change in between is seen later
 		source, err = readFile(s.o.From, MaxTemplate)
 		v.Text, v.Mode = source.text, file.mode
@@ -191,7 +199,7 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 	if s.o.Stored {
 		result.Used.versions[s.o.From] = v.Version
 	} else {
-		result.Used.files[s.o.From] = file
+		result.Used.files[s.o.From], result.Used.sources[s.o.From] = file, templateFileOf(source, v.Mode)
 	}
 	if source.writing {
 		result.Used.unfinished = s.o.From
@@ -204,10 +212,12 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 
 // fileOf returns what the mirror sees. Its version follows from the text alone, so that a write which changes nothing in the file
 // runs no command.
-func (s *Source) fileOf(r *rendering) mirror.File {
+func (s *Source) fileOf(r *rendering, edition record.Version) mirror.File {
 	f := mirror.File{Path: s.o.Path, Size: int64(len(r.Text)), Mode: s.o.Mode}
 	if s.tracks.Load() {
-		f.MadeOf = r.Used.values().String()
+		values := r.Used.values()
+		values.SetEdition(edition)
+		f.MadeOf = values.String()
 	}
 	known := f.Mode // by which journals of all releases know the file
 	if f.Mode == 0 {

@@ -396,7 +396,7 @@ func TestSourceMode(t *testing.T) {
 // TestReleasedJournalsKnowTheFile holds the version of a text to that of the first release with templates: another one would run the
 // commands of all templates again after an upgrade.
 func TestReleasedJournalsKnowTheFile(t *testing.T) {
-	f := NewSource(nil, Options{Path: "/site"}).fileOf(&rendering{Result: Result{Text: []byte("site none\n"), Mode: record.MaxMode}})
+	f := NewSource(nil, Options{Path: "/site"}).fileOf(&rendering{Result: Result{Text: []byte("site none\n"), Mode: record.MaxMode}}, record.Version{})
 	const want = "b179254292339eb8a1f673a18cb06f6d3046f52468cc1b181067bf7bfa32c016"
 	if got := f.Version.String(); !strings.Contains(got, want) {
 		t.Errorf("version %s, want %s", got, want)

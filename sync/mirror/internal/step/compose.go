@@ -22,6 +22,20 @@ type Composer interface {
 // slash is a prefix that was listed: the paths below it that are not in the map had no value.
 type Values map[string]record.Version
 
+// edition is the key of Values.Edition. No path has this form.
+const edition = "edition"
+
+// Edition names the files of this host that the values were put into, such as a template. Zero: there are none, or they are not known.
+func (v Values) Edition() record.Version { return v[edition] }
+
+// SetEdition sets what Edition returns.
+func (v Values) SetEdition(name record.Version) {
+	v[edition] = name
+	if name.IsZero() {
+		delete(v, edition)
+	}
+}
+
 // ParseValues undoes String. It leaves out what it cannot read.
 func ParseValues(text string) Values {
 	var texts map[string]string
@@ -67,7 +81,7 @@ func (v Values) at(path string) record.Version { return v[path] }
 // Shown returns the paths that had a value.
 func (v Values) Shown() map[string]record.Version {
 	shown := maps.Clone(v)
-	maps.DeleteFunc(shown, func(_ string, version record.Version) bool { return version.IsZero() })
+	maps.DeleteFunc(shown, func(path string, version record.Version) bool { return version.IsZero() || path == edition })
 	return shown
 }
 
@@ -95,8 +109,24 @@ type onTop struct {
 }
 
 // onTopOf returns what applies on top of the values had.
-func (s *Stepper) onTopOf(ctx context.Context, had Values) (top onTop, err error) {
+func (s *Stepper) onTopOf(ctx context.Context, had Values) (onTop, error) {
 	now := ParseValues(s.desired(s.File).MadeOf)
+	top, err := s.valuesOnTopOf(ctx, had, now)
+	edited := now.Edition() != had.Edition() && !had.Edition().IsZero()
+	if err != nil || !edited {
+		return top, err
+	}
+	_, kept, err := s.Composer.Compose(ctx, top.values)
+	if kept && !now.Edition().IsZero() { // the edit waits like a value without a TTL
+		top.rest = append(top.rest, difference{Planned: Planned{edition, now.Edition(), had.Edition()}})
+	} else {
+		top.values.SetEdition(now.Edition())
+	}
+	return top, err
+}
+
+// valuesOnTopOf is onTopOf for the values of the store.
+func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop, err error) {
 	differs := had.differ(now)
 	if len(differs) == 0 {
 		return onTop{values: had}, nil
@@ -167,7 +197,7 @@ func (s *Stepper) divideComposed(ctx context.Context, all *parts) error {
 	i := all.change[0]
 	top, err := s.onTopOf(ctx, ParseValues(i.Base.MadeOf))
 	all.top, all.moves = top.values, all.moves || top.moved
-	if len(top.rest) > 0 { // else the template itself has changed
+	if len(top.rest) > 0 { // else the text has changed for another reason, such as a file that the template reads
 		all.differences = top.rest
 	}
 	if err != nil || !top.moved && !top.expired && !s.isLost(i) {
