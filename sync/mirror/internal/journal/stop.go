@@ -3,7 +3,7 @@ package journal
 import "maps"
 
 // Stop says that a change was refused, here or on another host, and which values with a TTL are stopped. Others with a TTL are tried
-// without it. It ends when the change goes live or is gone. The zero value is none.
+// without it. It ends when nothing that is stopped is left. The zero value is none.
 type Stop struct {
 	On     bool                    `json:"on,omitempty"`
 	Values map[string]StoppedValue `json:"values,omitempty"` // by the source's paths
@@ -15,8 +15,10 @@ type StoppedValue struct {
 	Version string  `json:"version,omitempty"`
 	Refusal Refusal `json:"refusal,omitzero"` // by this mirror
 	Held    string  `json:"held,omitempty"`   // or why it waits for another host
-	// Suspect, alone, says that the value is not stopped, but was there when this mirror refused the change. It may have been the cause.
+	// Suspect, without a Version, says that the value is not stopped, but was there when this mirror refused the change. It may have been the cause.
 	Suspect bool `json:"suspect,omitempty"`
+	// Apart, without a Version, says that the value was refused together with other writes, and has yet to be tried on its own.
+	Apart bool `json:"apart,omitempty"`
 }
 
 // Stop returns a copy of what SetStop has recorded. Its map is not nil.

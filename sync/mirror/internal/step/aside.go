@@ -13,7 +13,9 @@ import (
 
 // A stopped change may stay for days, and backends that register with a TTL must not wait for it. So from then on, values with a TTL at
 // other paths are set aside, and so are their deletes. They form a second change, with its own gate, on top of the last good state. If
-// that is stopped too, its values wait until they are replaced or the first change ends, and later ones pass again.
+// that is stopped too, its values wait until they are replaced, and later ones pass again. When the first change ends, they take its place.
+//
+// A command cannot say which value it refuses. So writes that it has refused together are tried once more, each on its own.
 //
 // A write is never split: if one of its values belongs to the stopped change, all do. Paths in this file are those of the source.
 
@@ -51,26 +53,26 @@ func (s *Stepper) noteStop(all parts, whole step, turn Turn) (setsAside bool, er
 	stop := journal.Stop{On: true, Values: map[string]journal.StoppedValue{}}
 	stopped, aside := separate(all.differences, stop)
 	switch {
-	case len(stopped) == 0: // all have a TTL
-		stopped = all.differences
-		if !refused { // another host names one write, and the others are asked about on their own
-			stopped = writeOf(stopped, turn.Culprit)
-		}
-	case refused && len(aside) > 0:
-		return true, s.blameWithout(stopped, aside)
+	case len(stopped) > 0: // else all have a TTL
+	case refused:
+		stopped, aside = oneWrite(aside, 0)
+	default: // another host names one write, and the others are asked about on their own
+		stopped = writeOf(aside, turn.Culprit)
 	}
 	for _, d := range stopped {
 		if d.expires {
 			stop.Values[d.Path] = journal.StoppedValue{}
 		}
 	}
+	if refused && len(aside) > 0 {
+		return true, s.blameWithout(stop, stopped, aside)
+	}
 	return len(stopped) < len(all.differences), s.Journal.SetStop(stop)
 }
 
 // blameWithout leaves a refusal to the change without the backends that came at the same time. Their own try shows whether that is right,
 // see stopAlone.
-func (s *Stepper) blameWithout(stopped, backends []difference) error {
-	stop := journal.Stop{On: true, Values: map[string]journal.StoppedValue{}}
+func (s *Stepper) blameWithout(stop journal.Stop, stopped, backends []difference) error {
 	for _, d := range backends {
 		stop.Values[d.Path] = journal.StoppedValue{Suspect: true}
 	}
@@ -92,6 +94,20 @@ func writeOf(change []difference, path string) []difference {
 	return slices.DeleteFunc(slices.Clone(change), func(d difference) bool {
 		return d.Path != path && (v.IsZero() || d.Version.Write != v.Write)
 	})
+}
+
+// oneWrite returns the values of the nth oldest write, counted in a circle, and the others. Deletes do not say which write they
+// came with, so they go with any.
+func oneWrite(values []difference, n int) (write, others []difference) {
+	var writes []record.Version
+	for _, d := range values {
+		if !d.Version.IsZero() {
+			writes = append(writes, d.Version)
+		}
+	}
+	slices.SortFunc(writes, record.Version.Compare)
+	writes = slices.CompactFunc(writes, func(a, b record.Version) bool { return a.Write == b.Write })
+	return partition(values, func(d difference) bool { return d.Version.IsZero() || d.Version.Write == writes[n%len(writes)].Write })
 }
 
 // separate returns the differences that belong to the stopped change, and those that are set aside.
@@ -242,14 +258,35 @@ func (s *Stepper) asideStep(ctx context.Context, all parts, duties step, values 
 	return st, true, nil
 }
 
+// nextAside returns those of the values that are tried next, and whether they are stopped and that is a retry.
+func (s *Stepper) nextAside(aside []difference) (values []difference, retry bool) {
+	stop := s.Journal.Stop()
+	stopped, values := partition(aside, func(d difference) bool { _, ok := stoppedAlone(stop, d); return ok })
+	apart, _ := partition(values, func(d difference) bool { return stop.Values[d.Path].Apart })
+	switch {
+	case len(apart) > 0:
+		values, _ = oneWrite(apart, 0)
+	case len(values) == 0 && s.Retry && s.tried.aside == "":
+		values, _ = partition(stopped, func(d difference) bool { return stop.Values[d.Path].Refusal.Retry })
+		values, _ = oneWrite(values, s.retries)
+		s.retries++
+		return values, true
+	}
+	return values, false
+}
+
+// tryApart records that the writes of some values are to be tried one by one.
+func (s *Stepper) tryApart(values []difference) error {
+	stop := s.Journal.Stop()
+	for _, d := range values {
+		stop.Values[d.Path] = journal.StoppedValue{Apart: true, Suspect: stop.Values[d.Path].Suspect}
+	}
+	return s.Journal.SetStop(stop)
+}
+
 // advanceAside tries the values that are set aside, if it is their turn. It reports whether it has changed anything.
 func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duties step) (more bool, err error) {
-	stop := s.Journal.Stop()
-	stopped, values := partition(all.aside, func(d difference) bool { _, ok := stoppedAlone(stop, d); return ok })
-	retry := len(values) == 0 && s.Retry && !s.tried.aside
-	if retry {
-		values, _ = partition(stopped, func(d difference) bool { return stop.Values[d.Path].Refusal.Retry })
-	}
+	values, retry := s.nextAside(all.aside)
 	files := make(map[string]Planned, len(values))
 	for _, d := range values {
 		files[d.Path] = d.Planned
@@ -260,10 +297,13 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 		return false, nil
 	case turn.Held:
 		return true, s.stopAlone(writeOf(values, turn.Culprit), journal.StoppedValue{Held: turn.Why})
-	case !turn.Take, s.tried.aside:
+	case !turn.Take, s.tried.aside == s.digestChange(values):
+		return false, nil
+	case s.tried.aside != "": // the next pass tries them, after it has taken in what has come meanwhile
+		s.Gate.wake()
 		return false, nil
 	}
-	s.tried.aside = true
+	s.tried.aside = s.digestChange(values)
 	st, ok, err := s.asideStep(ctx, all, duties, values)
 	if err != nil || !ok {
 		return false, err
@@ -272,6 +312,9 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 		if err := s.applyPart(ctx, p, st); err != nil || s.Refused == "" {
 			return true, err
 		}
+	}
+	if _, others := oneWrite(values, 0); len(others) > 0 {
+		return true, s.tryApart(values)
 	}
 	refusal := s.Journal.Summary().Refusals.Part
 	refusal.Commands = s.digestCommands()

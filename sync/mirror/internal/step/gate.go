@@ -108,6 +108,9 @@ func (g *Gate) Open() {
 	pause.Wake(g.decided)
 }
 
+// wake asks for another pass.
+func (g *Gate) wake() { pause.Wake(g.decided) }
+
 // Decide is mirror.Mirror.Decide.
 func (g *Gate) Decide(files map[string]Planned, t Turn) {
 	t.Confirmed = t.Confirmed && t.Take

@@ -190,10 +190,14 @@ func (s *Stepper) Refuse(r journal.Refusal, n journal.Record) error {
 	return s.Journal.Append(n)
 }
 
-// clearRefusals forgets what was refused.
+// clearRefusals forgets what was refused. Values that were stopped on their own stay so: the next plan makes them the change.
 func (s *Stepper) clearRefusals() error {
-	if s.Journal.Summary().Refusals == (journal.Refusals{}) && !s.IsStopped() {
+	n := journal.Record{Refused: &journal.Refusals{}}
+	if s.IsStopped() && len(s.Gate.SetAside()) == 0 {
+		n.Stop = &journal.Stop{}
+	}
+	if s.Journal.Summary().Refusals == (journal.Refusals{}) && n.Stop == nil {
 		return nil
 	}
-	return s.Journal.Append(journal.Record{Refused: &journal.Refusals{}, Stop: &journal.Stop{}})
+	return s.Journal.Append(n)
 }

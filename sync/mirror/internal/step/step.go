@@ -105,6 +105,7 @@ type Stepper struct {
 	tried      attempts
 	refusedNow map[string]bool    // digests of the states that were refused in this pass
 	unwritten  map[Planned]string // see returnTurn
+	retries    int                // of values that are set aside, see nextAside
 }
 
 // New returns a Stepper whose first pass is a retry. A step that was on trial when the last session ended is still under way.
@@ -151,50 +152,6 @@ func (s *Stepper) desired(path string) plan.Desired {
 	return d
 }
 
-// part is a row of the table in the package comment.
-type part uint8
-
-const (
-	partChange part = iota
-	partExempt
-	partDuty
-)
-
-// partOf says where the step from one version of a path to another belongs. A zero version is no file.
-func partOf(why Cause, had, next record.Version) part {
-	switch {
-	case why == TakenBack && (had.IsZero() || next.Compare(had) < 0), why.void() && next.IsZero():
-		return partDuty
-	case why == Confirmed, why == Rollout, why == Renewed, why == Revoked && next.Compare(had) < 0:
-		return partExempt
-	}
-	return partChange
-}
-
-// parts are the writes and removals of a plan, by part.
-type parts struct {
-	change, exempt, duties []plan.Item
-	differences            []difference // of change
-	moves                  bool         // exempt or duties change a value, other than by its expiry
-	// lastGood are steps for paths that stay at their last good state, in place of their items in change and exempt. They are
-	// duties, except for a composed file.
-	lastGood []plan.Item
-	// back undoes a rollout that had replaced other versions than the source shows. It comes before any decision about the change.
-	back step
-
-	// See aside.go. What is set aside is not in change and differences.
-	aside      []difference
-	asideItems []plan.Item
-	inherited  journal.Refusal // of values that have become the change; zero: none
-	top        Values          // of a composed file: its last good values, with the steps that wait for nobody
-	text       plan.Desired    // of a composed file: the change without what is set aside
-}
-
-// accepted reports whether an operator has accepted all of the change for all hosts.
-func (all *parts) accepted() bool {
-	return len(all.differences) > 0 && !slices.ContainsFunc(all.differences, func(d difference) bool { return !d.accepted })
-}
-
 // step is what one call of apply is meant to do.
 type step struct {
 	items  []plan.Item
@@ -208,9 +165,11 @@ type step struct {
 
 // attempts is what one pass has tried so far. It tries each kind of step once.
 type attempts struct {
-	whole, aside, exempt, back bool
-	refusal                    string // why the whole step was refused
-	stopped                    bool   // the pass left something undone because of a refusal
+	whole, exempt, back bool
+	aside               string // the change in that step; empty: it was not tried
+	repaired            bool   // the whole step has passed, and has left values aside
+	refusal             string // why the whole step was refused
+	stopped             bool   // the pass left something undone because of a refusal
 }
 
 // mayStayBehind reports whether the next step may be less than the whole plan. Only then is the source asked why paths have changed.
@@ -266,8 +225,8 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	}
 	if goes {
 		tried.refusal, err = s.applyWhole(ctx, p, whole)
-		asideIsNext := len(all.aside) > 0 && !s.IsStopped()
-		tried.whole = !asideIsNext
+		asideIsNext := len(all.aside) > 0 && tried.refusal == "" && !tried.repaired // they are the change now
+		tried.whole, tried.repaired = !asideIsNext, tried.repaired || asideIsNext
 		return tried.refusal != "" || asideIsNext, err
 	}
 	if more, err := s.advanceAside(ctx, p, all, duties); more || err != nil {
@@ -279,118 +238,6 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	s.leaveBehind(all, refusal, exempt)
 	s.leaveAside(all.asideItems)
 	return false, nil
-}
-
-// Held returns why only a confirmation lets the change through, although no host has refused it; empty if that is not so.
-func (s *Stepper) Held() string {
-	switch {
-	case s.Unsure:
-		return s.FillHeld
-	case s.split:
-		return "a rollout has replaced a part of the change, so the rest waits for its end"
-	}
-	return ""
-}
-
-// partialSteps returns the steps that stay on top of the last good state. Exempt is empty if it would be no more than duties.
-func (all *parts) partialSteps(composed bool) (exempt, duties step) {
-	duties = step{forced: true, items: slices.Concat(all.duties, all.lastGood)}
-	if composed { // its text may be one that no command has seen
-		return step{items: duties.items, values: all.top}, step{forced: true, items: all.duties}
-	}
-	if len(all.exempt) == 0 {
-		return step{}, duties
-	}
-	moves := make(map[string]bool, len(all.exempt))
-	for _, i := range all.exempt {
-		moves[i.Path] = true
-	}
-	others := slices.DeleteFunc(slices.Clone(duties.items), func(i plan.Item) bool { return moves[i.Path] })
-	return step{items: append(others, all.exempt...)}, duties
-}
-
-// divide sorts the writes and removals of a plan into parts.
-func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err error) {
-	before := s.beforeRollouts(func(path string) Cause { return s.causes[s.relative(path)] })
-	for _, i := range items {
-		in := partOf(s.causes[i.Path], i.Base.Version, nextVersion(i))
-		if _, stopped := before[s.absolute(i.Path)]; stopped {
-			in = partChange
-		}
-		switch {
-		case i.HasBase && i.Base.Version == nextVersion(i) && (i.HasDesired || i.Base.Left != nil), in == partDuty:
-			all.duties = append(all.duties, i)
-			all.moves = all.moves || in == partDuty && s.causes[i.Path] != Expired
-		case in == partExempt, s.confirmed[i.Path]:
-			all.exempt, all.moves = append(all.exempt, i), true
-		default:
-			all.change = append(all.change, i)
-		}
-	}
-	all.differences = s.itemDifferences(all.change)
-	var back []plan.Item
-	if len(before) > 0 && !s.tried.back {
-		back, err = s.undo(ctx, all.change, before)
-	}
-	switch {
-	case err != nil:
-	case len(back) > 0:
-		all.back, all.moves = step{forced: true, items: append(back, all.duties...)}, true
-	case !s.mayStayBehind(), s.fills:
-	case s.Composer != nil:
-		err = s.divideComposed(ctx, &all)
-	default:
-		all.lastGood, err = s.keepLastGood(ctx, slices.Concat(all.change, all.exempt))
-	}
-	return all, err
-}
-
-// nextVersion returns the version that a write or removal leads to; zero for a removal.
-func nextVersion(i plan.Item) record.Version {
-	if !i.HasDesired {
-		return record.Version{}
-	}
-	return i.Desired.Version
-}
-
-// isLost reports whether the file of an item is gone or changed, or a rollback has left it, and the mirror has to bring it back.
-func (s *Stepper) isLost(i plan.Item) bool {
-	intact := i.OnDisk.Kind == plan.Regular && i.OnDisk.SameAsBase
-	return i.Base.Left != nil || i.HasBase && !i.Base.Adopted() && !intact && s.Direction == plan.Pull && s.RestoreDrift
-}
-
-// keepLastGood returns the duties for paths whose next version may not go live. A file whose version expired or was revoked goes,
-// unless the next one has the same bytes. A lost file is written again with the version that it had, if the source still has that.
-func (s *Stepper) keepLastGood(ctx context.Context, items []plan.Item) (duties []plan.Item, err error) {
-	var void []plan.Item
-	lost := map[string]record.Version{}
-	for _, i := range items {
-		switch {
-		case i.Base.Left != nil && (i.Base.Version.IsZero() || s.causes[i.Path].void()): // the last good state has no file there
-			i.HasDesired = false
-			duties = append(duties, i)
-		case s.causes[i.Path].void() && i.OnDisk.Kind == plan.Regular && (i.OnDisk.SameAsBase || s.Direction == plan.Pull):
-			void = append(void, i)
-		case s.isLost(i):
-			lost[i.Path] = i.Base.Version
-		}
-	}
-	same, err := s.Dir.SameContent(ctx, void)
-	if err != nil {
-		return nil, err
-	}
-	for _, i := range void {
-		i.HasDesired = same[i.Path]
-		duties = append(duties, i)
-	}
-	had, err := s.Dir.Describe(ctx, lost)
-	for _, i := range items {
-		if f, ok := had[i.Path]; ok {
-			i.Desired, i.HasDesired = f, true
-			duties = append(duties, i)
-		}
-	}
-	return duties, err
 }
 
 // applyWhole brings the directory to the state of the source. It returns why a command refused that.
@@ -439,77 +286,4 @@ func (s *Stepper) applyStep(ctx context.Context, p plan.Plan, st step) error {
 		}
 	}
 	return s.Dir.Apply(ctx, p)
-}
-
-// leaveBehind records why paths stay at their last good state, and when the first of their files expires. Paths that only wait for
-// their turn stay dirty.
-func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
-	refuse := func(items []plan.Item, why string) {
-		if why == "" {
-			return
-		}
-		for _, i := range items {
-			s.Dir.Fail(i.Path, why)
-			s.tried.stopped = true
-		}
-	}
-	if len(all.change) > 0 && len(all.exempt) > 0 {
-		refuse(all.exempt, s.refusalOf(exempt))
-	}
-	refuse(slices.Concat(all.change, all.exempt), refusal)
-	for _, i := range all.change {
-		if why := s.unwritten[s.planned(i)]; why != "" && !s.Pending.Decision.Held {
-			s.Dir.Fail(i.Path, why)
-		}
-	}
-	for _, i := range slices.Concat(all.change, all.exempt) {
-		s.expectExpiry(i.Base.Expires)
-	}
-	restored := make(map[string]bool, len(all.lastGood))
-	for _, i := range all.lastGood {
-		restored[i.Path] = true
-	}
-	for _, i := range all.change {
-		if s.isLost(i) && !restored[i.Path] && !s.causes[i.Path].void() {
-			s.Dir.Fail(i.Path, "the file is lost, its last good version is not in the store any more, and the next one has to wait")
-		}
-	}
-}
-
-// turn returns the decision about the change in a plan. A change keeps its turn when it is tried again, also after a restart.
-func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
-	files := make(map[string]Planned, len(all.change))
-	for _, i := range all.change {
-		files[i.Path] = s.planned(i)
-	}
-	if s.Composer != nil && len(all.aside) > 0 {
-		files[s.File] = all.textWithoutAside(files[s.File], digest)
-	}
-	switch {
-	case all.accepted():
-		t = Turn{Take: true, Confirmed: true}
-	case !s.Waves, s.fills, s.Journal.Summary().Refusals.Whole.Change == digest:
-		t = Turn{Take: true}
-	}
-	t, s.Pending = s.Gate.ask(files, refused, t)
-	return t
-}
-
-func (s *Stepper) planned(i plan.Item) Planned {
-	return Planned{Path: s.absolute(i.Path), Version: nextVersion(i), Had: i.Base.Version}
-}
-
-// returnTurn has the items of a step that could not be written wait for another turn, and keeps their faults for that time. Other hosts
-// do not wait for them, so by the next try one of these may have refused the change, or be trying it.
-func (s *Stepper) returnTurn(items []plan.Item) {
-	if !s.Waves {
-		return
-	}
-	s.unwritten = map[Planned]string{}
-	for _, i := range items {
-		if why := s.Dir.Failure(i.Path); why != "" {
-			s.unwritten[s.planned(i)] = why
-		}
-	}
-	s.Gate.endTurn(len(s.unwritten) > 0)
 }

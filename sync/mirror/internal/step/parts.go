@@ -1,0 +1,157 @@
+package step
+
+import (
+	"context"
+	"slices"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// This file sorts the writes and removals of a plan into the parts that the package comment lists.
+
+// part is a row of the table in the package comment.
+type part uint8
+
+const (
+	partChange part = iota
+	partExempt
+	partDuty
+)
+
+// partOf says where the step from one version of a path to another belongs. A zero version is no file.
+func partOf(why Cause, had, next record.Version) part {
+	switch {
+	case why == TakenBack && (had.IsZero() || next.Compare(had) < 0), why.void() && next.IsZero():
+		return partDuty
+	case why == Confirmed, why == Rollout, why == Renewed, why == Revoked && next.Compare(had) < 0:
+		return partExempt
+	}
+	return partChange
+}
+
+// parts are the writes and removals of a plan, by part.
+type parts struct {
+	change, exempt, duties []plan.Item
+	differences            []difference // of change
+	moves                  bool         // exempt or duties change a value, other than by its expiry
+	// lastGood are steps for paths that stay at their last good state, in place of their items in change and exempt. They are
+	// duties, except for a composed file.
+	lastGood []plan.Item
+	// back undoes a rollout that had replaced other versions than the source shows. It comes before any decision about the change.
+	back step
+
+	// See aside.go. What is set aside is not in change and differences.
+	aside      []difference
+	asideItems []plan.Item
+	inherited  journal.Refusal // of values that have become the change; zero: none
+	top        Values          // of a composed file: its last good values, with the steps that wait for nobody
+	text       plan.Desired    // of a composed file: the change without what is set aside
+}
+
+// accepted reports whether an operator has accepted all of the change for all hosts.
+func (all *parts) accepted() bool {
+	return len(all.differences) > 0 && !slices.ContainsFunc(all.differences, func(d difference) bool { return !d.accepted })
+}
+
+// partialSteps returns the steps that stay on top of the last good state. Exempt is empty if it would be no more than duties.
+func (all *parts) partialSteps(composed bool) (exempt, duties step) {
+	duties = step{forced: true, items: slices.Concat(all.duties, all.lastGood)}
+	if composed { // its text may be one that no command has seen
+		return step{items: duties.items, values: all.top}, step{forced: true, items: all.duties}
+	}
+	if len(all.exempt) == 0 {
+		return step{}, duties
+	}
+	moves := make(map[string]bool, len(all.exempt))
+	for _, i := range all.exempt {
+		moves[i.Path] = true
+	}
+	others := slices.DeleteFunc(slices.Clone(duties.items), func(i plan.Item) bool { return moves[i.Path] })
+	return step{items: append(others, all.exempt...)}, duties
+}
+
+// divide sorts the writes and removals of a plan into parts.
+func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err error) {
+	before := s.beforeRollouts(func(path string) Cause { return s.causes[s.relative(path)] })
+	for _, i := range items {
+		in := partOf(s.causes[i.Path], i.Base.Version, nextVersion(i))
+		if _, stopped := before[s.absolute(i.Path)]; stopped {
+			in = partChange
+		}
+		switch {
+		case i.HasBase && i.Base.Version == nextVersion(i) && (i.HasDesired || i.Base.Left != nil), in == partDuty:
+			all.duties = append(all.duties, i)
+			all.moves = all.moves || in == partDuty && s.causes[i.Path] != Expired
+		case in == partExempt, s.confirmed[i.Path]:
+			all.exempt, all.moves = append(all.exempt, i), true
+		default:
+			all.change = append(all.change, i)
+		}
+	}
+	all.differences = s.itemDifferences(all.change)
+	var back []plan.Item
+	if len(before) > 0 && !s.tried.back {
+		back, err = s.undo(ctx, all.change, before)
+	}
+	switch {
+	case err != nil:
+	case len(back) > 0:
+		all.back, all.moves = step{forced: true, items: append(back, all.duties...)}, true
+	case !s.mayStayBehind(), s.fills:
+	case s.Composer != nil:
+		err = s.divideComposed(ctx, &all)
+	default:
+		all.lastGood, err = s.keepLastGood(ctx, slices.Concat(all.change, all.exempt))
+	}
+	return all, err
+}
+
+// nextVersion returns the version that a write or removal leads to; zero for a removal.
+func nextVersion(i plan.Item) record.Version {
+	if !i.HasDesired {
+		return record.Version{}
+	}
+	return i.Desired.Version
+}
+
+// isLost reports whether the file of an item is gone or changed, or a rollback has left it, and the mirror has to bring it back.
+func (s *Stepper) isLost(i plan.Item) bool {
+	intact := i.OnDisk.Kind == plan.Regular && i.OnDisk.SameAsBase
+	return i.Base.Left != nil || i.HasBase && !i.Base.Adopted() && !intact && s.Direction == plan.Pull && s.RestoreDrift
+}
+
+// keepLastGood returns the duties for paths whose next version may not go live. A file whose version expired or was revoked goes,
+// unless the next one has the same bytes. A lost file is written again with the version that it had, if the source still has that.
+func (s *Stepper) keepLastGood(ctx context.Context, items []plan.Item) (duties []plan.Item, err error) {
+	var void []plan.Item
+	lost := map[string]record.Version{}
+	for _, i := range items {
+		switch {
+		case i.Base.Left != nil && (i.Base.Version.IsZero() || s.causes[i.Path].void()): // the last good state has no file there
+			i.HasDesired = false
+			duties = append(duties, i)
+		case s.causes[i.Path].void() && i.OnDisk.Kind == plan.Regular && (i.OnDisk.SameAsBase || s.Direction == plan.Pull):
+			void = append(void, i)
+		case s.isLost(i):
+			lost[i.Path] = i.Base.Version
+		}
+	}
+	same, err := s.Dir.SameContent(ctx, void)
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range void {
+		i.HasDesired = same[i.Path]
+		duties = append(duties, i)
+	}
+	had, err := s.Dir.Describe(ctx, lost)
+	for _, i := range items {
+		if f, ok := had[i.Path]; ok {
+			i.Desired, i.HasDesired = f, true
+			duties = append(duties, i)
+		}
+	}
+	return duties, err
+}

@@ -1,0 +1,93 @@
+package step
+
+import (
+	"slices"
+
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// This file asks the gate whether a change may go live, and records why its paths stay behind if it may not.
+
+// Held returns why only a confirmation lets the change through, although no host has refused it; empty if that is not so.
+func (s *Stepper) Held() string {
+	switch {
+	case s.Unsure:
+		return s.FillHeld
+	case s.split:
+		return "a rollout has replaced a part of the change, so the rest waits for its end"
+	}
+	return ""
+}
+
+// leaveBehind records why paths stay at their last good state, and when the first of their files expires. Paths that only wait for
+// their turn stay dirty.
+func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
+	refuse := func(items []plan.Item, why string) {
+		if why == "" {
+			return
+		}
+		for _, i := range items {
+			s.Dir.Fail(i.Path, why)
+			s.tried.stopped = true
+		}
+	}
+	if len(all.change) > 0 && len(all.exempt) > 0 {
+		refuse(all.exempt, s.refusalOf(exempt))
+	}
+	refuse(slices.Concat(all.change, all.exempt), refusal)
+	for _, i := range all.change {
+		if why := s.unwritten[s.planned(i)]; why != "" && !s.Pending.Decision.Held {
+			s.Dir.Fail(i.Path, why)
+		}
+	}
+	for _, i := range slices.Concat(all.change, all.exempt) {
+		s.expectExpiry(i.Base.Expires)
+	}
+	restored := make(map[string]bool, len(all.lastGood))
+	for _, i := range all.lastGood {
+		restored[i.Path] = true
+	}
+	for _, i := range all.change {
+		if s.isLost(i) && !restored[i.Path] && !s.causes[i.Path].void() {
+			s.Dir.Fail(i.Path, "the file is lost, its last good version is not in the store any more, and the next one has to wait")
+		}
+	}
+}
+
+// turn returns the decision about the change in a plan. A change keeps its turn when it is tried again, also after a restart.
+func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
+	files := make(map[string]Planned, len(all.change))
+	for _, i := range all.change {
+		files[i.Path] = s.planned(i)
+	}
+	if s.Composer != nil && len(all.aside) > 0 {
+		files[s.File] = all.textWithoutAside(files[s.File], digest)
+	}
+	switch {
+	case all.accepted():
+		t = Turn{Take: true, Confirmed: true}
+	case !s.Waves, s.fills, s.Journal.Summary().Refusals.Whole.Change == digest:
+		t = Turn{Take: true}
+	}
+	t, s.Pending = s.Gate.ask(files, refused, t)
+	return t
+}
+
+func (s *Stepper) planned(i plan.Item) Planned {
+	return Planned{Path: s.absolute(i.Path), Version: nextVersion(i), Had: i.Base.Version}
+}
+
+// returnTurn has the items of a step that could not be written wait for another turn, and keeps their faults for that time. Other hosts
+// do not wait for them, so by the next try one of these may have refused the change, or be trying it.
+func (s *Stepper) returnTurn(items []plan.Item) {
+	if !s.Waves {
+		return
+	}
+	s.unwritten = map[Planned]string{}
+	for _, i := range items {
+		if why := s.Dir.Failure(i.Path); why != "" {
+			s.unwritten[s.planned(i)] = why
+		}
+	}
+	s.Gate.endTurn(len(s.unwritten) > 0)
+}
