@@ -27,11 +27,12 @@ type contacts struct {
 	file string
 	log  *slog.Logger
 
-	mu      sync.Mutex
-	spans   map[record.PublicKey][]span // the oldest first; only the last one may be open
-	heard   map[record.PublicKey]time.Time
-	looked  time.Time // when note was last called
-	changed bool      // the file has other spans
+	mu       sync.Mutex
+	spans    map[record.PublicKey][]span // the oldest first; only the last one may be open
+	heard    map[record.PublicKey]time.Time
+	saidLeft map[record.PublicKey]time.Time // when a member last said that it has left
+	looked   time.Time                      // when note was last called
+	changed  bool                           // the file has other spans
 
 	savedAt time.Time // only save uses these
 	failing bool
@@ -42,6 +43,7 @@ type contacts struct {
 type span struct {
 	From  time.Time `json:"from"`
 	Until time.Time `json:"until,omitzero"` // zero: it is open
+	Left  bool      `json:"left,omitempty"` // it ended because the member left
 }
 
 func (s span) has(t time.Time) bool {
@@ -50,7 +52,8 @@ func (s span) has(t time.Time) bool {
 
 // openContacts reads the file. What cannot be read is forgotten, and values of that time expire without a delay.
 func openContacts(file string, log *slog.Logger) *contacts {
-	c := &contacts{file: file, log: log, spans: map[record.PublicKey][]span{}, heard: map[record.PublicKey]time.Time{}}
+	c := &contacts{file: file, log: log, spans: map[record.PublicKey][]span{}}
+	c.heard, c.saidLeft = map[record.PublicKey]time.Time{}, map[record.PublicKey]time.Time{}
 	var saved map[string][]span
 	text, err := os.ReadFile(file)
 	if err == nil {
@@ -82,9 +85,11 @@ func (c *contacts) note(connected map[record.PublicKey]time.Time, isMember func(
 		case !isMember(member):
 			delete(c.spans, member)
 			delete(c.heard, member)
+			delete(c.saidLeft, member)
 			c.changed = true
 		case !there && last.Until.IsZero():
-			last.Until, c.changed = now, true
+			last.Until, last.Left, c.changed = now, now.Sub(c.saidLeft[member]) <= leftKept, true
+			delete(c.saidLeft, member)
 		}
 	}
 	for member, heard := range connected {
@@ -104,14 +109,24 @@ func (c *contacts) note(connected map[record.PublicKey]time.Time, isMember func(
 	c.looked = now
 }
 
+// noteLeft records that a member says that it has left. That counts if its connection ends soon, and until it connects again.
+func (c *contacts) noteLeft(member record.PublicKey, now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.spans[member]) > 0 {
+		c.saidLeft[member] = now
+	}
+}
+
 // since divides the members that were in touch at one of some moments into those that were heard since a time, and the others.
+// Members that have left are in neither.
 func (c *contacts) since(t time.Time, moments ...time.Time) (heard, silent []record.PublicKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for member, spans := range c.spans {
 		inTouch := slices.ContainsFunc(spans, func(s span) bool { return slices.ContainsFunc(moments, s.has) })
 		switch {
-		case !inTouch:
+		case !inTouch, spans[len(spans)-1].Left:
 		case c.heard[member].Before(t):
 			silent = append(silent, member)
 		default:

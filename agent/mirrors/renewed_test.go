@@ -1,7 +1,6 @@
 package mirrors
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 
 	"syncagent/crdtstore"
 	"syncagent/internal/progress"
+	"syncagent/internal/testslow"
 )
 
 // The hosts of these tests renew nothing by themselves, so each test decides who sees which version first.
@@ -44,6 +44,7 @@ func (w *world) registerWhileOthersAreOff(address string) {
 }
 
 func TestG14_HostsThatSawOtherFirstVersionsTakeAGoodValue(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.registerWhileOthersAreOff("good")
 		w.wantCurrent(w.started()...)
@@ -58,6 +59,7 @@ func TestG14_HostsThatSawOtherFirstVersionsTakeAGoodValue(t *testing.T) {
 }
 
 func TestG14_HostsThatSawOtherFirstVersionsHoldABadValueUntilItIsConfirmed(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.registerWhileOthersAreOff("bad")
 		w.wantBadOn(1)
@@ -70,6 +72,7 @@ func TestG14_HostsThatSawOtherFirstVersionsHoldABadValueUntilItIsConfirmed(t *te
 }
 
 func TestRenewalWritesNothingThatBelongsToATemplate(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		h := w.hosts[0]
 		w.register("backend", "good")
@@ -93,6 +96,7 @@ func TestRenewalWritesNothingThatBelongsToATemplate(t *testing.T) {
 }
 
 func TestG14_BadBackendBehindAStoppedChangeReachesOneHostOnce(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.stopBadSite()
 		for name, address := range map[string]string{"backend1": "good", "backend2": "bad"} {
@@ -112,15 +116,10 @@ func TestG14_BadBackendBehindAStoppedChangeReachesOneHostOnce(t *testing.T) {
 	}, hostKind{rollback: true}, hostKind{template: true, rollback: true, service: true})
 }
 
-var knownFaults = flag.Bool("known-faults", false, "also run the cases that fail because of a fault that is not fixed")
-
 func TestG14_BadBackendStaysStoppedWhenTheChangeBeforeItIsRepaired(t *testing.T) {
+	testslow.Mark(t)
 	for _, repair := range []string{"good", "better"} { // the first gives the text that the hosts have
 		t.Run(repair, func(t *testing.T) {
-			kinds := []hostKind{{rollback: true}, {template: true, rollback: true, service: true}}
-			if repair != "good" || *knownFaults { // in half of the runs, the check of a second host sees the bad backend
-				kinds = append(kinds, hostKind{template: true, check: true})
-			}
 			withHosts(t, func(w *world) {
 				w.stopBadSite()
 				w.register("backend", "bad")
@@ -130,12 +129,96 @@ func TestG14_BadBackendStaysStoppedWhenTheChangeBeforeItIsRepaired(t *testing.T)
 					w.wantStatus(h, "crt=0 key=0 logo=0 site="+repair, "")
 				}
 				w.wantBadOn(1)
-			}, kinds...)
+				w.wantLoaded("backend=bad", 1)
+				w.register("backend", "bad2")
+				time.Sleep(simSettle / 2)
+				w.wantBadOn(1)
+			}, hostKind{rollback: true}, hostKind{template: true, rollback: true, service: true}, hostKind{template: true, check: true})
 		})
 	}
 }
 
+// wantLoaded requires that the first host has loaded a word at most so many times.
+func (w *world) wantLoaded(word string, most int) {
+	w.t.Helper()
+	if ran := w.hosts[0].saw("ran"); strings.Count(fmt.Sprint(ran), word) > most {
+		w.t.Errorf("the first host saw %q", ran)
+	}
+}
+
+func TestG14_BackendsThatComeTogetherAreToldApart(t *testing.T) {
+	testslow.Mark(t)
+	for name, c := range map[string]struct {
+		site      string
+		addresses []string
+		want      string
+	}{
+		"behind a typo": {"bad", []string{"good", "bad", "good"}, "backend0=good backend2=good"},
+		"bad first":     {"", []string{"bad", "good"}, "backend1=good"},
+		"good first":    {"", []string{"good", "bad", "good"}, "backend0=good backend2=good"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				w.bootAllButLast()
+				if c.site != "" {
+					w.settle(map[string]string{"site": c.site})
+				}
+				for n, address := range c.addresses {
+					w.register(fmt.Sprint("backend", n), address)
+				}
+				time.Sleep(2 * simSettle)
+				for _, h := range w.started() {
+					w.wantStatus(h, c.want+" crt=0 key=0 logo=0 site=good", "")
+				}
+				w.wantBadOn(1)
+				w.wantLoaded("=bad", 3)
+			}, hostKind{probe: true}, hostKind{template: true, check: true, service: true})
+		})
+	}
+}
+
+func TestG14_BackendsPassARefusedEditOfTheTemplate(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		h := w.hosts[0]
+		w.register("backend1", "good")
+		w.bootAllButLast()
+		edit := func(text string) {
+			h.edit = text
+			h.configure()
+			time.Sleep(simSettle / 2)
+		}
+		edit("edit=bad")
+		w.register("backend2", "good")
+		time.Sleep(simSettle / 2)
+		w.restartAll()
+		w.register("backend1", "")
+		time.Sleep(simSettle / 2)
+		w.wantCurrent(w.started()...)
+		w.wantLoaded("edit=bad", 1)
+		edit("edit=good")
+		w.wantStatus(h, "backend2=good crt=0 edit=good key=0 logo=0 site=good", "")
+	}, hostKind{template: true, rollback: true}, hostKind{template: true, check: true, service: true})
+}
+
+// The other host is asked about more paths than fit into a question, and has refused one that is neither the newest nor the oldest.
+func TestG14_RefusalOfAnyPathOfALargeChangeCounts(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.hosts[0].only = "site"
+		w.bootAllButLast()
+		var first, last []crdtstore.Op
+		for n := range wavesPaths {
+			first, last = append(first, putOp(fmt.Sprint("a", n), "1")), append(last, putOp(fmt.Sprint("z", n), "1"))
+		}
+		write(w.t, w.store, slices.Concat(first, []crdtstore.Op{putOp("site", "bad")}, last)...)
+		time.Sleep(simSettle / 2)
+		w.wantBadOn(1)
+	}, hostKind{rollback: true})
+}
+
 func TestG14_BackendAndChangeThatComeTogetherAreToldApart(t *testing.T) {
+	testslow.Mark(t)
 	for _, c := range []struct{ site, backend, want string }{
 		{"bad", "good", "backend=good crt=0 key=0 logo=0 site=good"},
 		{"better", "bad", "crt=0 key=0 logo=0 site=better"},
@@ -159,6 +242,7 @@ func TestG14_BackendAndChangeThatComeTogetherAreToldApart(t *testing.T) {
 
 // A value also gets a new version without a new text when it returns to a host that was cut off.
 func TestG14_NewVersionOfARefusedTextStaysStopped(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.stopBadSite()
 		w.settle(map[string]string{"site": "bad"})
@@ -169,6 +253,7 @@ func TestG14_NewVersionOfARefusedTextStaysStopped(t *testing.T) {
 }
 
 func TestG14_StoppedWriteIsHeldByAllMirrors(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		w.hosts[2].hostKind = hostKind{idle: true, second: true} // only the first host can tell it about the site
 		w.bootAllButLast()
@@ -187,6 +272,7 @@ func TestG14_StoppedWriteIsHeldByAllMirrors(t *testing.T) {
 }
 
 func TestG14_RestartDuringAFailingProbeLoadsTheChangeOnce(t *testing.T) {
+	testslow.Mark(t)
 	withHosts(t, func(w *world) {
 		h := w.hosts[0]
 		w.boot(h)

@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -70,7 +71,8 @@ type Set struct {
 	replaced pause.Signal // there is a next group
 	stateDir string
 	disk     paths
-	raised   alarmTexts // at the last look
+	raised   alarmTexts  // at the last look
+	left     atomic.Bool // see SayLeft
 
 	changing sync.Mutex     // held while next is made
 	config   *config.Config // from which next, or else now, was made

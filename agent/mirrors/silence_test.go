@@ -65,6 +65,12 @@ func (b *balancer) connect(members ...int) {
 	b.wait(saveContactsEvery + time.Second)
 }
 
+func (b *balancer) sayLeft(members ...int) {
+	for _, n := range members {
+		b.silence.contacts.noteLeft(b.hosts[n].key, time.Now())
+	}
+}
+
 func (b *balancer) wait(d time.Duration) {
 	for range d / time.Second {
 		b.silence.tick()
@@ -122,6 +128,26 @@ func TestExpiredValueStaysUntilHalfOfTheMembersAreHeard(t *testing.T) {
 			b.hosts = b.hosts[:2]
 			b.setPolicy()
 			return seen
+		}},
+		"the others have left": {after: func(b *balancer) time.Time {
+			b.renew()
+			b.sayLeft(1, 2, 3)
+			b.connect(0)
+			b.restart()
+			return b.version.HLC.Time()
+		}},
+		"they had left, and are back": {stays: true, after: func(b *balancer) time.Time {
+			b.sayLeft(1, 2, 3)
+			b.connect(0)
+			b.connect(0, 1, 2, 3)
+			return cutTo(0)(b)
+		}},
+		"they had left, and restarted unseen": {stays: true, after: func(b *balancer) time.Time {
+			b.sayLeft(1, 2, 3)
+			for range leftKept / (2 * time.Second) {
+				b.renew()
+			}
+			return cutTo(0)(b)
 		}},
 		"deleted": {after: func(b *balancer) time.Time {
 			seen := cutTo()(b)

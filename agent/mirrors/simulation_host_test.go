@@ -58,6 +58,9 @@ type simHost struct {
 	stop   func()
 	wiped  bool // its directory was lost, with the foreign file
 
+	edit string // the end of its template
+	only string // the file that its mirror takes; empty: all
+
 	interrupted int // restarts in the middle of a trial
 
 	stopService func() // leaves the agent running
@@ -89,7 +92,7 @@ func (h *simHost) configure() *config.Config {
 	switch {
 	case h.template:
 		source := filepath.Join(h.top, "template")
-		h.w.must(os.WriteFile(source, []byte(`{{range ls "/app"}}{{.Value}} {{end}}`), 0o600))
+		h.w.must(os.WriteFile(source, []byte(`{{range ls "/app"}}{{.Value}} {{end}}`+h.edit), 0o600))
 		h.w.must(os.MkdirAll(h.out(), 0o755))
 		keeper, list = map[string]any{"source": source, "destination": filepath.Join(h.out(), "all")}, "templates"
 	case h.push:
@@ -98,6 +101,9 @@ func (h *simHost) configure() *config.Config {
 		keeper["mode"], keeper["exclude"] = "both", []string{".foreign"}
 	case h.swap:
 		keeper["swap"] = "directory"
+	}
+	if h.only != "" {
+		keeper["include"] = []string{h.only}
 	}
 	command := func(script, log string) []string {
 		return []string{"/bin/sh", "-c", script, "sh", h.out(), filepath.Join(h.top, log)}

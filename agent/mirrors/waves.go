@@ -28,7 +28,7 @@ const (
 	wavesAsked  = 3 * time.Second // how long hosts have to answer
 	wavesIdle   = 5 * time.Second // how often connected hosts are noted while nothing waits
 	wavesMargin = 5 * time.Second // for commands and questions, in each round
-	wavesPaths  = 256             // in one question to a host; see namedPart
+	wavesPaths  = 256             // in one question to a host; see pagesOf
 	wavesAtOnce = 32              // hosts that a gate asks at the same time
 	maxWaveText = 300             // bytes of a reason or of output from another host
 )
@@ -274,14 +274,14 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 	}
 	now, hosts := time.Now(), map[wave.ID]p2p.PeerStatus{}
 	var members, connected []wave.ID
-	asked, rights := namedPart(awaited, g.commanded()...), g.Store.Policy()
+	rights := g.Store.Policy()
 	for _, p := range g.Peers() {
 		id := g.place(p.Peer)
 		hosts[id] = p
 		if p.Member && p.Connected {
 			connected = append(connected, id)
 		}
-		if p.Member && slices.ContainsFunc(asked, func(a mirror.Planned) bool { return rights.MayReadPath(p.Peer, a.Path) }) {
+		if p.Member && slices.ContainsFunc(awaited, func(a mirror.Planned) bool { return rights.MayReadPath(p.Peer, a.Path) }) {
 			members = append(members, id)
 		}
 	}
@@ -299,7 +299,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 		g.repeats = g.onlyRepeats(awaited)
 	}
 	g.turn.Members(members)
-	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer { return g.askAll(ctx, ids, hosts, asked) })
+	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer { return g.askAll(ctx, ids, hosts, awaited) })
 	if ctx.Err() != nil || g.cannotAsk() != "" { // the others did not answer because of this host
 		return decision{Turn: mirror.Turn{Why: "the other hosts cannot be asked"}, at: now, until: now.Add(time.Second)}
 	}

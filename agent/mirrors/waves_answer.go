@@ -49,9 +49,11 @@ func kindOf(mode string) uint32 {
 
 // alike returns the states of the mirrors that have certain waves and follow the store, with their files for some versions.
 func (s *Set) alike(steps []string, of []progress.PathVersion) []state {
-	return slices.DeleteFunc(s.statesInWaves(of), func(m state) bool {
-		return !slices.Equal(m.gate.Steps, steps) || m.status.GetMode() == string(mirror.ModePush)
-	})
+	return slices.DeleteFunc(s.statesInWaves(of), func(m state) bool { return !m.hasWaves(steps) })
+}
+
+func (s *state) hasWaves(steps []string) bool {
+	return s.gate != nil && slices.Equal(s.gate.Steps, steps) && s.status.GetMode() != string(mirror.ModePush)
 }
 
 // Answer answers the WaveQuestion of a member with a HostReport. It says nothing about paths that the member may not read. It waits for
@@ -69,6 +71,11 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	q, rights := &apiv1.WaveQuestion{}, s.o.Store.Policy()
 	if err := proto.Unmarshal(question, q); err != nil {
 		return nil, err
+	}
+	if q.GetLeft() {
+		s.silence.look() // it may have connected a moment ago
+		s.silence.contacts.noteLeft(asker, s.o.Store.AgentTime())
+		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
 	}
 	s.waves.fromOtherHost(q.GetChange()[:min(len(q.GetChange()), wavesPaths)])
 	change, err := waitingOf(q.GetChange())
@@ -106,6 +113,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	}
 	a.Partial = a.Partial || len(change) < len(q.GetChange())
 	m := messageOf(a)
+	m.NoMirror = !slices.ContainsFunc(s.states(), func(one state) bool { return one.hasWaves(q.GetWaves()) })
 	if refuser != nil && refuser.gate.ShareOutput && mayRead(refuser.scope()) {
 		m.Output = refuser.output()
 	}

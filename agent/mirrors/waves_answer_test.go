@@ -1,7 +1,6 @@
 package mirrors
 
 import (
-	"fmt"
 	"path/filepath"
 	"testing"
 	"time"
@@ -60,6 +59,14 @@ func (a *asked) refuse() {
 		a.files[i].Progress = mirror.Progress{Version: p.Had, Fault: "the check refused it", FaultOf: p.Version}
 		a.files[i].Next = progress.Verdict{Result: progress.ResultRefused, Failure: progress.FailureCheck}
 	}
+}
+
+// refuseAside is refuse for values that are set aside, behind a change with that result.
+func (a *asked) refuseAside(before progress.Result) {
+	a.refuse()
+	a.each(func(f *fileState) { f.Aside = true })
+	a.memory.took("/d"+asideSuffix, a.change, 7, progress.Verdict{}, never)
+	a.last.Result = before
 }
 
 // fail has a trigger fail with the file of a path.
@@ -162,6 +169,14 @@ func TestG14_OnlyARecordedPassOfTheSameTestsCounts(t *testing.T) {
 			a.gate.queued["/p/bad"], a.stored["/p/bad"] = at(5), storedState{at(30), true}
 		}, wave.Answer{Kind: wave.Waits}},
 		{"it holds more, which may be what was refused", func(a *asked) { a.wait(stop); a.gate.queued["/p/bad"] = at(15) }, wave.Answer{Kind: wave.Waits, Queued: true}},
+		{"it has refused a backend behind a change that the others run", func(a *asked) { a.refuseAside(progress.ResultRefused) }, apart},
+		{"it has refused a backend, and tries the repair before it", func(a *asked) { a.refuseAside(progress.ResultOpen) }, tries},
+		{"it refuses backends that have taken the place of a repaired change", func(a *asked) {
+			a.memory.took("/d", []mirror.Planned{{Path: "/p/typo", Version: at(5)}}, 7, progress.Verdict{}, never)
+			a.memory.took("/d", []mirror.Planned{{Path: "/p/typo", Version: at(30)}}, 7, progress.Verdict{Result: progress.ResultRefused}, never)
+			a.gate.note(&state{status: &apiv1.Mirror{State: string(mirror.StateSyncing)}, changes: changes{refused: a.change}})
+			a.refuse()
+		}, refusal},
 		{"its command fails with files that came under an earlier release", func(a *asked) { a.outOfTurn(); a.fail(0) },
 			wave.Answer{Kind: wave.Refused, Partial: true, Fault: "exit 1", Path: "/p/new"}},
 	} {
@@ -169,30 +184,6 @@ func TestG14_OnlyARecordedPassOfTheSameTestsCounts(t *testing.T) {
 		c.change(a)
 		if got := a.answer(); got != c.want {
 			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)
-		}
-	}
-}
-
-// The change has come in 1,000 writes, of which a question names the newest and the oldest.
-func TestG14_VerdictsOnPathsThatAQuestionLeavesOutCount(t *testing.T) {
-	t.Parallel()
-	var change []mirror.Planned
-	for n := 1100; n > 100; n-- {
-		change = append(change, mirror.Planned{Path: fmt.Sprint("/p/", n), Version: at(n)})
-	}
-	for _, c := range []struct {
-		unsettled progress.Verdict
-		want      wave.Kind
-	}{
-		{progress.Verdict{Change: 500, Result: progress.ResultRefused}, wave.Refused},
-		{progress.Verdict{Change: 500, Result: progress.ResultOpen}, wave.Tries},
-		{progress.Verdict{Change: 50, Result: progress.ResultRefused}, wave.Healthy},
-		{progress.Verdict{Change: 2000, Result: progress.ResultOpen}, wave.Healthy},
-	} {
-		a := askedAbout(t, namedPart(change))
-		a.unsettled = []progress.Verdict{c.unsettled}
-		if got := a.answer(); got.Kind != c.want {
-			t.Errorf("with %+v: %+v, want kind %d", c.unsettled, got, c.want)
 		}
 	}
 }

@@ -45,35 +45,58 @@ func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]
 	return answers
 }
 
-// ask asks one host about the part of a change that it may read.
+// ask asks one host about all of a change that it may read, until an answer decides.
 func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirror.Planned) (wave.Answer, error) {
 	rights := g.Store.Policy()
 	readable := slices.DeleteFunc(slices.Clone(change), func(p mirror.Planned) bool { return !rights.MayReadPath(host, p.Path) })
-	if len(readable) == 0 {
-		return wave.Answer{Kind: wave.NotParticipating}, nil
+	all := wave.Answer{Kind: wave.NotParticipating, Partial: len(readable) < len(change)}
+	for _, page := range pagesOf(readable) {
+		next, last, err := g.askPage(ctx, host, page)
+		if err != nil {
+			return wave.Answer{}, err
+		}
+		all = withPage(all, next)
+		if last || next.Kind != wave.Healthy && next.Kind != wave.NotParticipating {
+			break
+		}
 	}
+	return all, nil
+}
+
+// withPage returns the answer about a change, given that about its newer versions, none of which is refused or unfinished.
+func withPage(newer, next wave.Answer) wave.Answer {
+	all := next
+	switch {
+	case next.Kind == wave.Healthy && newer.Kind == wave.Healthy:
+		all.For, all.Hosts = min(newer.For, next.For), max(newer.Hosts, next.Hosts)
+	case next.Kind == wave.NotParticipating && next.Grounds == 0 && !next.Queued:
+		all = newer
+	}
+	all.Partial = newer.Partial || next.Partial
+	return all
+}
+
+// askPage asks one question. Last says that the host has no mirror with these waves, so further ones are needless.
+func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mirror.Planned) (answer wave.Answer, last bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
 	defer cancel()
-	question := g.question(readable)
+	question := g.question(page)
 	question.Aside = g.isAside()
 	if g.repeats {
 		withoutProof(question)
 	}
 	report, err := g.send(ctx, host, question)
 	if err != nil {
-		return wave.Answer{}, err
+		return answer, false, err
 	}
-	var answer wave.Answer
-	if report.GetWave() != nil {
-		answer = answerFrom(report.GetWave(), readable)
-	} else {
-		answer, err = g.askEarlier(ctx, host, readable, report)
+	if report.GetWave() == nil {
+		answer, err = g.askEarlier(ctx, host, page, report)
+		return answer, false, err
 	}
-	answer.Partial = answer.Partial || len(readable) < len(change)
 	if output := report.GetWave().GetOutput(); output != "" {
 		g.outputs.Store(g.place(host), oneLine(output))
 	}
-	return answer, err
+	return answerFrom(report.GetWave(), page), report.GetWave().GetNoMirror(), nil
 }
 
 // send sends a question. The report of an earlier release has no answer in it.

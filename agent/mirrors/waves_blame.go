@@ -41,6 +41,9 @@ func (g *waveGate) note(s *state) {
 	g.mu.Unlock()
 	refuses := len(s.refused) > 0 && s.word() != mirror.StateHeld // a first fill that is held looks like a refusal
 	g.claimRefused(s.refused, refuses)
+	if refuses && !s.failsInPlace() {
+		g.memory.update(g.dir, func(m *gateMemory) bool { return m.inherit(s.refused) })
+	}
 	switch {
 	case s.word() == mirror.StateOK && s.last.Result.Ended() && !s.failsInPlace():
 		g.announce(false)
@@ -48,6 +51,17 @@ func (g *waveGate) note(s *state) {
 	case (refuses || s.failsInPlace()) && s.word() != mirror.StateSyncing:
 		g.announce(true)
 	}
+}
+
+// inherit takes refused values for the change that the gate let through last, if nothing of that is among them. They were set aside
+// behind it, and have taken its place without a turn: it has passed or is gone, so the mirror does not fail because of it.
+func (g *gateMemory) inherit(refused []mirror.Planned) (changed bool) {
+	if len(g.Tried) == 0 || slices.ContainsFunc(refused, func(p mirror.Planned) bool { return g.Tried[p.Path] != "" }) {
+		return false
+	}
+	g.Tried = savedChangeOf(remembered(refused))
+	g.blame = blame{Risked: g.Tried}
+	return true
 }
 
 // lastVerdict returns state.last as the gate has noted it.

@@ -124,9 +124,7 @@ func (e *evidence) add(m *state, g *gateState) {
 	oldest := oldestRefusal(e.change, found)
 	if oldest >= 0 {
 		p, f := e.change[oldest], &m.files[oldest]
-		// The asking mirror runs the change that this one has stopped, so this one may refuse everything.
-		failsAlone := f.Aside && !e.aside
-		if failsAlone || !e.addRefusal(m, g.of(p, f), p, found[oldest].verdict) {
+		if !e.addRefusal(m, g.of(p, f), p, found[oldest].verdict) {
 			return
 		}
 	}
@@ -168,11 +166,22 @@ func (q inquiry) findings(m *state, first *gateState) []finding {
 			letThrough = letThrough || g.refusedSameText(p.Path, &m.files[i])
 			found[i] = findingOf(&m.files[i], p.Version, q.stored[p.Path].deleted, letThrough)
 		}
-	}
-	if len(q.change) >= wavesPaths {
-		addUnnamed(found, m.unsettled)
+		if found[i].outcome == refused && m.files[i].Aside && !q.aside {
+			found[i].outcome = refusedAside(m, first)
+		}
 	}
 	return found
+}
+
+// refusedAside returns the outcome of a version that a mirror has refused behind a stopped change, for a mirror that has set nothing aside.
+func refusedAside(m *state, g *gateState) outcome {
+	switch {
+	case g.last.Held:
+		return refused
+	case m.last.Result == progress.ResultRefused && len(g.queued) == 0:
+		return untested // if the asking mirror runs that change, this one may refuse everything
+	}
+	return trying // the change is being repaired, and the version is about to take its place
 }
 
 // atGate returns the outcome of a version that waits at a gate. If the gate holds it back for a file that the asking mirror does not wait
@@ -209,27 +218,6 @@ func findingOf(f *fileState, v record.Version, deleted, letThrough bool) finding
 		return finding{refused, progress.Verdict{Result: progress.ResultRefused, Failure: f.Next.Failure, Why: f.Fault}}
 	}
 	return finding{outcome: trying}
-}
-
-// addUnnamed covers the paths that a full question leaves out. Their versions lie between its newest and its oldest, so they came with
-// the changes in between. The oldest finding stands for these.
-func addUnnamed(found []finding, unsettled []progress.Verdict) {
-	oldest, newest := &found[len(found)-1], found[0].verdict.Change
-	if oldest.outcome != healthy {
-		return
-	}
-	between := slices.DeleteFunc(slices.Clone(unsettled), func(v progress.Verdict) bool {
-		return v.Change < oldest.verdict.Change || v.Change > newest
-	})
-	switch all := progress.Overall(between); all.Result {
-	case progress.ResultPassed:
-	case progress.ResultRefused:
-		*oldest = finding{refused, all}
-	case progress.ResultUnjudged:
-		oldest.verdict.Result = all.Result
-	default:
-		*oldest = finding{outcome: trying}
-	}
 }
 
 // oldestRefusal returns the index of the oldest version that is refused; -1 if there is none. While the mirror has yet to finish with a

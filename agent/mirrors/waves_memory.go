@@ -63,6 +63,15 @@ func savedChangeOf(change []mirror.Planned) savedChange {
 	return saved
 }
 
+// remembered returns the versions that stand for a change in the memory, the newest first. Of a large one it has one for each write.
+func remembered(change []mirror.Planned) []mirror.Planned {
+	if len(change) <= wavesPaths {
+		return change
+	}
+	writes := slices.CompactFunc(slices.Clone(change), func(a, b mirror.Planned) bool { return a.Version.Write == b.Version.Write })
+	return writes[:min(len(writes), wavesPaths)]
+}
+
 // stands reports whether it is a change of which nothing has been replaced.
 func (c savedChange) stands(now map[string]record.Version) bool {
 	for path, v := range c {
@@ -121,7 +130,7 @@ func (m *waveMemory) update(dir string, fn func(*gateMemory) (changed bool)) {
 // took records that a change goes live, whose newest version is first. Before is the verdict on the change before it.
 func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int, before progress.Verdict, isDeleted func(path string) bool) {
 	m.update(dir, func(g *gateMemory) bool {
-		named := namedPart(change)
+		named := remembered(change)
 		tried := savedChangeOf(named)
 		if slices.ContainsFunc(named, func(p mirror.Planned) bool { return g.Tried[p.Path] != tried[p.Path] }) { // else it was let through before
 			g.conclude(before, isDeleted)

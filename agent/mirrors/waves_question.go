@@ -2,61 +2,22 @@ package mirrors
 
 import (
 	"bytes"
-	"path"
 	"slices"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
 )
 
 // This file says which paths a question of the waves names, and which tests another host must have run for them.
 
-// namedPart returns the versions of a change that a question names, in its order. If there are too many, these are the newest, the oldest,
-// and one for each thing that may set a path apart on another host: a command of the asking mirror, a write, a directory. Commands
-// are the prefixes of those. The newest fill the rest.
-func namedPart(change []mirror.Planned, commands ...string) []mirror.Planned {
-	if len(change) <= wavesPaths {
-		return change
+// pagesOf divides a change into questions, in its order. If there are several, all are full and the last two overlap: only a question
+// that is not full tells the other host that nothing else waits.
+func pagesOf(change []mirror.Planned) [][]mirror.Planned {
+	pages := slices.Collect(slices.Chunk(change, wavesPaths))
+	if len(pages) > 1 {
+		pages[len(pages)-1] = change[len(change)-wavesPaths:]
 	}
-	named := map[int]bool{0: true, len(change) - 1: true}
-	name := func(i int) {
-		if i >= 0 && len(named) < wavesPaths {
-			named[i] = true
-		}
-	}
-	for _, prefix := range commands {
-		name(slices.IndexFunc(change, func(p mirror.Planned) bool { return record.Covers(prefix, p.Path) }))
-	}
-	type group struct {
-		write record.ID
-		dir   string
-	}
-	seen := map[group]bool{}
-	for i, p := range change {
-		its := group{p.Version.Write, path.Dir(p.Path)}
-		if !seen[its] && len(named) < wavesPaths {
-			seen[its] = true
-			name(i)
-		}
-	}
-	for i := range wavesPaths {
-		name(i)
-	}
-	part := make([]mirror.Planned, 0, wavesPaths)
-	for i, p := range change {
-		if named[i] {
-			part = append(part, p)
-		}
-	}
-	return part
-}
-
-// commanded returns state.commands as the gate has noted them.
-func (g *waveGate) commanded() []string {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.commands
+	return pages
 }
 
 // question returns the question about a change, with the tests that the mirror would run for it.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
@@ -14,21 +15,42 @@ import (
 	"syncagent/sync/wave"
 )
 
-func TestG14_QuestionAboutALargeChangeNamesEachKindOfPath(t *testing.T) {
+func TestG14_QuestionsAboutALargeChangeNameEveryPath(t *testing.T) {
 	t.Parallel()
-	var change []mirror.Planned
-	for n := 1000; n > 0; n-- {
-		change = append(change, mirror.Planned{Path: fmt.Sprint("/p/www/", n), Version: at(n)})
-	}
-	change[500].Path, change[600].Path, change[700].Version.Write = "/p/www/site", "/p/keys/a", record.ID{1}
-	named := namedPart(change, "/p/www/site", "/other")
-	for _, i := range []int{500, 600, 700} {
-		if !slices.Contains(named, change[i]) {
-			t.Errorf("%s is left out", change[i].Path)
+	for _, size := range []int{1, wavesPaths, wavesPaths + 1, 1000} {
+		var change []mirror.Planned
+		for n := size; n > 0; n-- {
+			change = append(change, mirror.Planned{Path: fmt.Sprint("/p/", n), Version: at(n)})
+		}
+		pages := pagesOf(change)
+		if named := versionsOf(slices.Concat(pages...)); len(named) != size {
+			t.Errorf("%d of %d paths are named", len(named), size)
+		}
+		if slices.ContainsFunc(pages, func(page []mirror.Planned) bool { return len(page) != min(size, wavesPaths) }) {
+			t.Errorf("a question about %d paths is too large, or looks complete", size)
 		}
 	}
-	if len(named) != wavesPaths || named[0] != change[0] || named[wavesPaths-1] != change[999] {
-		t.Errorf("%d paths, from %s to %s", len(named), named[0].Path, named[len(named)-1].Path)
+}
+
+func TestG14_EveryQuestionAboutALargeChangeCounts(t *testing.T) {
+	t.Parallel()
+	passed, absent := wave.Answer{Kind: wave.Healthy, For: time.Minute}, wave.Answer{Kind: wave.NotParticipating, Partial: true}
+	partly, briefly := wave.Answer{Kind: wave.Healthy, For: time.Minute, Partial: true}, wave.Answer{Kind: wave.Healthy, For: time.Second}
+	refusal := wave.Answer{Kind: wave.Refused, Path: "/p/site", Partial: true}
+	down := wave.Answer{Kind: wave.NotParticipating, Grounds: progress.FailureUnclear, Partial: true}
+	for _, c := range []struct{ newer, next, want wave.Answer }{
+		{passed, passed, passed},
+		{briefly, passed, briefly},
+		{passed, partly, partly},
+		{passed, absent, partly},
+		{absent, passed, partly},
+		{passed, refusal, refusal},
+		{passed, down, down},
+		{passed, wave.Answer{Kind: wave.Tries}, wave.Answer{Kind: wave.Tries}},
+	} {
+		if got := withPage(c.newer, c.next); got != c.want {
+			t.Errorf("%+v and %+v give %+v", c.newer, c.next, got)
+		}
 	}
 }
 

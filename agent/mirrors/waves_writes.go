@@ -159,7 +159,7 @@ func otherParts(change []mirror.Planned, mirrors []state, gates []gateState) (pa
 		}
 	}
 	sortNewestFirst(parts)
-	return namedPart(parts)
+	return remembered(parts)
 }
 
 // withOtherParts returns the answer about a change, given the answer about the other parts of its writes.

@@ -56,8 +56,11 @@ func (q *Querier) Leave(ctx context.Context, r *connect.Request[apiv1.LeaveReque
 	defer cancel()
 	o.Departure.begin()
 	out, err := o.leave(ctx, timeout, r.Msg.GetDrop())
-	if err != nil && !errors.Is(err, errOlderMembers) { // with that error, the host can go
+	switch {
+	case err != nil && !errors.Is(err, errOlderMembers): // with that error, the host can go
 		o.Departure.fail()
+	case o.SayLeft != nil:
+		o.SayLeft(ctx)
 	}
 	if err != nil {
 		return nil, err

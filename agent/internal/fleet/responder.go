@@ -35,6 +35,8 @@ type Responder struct {
 
 	// WhyWaiting asks a host why its files wait for other hosts, see mirrors.Set. It may be nil.
 	WhyWaiting func(ctx context.Context, host record.PublicKey, of []progress.PathVersion) string
+	// SayLeft tells the members that this host has left, see mirrors.Set. It may be nil.
+	SayLeft func(ctx context.Context)
 }
 
 const faultLeaving = "it is leaving, so its copy does not count"
