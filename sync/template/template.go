@@ -188,11 +188,11 @@ var unsupported = []struct{ names, asks, instead string }{
 	{
 		"service services node nodes connect caRoots caLeaf datacenters partitions peerings exportedServices importedServices nomadService nomadServices " +
 			"byTag byPort byMeta",
-		"a service catalogue", "store the backends as values and list them with ls, as /usr/share/doc/syncagent/docs/templates.md shows",
+		"a service catalogue", "store the backends as values and list them with ls, as /usr/share/doc/syncagent/docs/backends.md shows",
 	},
 	{
 		"secret secrets pkiCert nomadVar nomadVarList nomadVarListSafe nomadVarExists",
-		"Vault or Nomad", "store the secret as a value, as /usr/share/doc/syncagent/docs/templates.md shows",
+		"Vault or Nomad", "store the secret as a value, as /usr/share/doc/syncagent/docs/secrets.md shows",
 	},
 	{
 		"lookupIP lookupIPV4 lookupIPV6 lookupSRV lookupIfaceIPV4 lookupIfaceIPV6 sockaddr",

@@ -23,8 +23,9 @@ type example struct {
 	on     string // the hosts, if the block does not name them
 	before string
 	then   string
-	with   map[string]string // what this reader writes in place of some words
-	except string            // why no host types it: who runs it, or what it shows
+	with   map[string]string   // what this reader writes in place of some words
+	adapt  func(string) string // rewrites the block, where that depends on what has happened on the hosts
+	except string              // why no host types it: who runs it, or what it shows
 }
 
 // reader types a document, and fills in what others printed: the token of the network, and what joining hosts are called.
@@ -70,13 +71,16 @@ func (r *reader) read(file string, examples ...example) {
 			}
 			block = strings.ReplaceAll(block, word, other)
 		}
+		if e.adapt != nil {
+			block = e.adapt(block)
+		}
 		switch {
 		case language == "console":
 			r.console(block)
 		case language == "yaml":
 			block = "cd /etc/syncagent; [ -e as-written ] || cp syncagent.yaml as-written\n" +
 				"cat as-written - >syncagent.yaml <<'END'\n" + block + "END\nsystemctl reload syncagent"
-		case language != "sh":
+		case language != "sh" && e.adapt == nil:
 			r.t.Fatalf("%s: nobody can type a block of %q:\n%s", file, language, block)
 		}
 		for _, name := range strings.Fields(e.on) {
@@ -87,6 +91,13 @@ func (r *reader) read(file string, examples ...example) {
 	if len(examples) > 0 {
 		r.t.Errorf("%s has no block that begins with %q", file, examples[0].begins)
 	}
+}
+
+// rules returns the example of a block with lines of a policy. web1 adds them to the policy in force.
+func rules(begins string) example {
+	return example{begins: begins, on: "web1", adapt: func(lines string) string {
+		return "cat >rules <<'END'\n" + lines + "END\nsyncagent acl show | sed '/^serial/r rules' >policy.txt; syncagent acl apply policy.txt"
+	}}
 }
 
 // each gives every line of "HOST: SCRIPT" to its host.
@@ -154,7 +165,7 @@ func (r *reader) console(block string) {
 func (r *reader) lacks(out, document string) string {
 	for line := range strings.Lines(document) {
 		want := strings.ReplaceAll(regexp.QuoteMeta(strings.TrimSpace(r.fill(line))), `\.\.\.`, `.*`)
-		want = blanks.ReplaceAllString(want, ` +`) // the width of a column depends on the version and the names below it
+		want = blanks.ReplaceAllString(want, `[ \t]+`) // the width of a column depends on the version and the names below it
 		if !regexp.MustCompile(want).MatchString(out) {
 			return line
 		}

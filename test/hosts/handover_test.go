@@ -11,13 +11,13 @@ import (
 // all hosts are lost and restored from a backup.
 func TestHandover(t *testing.T) {
 	const remote = " --server https://web2:7426 --ca ca.crt --key-file me.key"
-	page, err := os.ReadFile("../../docs/policy.md")
+	page, err := os.ReadFile("../../docs/admin-keys.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	block := regexp.MustCompile("(?m)^laptop\\$ [^`]*").Find(page)
 	if block == nil {
-		t.Fatal("docs/policy.md has no commands for a laptop")
+		t.Fatal("docs/admin-keys.md has no commands for a laptop")
 	}
 	r := network(t, 4, 2)
 	r.each(`web2: cd /etc/syncagent; syncagent cert server --dir .; chgrp syncagent server.key; chmod 640 server.key; sed -i 's|^    listen: ""|    listen: 0.0.0.0:7426|; s|^    cert: ""|    cert: /etc/syncagent/server.crt|; s|^    key: ""|    key: /etc/syncagent/server.key|' syncagent.yaml; systemctl restart syncagent

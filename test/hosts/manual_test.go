@@ -2,43 +2,18 @@ package hosts
 
 import "testing"
 
-// TestManual types the pages that have many small examples, on the same hosts: web1 to web3 are members, web4 joins on the way.
+// TestManual types the pages that have many small examples, on the same hosts.
 func TestManual(t *testing.T) {
 	const socket = "/run/syncagent/agent.sock"
-	r := network(t, 4, 3)
+	r := network(t, 2, 2)
 	r.read("docs/import-export.md",
 		example{begins: "syncagent import ./data", on: "web1", before: "web1: mkdir data; echo 1 >data/a", then: "web2: syncagent get /data/a | grep 1"},
 		example{begins: "git archive", except: "test/hosts/certificates_test.go has links of certbot; git is not on these hosts"},
 		example{begins: "consul kv export", except: "cmd/syncagent/testdata has what these programs print"},
 		example{begins: "syncagent export /certs", on: "web1", before: "web1: echo key | syncagent put /certs/web/tls.key -", with: map[string]string{"ssh other tar -x": "tar -t"}, then: "web1: grep key certs/web/tls.key; test -s certs.tar.gz; test -s certs.jsonl"},
 	)
-	r.read("docs/coming-from.md",
-		example{begins: "*/5", except: "it is what the next one replaces"},
-		example{begins: "syncagent mirror /site", on: "web1", then: "web1: syncagent services | grep /srv/site"},
-	)
-	r.read("docs/policy.md",
-		example{begins: "syncagent-policy 1", except: "TestDocumentPolicies reads it"},
-		example{
-			begins: "syncagent acl show", on: "web1", with: map[string]string{"$EDITOR policy.txt": "sed -i '/^serial/a deploy /certs rw\\ncn:grafana /certs read\\ngroup @web web1' policy.txt"},
-			then: "web2: syncagent acl show | grep grafana",
-		},
-		example{
-			begins: "syncagent acl pending", on: "web1", before: "web4: syncagent join TOKEN --name web4; systemctl enable --now syncagent",
-			with: map[string]string{"web3": "web4"}, then: "web1: syncagent acl show | grep 'group.*@web.*web4'",
-		},
-		example{begins: "web1$ syncagent acl revoke", before: "web2: syncagent put /both/x one --wait all"},
-		example{
-			begins: "syncagent acl revoke web2 --since", on: "web1", before: "web3: syncagent put /both/y two --wait web1",
-			with: map[string]string{"web2": "web3", "$EDITOR written": "sed -i '/shown/!d' written"}, then: "web1: syncagent get /both/y | grep two; ! syncagent get /both/x",
-		},
-		example{begins: "laptop$ syncagent id new", except: "TestHandover types it"},
-		example{
-			begins: "syncagent id new deploy", on: "web1", before: "web1: echo new >tls.key",
-			with: map[string]string{"--out deploy.key": "--out deploy.key >line", "'identity deploy 12D3KooWE...'": "@line"},
-			then: "web1: syncagent history /certs/web/tls.key | grep deploy",
-		},
-		example{begins: "cn:grafana", except: "the policy above has such a line"},
-	)
+	r.run("web1", `syncagent acl admit "$(syncagent id new deploy)" --group ''; syncagent acl show | sed '/^serial/a deploy /certs rw\ncn:grafana /certs read' >policy.txt
+syncagent acl apply policy.txt; echo new >tls.key`)
 	r.read("docs/api.md",
 		example{
 			begins: "syncagent put /credentials/db-password", on: "web1", then: "web1: grep secret /run/shop; syncagent rm /credentials/db-password; ! systemctl restart shop",

@@ -7,45 +7,50 @@ func TestMirrors(t *testing.T) {
 	// What the examples of the agent need: directories that it may write, and the commands of an application.
 	r.run("web1", writable+`
 sed -i 's|/srv/conf|/srv|' /etc/systemd/system/syncagent.service.d/mirrors.conf
-install -d -o syncagent -g syncagent /srv/certs /srv/app /srv/values /srv/site
+install -d -o syncagent -g syncagent /srv/certs /srv/app /srv/site
 printf '#!/bin/sh\nsort >/srv/app/reloaded\n' >/usr/local/bin/reload-app
-printf '#!/bin/sh\ncat "$SYNCAGENT_DIR/.syncagent-data/a" >/srv/app/rendered\n' >/usr/local/bin/render-app
 chmod 755 /usr/local/bin/*-app
 systemctl daemon-reload; systemctl restart syncagent
-syncagent put /config/app/app.ini one; syncagent put /app/a one`)
+syncagent put /config/app/app.ini one`)
 	r.read("docs/publish.md",
 		example{begins: "mirrors:\n  - {prefix: /site", on: "web1", before: "web1: mkdir /srv/site/web; for i in $(seq 50); do echo $i >/srv/site/web/$i; done", then: "web2: syncagent get /site/web/50"},
 	)
 	r.read("docs/mirrors.md",
 		example{begins: "syncagent mirror /certs/web", on: "web1 web2", before: "web1: " + site + "\nweb2: " + site},
 		example{begins: "syncagent import new-certificate", on: "web1", before: certificate("first"), then: serves("web1", "first") + serves("web2", "first")},
-		example{begins: "web1$ syncagent services"},
-		example{begins: "mkdir -p /etc/systemd/system/nginx.service.d", on: "web1"},
+		example{begins: "mirrors:\n  - name: app", on: "web1", then: "web1: grep /config/app/app.ini /srv/app/reloaded"},
+		example{begins: "web1$ syncagent mirror"},
+		example{begins: "mirrors:\n  - name: site", on: "web1", before: "web1: mv /srv/site/web /srv/gone", then: "web1: test -e /srv/site/web/50"},
 		example{
-			begins: "mkdir -p /etc/systemd/system/syncagent-mirror@web", on: "web1",
-			then: "web1: systemctl show -p ProtectHome syncagent-mirror@web | grep =no; systemctl is-active syncagent-mirror@web",
+			begins: "triggers:", on: "web1", with: map[string]string{"triggers:": "mirrors: [{name: app, prefix: /config/app, dir: /srv/app}]\ntriggers:"},
+			then: "web1: syncagent put /config/app/triggered.ini one --wait web1 --for triggered; grep triggered.ini /srv/app/reloaded",
 		},
+		example{begins: "mirrors:\n  - {name: app, prefix: /config/app, dir: /srv/app, on_change", on: "web1"},
 		example{
 			begins: "syncagent mirror /config/nginx", on: "web2", then: "web1: curl -sS web2:81 | grep good",
 			before: "web1: echo 'server { listen 81; return 200 good; }' | syncagent put /config/nginx/conf.d/app.conf -",
 		},
 		example{begins: "mirrors:\n  - {name: web, prefix: /config/web", except: "these hosts have no docker"},
-		example{
-			begins: "mirrors:\n  - name: site\n    prefix: /config/site", on: "web1", with: map[string]string{"[systemctl, reload, nginx]": "[/bin/true]", "/srv/site": "/srv/probed"},
-			before: "web1: install -d -o syncagent -g syncagent /srv/probed", then: "web1: syncagent status | grep '/srv/probed: ok'",
-		},
 		example{begins: "mirrors:\n  - {name: certs", on: "web1", then: "web1: readlink /srv/certs/tls.key | grep syncagent-data"},
 		example{begins: "/srv/certs/tls.crt", except: "it shows what the mirror above made"},
 		example{begins: "mirrors:\n  - {name: app, prefix: /config/app, dir: /srv/app, paused", on: "web1", then: "web1: syncagent status | grep paused"},
-		example{begins: "web1$ syncagent mirror"},
 		example{
-			begins: "triggers:", on: "web1", then: "web1: grep /config/app/app.ini /srv/app/reloaded",
-			with: map[string]string{"triggers:": "mirrors: [{prefix: /config/app, dir: /srv/app}]\ntriggers:"},
+			begins: "syncagent mirror confirm site", on: "web1", then: "web1: ! test -e /srv/site/web/50",
+			before: `web1: cd /etc/syncagent; { cat as-written; echo 'mirrors: [{name: site, prefix: /site, dir: /srv/site}]'; } >syncagent.yaml; syncagent reload
+				web1: until syncagent status | grep '/srv/site: ok'; do sleep 0.2; done
+				web2: syncagent rm -r /site -y --wait all
+				web1: until syncagent status | grep held; do sleep 0.2; done`,
 		},
-		example{begins: "mirrors:\n  - {name: app, prefix: /config/app, dir: /srv/app, on_change", on: "web1"},
-		example{begins: "mirrors:\n  - {prefix: /app", on: "web1", then: "web1: grep one /srv/app/rendered"},
-		example{begins: "mirrors:\n  - name: site", on: "web1", before: "web1: mv /srv/site/web /srv/gone", then: "web1: test -e /srv/site/web/50"},
-		example{begins: "syncagent mirror confirm site", on: "web1", before: "web2: syncagent rm -r /site -y --wait all\nweb1: until syncagent status | grep held; do sleep 0.2; done", then: "web1: ! test -e /srv/site/web/50"},
+	)
+	r.read("docs/mirror-services.md",
+		example{begins: "web1$ syncagent mirror"},
+		example{begins: "mkdir -p /etc/systemd/system/nginx.service.d", on: "web1"},
+		example{
+			begins: "mkdir -p /etc/systemd/system/syncagent-mirror@web", on: "web1",
+			then: "web1: systemctl show -p ProtectHome syncagent-mirror@web | grep =no; systemctl is-active syncagent-mirror@web",
+		},
+		example{begins: "web1$ systemctl stop"},
+		example{begins: "syncagent services remove", on: "web1", then: "web1: [ ! -e /etc/syncagent/mirror-web.env ] && [ -e /etc/ssl/web/tls.key ]"},
 	)
 
 	// nginx -t refuses a bad site, which stays out, and its repair goes through.
@@ -63,8 +68,7 @@ syncagent mirror /certs/web/tls.key /etc/ssl/one/tls.key --service key &&
 
 	// With a certificate in memory, nginx waits after a reboot until it is back, also when the mirror itself waits for nginx.
 	web = r.host("web1")
-	web.must(`syncagent services remove web && [ ! -e /etc/syncagent/mirror-web.env ] && [ -e /etc/ssl/web/tls.key ]
-syncagent mirror /certs/web /run/web --service web --on-change 'systemctl reload-or-restart nginx' --rollback
+	web.must(`syncagent mirror /certs/web /run/web --service web --on-change 'systemctl reload-or-restart nginx' --rollback
 sed -i s,/etc/ssl/web,/run/web, /etc/nginx/sites-enabled/tls; systemctl restart nginx`)
 	web.stop()
 	if err := web.boot(); err != nil {

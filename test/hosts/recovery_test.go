@@ -14,10 +14,12 @@ func TestRecovery(t *testing.T) {
 	r := network(t, 4, 2)
 	r.read("docs/recovery.md",
 		example{
-			begins: "web1$ syncagent ls --deleted", with: map[string]string{"10m": "$(cat was)"}, then: "web2: syncagent get /conf/a | grep kept",
-			before: "web1: echo kept | syncagent put /conf/a -; sleep 1; date -u +%FT%TZ >was; sleep 1; syncagent rm /conf/a --wait all",
+			begins: "web1$ syncagent history /conf/",
+			before: "web1: echo kept | syncagent put /conf/a -; sleep 1; date -u +%FT%TZ >was; sleep 1; syncagent put /conf/a mistake --wait all",
 		},
 		example{begins: "syncagent history /certs/web/tls.key", on: "web1", before: "web1: for value in old new; do syncagent put /certs/web/tls.key $value --wait all; done", with: map[string]string{"VERSION": "$(syncagent history /certs/web/tls.key -o json | grep -o '\"version\":\"[^\"]*' | tail -n 1 | cut -d '\"' -f 4)"}, then: "web2: syncagent get /certs/web/tls.key | grep old"},
+		example{begins: "web1$ syncagent restore", with: map[string]string{"10m": "$(cat was)"}, then: "web2: syncagent get /conf/a | grep kept"},
+		example{begins: "web1$ syncagent ls --deleted", before: "web1: syncagent rm /conf/a --wait all", then: "web2: syncagent get /conf/a | grep kept"},
 		example{begins: "syncagent backup", on: "web1", with: map[string]string{"age1...": key.Recipient().String()}, before: "web1: syncagent put /certs/web/tls.key old --wait all"},
 		example{begins: "cat > /etc/cron.d/syncagent-backup", on: "web1", then: "web1: sed -i 's/^30 3 /* * /' /etc/cron.d/syncagent-backup"},
 		example{begins: "syncagent restore-backup --dry-run", on: "web1", before: "web1: echo " + key.String() + " >key.txt"},

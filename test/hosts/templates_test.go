@@ -5,15 +5,27 @@ import "testing"
 func TestTemplates(t *testing.T) {
 	r := network(t, 2, 2)
 	r.read("docs/templates.md",
-		example{begins: "mkdir -p /etc/syncagent/templates", on: "web1", then: "web1: grep 'bind :8080' /etc/haproxy/haproxy.cfg"},
-		example{begins: "syncagent put /backends/web/web2", on: "web2", then: "web1: curl -sS localhost:8080 | grep 'Welcome to nginx'"},
+		example{begins: "mkdir -p /etc/syncagent/templates", on: "web1", then: "web2: curl -sS web1 | grep Forbidden"},
+		example{begins: "syncagent put /allowed", on: "web2", then: "web2: curl -sS web1 | grep 'Welcome to nginx'"},
 		example{
 			begins: "templates:", on: "web2", then: "web2: grep 'port.*5432' /srv/conf/app.json",
 			before: "web2: " + writable + "; mkdir -p /etc/syncagent/templates; syncagent put /app/port 5432; echo '{\"port\": {{ key \"app/port\" }}}' >/etc/syncagent/templates/app.json",
 		},
 		example{begins: "syncagent render", on: "web1", before: "web1: echo 'port={{ key \"app/port\" }}' >app.tmpl", then: "web1: grep port=5432 /etc/app.conf"},
 		example{begins: "echo 'Welcome", on: "web1", then: "web1: grep 'Welcome to this host' /etc/motd"},
-		example{begins: "syncagent put /backends/web/$(hostname)", on: "web2", then: "web1: grep 10.0.0.3:8080 /etc/haproxy/haproxy.cfg"},
+	)
+}
+
+// TestBackends: web1 is the balancer for web2 and web3.
+func TestBackends(t *testing.T) {
+	const serves = "web1: curl -sS localhost:8080 | grep 'Welcome to nginx'\n"
+	r := network(t, 3, 3)
+	r.read("docs/backends.md",
+		rules("@hosts"),
+		example{begins: "address=", on: "web2 web3", then: "web1: syncagent ls /backends/web --count | grep -x 2"},
+		example{begins: "web1$ syncagent ls"},
+		example{begins: "mkdir -p /etc/syncagent/templates", on: "web1", then: serves + "web1: grep 'server web3 10.77.0.3:80' /etc/haproxy/haproxy.cfg"},
+		example{begins: "systemctl stop", on: "web3", then: "web1: ! grep web3 /etc/haproxy/haproxy.cfg\n" + serves},
 	)
 
 	// The check refuses what haproxy does not understand. The file stays, and what comes afterwards is written.
@@ -23,4 +35,8 @@ func TestTemplates(t *testing.T) {
 	proxy.must(`! grep "no address" /etc/haproxy/haproxy.cfg &&
 syncagent put /backends/web/bad 10.77.0.1:80 --wait web1 --for triggered &&
 grep bad /etc/haproxy/haproxy.cfg && systemctl is-active haproxy`)
+
+	// A backend whose application is down stops renewing, and leaves the list when its value expires.
+	r.run("web2", "systemctl stop nginx")
+	proxy.soon("! grep web2 /etc/haproxy/haproxy.cfg")
 }

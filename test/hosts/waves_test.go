@@ -2,6 +2,7 @@ package hosts
 
 import (
 	"flag"
+	"strings"
 	"testing"
 	"time"
 )
@@ -23,24 +24,29 @@ systemctl daemon-reload; systemctl restart syncagent`)
 		}
 		return all
 	}
+	// The order of the hosts follows from their keys, so another one is first in each network. The page calls it web1.
+	first := func(block string) string {
+		name := strings.Fields(r.host("web2").must("syncagent hosts | grep mirror-incomplete"))[0]
+		return strings.NewReplacer("web1", name, name, "web1").Replace(block)
+	}
 	r.read("docs/rollouts.md",
-		example{begins: "syncagent mirror", on: "web1 web2 web3 web4 web5"},
+		example{begins: "echo 'server", on: "web2"},
+		example{begins: "syncagent mirror", on: "web1 web2 web3 web4 web5", then: shows("first")},
 		example{begins: "echo 'server", on: "web3", then: shows("good")},
 		example{begins: "mirrors:", on: "web1", then: "web1: syncagent status | grep /srv/app"},
 		example{
 			begins: "syncagent put", on: "web4",
 			then: "web2: syncagent hosts >hosts; [ $(grep -c mirror-incomplete hosts) = 1 ] && [ $(grep -c mirror-held hosts) = 4 ]\n" + shows("good"),
 		},
-		example{begins: "web2$ syncagent status", except: "another host is first in each network"},
+		example{begins: "web2$ syncagent hosts", adapt: first},
+		example{begins: "web1$ syncagent status", adapt: first},
+		example{begins: "web2$ syncagent history"},
+		example{begins: "echo 'server", on: "web5", then: "web2: syncagent hosts >hosts; ! grep alarm hosts\n" + shows("repaired")},
 		example{
 			begins: "web2$ syncagent rollout", then: shows("rolled"),
 			before: "web2: mkdir -p nginx/conf.d; echo 'server { listen 81; return 200 rolled; }' >nginx/conf.d/site.conf",
 		},
 	)
-	r.run("web4", "syncagent put /config/nginx/conf.d/site.conf 'server { lissten 81; }'")
-	r.run("web5", "syncagent put /config/nginx/conf.d/site.conf 'server { listen 81; return 200 better; }' --wait all --for triggered --timeout 5m")
-	// nginx's reload returns before the new workers answer.
-	r.each(shows("better"), func(name, script string) string { return r.host(name).soon(script) })
 }
 
 // TestWavesFromABuildHost publishes by mode push a site with a syntax error, then one that answers 500. Each reaches one of five hosts,

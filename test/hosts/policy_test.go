@@ -1,0 +1,35 @@
+package hosts
+
+import "testing"
+
+// TestPolicy narrows the policy of web1 to web3. web4 joins on the way, and then web4 and web3 are revoked.
+func TestPolicy(t *testing.T) {
+	network(t, 4, 3).read("docs/policy.md",
+		example{begins: "@hosts   peer", except: "the commands below replace one of these lines"},
+		example{begins: "syncagent acl admit web1", on: "web1", before: "web3: syncagent put /certs/early kept --wait all"},
+		example{
+			begins: "syncagent acl show", on: "web1",
+			then: "web3: ! syncagent put /certs/late no\nweb3: ! syncagent get /ready\nweb3: syncagent get /certs/early | grep kept\nweb2: syncagent put /certs/late yes",
+		},
+		example{begins: "web1$ syncagent acl can"},
+		example{begins: "syncagent-policy 1", except: "TestDocumentPolicies reads it"},
+		example{
+			begins: "syncagent acl show", on: "web1", with: map[string]string{"$EDITOR policy.txt": "sed -i '/^serial/a @hosts /both rw' policy.txt"},
+			then: "web3: syncagent put /both/y two --wait web1",
+		},
+		example{
+			begins: "syncagent acl pending", on: "web1", before: "web4: syncagent join TOKEN --name web4; systemctl enable --now syncagent",
+			then: "web4: syncagent put /both/x one --wait web1",
+		},
+		example{begins: "web1$ syncagent acl revoke", then: "web2: ! syncagent get /both/x"},
+		example{
+			begins: "syncagent acl revoke web3 --since", on: "web1", with: map[string]string{"$EDITOR written": "sed -i '/both/!d' written"},
+			then: "web2: ! syncagent get /certs/early\nweb2: syncagent get /both/y | grep two",
+		},
+		example{
+			begins: "syncagent acl admit \"$(syncagent id new deploy", on: "web1", before: "web1: echo new >tls.key",
+			then: "web1: syncagent history /certs/web/tls.key | grep deploy",
+		},
+		rules("cn:grafana"),
+	)
+}
