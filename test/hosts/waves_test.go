@@ -26,7 +26,7 @@ systemctl daemon-reload; systemctl restart syncagent`)
 	}
 	// The order of the hosts follows from their keys, so another one is first in each network. The page calls it web1.
 	first := func(block string) string {
-		name := strings.Fields(r.host("web2").must("syncagent hosts | grep mirror-incomplete"))[0]
+		name := strings.Fields(r.host("web2").must("syncagent hosts 2>/dev/null | grep '^web.*mirror-incomplete'"))[0]
 		return strings.NewReplacer("web1", name, name, "web1").Replace(block)
 	}
 	r.read("docs/rollouts.md",
