@@ -5,7 +5,7 @@ import "syncagent/internal/cause"
 // The urgencies. An alarm without one can wait for the next working day.
 var (
 	refusesWrites = Urgency{Pages: true, Text: "now: the host refuses writes"}
-	filesNeeded   = Urgency{Pages: true, Text: "now, if a service on that host needs the new files"}
+	filesNeeded   = Urgency{Pages: true, Text: "now, if an application on that host needs the new files"}
 	readsAgain    = Urgency{Pages: true, Text: "now: a revoked or retired host can read again"}
 	lastDay       = Urgency{Pages: true, Text: "now, if the certificate has less than a day left"}
 	maybeStolen   = Urgency{Pages: true, Text: "now, if a host may have been stolen or copied: [revoke its key](policy.md#revoke-a-host)"}
@@ -323,7 +323,7 @@ var (
 	})
 	MirrorGone = define(Kind{
 		Code: "mirror-gone", Urgency: filesNeeded,
-		Means: "a service that keeps files of this host (syncagent mirror or render --follow) no longer runs",
+		Means: "a mirror service or template service of this host (syncagent mirror or render --follow) no longer runs",
 		Hint: "start it again (systemctl enable --now syncagent-mirror@NAME); if it was removed on purpose: syncagent mirror confirm " +
 			"NAME",
 	})
