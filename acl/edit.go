@@ -33,6 +33,34 @@ group    @hosts %s
 `, network, Identity{Alias: name, Key: key}, name)
 }
 
+// FleetPolicy is the first text of a network whose hosts come by an invitation to @hosts, without its header and that invitation.
+const FleetPolicy = `
+# The invitation adds each host to this group, under its name and the end of its key.
+group    @hosts
+
+# Every host of the group replicates, and reads and writes everything.
+@hosts   peer
+@hosts   /  rw
+
+`
+
+// AddGroup returns the unsigned text with a line for a group, unless it has one.
+func AddGroup(text []byte, group string) ([]byte, error) {
+	if !isGroupName(group) {
+		return nil, fmt.Errorf("%s is no group: a group is @ and a name", quote(group))
+	}
+	return edit(text, "add group", func(f *File, d *document) error {
+		switch line, last := "group    "+group, d.last("group", ""); {
+		case f.HasGroup(group):
+		case last < 0:
+			d.append(line)
+		default:
+			d.insert(last+1, line)
+		}
+		return nil
+	})
+}
+
 // edit changes lines of a valid text, leaves all else as it is, and refuses a result that is not valid. What names the edit in errors.
 func edit(text []byte, what string, change func(*File, *document) error) ([]byte, error) {
 	text = Unsigned(text)
@@ -152,7 +180,7 @@ func Admit(text []byte, identityLine, group string) ([]byte, error) {
 	}
 	return edit(text, "admit "+id.Alias, func(f *File, d *document) error {
 		if group != "" && !f.HasGroup(group) {
-			return fmt.Errorf("policy has no group %s: add a line `group %s %s`", quote(group), group, id.Alias)
+			return fmt.Errorf("policy has no group %s: add a line `group %s`, and rules for it", quote(group), group)
 		}
 		present, err := f.admits(id)
 		if err != nil {

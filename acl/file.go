@@ -76,6 +76,14 @@ type Identity struct {
 // String returns the line that `acl admit` takes.
 func (id Identity) String() string { return "identity " + id.Alias + " " + id.Key.String() }
 
+// PlainName returns the name of an invited host without the end of its key, and whether the identity has such a name.
+func (id Identity) PlainName() (string, bool) { return strings.CutSuffix(id.Alias, keyEnd(id.Key)) }
+
+// CallsItself reports whether the identity is a host that came by an invitation under this plain name.
+func (id Identity) CallsItself(name string) bool {
+	return name != "" && id.Alias == GuestAlias(name, id.Key)
+}
+
 // Group is one group line.
 type Group struct {
 	Name    string // with its @
@@ -129,9 +137,10 @@ func (f *File) HasGroup(name string) bool {
 }
 
 // Names reports whether the text gives anything to a name: an identity, a group or a rule has it.
-func (f *File) Names(name string) bool { return f.names()[name] }
+func (f *File) Names(name string) bool { return f.NameSet()[name] }
 
-func (f *File) names() map[string]bool {
+// NameSet returns all names for which Names is true.
+func (f *File) NameSet() map[string]bool {
 	names := make(map[string]bool, len(f.Identities))
 	for _, id := range f.Identities {
 		names[id.Alias] = true
@@ -264,8 +273,10 @@ func Find(word string, among []Identity) (record.PublicKey, error) {
 	}
 	for _, means := range []func(Identity) bool{
 		func(id Identity) bool { return word != "" && id.Alias == word },
-		func(id Identity) bool { return len(word) >= 4 && strings.HasSuffix(id.Key.String(), word) },
-		func(id Identity) bool { return word != "" && id.Alias == word+keyEnd(id.Key) },
+		// A host chooses both its name and its key, so neither may win over the other.
+		func(id Identity) bool {
+			return len(word) >= 4 && strings.HasSuffix(id.Key.String(), word) || id.CallsItself(word)
+		},
 	} {
 		found := map[record.PublicKey]bool{}
 		var key record.PublicKey

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -39,6 +40,11 @@ func (g *Guest) Away() time.Duration {
 		days = max(days, i.Away)
 	}
 	return time.Duration(days) * 24 * time.Hour
+}
+
+// Permanent reports whether one of its invitations is.
+func (g *Guest) Permanent() bool {
+	return slices.ContainsFunc(g.By, func(i Invitation) bool { return i.Permanent })
 }
 
 // HeartbeatGap returns the longest time between two of its heartbeats while it runs.
@@ -91,11 +97,20 @@ func hashGuests(text [32]byte, guests []Guest) [32]byte {
 	var by string
 	for i, g := range guests {
 		if i == 0 || !slices.Equal(g.By, guests[i-1].By) {
-			by = fmt.Sprint(g.By)
+			by = hashedForm(g.By)
 		}
 		fmt.Fprintln(sum, g.Identity, by, g.Until.UnixMilli())
 	}
 	return [32]byte(sum.Sum(nil))
+}
+
+// hashedForm returns invitations as all releases hash them. Permanent is left out; the hash of the text covers it.
+func hashedForm(by []Invitation) string {
+	each := make([]string, len(by))
+	for n, i := range by {
+		each[n] = fmt.Sprintf("{%v %v %v %v %v %v}", i.Name, i.Key, i.Group, i.Until, i.Away, i.Hosts)
+	}
+	return "[" + strings.Join(each, " ") + "]"
 }
 
 // absent returns the guests that were away for too long, the last to go first.
@@ -135,6 +150,17 @@ func (p *Policy) Invited(k record.PublicKey) bool {
 func (p *Policy) Stopped(k record.PublicKey) bool {
 	g, _ := p.Guest(k)
 	return g.Stopped
+}
+
+// Permanent reports whether k is one of Guests, and came by a permanent invitation.
+func (p *Policy) Permanent(k record.PublicKey) bool {
+	g, _ := p.Guest(k)
+	return g.Permanent()
+}
+
+// InvitesPermanently reports whether the text has a permanent invitation, open or ended.
+func (p *Policy) InvitesPermanently() bool {
+	return slices.ContainsFunc(p.File().Invitations(), func(i Invitation) bool { return i.Permanent })
 }
 
 // Absent returns the hosts that were away for longer than their invitations allow, the last to go first. They must not be changed.
@@ -190,7 +216,7 @@ func (f *File) guests(seen []record.Sighting, revoked map[record.PublicKey]bool,
 	if len(invitations) == 0 || len(seen) == 0 {
 		return nil
 	}
-	named, names := f.keys(), f.names()
+	named, names := f.keys(), f.NameSet()
 	seen = slices.Clone(seen)
 	slices.SortFunc(seen, func(a, b record.Sighting) int {
 		if a.Host != b.Host {
@@ -244,7 +270,7 @@ func guestOf(seen []record.Sighting, invitations map[record.PublicKey][]Invitati
 	if last != record.Renames && last != record.Stops {
 		until = until.Add(g.HeartbeatGap()) // it may have run for so long after its last heartbeat
 	}
-	if o.Now.After(until.Add(o.Slept)) && g.Key != o.Self {
+	if o.Now.After(until.Add(o.Slept)) && g.Key != o.Self && !g.Permanent() {
 		g.Until = until
 	}
 	return g

@@ -10,13 +10,17 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// An invitation is a key that may only admit hosts, to one group. Its three lines mean to earlier versions what they say: an
+// An invitation is a key that may only admit hosts, to one group. Its lines mean to earlier versions what they say: an
 // identity that has no rights, and a rule for a path that nobody uses.
 //
 //	identity invite-web 12D3KooW...
 //	retired  12D3KooW... 2027-01-01T00:00:00Z      # no host comes by it after that
 //	invite-web /.sys/invite/@web/30d/200 write     # into @web; gone when away for 30 days; at most 200 at a time
-const invitePrefix = "/.sys/invite/"
+//	invite-web /.sys/invite/permanent write        # optional: its hosts are never gone. Earlier versions go by the days above
+const (
+	invitePrefix  = "/.sys/invite/"
+	permanentPath = invitePrefix + "permanent"
+)
 
 // Limits of an invitation.
 const (
@@ -32,6 +36,9 @@ type Invitation struct {
 	Until time.Time // no host comes by it after that
 	Away  int       // days after which a host that nobody hears of is retired
 	Hosts int       // at most so many at a time
+
+	// Permanent hosts stay until an admin removes them: they are not retired for silence, and a stop of the agent is no departure.
+	Permanent bool
 }
 
 // InvitationGrace is how long an invitation stays open after it was retired: the clocks of hosts that came by it may be ahead.
@@ -71,10 +78,36 @@ func (f *File) Invitations() (all []Invitation) {
 		i.Key = f.Identities[id].Key
 		if end := slices.IndexFunc(f.Retired, func(o Retired) bool { return o.Key == i.Key }); end >= 0 {
 			i.Until = f.Retired[end].Until
+			i.Permanent = slices.ContainsFunc(f.Rules, func(o Rule) bool { return o.Subject == i.Name && o.Op == Write && o.Path == permanentPath })
 			all = append(all, i)
 		}
 	}
 	return all
+}
+
+// Invitation returns the invitation with a key, if the text has it.
+func (f *File) Invitation(key record.PublicKey) (Invitation, bool) {
+	for _, i := range f.Invitations() {
+		if i.Key == key {
+			return i, true
+		}
+	}
+	return Invitation{}, false
+}
+
+// InvitationName returns a name for a new invitation to a group that the text does not use yet.
+func (f *File) InvitationName(group string) string {
+	first := "invite-" + strings.TrimPrefix(group, "@")
+	name := first
+	for n := 2; f.Names(name); n++ {
+		name = fmt.Sprintf("%s-%d", first, n)
+	}
+	return name
+}
+
+// Replicates reports whether a rule makes the hosts of a group members.
+func (f *File) Replicates(group string) bool {
+	return slices.ContainsFunc(f.Rules, func(r Rule) bool { return r.Op == Peer && (r.Subject == group || r.Subject == "*") })
 }
 
 // Invite returns the unsigned text with the lines of a new invitation.
@@ -89,6 +122,9 @@ func Invite(text []byte, i Invitation) ([]byte, error) {
 	}
 	return edit(text, "invite", func(_ *File, d *document) error {
 		d.append(i.Name + " " + i.path() + " write")
+		if i.Permanent {
+			d.append(i.Name + " " + permanentPath + " write")
+		}
 		return nil
 	})
 }

@@ -12,8 +12,23 @@ import (
 // ErrTooManyKeeps is wrapped when a text would keep more versions than MaxKeeps.
 var ErrTooManyKeeps = fmt.Errorf("more than %d kept versions", MaxKeeps)
 
-// Find returns the key that a word means to the text: see Find.
-func (f *File) Find(word string) (record.PublicKey, error) { return Find(word, f.Identities) }
+// Find returns the key that a word means to the text: see Find. If it fits several, retired ones do not count: a host that was
+// installed again has the plain name of its old key.
+func (f *File) Find(word string) (record.PublicKey, error) {
+	key, err := Find(word, f.Identities)
+	if err == nil {
+		return key, nil
+	}
+	retired := make(map[record.PublicKey]bool, len(f.Retired))
+	for _, r := range f.Retired {
+		retired[r.Key] = true
+	}
+	present := slices.DeleteFunc(slices.Clone(f.Identities), func(id Identity) bool { return retired[id.Key] })
+	if key, errPresent := Find(word, present); errPresent == nil {
+		return key, nil
+	}
+	return key, err
+}
 
 // AliasOf returns the name of a key, empty if it has none.
 func (f *File) AliasOf(key record.PublicKey) string {

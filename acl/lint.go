@@ -35,6 +35,9 @@ func Lint(f *File) []Warning {
 }
 
 func (p *Policy) lintMembers() []Warning {
+	if p.InvitesPermanently() || len(p.members) == 0 && len(p.file.Invitations()) > 0 { // the text does not name the hosts that count
+		return nil
+	}
 	if len(p.members) == 0 {
 		return []Warning{{0, "no identity is a member: nobody replicates", "add a rule like `@hosts peer`"}}
 	}

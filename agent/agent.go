@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net"
 	"os"
@@ -82,7 +81,8 @@ type Agent struct {
 	running *running // while Run serves
 }
 
-// New checks the configuration and reads the identity. It touches nothing else; errors are an *Error.
+// New checks the configuration and reads the identity, which it makes if a setting has an invitation. It touches nothing else;
+// errors are an *Error.
 func New(c Config, o Options) (*Agent, error) {
 	a, err := newAgent(c.own(), o)
 	return a, released(err)
@@ -98,7 +98,7 @@ func newAgent(c *config.Config, o Options) (*Agent, error) {
 	if c.Network == "" {
 		return nil, &api.Error{
 			Code: api.CodeBadConfig, Message: "this host belongs to no network yet: the configuration names none",
-			Hint: "syncagent init makes a network, syncagent join TOKEN makes this host part of one",
+			Hint: "syncagent init makes a network, syncagent join TOKEN makes this host part of one, syncagent init --fleet writes one file for all hosts",
 		}
 	}
 	a := &Agent{options: o, log: o.Log, alarms: alarm.New(o.Log), config: *c}
@@ -106,6 +106,13 @@ func newAgent(c *config.Config, o Options) (*Agent, error) {
 	a.network, a.admins, err = c.Trust()
 	if err != nil {
 		return nil, err
+	}
+	made, err := c.MakeIdentity()
+	if err != nil {
+		return nil, err
+	}
+	if made {
+		a.log.Info("identity made", "file", c.IdentityFile())
 	}
 	a.key, err = keys.Load(c.IdentityFile())
 	if err != nil {
@@ -162,8 +169,8 @@ type running struct {
 	renewals  *renewal.Table
 	departure fleet.Departure
 
-	invited    bool   // this host has an invitation
-	savedAlias string // see saveAlias
+	invitation config.Invitation // without a key if this host has none
+	savedAlias string            // see saveAlias
 }
 
 // open takes hold of everything that another process could have: data directory, ports, socket. Nothing is served yet.
@@ -218,14 +225,16 @@ func (r *running) openStore() error {
 	if err != nil {
 		return err
 	}
-	invitation, err := keys.Load(c.InvitationFile())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := r.readInvitation(); err != nil {
 		return err
 	}
-	r.invited = invitation != nil
+	// A new host refuses policies from before its invitation. One that has a store keeps its policy until it gets a newer one.
+	if t := r.invitation.Token; t != nil && t.PolicySerial > minSerial && !c.HasStore() {
+		minSerial, minHash = t.PolicySerial, t.PolicyHash
+	}
 	alarms := &alarm.Store{Alarms: a.alarms}
 	r.store, err = crdtstore.Open(crdtstore.Options{
-		Name: c.AgentName(), Invitation: invitation,
+		Name: c.AgentName(), Invitation: r.invitation.Key, Connected: func(k record.PublicKey) bool { return r.node.Connected(k) },
 		Dir: c.DataDir, Network: a.network, Key: a.key, Admins: a.admins, AdminsFixed: c.AdminsFixed, MinSerial: minSerial, MinHash: minHash,
 		History: time.Duration(c.Store.History), Deletes: time.Duration(c.Store.Deletes), MinFree: uint64(c.Store.MinFree), PeerOrigins: c.Limits.PeerOrigins,
 		BackupWait: backupWait,
@@ -400,7 +409,7 @@ func (r *running) newServer(ctx context.Context) *server.Server {
 	s := server.New(ctx, server.Options{
 		Members: r.responder(), Name: c.AgentName(), Version: a.options.Version, Indexes: r.indexes,
 		Files: r.ownStore().Files(), Steady: r.ownStore().Steady(),
-		DiskHangs: r.disk().Hangs, Now: r.store.AgentTime, Reload: a.reload, JoinToken: c.TokenFile(), PeersFile: c.PeersFile(),
+		DiskHangs: r.disk().Hangs, Now: r.store.AgentTime, Reload: a.reload, JoinToken: c.TokenText, PeersFile: c.PeersFile(),
 		Page: server.PageOptions{Socket: c.API.Socket, DataDir: c.DataDir, Token: r.api.Token},
 		Log:  a.log.With("part", "api"), Registry: r.metrics.registry,
 	})
@@ -415,7 +424,8 @@ func (r *running) newServer(ctx context.Context) *server.Server {
 func (r *running) responder() fleet.Responder {
 	return fleet.Responder{Self: record.KeyOf(r.agent.key), Network: r.agent.network, Store: r.ownStore(), Mirrors: r.mirrors,
 		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL, WhyWaiting: r.mirrors.WhyWaiting,
-		Leaver: r.store, Copies: r.store, Holders: r.node, Departure: &r.departure, Alias: r.alias, Now: r.store.AgentTime}
+		Leaver: r.store, Copies: r.store, Holders: r.node, Departure: &r.departure, Alias: r.alias, Now: r.store.AgentTime,
+		SayLeft: r.mirrors.SayLeft}
 }
 
 func (r *running) ownStore() staging.Store {

@@ -39,6 +39,7 @@ type Faults []Fault
 //	path     it is a file or directory: a relative one starts at the directory of File
 //	reload   it takes effect by Agent.Reload, all others wait for a restart
 //	newer    the first release does not know it, so it stands in a comment while it has its default
+//	env      "no": only the file can set it
 //	example  of a mirror and the like: the value in the example
 //	flag     of a mirror or template: the help of its flag, with the word for the value in <>
 type Config struct {
@@ -70,6 +71,19 @@ type Config struct {
 	// Agents to dial first: host:port, or multiaddresses with or without /p2p/ID. The agent learns of the others from them, and
 	// remembers them. Two or three are enough.
 	Bootstrap []string `yaml:"bootstrap" reload:"true"`
+
+	// The token of the network, in place of the file network.token. `syncagent init --fleet` writes it; see docs/fleet.md.
+	NetworkToken string `yaml:"network_token" newer:"true" env:"no"`
+
+	// An invitation that admits this host, as `syncagent acl invite` prints it. It is a secret, so a file that has it needs mode 0600.
+	// With an invitation, the host makes its identity at the first start.
+	Invitation string `yaml:"invitation" newer:"true" env:"no"`
+
+	// The same in a file of its own.
+	InvitationPath string `yaml:"invitation_file" newer:"true" path:"true"`
+
+	// The signed policy that a new host starts with, in place of the file policy.txt. `syncagent acl apply` changes the policy.
+	FirstPolicy string `yaml:"first_policy" newer:"true" env:"no"`
 
 	API APIConfig `yaml:"api"`
 
@@ -161,7 +175,8 @@ type LimitsConfig struct {
 	// served more slowly; nothing is refused or lost.
 	PeerBytes Size `yaml:"peer_bytes" default:"32MiB" reload:"true"`
 	// How many new agents one peer may introduce in an hour. An agent counts as new after its first start and after a loss of
-	// data_dir. Data of further agents arrives later. Raise this if you recreate hosts all the time.
+	// data_dir. Data of further agents arrives later. An invited host counts as 1/64 of an agent. Raise this if you recreate hosts all
+	// the time.
 	PeerOrigins int `yaml:"peer_origins" default:"1024" reload:"true"`
 	// The largest value that can be written through this agent, up to 1GiB. It does not limit what other agents accept.
 	Value Size `yaml:"value" default:"64MiB" reload:"true"`

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
@@ -42,21 +41,21 @@ func (a *Agent) howToAdmit() string {
 	return fleet.HowToAdmit(c.AgentName(), record.KeyOf(a.key).String())
 }
 
-// takeFirstPolicy gives an agent that has no policy the one that init wrote beside its configuration.
+// takeFirstPolicy gives an agent that has no policy the one that init wrote into or beside its configuration.
 func (r *running) takeFirstPolicy(ctx context.Context) {
 	if p := r.store.Policy(); p != nil {
 		r.agent.checkMembership(p)
 		return
 	}
 	alarms := r.agent.alarms
-	text, err := os.ReadFile(r.config.PolicyFile())
+	text, from, err := r.config.ReadFirstPolicy()
 	if err == nil {
-		err = r.store.SetPolicy(ctx, text)
+		err = r.beginWith(ctx, text)
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		alarms.Raise(alarmcode.BadPolicy, "", fmt.Sprintf("%s: %v", r.config.PolicyFile(), err))
+		alarms.Raise(alarmcode.BadPolicy, "", fmt.Sprintf("%s: %v", from, err))
 	}
 	switch {
 	case r.store.Policy() != nil:
@@ -69,9 +68,8 @@ func (r *running) takeFirstPolicy(ctx context.Context) {
 			message += "; bootstrap names no agent to get it from (syncagent join TOKEN --peer HOST:PORT)"
 		}
 		advice := r.agent.howToAdmit()
-		if r.invited {
-			advice = "the invitation admits this host once it reaches a member; if those under bootstrap are gone, name another: " +
-				"syncagent join @FILE --peer HOST:PORT, then syncagent reload"
+		if r.invitation.Key != nil {
+			advice = r.invitationAdvice()
 		}
 		alarms.Raise(alarmcode.NoPolicy, "", message+"; "+advice)
 	}

@@ -33,6 +33,7 @@ func TestUnits(t *testing.T) {
 
 func checkUnit(t *testing.T, unit, threshold string) {
 	section, seen := "", map[string]bool{}
+	addsUp := map[string]bool{"SystemCallFilter": true, "ConditionPathExists": true, "ExecReload": true}
 	for i, line := range strings.Split(read(t, unit), "\n") {
 		switch {
 		case line == "" || line[0] == '#':
@@ -40,7 +41,7 @@ func checkUnit(t *testing.T, unit, threshold string) {
 			section = line
 		case section != "" && regexp.MustCompile(`^[A-Z][A-Za-z]+=`).MatchString(line):
 			name, _, _ := strings.Cut(line, "=")
-			if seen[section+name] && name != "SystemCallFilter" {
+			if seen[section+name] && !addsUp[name] {
 				t.Errorf("line %d: %s is there twice", i+1, name)
 			}
 			seen[section+name] = true

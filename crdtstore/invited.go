@@ -32,10 +32,11 @@ var ErrInvitation = errors.New("invitation not taken")
 // FirstBlock returns a block by which this host shows that it came by an invitation and lives, or nil if it has none. It begins a
 // chain, so that others can take it before all else.
 func (s *Store) FirstBlock(ctx context.Context) ([]byte, error) {
-	if s.options.Invitation == nil {
+	p := s.Policy()
+	if s.options.Invitation == nil && !p.Invited(s.self) {
 		return nil, nil
 	}
-	if p := s.Policy(); p.Member(s.self) && !p.Invited(s.self) {
+	if p.Member(s.self) && !p.Invited(s.self) {
 		return nil, nil // an admin has admitted it since
 	}
 	var block []byte
@@ -57,6 +58,10 @@ func (s *Store) keepAlive(ctx context.Context) {
 			s.log.Warn("no heartbeat published", "error", err)
 			next = historyEvery
 		}
+		if err := s.takeNewInvitation(ctx); err != nil && ctx.Err() == nil {
+			s.log.Warn("new invitation not taken", "error", err)
+			next = historyEvery
+		}
 		if err := s.noteSync(ctx); err != nil && ctx.Err() == nil {
 			s.log.Warn("first sync not noted", "error", err)
 			next = historyEvery
@@ -65,6 +70,24 @@ func (s *Store) keepAlive(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// takeNewInvitation lets a host that came by one invitation, and was given another, come by that one too. It gains the group of the
+// new one, and stays when the old one is revoked.
+func (s *Store) takeNewInvitation(ctx context.Context) error {
+	if s.options.Invitation == nil {
+		return nil
+	}
+	p, key := s.Policy(), record.KeyOf(s.options.Invitation)
+	g, invited := p.Guest(s.self)
+	if !invited || g.CameBy(key) {
+		return nil
+	}
+	i, known := p.File().Invitation(key)
+	if !known || p.Revoked(key) || s.checkRoom(p, i, s.self) != nil {
+		return nil //nolint:nilerr // the host stays what it is, and asks again
+	}
+	return s.loop.RunTask(ctx, (*apply.Turn).PublishAdmission)
 }
 
 // noteSync ends, also for later runs, the time in which this store believes the date of an admission.
@@ -167,19 +190,23 @@ func (s *Store) checkFirst(host record.PublicKey, raw []byte) error {
 	if !s.compactor.Synced() && s.loop.Missed(admitted, by[0].Until.UnixMilli()) {
 		return nil
 	}
-	return checkRoom(p, by[0], host, now)
+	return s.checkRoom(p, by[0], host)
 }
 
 // checkRoom checks that an invitation admits one more host now.
-func checkRoom(p *acl.Policy, i acl.Invitation, host record.PublicKey, now time.Time) error {
+func (s *Store) checkRoom(p *acl.Policy, i acl.Invitation, host record.PublicKey) error {
+	now := s.AgentTime()
 	if now.After(i.Until) {
 		return fmt.Errorf("%w: it ended on %s; `syncagent acl invite %s` makes another", ErrInvitation, i.Until.Format(time.DateOnly), shell.Quote(i.Group))
 	}
 	live, stopped := 0, 0
 	for _, g := range p.Guests() {
 		switch {
-		case g.Key == host || !g.CameBy(i.Key) || !now.Before(g.Seen.Add(g.Away())):
-		case g.Stopped:
+		case g.Key == host || !g.CameBy(i.Key):
+		case i.Permanent: // only an admin frees its place
+			live++
+		case !now.Before(g.Seen.Add(g.Away())):
+		case g.Stopped && !s.stillRuns(g.Key):
 			stopped++
 		default:
 			live++
@@ -192,6 +219,11 @@ func checkRoom(p *acl.Policy, i acl.Invitation, host record.PublicKey, now time.
 		return fmt.Errorf("%w: %d of its hosts have stopped and are not retired yet; make another, with a shorter --away: `syncagent acl invite %s`", ErrInvitation, stopped, shell.Quote(i.Group))
 	}
 	return nil
+}
+
+// stillRuns reports whether this host can see that the agent of another one runs, whatever that has said.
+func (s *Store) stillRuns(host record.PublicKey) bool {
+	return host == s.self || s.options.Connected != nil && s.options.Connected(host)
 }
 
 // admissionsFirst moves the blocks that admit unknown hosts to the front, so that one turn judges all of them before their values

@@ -44,10 +44,12 @@ const (
 )
 
 // admission handles hosts that are no members, or that others take for none: this host as well as its peers. It starts the handshake
-// of strangers (admit_handshake.go) in four cases: while this host is no member, when it reaches no member but a bootstrap peer
-// that may be one, when members keep refusing it, and when another host may have been away for too long.
+// of strangers (admit_handshake.go) in five cases: while this host is no member, when it reaches no member but a bootstrap peer
+// that may be one, when members keep refusing it, when another host may have been away for too long, and when a bootstrap address may
+// lead to a part of the network that formed without it (admit_meet.go).
 //
-// Its goroutines are joinLoop, proofLoop, offerLoop and absentLoop, one for each case; libp2p calls handshakeAsMember. Only pending has a lock.
+// Its goroutines are joinLoop, proofLoop, offerLoop, absentLoop and meetLoop, one for each case; libp2p calls handshakeAsMember.
+// Only pending has a lock.
 type admission struct {
 	n       *Node
 	pending *pending.Hosts

@@ -46,6 +46,9 @@ const (
 // errOlderPeer says that a member has taken the name of this host, and is of a version that takes no more.
 var errOlderPeer = errors.New("its version exchanges no policies with strangers")
 
+// errUndecided says that a peer has neither taken nor refused the invitation of this host: it has no policy itself.
+var errUndecided = errors.New("it has no policy either")
+
 // notTakenError says why a member does not take the invitation of this host.
 type notTakenError string
 
@@ -76,7 +79,7 @@ func (ad *admission) handshakeAsMember(ctx context.Context, s sec.SecureConn) er
 		return err
 	}
 	block, err := ad.readPolicy(ctx, s)
-	if len(block) > 0 {
+	if len(block) > 0 && ad.n.replica.Rights().Serial() > 0 { // without a policy, this host can neither admit nor refuse
 		if refusal := ad.n.replica.Admit(ctx, key, block); refusal != nil {
 			return errors.Join(err, ad.writePolicy(s, []byte(refusal.Error())), ad.writeTime(s))
 		}
@@ -148,7 +151,10 @@ func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiadd
 			err = fmt.Errorf("%s answers there", s.RemotePeer())
 			continue
 		}
-		return ad.handshakeAsStranger(ctx, s)
+		err = ad.handshakeAsStranger(ctx, s)
+		if !errors.Is(err, errUndecided) { // else another host behind the name may decide
+			return err
+		}
 	}
 	return err
 }
@@ -180,7 +186,13 @@ func (ad *admission) handshakeAsStranger(ctx context.Context, s sec.SecureConn) 
 	if err != nil {
 		return err
 	}
-	return ad.readProof(ctx, s)
+	if err := ad.readProof(ctx, s); err != nil {
+		return err
+	}
+	if block != nil && ad.n.replica.Rights().Serial() == 0 {
+		return errUndecided
+	}
+	return nil
 }
 
 // readName reads the length of a name in one byte, and the name.

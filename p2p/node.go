@@ -296,7 +296,7 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 	defer loops.Wait()
 	for _, loop := range []func(context.Context){
 		n.dialer.Run, n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.policies.run, n.syncer.run, n.fetcher.run, n.fetcher.seekEntries, n.fetcher.seekChunks,
-		n.admission.proofLoop, n.tickLoop, n.addrs.saveLoop,
+		n.admission.proofLoop, n.admission.meetLoop, n.tickLoop, n.addrs.saveLoop,
 	} {
 		loops.Go(func() { loop(ctx) })
 	}

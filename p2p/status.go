@@ -122,3 +122,6 @@ func lag(ours, theirs []record.Position) int {
 	}
 	return int(min(total, 1<<31))
 }
+
+// Connected reports whether this agent has a connection to a member.
+func (n *Node) Connected(k record.PublicKey) bool { return n.memberSession(k) != nil }

@@ -119,6 +119,7 @@ func (c *Config) Check() Faults {
 		k.add("data_dir", "missing")
 	}
 	c.checkTrust(&k)
+	c.checkAdmission(&k)
 	c.checkAddresses(&k)
 	c.checkAPI(&k)
 	c.checkLocalRules(&k)

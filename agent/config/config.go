@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -26,6 +27,7 @@ import (
 //	path     it is a file or directory: a relative one starts at the directory of File
 //	reload   it takes effect by Agent.Reload, all others wait for a restart
 //	newer    the first release does not know it, so it stands in a comment while it has its default
+//	env      "no": only the file can set it
 //	example  of a mirror and the like: the value in the example
 //	flag     of a mirror or template: the help of its flag, with the word for the value in <>
 type Config struct {
@@ -57,6 +59,19 @@ type Config struct {
 	// Agents to dial first: host:port, or multiaddresses with or without /p2p/ID. The agent learns of the others from them, and
 	// remembers them. Two or three are enough.
 	Bootstrap []string `yaml:"bootstrap" reload:"true"`
+
+	// The token of the network, in place of the file network.token. `syncagent init --fleet` writes it; see docs/fleet.md.
+	NetworkToken string `yaml:"network_token" newer:"true" env:"no"`
+
+	// An invitation that admits this host, as `syncagent acl invite` prints it. It is a secret, so a file that has it needs mode 0600.
+	// With an invitation, the host makes its identity at the first start.
+	Invitation string `yaml:"invitation" newer:"true" env:"no"`
+
+	// The same in a file of its own.
+	InvitationPath string `yaml:"invitation_file" newer:"true" path:"true"`
+
+	// The signed policy that a new host starts with, in place of the file policy.txt. `syncagent acl apply` changes the policy.
+	FirstPolicy string `yaml:"first_policy" newer:"true" env:"no"`
 
 	API APIConfig `yaml:"api"`
 
@@ -156,7 +171,8 @@ type LimitsConfig struct {
 	// served more slowly; nothing is refused or lost.
 	PeerBytes Size `yaml:"peer_bytes" default:"32MiB" reload:"true"`
 	// How many new agents one peer may introduce in an hour. An agent counts as new after its first start and after a loss of
-	// data_dir. Data of further agents arrives later. Raise this if you recreate hosts all the time.
+	// data_dir. Data of further agents arrives later. An invited host counts as 1/64 of an agent. Raise this if you recreate hosts all
+	// the time.
 	PeerOrigins int `yaml:"peer_origins" default:"1024" reload:"true"`
 	// The largest value that can be written through this agent, up to 1GiB. It does not limit what other agents accept.
 	Value Size `yaml:"value" default:"64MiB" reload:"true"`
@@ -248,6 +264,12 @@ func (c *Config) InvitationFile() string { return c.beside("invitation.key") }
 // the host joined, and the genesis that further tokens need.
 func (c *Config) TokenFile() string { return c.beside("network.token") }
 
+// HasStore reports whether an agent has run with this data directory, as far as the caller can see.
+func (c *Config) HasStore() bool {
+	_, err := os.Stat(filepath.Join(c.DataDir, "store"))
+	return err == nil
+}
+
 // PeersFile is where the agent keeps the addresses of others.
 func (c *Config) PeersFile() string { return filepath.Join(c.DataDir, "peers") }
 
@@ -277,13 +299,22 @@ func (c *Config) Pins() (acl.Admins, error) {
 	return pins, err
 }
 
+// TokenText returns the text of the token with which this host joined.
+func (c *Config) TokenText() (string, error) {
+	if c.NetworkToken != "" {
+		return c.NetworkToken, nil
+	}
+	text, err := usertext.ReadFile(c.TokenFile(), maxTokenBytes)
+	return strings.TrimSpace(string(text)), err
+}
+
 // Token reads the token with which this host joined.
 func (c *Config) Token() (*acl.Token, error) {
-	text, err := usertext.ReadFile(c.TokenFile(), 64<<10)
+	text, err := c.TokenText()
 	if err != nil {
 		return nil, err
 	}
-	t, err := acl.ParseToken(string(text))
+	t, err := acl.ParseToken(text)
 	if err == nil && t.Network.String() != c.Network {
 		return nil, api.Errorf(api.CodeWrongNetwork, "it is of network %s, the configuration of %s", t.Network, c.Network)
 	}

@@ -17,19 +17,20 @@ import (
 
 var update = flag.Bool("update", false, "write configs/syncagent.yaml and the released types in package agent")
 
-// The first %s are the settings that a reload applies, the second ones those that are in comments.
-const exampleHead = "# Configuration of a syncagent. Every value shown is the default. A key that you leave out keeps its default. Some newer keys\n" +
-	"# (%[2]s) are commented out, so that earlier versions can read this file.\n" + `# Pages such as docs/mirrors.md are in /usr/share/doc/syncagent.
+// The first %s are the settings that a reload applies, the second ones those that no variable sets.
+const exampleHead = "# Configuration of a syncagent. Every value shown is the default. A key that you leave out keeps its default.\n" +
+	`# Pages such as docs/mirrors.md are in /usr/share/doc/syncagent.
 #
 # ` + "`syncagent config check` reports all errors in this file at once; `syncagent config show`" + ` prints the settings in force.
 # ` + "`syncagent reload`" + ` (or SIGHUP) applies changes of these settings; other changes need a restart:
 %[1]s
 #
-# An environment variable can set any key except %[3]s: SYNCAGENT_ and the
-# path of the key in capitals, such as SYNCAGENT_API_HTTP or SYNCAGENT_LOG_LEVEL. Commas separate the items of a list.
+# An environment variable can set a key: SYNCAGENT_ and the path of the key in capitals, such as SYNCAGENT_API_HTTP or
+# SYNCAGENT_LOG_LEVEL. Commas separate the items of a list. Only this file can set these keys:
+#   %[2]s
 #
-# Relative paths start at the directory of this file; ~ and variables in paths are not expanded. Nothing here is secret: the
-# private key is in identity.key, beside this file.
+# Relative paths start at the directory of this file; ~ and variables in paths are not expanded. Only an invitation is secret here:
+# the private key is in identity.key, beside this file.
 `
 
 // TestExample holds that configs/syncagent.yaml and its schema have every setting with its default and its comment. With -update it
@@ -37,7 +38,7 @@ const exampleHead = "# Configuration of a syncagent. Every value shown is the de
 func TestExample(t *testing.T) {
 	c, comments := Default(), readComments(t)
 	for file, want := range map[string]string{
-		"../../configs/syncagent.yaml":        head(&c) + comments.section(reflect.ValueOf(c), ""),
+		"../../configs/syncagent.yaml":        head() + comments.section(reflect.ValueOf(c), ""),
 		"../../configs/syncagent.schema.json": comments.schemaText(t),
 	} {
 		if *update {
@@ -52,16 +53,7 @@ func TestExample(t *testing.T) {
 }
 
 // head returns what stands above all settings.
-func head(c *Config) string {
-	var newer, lists []string
-	for _, s := range c.settings() {
-		if s.tag.Get("newer") == "true" {
-			newer = append(newer, s.key)
-		}
-		if !s.isText() {
-			lists = append(lists, s.key)
-		}
-	}
+func head() string {
 	reload := "#  "
 	for i, name := range Reloadable() {
 		if i > 0 {
@@ -72,7 +64,7 @@ func head(c *Config) string {
 		}
 		reload += " " + name
 	}
-	return fmt.Sprintf(exampleHead, reload, strings.Join(newer, ", "), strings.Join(lists[1:], ", ")+" and "+lists[0])
+	return fmt.Sprintf(exampleHead, reload, strings.Join(FileKeys(), ", "))
 }
 
 // comments are the lines above each field of the package: "MirrorConfig.Name".

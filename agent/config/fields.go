@@ -76,8 +76,11 @@ func (c *Config) each() (list []setting) {
 	return list
 }
 
-// Environment variables and overrides can set what isText: a word or a list of words.
+// isText reports whether a setting is a word or a list of words.
 func (s setting) isText() bool { return isWord(s.value.Type()) || s.value.Type() == words }
+
+// hasVariable reports whether environment variables and overrides can set it.
+func (s setting) hasVariable() bool { return s.isText() && s.tag.Get("env") != "no" }
 
 var (
 	words           = reflect.TypeFor[[]string]()
@@ -133,10 +136,10 @@ func EnvName(key string) string {
 }
 
 // SettingKeys lists the key paths that environment variables and overrides can set.
-func SettingKeys() []string { return keysOf(setting.isText) }
+func SettingKeys() []string { return keysOf(setting.hasVariable) }
 
 // FileKeys lists the settings that only the file can set: lists of mirrors and the like.
-func FileKeys() []string { return keysOf(func(s setting) bool { return !s.isText() }) }
+func FileKeys() []string { return keysOf(func(s setting) bool { return !s.hasVariable() }) }
 
 func keysOf(which func(setting) bool) (list []string) {
 	for _, s := range new(Config).settings() {

@@ -73,7 +73,7 @@ type Setting struct {
 	Key, Value, Origin string
 }
 
-// Settings reads a configuration as Load does, and lists its settings in the order of the example.
+// Settings reads a configuration as Load does, and lists its settings in the order of the example. It hides the invitation.
 func Settings(file string) (list []Setting, err error) {
 	text, err := readFile(file)
 	if err != nil {
@@ -83,7 +83,8 @@ func Settings(file string) (list []Setting, err error) {
 	if err := r.faults.Errors().Err(file); err != nil {
 		return nil, err
 	}
-	for _, s := range r.config.each() {
+	shown := r.config.WithoutSecrets()
+	for _, s := range shown.each() {
 		list = append(list, Setting{s.key, s.text(), r.origin(s.key)})
 	}
 	return list, nil
@@ -151,7 +152,7 @@ func read(file string, text []byte, lookup func(string) (string, bool), override
 	r.yaml(text)
 	empty := mayBeEmpty()
 	for _, s := range r.config.settings() {
-		if !s.isText() {
+		if !s.hasVariable() {
 			continue
 		}
 		if value, ok := lookup(EnvName(s.key)); ok && (value != "" || slices.Contains(empty, s.key)) {

@@ -197,7 +197,7 @@ func (c *Config) checkDir(k *check, key, dir string, others *mirror.Dirs) {
 
 // OwnFiles lists the files and folders of the agent's own that no mirror may hold, or lie in.
 func (c *Config) OwnFiles() []string {
-	own := []string{c.DataDir, c.File, c.IdentityFile(), c.AdminKeyFile(), c.InvitationFile(), c.API.Socket}
+	own := []string{c.DataDir, c.File, c.IdentityFile(), c.AdminKeyFile(), c.InvitationFile(), c.InvitationPath, c.API.Socket}
 	return slices.DeleteFunc(own, func(path string) bool { return path == "" })
 }
 

@@ -19,7 +19,7 @@ import (
 // Write writes the settings as Render gives them to a new file; an existing one is never replaced, then the error
 // wraps fs.ErrExist.
 func Write(file string, c Config) error {
-	if err := keys.CreateFile(file, c.Render(), 0o644); err != nil {
+	if err := keys.CreateFile(file, c.Render(), c.FileMode()); err != nil {
 		return fmt.Errorf("create configuration: %w", err)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"syncagent/configs/usertext"
+	"syncagent/internal/secret"
 )
 
 // yaml reads a file strictly, over the values already there. It walks the syntax tree itself, because a library's decoder
@@ -109,6 +110,9 @@ func (r *reader) mapping(n ast.Node, s setting) {
 	}
 }
 
+// likeBootstrap are the names that other programs and our own flags have for the setting bootstrap.
+var likeBootstrap = []string{"peers", "peer", "seeds", "join", "retry_join", "members", "hosts", "nodes", "servers"}
+
 // unknown reports a key that v does not have, with what to write instead.
 func (r *reader) unknown(at ast.Node, name string, v reflect.Value) {
 	var names []string
@@ -120,6 +124,12 @@ func (r *reader) unknown(at ast.Node, name string, v reflect.Value) {
 		instead = of.instead(name)
 	}
 	near := usertext.Nearest(name, names)
+	if slices.Contains(names, "bootstrap") && slices.Contains(likeBootstrap, name) {
+		near = "bootstrap"
+	}
+	if secret.CheckFileName(name) != nil {
+		name = hidden
+	}
 	switch {
 	case instead != "":
 		r.fault(at, "", "unknown field %q: %s", name, instead)

@@ -75,11 +75,14 @@ func lacking(c *crdtstore.Coverage) error {
 // token returns the text of the token by which this host knows its network, if it has one. After the loss of all hosts the
 // first new one is set up with it.
 func (s *service) token() string {
-	text, err := os.ReadFile(s.JoinToken)
+	if s.JoinToken == nil {
+		return ""
+	}
+	text, err := s.JoinToken()
 	if err != nil {
 		return "" // a host that was set up by hand
 	}
-	return strings.TrimSpace(string(text))
+	return text
 }
 
 // backupStream is an io.Writer that sends messages. The compressor writes to it from a goroutine of its own.

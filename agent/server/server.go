@@ -41,8 +41,8 @@ type Options struct {
 	Now       func() time.Time // agent time
 	Reload    func() (*apiv1.ReloadResponse, error)
 
-	JoinToken string // file of the token by which this host joined, for backups; it may be missing
-	PeersFile string // of the node, for backups, too
+	JoinToken func() (string, error) // returns the token by which this host joined, for backups; may be nil
+	PeersFile string                 // of the node, for backups, too
 	Page      PageOptions
 
 	Log      *slog.Logger

@@ -203,7 +203,11 @@ func (o Responder) BeforeStop(ctx context.Context) error {
 	if !o.Store.Policy().Member(o.Self) {
 		return nil
 	}
-	unsaid := o.Leaver.Leave(ctx) // also without a connection: a later sync tells others until when this host ran
+	permanent := o.Store.Policy().Permanent(o.Self) // then a stop is no departure
+	var unsaid error
+	if !permanent {
+		unsaid = o.Leaver.Leave(ctx) // also without a connection: a later sync tells others until when this host ran
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -225,7 +229,7 @@ func (o Responder) BeforeStop(ctx context.Context) error {
 	if err == nil {
 		err = left.loss()
 	}
-	if unsaid != nil {
+	if unsaid != nil || permanent {
 		return errors.Join(err, unsaid)
 	}
 	unconfirmed := o.awaitFree(ctx)

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -201,6 +202,53 @@ func (t *Turn) FirstBlock() ([]byte, error) {
 	if age := t.now - l.firstBlockAt; l.firstBlock != nil && age >= 0 && age < max(firstBlockFor, g.Away()/4).Milliseconds() {
 		return l.firstBlock, nil
 	}
+	w, err := t.admissionToShow(g)
+	if err != nil || w == nil {
+		return nil, err
+	}
+	err = t.beginChainWith(w)
+	return l.firstBlock, err
+}
+
+// PublishAdmission publishes that the invitation which this host has now admits it.
+func (t *Turn) PublishAdmission() error {
+	w, err := t.signAdmission()
+	if err != nil {
+		return err
+	}
+	return t.beginChainWith(w)
+}
+
+// beginChainWith makes the first block that this host shows from now on.
+func (t *Turn) beginChainWith(admission *record.Write) (err error) {
+	l := t.loop
+	if err := t.EndChain(); err != nil {
+		return err
+	}
+	l.firstBlock, err = t.publishSightings(admission, t.heartbeat(record.Runs))
+	l.firstBlockAt = t.now
+	return err
+}
+
+// admissionToShow returns an admission of this host, or nil if it has none. A member whose invitation was removed, or replaced by one
+// that cannot admit it, repeats the admission that it came by: new hosts need that to trust it.
+func (t *Turn) admissionToShow(g acl.Guest) (*record.Write, error) {
+	l := t.loop
+	if l.Invitation == nil {
+		return t.storedAdmission(g)
+	}
+	key := record.KeyOf(l.Invitation)
+	i, known := t.policy.File().Invitation(key)
+	ended := t.policy.Revoked(key) || known && t.now > i.Until.UnixMilli()
+	if len(g.By) > 0 && !g.CameBy(key) && ended {
+		return t.storedAdmission(g)
+	}
+	return t.signAdmission()
+}
+
+// signAdmission signs the admission of this host with its invitation.
+func (t *Turn) signAdmission() (*record.Write, error) {
+	l := t.loop
 	seen, err := l.sightings(t.view)
 	if err != nil {
 		return nil, err
@@ -213,12 +261,33 @@ func (t *Turn) FirstBlock() ([]byte, error) {
 	}
 	w := admission.Write(l.Network)
 	w.Sign(l.Invitation, l.Network)
-	if err := t.EndChain(); err != nil {
-		return nil, err
+	return w, nil
+}
+
+// storedAdmission looks in the blocks of this host for an admission that counts. It is among the first, also after a compaction.
+func (t *Turn) storedAdmission(g acl.Guest) (found *record.Write, err error) {
+	l := t.loop
+	counts := func(w *record.Write) bool {
+		seen, ok := record.SightingOf(l.Network, w.Author, w.HLC, w.Slots[0])
+		admits := func(i acl.Invitation) bool { return i.Key == seen.By && seen.At.Milli() <= i.Until.UnixMilli() }
+		return ok && seen.Host == l.Self && slices.ContainsFunc(g.By, admits)
 	}
-	l.firstBlock, err = t.publishSightings(w, t.heartbeat(record.Runs))
-	l.firstBlockAt = t.now
-	return l.firstBlock, err
+	err = t.view.Scan(schema.OriginPrefix(l.Self), nil, false, func(key, _ []byte) (bool, error) {
+		_, _, digest, _ := schema.ParseChainKey(key)
+		raw, there, err := t.view.Get(schema.BlockKey(digest))
+		if err != nil || !there {
+			return err == nil, err
+		}
+		b, err := record.ParseBlock(bytes.Clone(raw))
+		if err != nil || b.Bundle == nil || !b.OnlySightings() {
+			return err == nil, err
+		}
+		if i := slices.IndexFunc(b.Writes, counts); i >= 0 {
+			found = b.Writes[i]
+		}
+		return found == nil, nil
+	})
+	return found, err
 }
 
 // PublishHeartbeat publishes that this host lives, and whether its agent stops.

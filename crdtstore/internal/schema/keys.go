@@ -52,6 +52,9 @@ func ChainKey(c chain.ID, seq uint64, d record.Digest) []byte {
 // ChainPrefix begins the rows o of a chain.
 func ChainPrefix(c chain.ID) []byte { return Key('o', c.Origin[:], U64(c.Incarnation)) }
 
+// OriginPrefix begins the rows o of all chains of an agent.
+func OriginPrefix(origin record.PublicKey) []byte { return Key('o', origin[:]) }
+
 // ParseChainKey undoes ChainKey.
 func ParseChainKey(k []byte) (c chain.ID, seq uint64, d record.Digest, ok bool) {
 	if len(k) != 1+32+8+8+32 {

@@ -63,8 +63,11 @@ loses them, and what it wrote stays. If anyone else may have the old key, run
 has some values, the command fails without --drop.
 
 A host that joined with an invitation is already a member. Once admitted, it stays one even if
-the invitation is revoked or the host is away for a long time.`,
-		Example: "  syncagent acl admit web2 web3\n  syncagent acl admit 'identity web2 12D3KooW...'\n  syncagent acl admit @lines.txt",
+the invitation is revoked or the host is away for a long time.
+
+For a member, --group adds it to that group, and creates the group if the policy has none. The
+member keeps its other groups. An invited host can be named without the end of its key.`,
+		Example: "  syncagent acl admit web2 web3\n  syncagent acl admit 'identity web2 12D3KooW...'\n  syncagent acl admit @lines.txt\n  syncagent acl admit web2 --group @db",
 		Args: func(cmd *cobra.Command, words []string) error {
 			if o.all {
 				return cli.Args(0)(cmd, words)
@@ -144,7 +147,7 @@ func chooseHosts(ctx context.Context, env *cli.Env, words []string, o admitOptio
 	if o.all {
 		chosen, err = chooseAll(env, l)
 	} else {
-		chosen, hosts, err = chooseNamed(env, l, names)
+		chosen, hosts, err = chooseNamed(env, l, names, o.groupGiven)
 	}
 	if err != nil {
 		return nil, err
@@ -248,21 +251,26 @@ func chooseAll(env *cli.Env, l waitingList) (chosen []*apiv1.WaitingHost, err er
 	return chosen, nil
 }
 
-// chooseNamed returns the hosts that wait with these names or keys, and the guests among the members: hosts that came by an invitation.
-func chooseNamed(env *cli.Env, l waitingList, names []string) (chosen []*apiv1.WaitingHost, guests []acl.Identity, err error) {
+// chooseNamed returns the hosts that wait with these names or keys, and the members that the command changes: all if they get a group,
+// and otherwise those that came by an invitation.
+func chooseNamed(env *cli.Env, l waitingList, names []string, toGroup bool) (chosen []*apiv1.WaitingHost, members []acl.Identity, err error) {
 	for _, name := range names {
 		if len(l.named(name, false)) == 0 && l.admitted(name) {
 			key, _ := l.policy.All.Find(name) // admitted has found it
-			if l.policy.File.AliasOf(key) != "" {
+			if l.policy.File.AliasOf(key) != "" && !toGroup {
 				env.Note("%s is admitted already", name)
 			} else {
-				guests = append(guests, acl.Identity{Alias: l.policy.All.AliasOf(key), Key: key})
+				members = append(members, acl.Identity{Alias: l.policy.All.AliasOf(key), Key: key})
 			}
 			continue
 		}
 		h, err := l.one(name)
 		if err != nil {
 			return nil, nil, err
+		}
+		if i := slices.IndexFunc(l.policy.Members(), func(m acl.Identity) bool { return m.CallsItself(name) }); i >= 0 && toGroup {
+			return nil, nil, api.Errorf(api.CodePrecondition, "%s may mean the member %s, or a host that waits for admission", name, l.policy.Members()[i].Alias).
+				WithHint("give the full name of the member, or the key that `syncagent acl pending` lists")
 		}
 		if old, known := l.policy.All.KeyOf(h.GetName()); known && l.replaceable != nil && !l.replaceable(old) {
 			env.Warn("the host that has been %s is connected: the one that waits with this name may be a stranger", h.GetName())
@@ -271,7 +279,7 @@ func chooseNamed(env *cli.Env, l waitingList, names []string) (chosen []*apiv1.W
 			chosen = append(chosen, h)
 		}
 	}
-	return chosen, guests, nil
+	return chosen, members, nil
 }
 
 // one returns the host that waits with a name or key.
@@ -368,6 +376,15 @@ func admitText(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOptio
 		group = ""
 	}
 	text = now.Text
+	// A new host in a group without rules could not even replicate, so for it an unknown group stays an error.
+	onlyMembers := !slices.ContainsFunc(hosts, func(id acl.Identity) bool { return !now.Member(id.Key) })
+	if o.groupGiven && group != "" && onlyMembers && !now.File.HasGroup(group) {
+		text, err = acl.AddGroup(text, group)
+		if err != nil {
+			return nil, cli.Usagef("--group: %v", err)
+		}
+		env.Note("%s is a new group; `syncagent acl apply` gives it rules", group)
+	}
 	for _, id := range hosts {
 		text, err = admitOne(env, now, text, id, group, o)
 		if err != nil {
@@ -382,7 +399,7 @@ func AdmitText(env *cli.Env, policy *acl.Signed, host acl.Identity, group string
 	now := &cli.Policy{Signed: policy, All: policy.File}
 	text, err := admitText(env, now, []acl.Identity{host}, admitOptions{group: group, groupGiven: group != DefaultGroup})
 	if text != nil {
-		_, err = checkPolicy("policy", text)
+		_, err = hostcmd.CheckPolicy("policy", text)
 	}
 	return text, err
 }

@@ -40,7 +40,9 @@ host, if a void version would replace a value or a delete, or if a retired key c
 If the policy was changed in two places at once, a file with the changes of both ends the alarm.
 --merge ends it although the file lacks some of them.
 
-Keys that the file no longer names are added to it as former keys.`,
+If a group or a rule has the full name of an invited host, the command adds the identity line of
+that host, and keeps it in the groups of its invitations. Keys that the file no longer names are
+added to it as former keys.`,
 		RunE: cli.RunWith(env, runApply, &o),
 	}
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
@@ -50,7 +52,7 @@ Keys that the file no longer names are added to it as former keys.`,
 }
 
 func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) error {
-	text, err := readPolicy(args[0])
+	text, err := hostcmd.ReadPolicy(args[0])
 	if err != nil {
 		return err
 	}
@@ -63,9 +65,9 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	})
 }
 
-// prepare checks a text that somebody wrote, and adds the former keys that it leaves out.
+// prepare checks a text that somebody wrote, and adds the lines that it leaves out.
 func (p *change) prepare(name string, text []byte) ([]byte, error) {
-	file, err := checkPolicy(name, text)
+	file, err := hostcmd.CheckPolicy(name, text)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +80,7 @@ func (p *change) prepare(name string, text []byte) ([]byte, error) {
 			WithHint("edit the output of `syncagent acl show` and leave its signature in, so that no other change is lost; a file without a serial line replaces any policy")
 	}
 	p.origin = file
-	return p.keepFormer(acl.Unsigned(text))
+	return p.complete(name, text, file)
 }
 
 // madeFrom reports whether a text is an edited copy of a signed one. A copy of an older text would undo what others signed

@@ -8,6 +8,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
 )
 
 type checkOptions struct {
@@ -51,11 +52,11 @@ func runCheck(ctx context.Context, env *cli.Env, args []string, o checkOptions) 
 // checkedPolicy reads and checks the policy file that words name, or else the policy in force.
 func checkedPolicy(ctx context.Context, env *cli.Env, words []string) (name string, file *acl.File, err error) {
 	if len(words) > 0 {
-		text, err := readPolicy(words[0])
+		text, err := hostcmd.ReadPolicy(words[0])
 		if err != nil {
 			return "", nil, err
 		}
-		file, err = checkPolicy(words[0], text)
+		file, err = hostcmd.CheckPolicy(words[0], text)
 		return words[0], file, err
 	}
 	now, err := env.Policy(ctx)

@@ -12,6 +12,7 @@ import (
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
 )
 
 // Diff returns the command `syncagent acl diff`.
@@ -31,11 +32,11 @@ Warnings name the hosts that could no longer read live paths.`,
 }
 
 func runDiff(ctx context.Context, env *cli.Env, args []string) error {
-	text, err := readPolicy(args[0])
+	text, err := hostcmd.ReadPolicy(args[0])
 	if err != nil {
 		return err
 	}
-	if _, err := checkPolicy(args[0], text); err != nil {
+	if _, err := hostcmd.CheckPolicy(args[0], text); err != nil {
 		return err
 	}
 	now, err := env.Policy(ctx)
@@ -48,7 +49,7 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
-	text, err = p.keepFormer(text)
+	text, err = p.complete(args[0], text, p.origin)
 	if err != nil {
 		return err
 	}

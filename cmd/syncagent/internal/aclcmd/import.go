@@ -9,6 +9,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/hostcmd"
 )
 
 // ImportReplds returns the command `syncagent acl import-replds`.
@@ -21,7 +22,7 @@ func ImportReplds(env *cli.Env) *cobra.Command {
 }
 
 func runImportReplds(_ context.Context, env *cli.Env, args []string) error {
-	list, err := cli.ReadLines("access list", args[0], maxPolicyFile, regexp.MustCompile(`\s/`))
+	list, err := cli.ReadLines("access list", args[0], hostcmd.MaxPolicyFile, regexp.MustCompile(`\s/`))
 	if err != nil {
 		return err
 	}

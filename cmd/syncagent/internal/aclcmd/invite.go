@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,6 +23,7 @@ type inviteOptions struct {
 	adminKey    string
 	until, away string
 	hosts       int
+	permanent   bool
 	peers       []string
 }
 
@@ -41,6 +41,12 @@ cloud-init:
 The invitation is a secret: anyone who has it can add hosts to the group until it expires. In the
 policy, such a host has its name and the end of its key. A host that is away for longer than
 --away is retired: it loses its rights, and what it wrote stays.
+
+Hosts of a --permanent invitation are never retired for silence, and --wait all waits for them while
+their agent is stopped. Each keeps its place until an admin retires, revokes or admits it by name,
+so with --hosts 1 the invitation is for one host only.
+
+A host that came by one invitation and is given another gains its group, and counts for both.
 
 It has the addresses of several members. If it will outlive them, add a DNS name with --peer.
 
@@ -62,6 +68,8 @@ is set. If a member rejects the invitation, an alarm on the new host says why.`,
 	cmd.Flags().StringVar(&o.until, "until", "30d", "admit hosts until the date or for the time `T`")
 	cmd.Flags().IntVar(&o.hosts, "hosts", 1000, "admit at most `N` hosts at a time")
 	cmd.Flags().StringVar(&o.away, "away", "30d", "retire a host that has been silent for `D`, in days")
+	cmd.Flags().BoolVar(&o.permanent, "permanent", false, "its hosts stay until they are retired, however long they are stopped or silent")
+	cmd.MarkFlagsMutuallyExclusive("away", "permanent")
 	hostcmd.AddPeerFlag(cmd, &o.peers)
 	hostcmd.AddAdminKeyFlag(cmd, &o.adminKey)
 	return cmd
@@ -69,28 +77,17 @@ is set. If a member rejects the invitation, an alarm on the new host says why.`,
 
 // terms returns the invitation that the options describe.
 func (o *inviteOptions) terms(now time.Time) (i acl.Invitation, err error) {
+	i, err = hostcmd.InvitationTerms(o.until, o.hosts, now)
+	if err != nil || o.permanent {
+		return i, err
+	}
 	away, err := cli.ParsePositive("--away", o.away)
 	if err != nil {
 		return i, err
 	}
-	i.Away, i.Hosts = int(away/(24*time.Hour)), o.hosts
-	switch {
-	case i.Away < 1 || i.Away > acl.MaxAwayDays || away%(24*time.Hour) != 0:
+	i.Away, i.Permanent = int(away/(24*time.Hour)), false
+	if i.Away < 1 || i.Away > acl.MaxAwayDays || away%(24*time.Hour) != 0 {
 		return i, cli.Usagef("--away %s: want whole days, 1d to %dd", o.away, acl.MaxAwayDays)
-	case i.Hosts < 1 || i.Hosts > acl.MaxInvited:
-		return i, cli.Usagef("--hosts %d: want 1 to %d", i.Hosts, acl.MaxInvited)
-	}
-	i.Until, err = time.Parse(time.DateOnly, o.until) // in UTC, as the policy and the list show it
-	if err != nil {
-		life, err := cli.ParseLifetime("--until", o.until, now)
-		if err != nil {
-			return i, cli.Usagef("--until %q: want a date such as 2030-01-01, or a time such as 90d, in the future", o.until)
-		}
-		i.Until = now.Add(life)
-	}
-	i.Until = i.Until.UTC().Truncate(time.Second) // as the text has it
-	if !i.Until.After(now) {
-		return i, cli.Usagef("--until %s lies in the past", o.until)
 	}
 	return i, nil
 }
@@ -125,10 +122,7 @@ func runInvite(ctx context.Context, env *cli.Env, args []string, o inviteOptions
 		if !p.now.File.HasGroup(group) {
 			return nil, cli.Usagef("the policy has no group %s", group).WithHint("names of groups begin with @; `syncagent acl show` lists them, and a line `group @NAME` adds one")
 		}
-		i.Name = "invite-" + strings.TrimPrefix(group, "@")
-		for n := 2; p.now.File.Names(i.Name); n++ {
-			i.Name = fmt.Sprintf("invite-%s-%d", group[1:], n)
-		}
+		i.Name = p.now.File.InvitationName(group)
 		return acl.Invite(p.now.Text, i)
 	}))
 	if err != nil {
@@ -156,7 +150,8 @@ func listInvitations(ctx context.Context, env *cli.Env) error {
 	invitations, count := now.File.Invitations(), map[string]int{}
 	for _, h := range answer.GetHosts() {
 		for _, name := range slices.Compact(h.GetInvitations()) {
-			if !h.GetStopped() {
+			keepsPlace := slices.ContainsFunc(invitations, func(i acl.Invitation) bool { return i.Name == name && i.Permanent })
+			if keepsPlace || !h.GetStopped() || h.GetReport() != nil {
 				count[name]++
 			}
 		}
@@ -167,9 +162,14 @@ func listInvitations(ctx context.Context, env *cli.Env) error {
 	cli.ShowTable(env, invitations, func(i acl.Invitation) any {
 		return map[string]any{
 			"name": i.Name, "group": i.Group, "until": i.Until.Format(time.RFC3339), "hosts": count[i.Name], "max_hosts": i.Hosts, "away_days": i.Away,
+			"permanent": i.Permanent,
 		}
 	}, []string{"INVITATION", "GROUP", "UNTIL", "HOSTS", "AWAY"}, func(i acl.Invitation) []string {
-		return []string{i.Name, i.Group, i.Until.Format(time.DateOnly), fmt.Sprintf("%d of %d", count[i.Name], i.Hosts), strconv.Itoa(i.Away) + "d"}
+		away := strconv.Itoa(i.Away) + "d"
+		if i.Permanent {
+			away = "permanent"
+		}
+		return []string{i.Name, i.Group, i.Until.Format(time.DateOnly), fmt.Sprintf("%d of %d", count[i.Name], i.Hosts), away}
 	})
 	return nil
 }

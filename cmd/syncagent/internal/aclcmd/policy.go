@@ -2,12 +2,8 @@ package aclcmd
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"syncagent/acl"
@@ -16,12 +12,8 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/crdtstore/record"
-	"syncagent/internal/inforce"
 	"syncagent/internal/pause"
 )
-
-// maxPolicyFile bounds a policy text with its signatures, in bytes.
-const maxPolicyFile = acl.MaxText + 64<<10
 
 // A command that loses the race against another change starts again after a random time. One of the racing commands wins each round.
 const (
@@ -30,38 +22,17 @@ const (
 	retryMost   = 2 * time.Second
 )
 
-// lineOfPolicy matches an identity, a group or a rule.
-var lineOfPolicy = regexp.MustCompile(`(?m)^\s*(syncagent-policy|identity|group)\s|^\s*\S+\s+(["\x60]?/|peer\b)`)
-
-// readPolicy reads a policy file that somebody wrote.
-func readPolicy(name string) ([]byte, error) {
-	text, err := cli.ReadLines("policy", name, maxPolicyFile, lineOfPolicy)
-	if err != nil {
-		return nil, err
-	}
-	return text, badPolicy(name, acl.CheckWords(text))
-}
-
-// checkPolicy parses a file that the user has named, and runs its tests. It needs no agent. The error lists all mistakes, one a line.
-func checkPolicy(name string, text []byte) (*acl.File, error) {
-	file, err := acl.Parse(acl.Unsigned(text))
-	if err != nil {
-		return nil, badPolicy(name, err)
-	}
-	return file, faultsOf(name, file, inforce.FailedTests(file))
-}
-
-// checkDraft is checkPolicy for the text in force, or a command's edit of it. The agent runs the tests.
+// checkDraft is hostcmd.CheckPolicy for the text in force, or a command's edit of it. The agent runs the tests.
 func checkDraft(ctx context.Context, env *cli.Env, name string, text []byte) (*acl.File, error) {
 	file, err := acl.Parse(acl.Unsigned(text))
 	if err != nil {
-		return nil, badPolicy(name, err)
+		return nil, hostcmd.BadPolicy(name, err)
 	}
 	failed, err := askTests(ctx, env, text, file)
 	if err != nil {
 		return nil, err
 	}
-	return file, faultsOf(name, file, failed)
+	return file, hostcmd.PolicyFaults(name, file, failed)
 }
 
 // askTests describes the test lines of a text that do not hold. File is the parsed text.
@@ -74,32 +45,6 @@ func askTests(ctx context.Context, env *cli.Env, text []byte, file *acl.File) ([
 		return nil, err
 	}
 	return answer.FailedTests, nil
-}
-
-// faultsOf returns an error for the failed tests of a text, and for names that no new text may have.
-func faultsOf(name string, file *acl.File, failedTests []string) error {
-	var faults []error
-	for _, id := range file.Identities {
-		if err := acl.CheckAlias(id.Alias); err != nil {
-			faults = append(faults, fmt.Errorf("line %d: %w", id.Line, err))
-		}
-	}
-	for _, f := range failedTests {
-		faults = append(faults, errors.New(f))
-	}
-	return badPolicy(name, errors.Join(faults...))
-}
-
-// badPolicy makes one error of the faults of a policy, one a line. It returns nil for none.
-func badPolicy(name string, faults error) error {
-	if faults == nil {
-		return nil
-	}
-	lines := strings.Split(faults.Error(), "\n")
-	if len(lines) == 1 {
-		return api.Errorf(api.CodeBadPolicy, "%s: %w", name, faults)
-	}
-	return api.Errorf(api.CodeBadPolicy, "%s: %d faults\n  %s", name, len(lines), strings.Join(lines, "\n  "))
 }
 
 func errNoPolicy() *api.Error {

@@ -23,10 +23,11 @@ func (env *Env) LoadConfig(overrides map[string]string) (config.Config, error) {
 }
 
 // OptionalConfig is LoadConfig for commands that also work without a configuration: it then returns the defaults. A file that --config
-// names must exist.
+// names must exist. The private file of a fleet counts as none: the socket decides what other users may do.
 func (env *Env) OptionalConfig() (config.Config, error) {
 	cfg, err := env.LoadConfig(nil)
-	if errors.Is(err, fs.ErrNotExist) && env.ConfigFile == "" {
+	private := errors.Is(err, fs.ErrPermission) && config.Find(env.ConfigFile) == config.SystemFile
+	if (errors.Is(err, fs.ErrNotExist) || private) && env.ConfigFile == "" {
 		return config.Default(), nil
 	}
 	return cfg, err

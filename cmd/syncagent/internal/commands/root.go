@@ -47,6 +47,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 			hostcmd.ConfigCheck(env),
 			hostcmd.ConfigShow(env),
 			hostcmd.ConfigSchema(env),
+			hostcmd.ConfigPrepare(env),
 		),
 		hostcmd.Playground(env),
 		datacmd.Backup(env),

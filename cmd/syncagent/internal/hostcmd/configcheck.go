@@ -6,18 +6,27 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
+	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/systemd"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
+	"syncagent/internal/shell"
 )
+
+type configCheckOptions struct{ strict bool }
 
 // ConfigCheck returns the command `syncagent config check`.
 func ConfigCheck(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	var o configCheckOptions
+	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Check the configuration and list all errors",
 		Long: `Check the configuration and list all errors at once, including those in the files of
@@ -29,12 +38,19 @@ the agent starts without that part. Settings of mirrors and templates that have 
 get a warning.
 
 Run as root on a host with the service, it also checks that the user syncagent can read the
-files. An unreadable configuration or trigger is an error; other files count as missing.`,
-		RunE: cli.Run(env, runConfigCheck),
+files. An unreadable configuration or trigger is an error; other files count as missing.
+
+It also names what would keep the agent of this host from starting or from being admitted: no
+network, a missing or unusable identity, an invitation that has ended, nobody to get the policy
+from, and the refusal of a running agent by other hosts. A build machine has no identity, so these
+are warnings. With --strict they are errors: use that on the host itself.`,
+		RunE: cli.RunWith(env, runConfigCheck, &o),
 	}
+	cmd.Flags().BoolVar(&o.strict, "strict", false, "fail if the agent of this host could not start or be admitted")
+	return cmd
 }
 
-func runConfigCheck(ctx context.Context, env *cli.Env, _ []string) error {
+func runConfigCheck(ctx context.Context, env *cli.Env, _ []string, o configCheckOptions) error {
 	cfg, err := config.Check(config.Find(env.ConfigFile))
 	if bad, ok := errors.AsType[*api.Error](err); ok {
 		if _, rest, ok := strings.Cut(bad.Hint, " tests it; "); ok { // before that it names this command
@@ -51,11 +67,22 @@ func runConfigCheck(ctx context.Context, env *cli.Env, _ []string) error {
 	for _, warning := range config.Warnings(cfg.File) {
 		env.Warn("%s: %s", cfg.File, warning)
 	}
-	env.Show(map[string]any{"file": cfg.File, "ok": true}, func() {
+	obstacles := append(cfg.Obstacles(time.Now()), refusals(ctx, env, &cfg)...)
+	if o.strict && len(obstacles) > 0 {
+		return api.Errorf(api.CodeBadConfig, "%s: %s", cfg.File, strings.Join(obstacles, "\n  "))
+	}
+	for _, obstacle := range obstacles {
+		env.Warn("%s", obstacle)
+	}
+	if file := cfg.ExposedInvitation(); file != "" {
+		env.Warn("every user can read the invitation, and add hosts with it: chmod o-r %s", shell.Quote(file))
+	}
+	result := map[string]any{"file": cfg.File, "ok": true}
+	if len(obstacles) > 0 {
+		result["obstacles"] = obstacles
+	}
+	env.Show(result, func() {
 		env.Passed("%s: ok", cfg.File)
-		if cfg.Network == "" {
-			env.Note("it names no network: an agent cannot start with it")
-		}
 		for _, stray := range env.IneffectiveVariables() {
 			env.Note("%s", stray)
 		}
@@ -64,4 +91,24 @@ func runConfigCheck(ctx context.Context, env *cli.Env, _ []string) error {
 		}
 	})
 	return nil
+}
+
+// refusals returns why the agent of a configuration is not in the network, if it runs. Only other hosts know of a withdrawn invitation.
+func refusals(ctx context.Context, env *cli.Env, cfg *config.Config) (reasons []string) {
+	key, err := keys.Load(cfg.IdentityFile())
+	if err != nil {
+		return nil
+	}
+	local := &cli.Env{Program: env.Program, Socket: cfg.API.Socket}
+	status, err := cli.Ask(ctx, local, local.Agent().Agent.Status, &apiv1.StatusRequest{})
+	if err != nil || status.GetPeerId() != record.KeyOf(key).String() {
+		return nil
+	}
+	for _, a := range status.GetAlarms() {
+		switch a.GetCode() {
+		case alarmcode.NoPolicy, alarmcode.NoMember, alarmcode.Invitation, alarmcode.Refused, alarmcode.PeerUnknown, alarmcode.Copied:
+			reasons = append(reasons, "the running agent has the alarm "+a.GetCode()+": "+a.GetMessage())
+		}
+	}
+	return reasons
 }

@@ -22,7 +22,8 @@ func ConfigShow(env *cli.Env) *cobra.Command {
 		Use:   "show",
 		Short: "Print the effective settings and their origin",
 		Long: `Print the effective settings: environment variables override the file, the file overrides the
-defaults. The environment is that of this command; the agent's may differ.
+defaults. The environment is that of this command; the agent's may differ. An invitation
+is never printed.
 
 With --origin, print one setting per line with its origin: a line of the file, a variable
 or the default.`,
@@ -47,7 +48,7 @@ func runConfigShow(_ context.Context, env *cli.Env, _ []string, o configShowOpti
 	if env.JSON() {
 		form = yaml.JSON()
 	}
-	text, err := yaml.MarshalWithOptions(cfg, form)
+	text, err := yaml.MarshalWithOptions(cfg.WithoutSecrets(), form)
 	if err != nil {
 		return fmt.Errorf("show configuration: %w", err)
 	}

@@ -39,7 +39,7 @@ func configuredName(cfg config.Config, self record.PublicKey) string {
 	if words := strings.Fields(string(saved)); len(words) == 3 && words[2] == self.String() && acl.CheckAlias(words[1]) == nil {
 		return words[1]
 	}
-	if userfile.IsRegular(cfg.InvitationFile()) {
+	if cfg.SetsInvitation() || userfile.IsRegular(cfg.InvitationFile()) {
 		return acl.GuestAlias(cfg.AgentName(), self)
 	}
 	return cfg.AgentName()

@@ -22,6 +22,7 @@ import (
 type initOptions struct {
 	setupOptions
 	admins []string
+	fleet  fleetOptions
 }
 
 // Init returns the command `syncagent init`.
@@ -38,15 +39,31 @@ The first policy lets every admitted host read and write everything; policy.txt 
 restrict it. Anyone with admin.key controls the policy: keep a copy of it in a safe place.
 
 Running init again changes nothing and prints a new token. If this host was part of a network
-and only its configuration is missing, init explains how to join that network again.`,
-		RunE: cli.RunWith(env, runInit, &o),
+and only its configuration is missing, init explains how to join that network again.
+
+With --fleet DIR, init creates a network without a first member, on any machine and offline. It
+writes DIR/admin.key, and one DIR/syncagent.yaml for all hosts, with the first policy and an
+invitation. Copy that file to /etc/syncagent on each host and start the agent, in any order. The
+file is a secret: anyone who has it can add a host. Such hosts are permanent: they stay members,
+and --wait all waits for them, until they are retired. See docs/fleet.md.`,
+		Example: "  syncagent init --name web1\n  syncagent init --fleet fleet --peer web1 --peer web2",
+		RunE:    cli.RunWith(env, runInit, &o),
 	}
 	o.add(cmd)
+	o.fleet.add(cmd)
 	cmd.Flags().StringSliceVar(&o.admins, "admin", nil, "`PUBKEY` (12D3KooW...) of another admin")
 	return cmd
 }
 
 func runInit(ctx context.Context, env *cli.Env, _ []string, o initOptions) error {
+	if o.fleet.dir != "" || env.Given("fleet") {
+		return initFleet(env, o)
+	}
+	for _, flag := range fleetFlags {
+		if env.Given(flag) {
+			return cli.Usagef("--%s needs --fleet DIR", flag)
+		}
+	}
 	if err := initNetwork(ctx, env, o); err != nil || !o.services {
 		return err
 	}
@@ -63,13 +80,9 @@ func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
 	case s.leftovers != nil:
 		return s.leftovers.refuseInit(s.layout, o.name)
 	}
-	var pinned []record.PublicKey
-	for _, text := range o.admins {
-		key, err := record.ParsePublicKey(text)
-		if err != nil {
-			return cli.Usagef("--admin: %v", err)
-		}
-		pinned = append(pinned, key)
+	pinned, err := o.otherAdmins()
+	if err != nil {
+		return err
 	}
 	kept := userfile.Existing(s.cfg.IdentityFile(), s.cfg.AdminKeyFile())
 	identity, err := s.makeFiles()
@@ -102,12 +115,24 @@ func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
 	return nil
 }
 
+// otherAdmins returns the keys of --admin.
+func (o *initOptions) otherAdmins() (pinned []record.PublicKey, err error) {
+	for _, text := range o.admins {
+		key, err := record.ParsePublicKey(text)
+		if err != nil {
+			return nil, cli.Usagef("--admin: %v", err)
+		}
+		pinned = append(pinned, key)
+	}
+	return pinned, nil
+}
+
 func initialisedAlready(ctx context.Context, env *cli.Env, s setup, o setupOptions) error {
 	cfg := s.old
 	env.Note("%s is part of network %s already: nothing changed", cfg.AgentName(), cfg.Network)
 	noteIgnored(env, o, cfg)
 	env.Ignored("the network exists; `syncagent acl handover` changes its admin keys", "admin")
-	if len(userfile.Existing(cfg.IdentityFile())) == 0 {
+	if len(userfile.Existing(cfg.IdentityFile())) == 0 && !cfg.SetsInvitation() {
 		env.Warn("%s is missing: restore it, or create a new identity with `syncagent join \"$(cat %s)\"%s`", cfg.IdentityFile(), shell.Quote(cfg.TokenFile()), s.quotedFlag())
 	}
 	n, err := ownNetwork(ctx, cfg)

@@ -187,6 +187,9 @@ func joinAgain(env *cli.Env, old config.Config, t joinToken, o joinOptions) erro
 		env.Note(format, args...)
 	}
 	cfg := old
+	if err := checkOtherInvitation(cfg, t); err != nil {
+		return err
+	}
 	known, noToken := LoadToken(old)
 	if known != nil && t.Expires.After(known.Expires) { // hosts may have moved since the other one
 		cfg.Bootstrap = mergePeers(cfg.Bootstrap, t.Bootstrap)
@@ -215,7 +218,7 @@ func joinAgain(env *cli.Env, old config.Config, t joinToken, o joinOptions) erro
 			return err
 		}
 		admission := "has to be admitted"
-		if t.invitation != nil || len(userfile.Existing(cfg.InvitationFile())) > 0 {
+		if t.invitation != nil || cfg.SetsInvitation() || len(userfile.Existing(cfg.InvitationFile())) > 0 {
 			admission = "the invitation admits"
 		}
 		change("%s was missing: this host has a new identity, which %s", cfg.IdentityFile(), admission)
@@ -226,6 +229,10 @@ func joinAgain(env *cli.Env, old config.Config, t joinToken, o joinOptions) erro
 	}
 	if saved {
 		change("%s has the invitation; if the agent runs, restart it", cfg.InvitationFile())
+	}
+	if saved && !isNew {
+		env.Warn("a member keeps its groups, and gains that of this invitation only if no admin has admitted it by name")
+		env.Hint("to give any host a group: syncagent acl admit NAME --group @GROUP")
 	}
 	if noToken != nil {
 		if err := t.save(cfg); err != nil {
@@ -241,9 +248,24 @@ func joinAgain(env *cli.Env, old config.Config, t joinToken, o joinOptions) erro
 	return nil
 }
 
+// checkOtherInvitation refuses a further invitation that could have no effect on this host.
+func checkOtherInvitation(cfg config.Config, t joinToken) error {
+	known, err := cfg.ReadInvitation()
+	switch {
+	case t.invitation == nil || err == nil && known.Key.Equal(t.invitation):
+		return nil
+	case cfg.SetsInvitation():
+		return api.Errorf(api.CodePrecondition, "the settings in %s have another invitation", cfg.File).
+			WithHint("replace it there, and restart the agent; or give this host a group: syncagent acl admit NAME --group @GROUP")
+	case err == nil && t.Expired(time.Now()):
+		return api.Errorf("bad_token", "the invitation expired at %s", t.Expires.UTC().Format(time.RFC3339)).WithHint("this host keeps the one that it has")
+	}
+	return nil
+}
+
 // saveInvitation keeps the key of an invitation for the agent, unless it is nil or there already.
 func saveInvitation(cfg config.Config, key ed25519.PrivateKey) (saved bool, err error) {
-	if known, err := keys.Load(cfg.InvitationFile()); key == nil || err == nil && known.Equal(key) {
+	if known, err := cfg.ReadInvitation(); key == nil || err == nil && known.Key.Equal(key) {
 		return false, nil
 	}
 	text, err := keys.Encode(key)

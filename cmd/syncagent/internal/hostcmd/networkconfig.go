@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -53,7 +52,7 @@ func (n *Network) use(cfg config.Config) error {
 		return err
 	}
 	if n.noAgent != nil {
-		text, _ := os.ReadFile(cfg.PolicyFile()) // most hosts have none
+		text, _, _ := cfg.ReadFirstPolicy() // most hosts have none
 		n.policy, _ = acl.ParseSigned(text)
 	}
 	n.Config = hostConfig{&cfg}

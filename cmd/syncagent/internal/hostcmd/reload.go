@@ -36,6 +36,9 @@ until a reload succeeds.`,
 }
 
 func runReload(ctx context.Context, env *cli.Env, _ []string) error {
+	if env.Server.Address == "" {
+		shareConfig(env)
+	}
 	r, err := cli.Ask(ctx, env, env.Agent().Agent.Reload, &apiv1.ReloadRequest{})
 	if err != nil {
 		return err

@@ -52,7 +52,7 @@ func unitSays(t *testing.T, text string) {
 func onHost(ctx context.Context, args ...string) (code int, stderr string) {
 	add := func(env *cli.Env, root *cobra.Command) {
 		config := Config()
-		config.AddCommand(ConfigCheck(env))
+		config.AddCommand(ConfigCheck(env), ConfigPrepare(env))
 		root.AddCommand(Agent(env), Reload(env), config)
 	}
 	var out bytes.Buffer
@@ -93,7 +93,7 @@ func TestHintNamesTheService(t *testing.T) {
 }
 
 func TestConfigCheckReadsAsTheService(t *testing.T) {
-	for file, want := range map[string]int{"syncagent.yaml": cli.ExitUsage, "triggers": cli.ExitUsage, "triggers/t.json": cli.ExitUsage, "token": cli.ExitOK, "tmpl": cli.ExitOK} {
+	for file, want := range map[string]int{".": cli.ExitUsage, "triggers": cli.ExitUsage, "triggers/t.json": cli.ExitUsage, "token": cli.ExitOK, "tmpl": cli.ExitOK} {
 		t.Run(file, func(t *testing.T) {
 			dir := packagedHost(t, "api: {token_file: token}\nmirrors: [{prefix: /a, dir: out/a, triggers_dir: triggers}]\ntemplates: [{source: tmpl, destination: out/b}]")
 			t.Chdir(dir)
@@ -115,8 +115,8 @@ func TestConfigCheckReadsAsTheService(t *testing.T) {
 }
 
 func TestConfigCheckKnowsWhatADropInGrants(t *testing.T) {
-	packagedHost(t, "")
-	if err := errors.Join(os.Chown(systemd.Agent.Config, 0, 4321), os.Chmod(systemd.Agent.Config, 0o640)); err != nil {
+	dir := packagedHost(t, "")
+	if err := errors.Join(os.Chown(dir, 0, 4321), os.Chmod(dir, 0o750)); err != nil {
 		t.Fatal(err)
 	}
 	for says, want := range map[string]int{"1234": cli.ExitUsage, "1234 4321": cli.ExitOK, "cap_net_bind_service": cli.ExitUsage, "cap_dac_read_search": cli.ExitOK} {

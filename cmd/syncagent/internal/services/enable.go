@@ -69,6 +69,9 @@ func noteIdentity(ctx context.Context, cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
+	if _, err := cfg.MakeIdentity(); err != nil {
+		return err
+	}
 	self, err := publicKeyIn(cfg.IdentityFile())
 	if err != nil {
 		return err
@@ -79,12 +82,12 @@ func noteIdentity(ctx context.Context, cfg *config.Config) error {
 	if m.Host != self {
 		m.Host, m.Invitations = self, nil
 	}
-	invitation, err := publicKeyIn(cfg.InvitationFile())
+	invitation, err := cfg.ReadInvitation()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err == nil && !slices.Contains(m.Invitations, invitation) {
-		m.Invitations = append(m.Invitations, invitation)
+	if err == nil && !slices.Contains(m.Invitations, publicKeyOf(invitation.Key)) {
+		m.Invitations = append(m.Invitations, publicKeyOf(invitation.Key))
 	}
 	return writeState(memoryFile, m)
 }

@@ -108,7 +108,11 @@ func publicKeyIn(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return record.KeyOf(ed25519.NewKeyFromSeed(key.Seed())).String(), nil
+	return publicKeyOf(key), nil
+}
+
+func publicKeyOf(key ed25519.PrivateKey) string {
+	return record.KeyOf(ed25519.NewKeyFromSeed(key.Seed())).String()
 }
 
 func oneLine(err error) string { return strings.Join(strings.Fields(err.Error()), " ") }

@@ -120,16 +120,26 @@ func (s Service) Unreadable(ctx context.Context, cfg *config.Config) (closed []s
 			}
 		}
 		err := cfg.CheckTriggerFiles()
-		if cfg.File == s.Config && denied(cfg.File) { // any other file may be a draft in a private directory, as with Ansible
-			err = errors.Join(fmt.Errorf("%s: permission denied", cfg.File), err)
+		if cfg.File != s.Config { // it may be a draft in a private directory, as with Ansible
+			return s.cannotRead(err)
 		}
-		if err != nil {
-			return api.Errorf(api.CodeBadConfig, "as the user %s, who runs the agent: %v", s.User, err).
-				WithHint("let that user read the file and enter the directories above it: chgrp %s FILE; chmod g+r FILE", shell.Quote(s.User))
+		for _, file := range []string{cfg.File, cfg.InvitationPath} { // Share sees to the files, but not to their directories
+			if _, stat := os.Stat(file); errors.Is(stat, fs.ErrPermission) {
+				err = errors.Join(fmt.Errorf("%s: permission denied", file), err)
+			}
 		}
-		return nil
+		return s.cannotRead(err)
 	})
 	return closed, err
+}
+
+// cannotRead words an error that the service's user has met. It returns nil for nil.
+func (s Service) cannotRead(err error) error {
+	if err == nil {
+		return nil
+	}
+	return api.Errorf(api.CodeBadConfig, "as the user %s, who runs the agent: %v", s.User, err).
+		WithHint("let that user read the file and enter the directories above it: chgrp %s FILE; chmod g+r FILE", shell.Quote(s.User))
 }
 
 // extraRights returns what drop-ins give the service beyond the rights of its user: more groups, or the capability to read any file.

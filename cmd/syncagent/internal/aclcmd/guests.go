@@ -1,0 +1,68 @@
+package aclcmd
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+)
+
+// Agents of all releases judge an invited host by the text alone as soon as the text has its name. A text that only puts it into a group
+// would so expel it, for want of an identity line. Therefore such lines are added before the text is signed.
+
+// complete returns a text that somebody wrote with the lines that it must not leave out. File is the parsed text.
+func (p *change) complete(name string, text []byte, file *acl.File) (_ []byte, err error) {
+	if p.now == nil {
+		return acl.Unsigned(text), nil
+	}
+	isCopy := madeFrom(text, p.now.Signed)
+	names := file.NameSet() // there may be thousands of invited hosts
+	var added, hints []string
+	for _, id := range p.now.All.Identities {
+		plain, invited := id.PlainName()
+		if !invited || !names[plain] && !names[id.Alias] {
+			continue
+		}
+		if names[plain] && !hasIdentity(file, plain) && p.now.Member(id.Key) {
+			hints = append(hints, fmt.Sprintf("%s: write %s", plain, id.Alias))
+		}
+		if !names[id.Alias] || file.HasKey(id.Key) || hasIdentity(file, id.Alias) {
+			continue
+		}
+		lines := p.linesOf(id, file)
+		switch {
+		case !p.now.File.HasKey(id.Key):
+			added = append(added, lines...)
+		case !isCopy && p.now.Member(id.Key): // in a copy, somebody has removed the line on purpose
+			return nil, api.Errorf(api.CodePrecondition, "%s names %s and lacks its identity line, so that host would lose all rights", name, id.Alias).
+				WithHint("remove the name, or add those of these lines that it should keep:\n%s", strings.Join(lines, "\n"))
+		}
+	}
+	p.warn("these names mean no host in a policy, where an invited host needs its full name", hints)
+	p.warn("these lines are added for invited hosts, which then stay even if their invitation is revoked", added)
+	text = acl.Unsigned(text)
+	if len(added) > 0 {
+		text = fmt.Appendf(nil, "%s\n%s\n", bytes.TrimSuffix(text, []byte("\n")), strings.Join(added, "\n"))
+	}
+	return p.keepFormer(text)
+}
+
+func hasIdentity(file *acl.File, name string) bool {
+	_, found := file.KeyOf(name)
+	return found
+}
+
+// linesOf returns the lines that keep a host what it is now, as far as a new text has its groups.
+func (p *change) linesOf(id acl.Identity, next *acl.File) []string {
+	lines := []string{id.String()}
+	for _, g := range p.now.All.Groups {
+		line := "group    " + g.Name + " " + id.Alias
+		if slices.Contains(g.Members, id.Alias) && next.HasGroup(g.Name) && !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}

@@ -1,0 +1,61 @@
+//go:build linux && !client
+
+package hostcmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/systemd"
+	"syncagent/cmd/syncagent/internal/userfile"
+)
+
+// ConfigPrepare returns the command `syncagent config prepare`.
+func ConfigPrepare(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "prepare",
+		Short: "Do what the agent needs root for before it starts",
+		Long: `The agent's unit runs this as root before each start and reload. It lets the user syncagent
+read the configuration and the file of its invitation, and makes the identity of a host that has an
+invitation in its settings and no identity yet.
+
+The exit code says whether to start the agent: it is 3 on a host that has neither a network nor an
+identity, and otherwise 0. Problems are warnings, because the agent then fails with the reason.`,
+		RunE: cli.Run(env, runConfigPrepare),
+	}
+}
+
+func runConfigPrepare(_ context.Context, env *cli.Env, _ []string) error {
+	shareConfig(env)
+	cfg, err := env.LoadConfig(nil)
+	if err != nil {
+		env.Warn("%v", err)
+		return nil
+	}
+	if cfg.Network == "" && len(cfg.Bootstrap) == 0 && len(userfile.Existing(cfg.IdentityFile())) == 0 {
+		return api.Errorf(api.CodeNotFound, "%s names no network, so no agent starts", cfg.File).WithHint(hintNoNetwork)
+	}
+	made, err := cfg.MakeIdentity()
+	switch {
+	case err != nil:
+		env.Warn("%v", err)
+	case made && cfg.HasStore():
+		env.Warn("%s was missing, so this host joins again with a new identity; retire the old one with `syncagent acl retire`", cfg.IdentityFile())
+	case made:
+		env.Note("made %s", cfg.IdentityFile())
+	}
+	return nil
+}
+
+const hintNoNetwork = "`syncagent init --fleet` writes one file for all hosts, and `syncagent join TOKEN` joins a network that exists"
+
+// shareConfig lets the agent's user read the configuration, which root may just have replaced by a private file.
+func shareConfig(env *cli.Env) {
+	if err := systemd.Agent.Share(config.Find(env.ConfigFile)); err != nil {
+		env.Warn("%v", err)
+	}
+}

@@ -1,0 +1,159 @@
+package p2p
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	ma "github.com/multiformats/go-multiaddr"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/nethost"
+)
+
+// A network with a permanent invitation needs no founder: a host that reaches nobody takes the first policy, and admits itself. So
+// several parts may form, whose hosts are strangers to each other. One handshake between two of them admits each to the other's part,
+// and sync brings the admissions of all the rest. Every part has a host at a bootstrap address, so members look there.
+
+const (
+	meetFirst  = time.Second     // the time between two looks at an address doubles from this
+	meetSilent = 4 * time.Second // up to this while nobody answers there, so that parts merge soon after a cut
+	meetSeldom = time.Minute     // and otherwise up to this
+	openPoll   = 10 * time.Millisecond
+)
+
+// Join shows the invitation of this host at the bootstrap addresses, until it is a member, all were asked, or ctx ends. It reports
+// whether a member has refused the invitation.
+func (n *Node) Join(ctx context.Context) (refused bool) {
+	for !n.gate.opened.Load() {
+		if !pause.For(ctx, openPoll) {
+			return false
+		}
+	}
+	_, refusal := n.admission.join(ctx)
+	return refusal != ""
+}
+
+// meeting is the state of the search at one bootstrap address.
+type meeting struct {
+	delay   time.Duration
+	next    time.Time
+	refusal string // by a host there, at the last look
+}
+
+// schedule sets the time of the next look.
+func (m *meeting) schedule(answered bool, now time.Time) {
+	most := meetSilent
+	if answered {
+		most = meetSeldom
+	}
+	m.delay = min(max(2*m.delay, meetFirst), most)
+	m.next = now.Add(m.delay)
+}
+
+// meetLoop looks for other parts of the network, and raises an alarm about one that refuses this host.
+func (ad *admission) meetLoop(ctx context.Context) {
+	meetings := map[string]*meeting{} // by address
+	alarm := ""
+	for pause.For(ctx, meetFirst) {
+		present := map[string]*meeting{}
+		var looking sync.WaitGroup
+		targets := ad.targetsToMeet()
+		for _, t := range targets {
+			if present[t.Text] != nil { // the list has it twice
+				continue
+			}
+			m := cmp.Or(meetings[t.Text], &meeting{})
+			present[t.Text] = m
+			if !time.Now().Before(m.next) {
+				looking.Go(func() { ad.meetAt(ctx, t, m) })
+			}
+		}
+		looking.Wait()
+		meetings = present
+		refusal := ""
+		for _, t := range targets {
+			refusal = cmp.Or(refusal, meetings[t.Text].refusal)
+		}
+		if refusal != alarm {
+			alarm = refusal
+			ad.n.o.Alarm(AlarmInvitation, refusal)
+		}
+	}
+}
+
+// targetsToMeet returns the bootstrap addresses if this host is a member of a network that may have several parts.
+func (ad *admission) targetsToMeet() (targets []peeraddr.Target) {
+	rights := ad.n.replica.Rights()
+	policy, ok := rights.(interface{ InvitesPermanently() bool })
+	if !ok || !rights.Member(ad.n.self) || ad.n.Paused() || !policy.InvitesPermanently() {
+		return nil
+	}
+	for _, t := range ad.n.gate.bootstrap() {
+		if peeraddr.Transport(t.Addr) == "tcp" {
+			targets = append(targets, t)
+		}
+	}
+	return targets
+}
+
+// meetAt looks at the hosts behind one address, and notes the outcome in m.
+func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) {
+	ctx, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
+	defer cancel()
+	places, _ := ad.n.dialer.Resolve(ctx, t.Addr) // the dialer reports a name that is not found
+	m.refusal = ""
+	if s := ad.n.session(t.Peer()); s != nil && s.role == member && len(places) == 1 {
+		m.schedule(true, time.Now())
+		return
+	}
+	outcomes := make([]error, len(places))
+	var asking sync.WaitGroup
+	for i, place := range places {
+		asking.Go(func() { outcomes[i] = ad.meet(ctx, t, place) })
+	}
+	asking.Wait()
+	answers := 0
+	for i, err := range outcomes {
+		why, refused := errors.AsType[notTakenError](err)
+		_, unproven := errors.AsType[unprovenError](err)
+		if refused {
+			m.refusal = t.Text + " refuses this host, so the two do not replicate: " + why.Error()
+		}
+		if err == nil || refused || unproven {
+			answers++
+		}
+		ad.n.log.Debug("looked for another part of the network", "addr", places[i], "err", err)
+	}
+	m.schedule(answers > 0, time.Now())
+}
+
+// meet makes the handshake of strangers with the host at one IP address and port, unless that is a connected member. Then it connects:
+// the dialer has no address of that host yet, and is content with any one host behind a name.
+func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string) error {
+	s, err := ad.n.o.tcp().Secured(ctx, ad.n.key, place, nethost.ProtoStranger)
+	if err != nil {
+		return err
+	}
+	defer s.Close() //nolint:errcheck // all was said
+	defer context.AfterFunc(ctx, func() { _ = s.SetDeadline(time.Now()) })()
+	id := s.RemotePeer()
+	key, err := record.PublicKeyOf(id)
+	unwanted := t.ID != "" && id != t.ID
+	if err != nil || unwanted || key == ad.n.self || ad.n.Connected(key) {
+		return err
+	}
+	if err := ad.handshakeAsStranger(ctx, s); err != nil || !ad.n.replica.Rights().Member(key) {
+		return err
+	}
+	at, err := peeraddr.ParseBootstrap(place)
+	if err != nil {
+		return err
+	}
+	ad.n.gate.resetHangUps(id)
+	return ad.n.dialer.Connect(ctx, id, []ma.Multiaddr{at.Addr})
+}
