@@ -43,7 +43,8 @@ func readEnv(p *pairs) error {
 			return errorf("line %d: the value of %s %v", n, head[1], err)
 		}
 		delete(p.warnings, head[1])
-		if why := shellDiffers(head[2]+head[3], text[len(head[0]):len(text)-len(rest)]); why != "" {
+		exported := len(strings.Fields(strings.TrimRight(head[0], "= \t"))) > 1
+		if why := shellDiffers(exported, head[2]+head[3], text[len(head[0]):len(text)-len(rest)]); why != "" {
 			p.warnings[head[1]] = fmt.Sprintf("line %d: %s is imported, but a shell %s", n, head[1], why)
 		}
 		n += strings.Count(text[:len(text)-len(rest)], "\n")
@@ -79,8 +80,11 @@ func envValue(blanks, text string) (value, rest string, err error) {
 // escapedInQuotes matches what a backslash protects between double quotation marks.
 var escapedInQuotes = regexp.MustCompile("\\\\[\"\\\\$`]")
 
+// braces matches what bash expands in the arguments of export.
+var braces = regexp.MustCompile(`\{.*(,|\.\.).*\}`)
+
 // shellDiffers says how a shell would read a valid value differently, or nothing. Blanks stood around the = before it.
-func shellDiffers(blanks, written string) string {
+func shellDiffers(exported bool, blanks, written string) string {
 	written = strings.TrimSpace(written)
 	switch {
 	case written == "":
@@ -94,6 +98,12 @@ func shellDiffers(blanks, written string) string {
 		if strings.ContainsAny(written, " \t;&|<>()") {
 			return "would end it at a blank or one of ;&|<>()" + asItIs
 		}
+		if strings.Contains(written, "$[") {
+			return "may calculate what follows its $[" + asItIs
+		}
+		if exported && braces.MatchString(written) {
+			return "may expand its braces" + asItIs
+		}
 		return ""
 	}
 	end := closing(written)
@@ -103,7 +113,7 @@ func shellDiffers(blanks, written string) string {
 		return "would add what follows the closing quotation mark"
 	case written[0] == '\'':
 		return ""
-	case strings.Contains(unprotected, "`"), expansion.MatchString(unprotected):
+	case strings.Contains(unprotected, "`"), expansion.MatchString(unprotected), strings.Contains(unprotected, "$["):
 		return "would replace a command or variable in it" + asItIs
 	case strings.Contains(unprotected, `\n`):
 		return "would not make line breaks of its \\n"

@@ -9,6 +9,7 @@ func TestEnvWarnsOfWhatAShellReadsDifferently(t *testing.T) {
 	for text, warns := range map[string]bool{
 		"A=\"x`id`\"": true, `A="x\\$HOME"`: true, "A=~/data": true, "A=/bin:~/bin": true, "A=two words": true, "A=x&y": true,
 		"A = x": true, "A= x": true, `A="x"#y`: true, `A="-----BEGIN X\n"`: true,
+		"A=x$[1+1]": true, `A="$[1]"`: true, "export A={a,b}": true, "A={a,b}": false, "export={a,b}": false,
 		"A=\"x\\`\"": false, `A="x\$HOME"`: false, `A="~/a b&c" # remark`: false, "A='`id` $HOME'": false, "A=a~b*": false, "A= ": false,
 		"export A=x \r": false, `A="5$"`: false, `A="\\n"`: false, "A=~/old\nA=new": false,
 	} {
