@@ -158,12 +158,15 @@ func saveDraft(ctx context.Context, env *cli.Env, w *writer.Writer, path string,
 }
 
 // afterRenewals returns the newest entry of a path if that only renews the opened one, whose content has this hash. Otherwise it
-// returns the opened one.
+// returns the opened one. It fails if a value with an expiry is gone.
 func afterRenewals(ctx context.Context, env *cli.Env, opened *apiv1.Entry, sum [sha256.Size]byte) (*apiv1.Entry, error) {
 	if opened.GetExpires() == nil {
 		return opened, nil
 	}
 	newest, err := env.Newest(ctx, opened.GetPath())
+	if err == nil && newest == nil {
+		return nil, api.Errorf(api.CodePrecondition, "%s has expired or was deleted while you were editing it, so nothing was written", opened.GetPath())
+	}
 	if err != nil || newest.GetExpires() == nil || newest.GetMode() != opened.GetMode() {
 		return opened, err
 	}
