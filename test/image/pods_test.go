@@ -2,6 +2,7 @@ package image
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
+	"syncagent/internal/testslow"
 	"syncagent/test/process"
 )
 
@@ -149,10 +151,18 @@ func (n node) join(p pod, secret string) (line, said string) {
 func (n node) startAgent(p pod) container {
 	n.t.Helper()
 	c, args := n.container(p, p.Containers[0])
+	c.start(args)
+	return c
+}
+
+// start runs an agent with these arguments, and waits until it serves.
+func (c container) start(args []string) {
+	c.T.Helper()
 	var err error
 	c.Agent, err = process.Start(c.Command(append(args, "--ready-fd", "3")...), c.Log(), process.Patience)
-	must(n.t, err)
-	return c
+	if err != nil {
+		c.T.Fatal(err)
+	}
 }
 
 // probe asks the agent what Kubernetes asks, and returns the status.
@@ -182,6 +192,40 @@ func TestPodWaitsForAdmission(t *testing.T) {
 			c.Stop()
 		})
 	}
+}
+
+// TestFirstNodeOfAFleet holds that a node with the file of a fleet is ready on its own, but only if the Service leads to no other.
+func TestFirstNodeOfAFleet(t *testing.T) {
+	needs(t, "nsenter", "curl", "setpriv")
+	testslow.Mark(t)
+	t.Parallel()
+	laptop := process.NewHosts(t, "laptop")[0]
+	laptop.Must("init", "--fleet", filepath.Join(laptop.Dir, "fleet"), "--peer", "syncagent-nodes")
+	p, n := readPod(t, "daemonset.yaml"), newNode(t, strings.Repeat("long-name.", 20)+"example")
+	n.join(p, read(t, filepath.Join(laptop.Dir, "fleet/syncagent.yaml")))
+
+	c, args := n.container(p, p.Containers[0])
+	must(t, os.Mkdir(filepath.Join(c.root, "etc"), 0o755))
+	hosts := filepath.Join(c.root, "etc/hosts")
+	must(t, os.WriteFile(hosts, []byte("127.0.0.1 syncagent-nodes\n192.0.2.1 syncagent-nodes\n"), 0o644)) // its network has only loopback
+	c.start(args)
+	ready := func() error {
+		if got := c.probe(p.Containers[0], p.Containers[0].ReadinessProbe); got != "200" {
+			return fmt.Errorf("readiness: %s", got)
+		}
+		return nil
+	}
+	process.Eventually(t, func() error {
+		if _, said, code := c.Run("put", "/certs/tls.crt", "alone"); code != 0 {
+			return errors.New(said)
+		}
+		return nil
+	})
+	if ready() == nil {
+		t.Error("it is ready although it cannot reach the other node")
+	}
+	must(t, os.WriteFile(hosts, []byte("127.0.0.1 syncagent-nodes\n"), 0o644))
+	process.Eventually(t, ready)
 }
 
 // startMember makes a network of one node, and returns the container of its agent.

@@ -43,7 +43,9 @@ This creates an identity and a configuration. The last line on stdout is this ho
 line: pass it to ` + "`syncagent acl admit`" + ` on the host with the admin key.
 
 With an invitation from ` + "`syncagent acl invite`" + `, no admin has to admit the host. An invitation is
-a secret: pass it as @FILE, or as - on standard input.
+a secret: pass it as @FILE, or as - on standard input. FILE may also be the configuration that
+` + "`syncagent init --fleet`" + ` wrote: join takes its network, invitation, first policy and bootstrap list,
+and no other setting.
 
 With --services, join also starts the agent, and the host runs the services of its groups.
 
@@ -63,6 +65,10 @@ identity can have another --name.`,
 type joinToken struct {
 	SignedToken
 	invitation ed25519.PrivateKey
+
+	// Only the file of a fleet has these.
+	peers       []string
+	firstPolicy []byte
 }
 
 func runJoin(ctx context.Context, env *cli.Env, args []string, o joinOptions) error {
@@ -80,7 +86,10 @@ func joinNetwork(env *cli.Env, args []string, o joinOptions) error {
 	if err != nil {
 		return err
 	}
-	o.peers = trimPeers(o.peers)
+	o.peers = mergePeers(t.peers, trimPeers(o.peers))
+	if t.invitation != nil { // nodes of Kubernetes may have longer names; the policy tells invited hosts apart by their keys
+		o.name = o.name[:min(len(o.name), acl.MaxAlias)]
+	}
 	s, err := beginSetup(env, o.setupOptions)
 	switch {
 	case err != nil:
@@ -98,6 +107,9 @@ func joinNetwork(env *cli.Env, args []string, o joinOptions) error {
 // readToken reads the words of the command line, @FILE or standard input. A token may be in several pieces.
 func readToken(env *cli.Env, words []string) (t joinToken, err error) {
 	const limit = 64 << 10
+	if file, isFile := strings.CutPrefix(words[0], "@"); isFile && len(words) == 1 && isConfiguration(file) {
+		return readFleetFile(env, file)
+	}
 	text, seen, err := env.TextOf("token", strings.Join(words, ""), limit)
 	if err != nil {
 		return t, err
@@ -152,6 +164,11 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 	}
 	if _, err := saveInvitation(cfg, t.invitation); err != nil {
 		return err
+	}
+	if t.firstPolicy != nil {
+		if err := userfile.Write(cfg.PolicyFile(), t.firstPolicy, 0o644); err != nil {
+			return err
+		}
 	}
 	if err := saveConfig(s.old, cfg); err != nil {
 		return err
