@@ -30,6 +30,9 @@ func TestInstall(t *testing.T) {
 		},
 		example{begins: "make build && docker", except: "test/image runs the image"},
 		example{begins: "kubectl", except: "test/image runs the pods"},
+		example{begins: "syncagent init --fleet", except: "test/image runs the pods"},
+		example{begins: "kubectl -n syncagent rollout", except: "it needs a cluster"},
+		example{begins: "kubectl -n syncagent exec", except: "it needs a cluster"},
 	)
 
 	r.host("web1").must(`cd /usr/share/doc/syncagent
