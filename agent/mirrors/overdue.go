@@ -69,7 +69,7 @@ type waits struct {
 	// earlier release kept no ages, and a new host was not there.
 	began   time.Time
 	oldest  map[waitKey]wait
-	saved   map[waitKey]wait      // in the file; nil: it has yet to be written
+	saved   map[waitKey]wait      // in the file
 	watched map[waitKey]time.Time // since when this process has seen it without a break
 	failing bool                  // to write the file
 }
@@ -81,8 +81,8 @@ type waitsFile struct {
 }
 
 // openWaits reads the file. What cannot be read counts anew.
-func openWaits(file string, now time.Time, log *slog.Logger) *waits {
-	w := &waits{file: file, log: log, began: now, oldest: map[waitKey]wait{}}
+func openWaits(file string, log *slog.Logger) *waits {
+	w := &waits{file: file, log: log, oldest: map[waitKey]wait{}}
 	var saved waitsFile
 	text, err := os.ReadFile(file)
 	if err == nil {
@@ -96,9 +96,7 @@ func openWaits(file string, now time.Time, log *slog.Logger) *waits {
 			w.oldest[waitKey{name, kind}] = its
 		}
 	}
-	if !saved.Began.IsZero() && saved.Began.Before(now) { // else the clock was set back
-		w.began, w.saved = saved.Began, maps.Clone(w.oldest)
-	}
+	w.began, w.saved = saved.Began, maps.Clone(w.oldest)
 	return w
 }
 
@@ -220,7 +218,11 @@ func (s *state) describeWait(kind waitKind, w wait) string {
 func (w *waits) save(now time.Time) {
 	lasting := maps.Clone(w.oldest)
 	maps.DeleteFunc(lasting, func(_ waitKey, its wait) bool { return its.Since.Equal(now) })
-	if w.saved != nil && maps.Equal(lasting, w.saved) && !w.failing {
+	first := w.began.IsZero() || w.began.After(now) // the clock may have been set back
+	if first {
+		w.began = now
+	}
+	if maps.Equal(lasting, w.saved) && !w.failing && !first {
 		return
 	}
 	byMirror := map[string]map[waitKind]wait{}

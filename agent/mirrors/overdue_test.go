@@ -64,11 +64,11 @@ func TestWaitIsOverdueTenMinutesAfterItsTime(t *testing.T) {
 	} {
 		for _, restartEvery := range []time.Duration{time.Hour, 4 * time.Minute} {
 			file := filepath.Join(t.TempDir(), "waits.json")
-			w, got, message := openWaits(file, start, quiet()), never, ""
+			w, got, message := openWaits(file, quiet()), never, ""
 			for passed := time.Duration(0); passed < 2*onTime && got == never; passed += overdueInterval {
 				word, s := c.at(passed)
 				if passed > 0 && passed%restartEvery == 0 {
-					w, word, s = openWaits(file, start.Add(passed), quiet()), mirror.StateStarting, state{}
+					w, word, s = openWaits(file, quiet()), mirror.StateStarting, state{}
 				}
 				s.status, s.commandsTake = &apiv1.Mirror{Name: "app", Dir: "/d", Mode: "pull", State: string(word)}, explained
 				message = w.overdue([]state{s}, start.Add(passed))["app"]
@@ -86,7 +86,7 @@ func TestWaitIsOverdueTenMinutesAfterItsTime(t *testing.T) {
 
 func TestTwinDoesNotPostponeAnAlarm(t *testing.T) {
 	t.Parallel()
-	w, start := openWaits("", time.Now(), quiet()), time.Now()
+	w, start := openWaits("", quiet()), time.Now()
 	waits := func(key string, change uint64) state {
 		status := &apiv1.Mirror{Name: "/d", Dir: "/d", State: string(mirror.StateOK)}
 		return state{key: key, status: status, unsettled: []progress.Verdict{{Change: change, Result: progress.ResultOpen}}}
@@ -113,7 +113,7 @@ func TestAbandonedRolloutRaisesAnAlarmWhereItsFilesAre(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "waits.json")
 		expect := func(when, shown string, want bool) {
 			t.Helper()
-			restarted := openWaits(file, time.Now(), quiet())
+			restarted := openWaits(file, quiet())
 			restarted.save(time.Now())
 			got, err := watch.abandoned(w.store, record.PublicKey{}, restarted.began, func() []string { return []string{shown} })
 			if err != nil || (got["/app"] != "") != want {
