@@ -45,7 +45,8 @@ func Dial(addresses ...string) (*Client, error) {
 	return DialTargets(targets...)
 }
 
-// DialTargets is Dial for agents that may be on other hosts.
+// DialTargets is Dial for agents that may be on other hosts. With several, the client leaves an agent that may not read all that the
+// client asks for and may read. If no agent has all of a list or a watch, that fails with the code reads_less.
 func DialTargets(targets ...Target) (*Client, error) {
 	if len(targets) == 0 {
 		return nil, &api.Error{Code: api.CodeBadRequest, Message: "no agent named", Hint: "name it with --socket, --server or --config"}
@@ -61,6 +62,9 @@ func DialTargets(targets ...Target) (*Client, error) {
 	h := &http.Client{Transport: f, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return errors.New("an agent never redirects")
 	}}
+	if len(targets) > 1 {
+		h.Transport = wholeAnswers{f}
+	}
 	options := []connect.ClientOption{
 		connect.WithReadMaxBytes(maxAnswer),
 		connect.WithAcceptCompression("gzip", nil, nil),

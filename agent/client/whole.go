@@ -6,7 +6,7 @@ import (
 	"syncagent/agent/api"
 )
 
-// wholeAnswers is the transport of DialNetwork. Its client did not choose its agent, so it must not get less because that agent may read
+// wholeAnswers is the transport of a client that may choose among agents. It must not get less because the agent in use may read
 // less. Such an agent refuses the read. The client then moves to one with enough rights, or else to one that lacks nothing at present.
 type wholeAnswers struct{ *failover }
 

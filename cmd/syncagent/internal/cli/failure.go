@@ -33,6 +33,7 @@ const (
 var exitCodes = map[api.Code]int{
 	api.CodeNotFound:     ExitNotFound,
 	api.CodeDenied:       ExitDenied,
+	api.CodeReadsLess:    ExitDenied,
 	api.CodeNoPolicy:     ExitDenied,
 	api.CodeUnreachable:  ExitUnreachable,
 	api.CodeStopping:     ExitUnreachable,
