@@ -128,6 +128,38 @@ func TestDialNetworkTakesNoPartialList(t *testing.T) {
 	}
 }
 
+func TestClientOfSeveralAgentsTakesNoPartialList(t *testing.T) {
+	t.Parallel()
+	u := newUnevenAgents(t)
+	u.wide.mustPut("/app/key", "1")
+	u.settle(t)
+	key := u.wide.keys["reader"]
+	c, err := client.DialTargets(u.target(t, u.narrow, key), u.target(t, u.wide.testAgent, key))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if paths, err := listed(t, c, "/app"); err != nil || !slices.Equal(paths, []string{"/app/key", "/app/public/motd"}) {
+		t.Errorf("the list has %q, %v", paths, err)
+	}
+}
+
+func TestCheckWriteJudgesByTheRightsOfTheAuthor(t *testing.T) {
+	t.Parallel()
+	u := newUnevenAgents(t)
+	for name, c := range map[string]*client.Client{"agent": u.narrow.client, "key": u.narrow.client.WithKey(u.wide.keys["writer"], "")} {
+		if err := c.CheckWrite(t.Context(), []string{"/app/a", "/app/b"}); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if err := c.CheckWrite(t.Context(), []string{"/app/a", "/other"}); !errors.Is(err, client.ErrDenied) {
+			t.Errorf("%s, beyond its rights: %v", name, err)
+		}
+	}
+	if err := u.narrow.client.WithKey(u.wide.keys["reader"], "").CheckWrite(t.Context(), []string{"/app/a"}); !errors.Is(err, client.ErrDenied) {
+		t.Errorf("a key that may only read: %v", err)
+	}
+}
+
 func TestPlainHTTPOnAHostThatReadsAPart(t *testing.T) {
 	t.Parallel()
 	u := newUnevenAgents(t)

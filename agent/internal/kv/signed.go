@@ -20,12 +20,16 @@ import (
 // the time reveals nothing about a path except that the clock of its last author runs ahead.
 
 // Clock returns the time that a client must sign a write of these paths with.
-func (s *Service) Clock(_ context.Context, r *connect.Request[apiv1.ClockRequest]) (*connect.Response[apiv1.ClockResponse], error) {
+func (s *Service) Clock(ctx context.Context, r *connect.Request[apiv1.ClockRequest]) (*connect.Response[apiv1.ClockResponse], error) {
 	if n := len(r.Msg.GetPaths()); n == 0 || n > record.MaxSlots {
 		return nil, BadRequest("want 1 to %d paths, not %d", record.MaxSlots, n)
 	}
 	for _, path := range r.Msg.GetPaths() {
-		if err := CheckWritable(path); err != nil {
+		err := CheckWritable(path)
+		if err == nil && r.Msg.GetCheckRights() {
+			err = s.CheckWrite(ctx, []crdtstore.Op{{Path: path}})
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

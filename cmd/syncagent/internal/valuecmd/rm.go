@@ -85,6 +85,7 @@ func removeOne(ctx context.Context, env *cli.Env, w *writer.Writer, path string,
 				err = nil
 			}
 			if err == nil {
+				w.Plan(path)
 				fmt.Fprintln(env.Stdout, path)
 			}
 			return explainMissing(ctx, env, path, o.ignoreNotFound(err), "syncagent rm -r")
@@ -170,6 +171,7 @@ func removeTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix stri
 		return api.Errorf(api.CodeNotFound, "nothing at or below %s", prefix)
 	case o.dryRun:
 		return paths.Each(func(path string) error {
+			w.Plan(path)
 			_, err := fmt.Fprintln(env.Stdout, path)
 			return err
 		})

@@ -24,6 +24,9 @@ var errOneWriteOnly = errors.New("the agent cannot wait for several writes")
 func (w *Writer) Await(ctx context.Context) error {
 	w.printWarnings()
 	defer w.expected.lines.Close()
+	if err := w.warnIfDenied(ctx); err != nil {
+		return err
+	}
 	a := awaiting{Writer: w, deadline: time.Now().Add(cmp.Or(w.env.Timeout, waitTime)), reached: map[string]bool{}}
 	a.several = w.expected.parts() > 1
 	n := 0

@@ -59,6 +59,7 @@ type Writer struct {
 	wait     *apiv1.WaitRequest // nil without --wait
 	expected expected
 	warnings warnings
+	planned  Spool // the paths that a dry run would write
 }
 
 // New returns a Writer. It checks the options first, so a wrong one fails before anything is written.
@@ -151,6 +152,7 @@ func (w *Writer) Announce(verb, path string) {
 		return
 	}
 	if w.DryRun {
+		w.Plan(path)
 		fmt.Fprintf(w.env.Stdout, "%s %s\n", verb, path)
 	} else if w.env.Verbose {
 		w.env.Note("%s %s", verb, path)

@@ -1,0 +1,43 @@
+package writer
+
+import (
+	"context"
+
+	"syncagent/agent/api"
+)
+
+// Plan notes a path that the command would write without --dry-run.
+func (w *Writer) Plan(path string) { w.planned.Add(path) }
+
+// warnIfDenied tells a dry run that the real one would fail for lack of rights. It only warns, because a preview with a key that may
+// only read is right as it is.
+func (w *Writer) warnIfDenied(ctx context.Context) error {
+	defer w.planned.Close()
+	var paths []string
+	ask := func() error {
+		ctx, cancel := w.env.WithShortTimeout(ctx)
+		defer cancel()
+		err := w.agent.CheckWrite(ctx, paths)
+		paths = nil
+		return err
+	}
+	err := w.planned.Each(func(path string) error {
+		paths = append(paths, path)
+		if len(paths) < maxBatchPaths {
+			return nil
+		}
+		return ask()
+	})
+	if err == nil && len(paths) > 0 {
+		err = ask()
+	}
+	if api.CodeOf(err) != api.CodeDenied {
+		return err
+	}
+	denied := api.ErrorOf(err)
+	w.env.Warn("without --dry-run this fails: %s", denied.Message)
+	if denied.Hint != "" {
+		w.env.Hint("%s", denied.Hint)
+	}
+	return nil
+}
