@@ -28,20 +28,32 @@ func (s Source) Awaits(ctx context.Context, prefix string) (bool, error) {
 	return gaps.GetNotArrived() > 0, err
 }
 
-// checkHidden refuses edits that would replace a value which this host may not read, though that value might win against them.
+// checkHidden refuses edits that would replace a later value which this host may not read.
 func (s Source) checkHidden(ctx context.Context, edits []mirror.Edit) error {
-	r := &apiv1.ListRequest{Check: apiv1.Check_CHECK_ALL}
+	var paths []string
 	for _, e := range edits {
-		if e.Yields {
-			r.Paths = append(r.Paths, e.Path)
+		if !e.YieldsAfter.IsZero() {
+			paths = append(paths, e.Path)
 		}
 	}
-	if len(r.Paths) == 0 {
+	if len(paths) == 0 {
 		return nil
 	}
-	gaps, err := s.gaps(ctx, r)
-	if gaps.GetNotReadable() > 0 {
-		return fmt.Errorf("%w: the path has a value that this host may not read; `syncagent put` or mode push replaces it", mirror.ErrRefused)
+	gaps, err := s.gaps(ctx, &apiv1.ListRequest{Check: apiv1.Check_CHECK_ALL, Paths: paths})
+	if err != nil || gaps.GetNotReadable() == 0 {
+		return editError(err)
 	}
-	return editError(err)
+	for _, e := range edits {
+		if e.YieldsAfter.IsZero() {
+			continue
+		}
+		later, err := s.gaps(ctx, &apiv1.ListRequest{Check: apiv1.Check_CHECK_ALL, Paths: []string{e.Path}, ChangedSince: e.YieldsAfter.UnixMilli()})
+		if err != nil {
+			return editError(err)
+		}
+		if later.GetNotReadable() > 0 {
+			return fmt.Errorf("%w: the path has a value that this host may not read, and that is newer than the file; touch the file to replace it", mirror.ErrRefused)
+		}
+	}
+	return nil
 }

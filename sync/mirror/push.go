@@ -124,7 +124,9 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 		e.Delete = true
 		return e, true, nil
 	}
-	e.Yields = s.m.o.Mode == ModeBoth && !i.HasBase && !i.HasDesired
+	if s.m.o.Mode == ModeBoth && !i.HasDesired { // the version that the file has had is no rival, however old the file looks
+		e.YieldsAfter = time.UnixMilli(max(i.OnDisk.ModTime.UnixMilli(), i.Base.Version.HLC.Milli(), 1))
+	}
 	e.large = i.OnDisk.Size > record.MaxInlineValue
 	if most, refused := s.m.tooLarge[i.Path]; refused && i.OnDisk.Size >= most.size && time.Since(most.at) < refusedFor {
 		return e, false, s.fail(i.Path, most.err)

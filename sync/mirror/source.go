@@ -110,9 +110,9 @@ type Edit struct {
 	Shown   record.Version // the source must show this version at the path; zero: none
 	// Past adds the value to the history of the path alone, below the version that is shown. Such an edit comes alone.
 	Past bool
-	// Yields says that the mirror has never had the path, and would take a later value of the source instead. So a value that the source
-	// hides must not be replaced: the edit fails with ErrRefused.
-	Yields bool
+	// YieldsAfter is set if the mirror would take a value of the source that was written after this time, instead of making the edit. So
+	// such a value must not be replaced where the source hides it: the edit fails with ErrRefused.
+	YieldsAfter time.Time
 }
 
 // Errors of Sink.Write that concern one of the edits; any other is repeated later.

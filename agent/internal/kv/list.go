@@ -84,11 +84,8 @@ func (b *Reading) Each(ctx context.Context, values bool, fn func(crdtstore.Item)
 // named calls fn for each of the paths that has a value which the caller may read.
 func (b *Reading) named(paths []string, values bool, fn func(crdtstore.Item) error) error {
 	for _, path := range paths {
-		if err := record.CheckPath(path); err != nil {
+		if err := b.checkNamed(path); err != nil {
 			return err
-		}
-		if !record.Covers(b.Prefix, path) {
-			return BadRequest("path %s is not below %s", path, b.Prefix)
 		}
 		item, err := b.Get(path, values)
 		if err != nil {
@@ -97,6 +94,35 @@ func (b *Reading) named(paths []string, values bool, fn func(crdtstore.Item) err
 		if err := fn(item); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// namedChanges calls fn for each of the paths that has changed since a time, as it was then.
+func (b *Reading) namedChanges(paths []string, since time.Time, fn func(crdtstore.Item) error) error {
+	for _, path := range paths {
+		if err := b.checkNamed(path); err != nil {
+			return err
+		}
+		err := b.Changed(path, since, func(i crdtstore.Item) error {
+			if i.Path != path {
+				return nil
+			}
+			return fn(i)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Reading) checkNamed(path string) error {
+	if err := record.CheckPath(path); err != nil {
+		return err
+	}
+	if !record.Covers(b.Prefix, path) {
+		return BadRequest("path %s is not below %s", path, b.Prefix)
 	}
 	return nil
 }
@@ -155,7 +181,7 @@ func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*a
 	}
 	since, after := r.GetChangedSince(), r.GetChangedAfter()
 	kinds := 0
-	for _, kind := range []bool{indexed, r.GetDeleted(), r.GetBeforeDelete(), since != 0, r.GetNames(), len(r.GetPaths()) > 0 || after != ""} {
+	for _, kind := range []bool{indexed, r.GetDeleted(), r.GetBeforeDelete(), since != 0, r.GetNames(), len(r.GetPaths()) > 0 && since == 0 || after != ""} {
 		if kind {
 			kinds++
 		}
@@ -192,6 +218,10 @@ func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*a
 				return errChangesUnknown
 			}
 			return b.changed(cursor, r.GetPaths(), values, b.seen(ctx, fn))
+		}
+	case since != 0 && len(r.GetPaths()) > 0:
+		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
+			return b.namedChanges(r.GetPaths(), time.UnixMilli(since), b.seen(ctx, fn))
 		}
 	case len(r.GetPaths()) > 0:
 		entry = func(i *crdtstore.Item) *apiv1.Entry {
