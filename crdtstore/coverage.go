@@ -2,6 +2,7 @@ package crdtstore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -28,6 +29,8 @@ type Coverage struct {
 	Lacking     int64    `json:"lacking,omitempty"`      // paths that it could read, and whose newest version had not arrived
 	LackingSome []string `json:"lacking_some,omitempty"` // some of them, whose names it knew
 	LackingTags []byte   `json:"lacking_tags,omitempty"` // the tags of all of them; empty if they are too many
+	// LackingAuthors names some of those who wrote them.
+	LackingAuthors []string `json:"lacking_authors,omitempty"`
 }
 
 const (
@@ -216,6 +219,10 @@ func (c *coverageScan) withheld(s *view.Slot) {
 
 func (c *coverageScan) lacking(s *view.Slot) {
 	c.late[s.PathKey()] = s.Version
+	author := cmp.Or(c.n.policy.Alias(s.Author), s.Author.String())
+	if len(c.out.LackingAuthors) < namedInError && !slices.Contains(c.out.LackingAuthors, author) {
+		c.out.LackingAuthors = append(c.out.LackingAuthors, author)
+	}
 	if len(c.tags) > maxLackingTags {
 		return
 	}

@@ -69,7 +69,8 @@ func lacking(c *crdtstore.Coverage) error {
 	if len(c.LackingSome) > 0 {
 		message += ", including " + strings.Join(c.LackingSome, ", ")
 	}
-	return &api.Error{Code: api.CodeNotArrived, Message: message, Hint: "back up again later, or on another host"}
+	message += " (written by " + strings.Join(c.LackingAuthors, ", ") + ")"
+	return &api.Error{Code: api.CodeNotArrived, Message: message, Hint: api.LackingHint}
 }
 
 // token returns the text of the token by which this host knows its network, if it has one. After the loss of all hosts the

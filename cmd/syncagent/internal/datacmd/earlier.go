@@ -44,7 +44,7 @@ func lackingError(last *apiv1.BackupResponse, ended error, outcome string) error
 		what = api.ErrorOf(ended).Message
 	}
 	return api.Errorf("partly", "%s; %s", what, outcome).
-		WithHint("back up again later, or on a host that `syncagent hosts` shows as ok; if no host has the values, write them again, or add --partial")
+		WithHint("%s\n--partial accepts this one backup without them", api.LackingHint)
 }
 
 func hasContent(name string) bool {
