@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/goccy/go-yaml/token"
+
 	"syncagent/agent/api"
 	"syncagent/agent/server/listen"
 	"syncagent/configs/usertext"
@@ -36,7 +38,17 @@ const wantName = "want 1 to 63 letters, digits, dots, dashes and underscores, no
 var namePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`) })
 
 // check collects faults. Those with which an agent starts all the same are added by missing.
-type check struct{ faults Faults }
+type check struct {
+	from    origin
+	written map[string]*token.Position // the keys that a file has, even with a zero value; may be nil
+
+	faults   Faults
+	warnings Faults // settings that are accepted, but have no effect
+}
+
+func (k *check) warn(key, format string, args ...any) {
+	k.warnings = append(k.warnings, Fault{Key: key, Message: fmt.Sprintf(format, args...)})
+}
 
 func (k *check) add(key, format string, args ...any) {
 	k.faults = append(k.faults, Fault{Key: key, Message: fmt.Sprintf(format, args...)})
@@ -112,17 +124,22 @@ func (k *check) group(key, name string) {
 // Network and admins may be missing: a host that is not initialised yet has a valid configuration; New refuses it.
 func (c *Config) Check() Faults {
 	var k check
+	c.check(&k)
+	return k.faults
+}
+
+func (c *Config) check(k *check) {
 	if c.Name != "" && !namePattern().MatchString(c.Name) {
 		k.add("name", wantName, c.Name)
 	}
 	if c.DataDir == "" {
 		k.add("data_dir", "missing")
 	}
-	c.checkTrust(&k)
-	c.checkAdmission(&k)
-	c.checkAddresses(&k)
-	c.checkAPI(&k)
-	c.checkLocalRules(&k)
+	c.checkTrust(k)
+	c.checkAdmission(k)
+	c.checkAddresses(k)
+	c.checkAPI(k)
+	c.checkLocalRules(k)
 	if c.Store.MinFree < 16<<20 {
 		k.add("store.min_free", "%s is too little to stop in time; the least is 16MiB", c.Store.MinFree)
 	}
@@ -142,12 +159,11 @@ func (c *Config) Check() Faults {
 		k.add("limits.value", "want 256KiB to 1GiB, not %s", c.Limits.Value)
 	}
 	names := map[string]string{} // of mirrors and templates
-	c.checkMirrors(&k, names)
-	c.checkTemplates(&k, names)
-	c.checkTriggers(&k)
-	c.checkIndexes(&k)
+	c.checkMirrors(k, names)
+	c.checkTemplates(k, names)
+	c.checkTriggers(k)
+	c.checkIndexes(k)
 	k.words(c.each())
-	return k.faults
 }
 
 func (c *Config) checkTrust(k *check) {

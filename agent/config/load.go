@@ -136,10 +136,11 @@ func readFile(file string) ([]byte, error) {
 
 // reader has a configuration, what set each of its settings, and everything that is wrong with them.
 type reader struct {
-	config  Config
-	faults  Faults
-	places  map[string]*token.Position // key path -> where the file set it
-	sources map[string]string          // key path -> the variable or flag that set it
+	config   Config
+	faults   Faults
+	warnings Faults
+	places   map[string]*token.Position // key path -> where the file set it
+	sources  map[string]string          // key path -> the variable or flag that set it
 }
 
 func newReader() *reader {
@@ -171,7 +172,7 @@ func read(file string, text []byte, lookup func(string) (string, bool), override
 		r.config.File = absolute
 		r.config.resolvePaths()
 	}
-	r.check()
+	r.check(fromFile)
 	return r
 }
 
@@ -183,23 +184,32 @@ func (r *reader) override(s setting, source, text string) {
 }
 
 // check adds what is wrong with the settings, each with what set it. A value that could not be read is one fault, not two.
-func (r *reader) check() {
+func (r *reader) check(from origin) {
 	unread := map[string]bool{}
 	for _, f := range r.faults {
 		unread[f.Key] = f.Key != ""
 	}
-	for _, f := range append(r.config.Check(), r.config.unexpanded()...) {
-		if unread[f.Key] {
-			continue
+	k := check{from: from, written: r.places}
+	r.config.check(&k)
+	for _, f := range append(k.faults, r.config.unexpanded()...) {
+		if !unread[f.Key] {
+			r.faults = append(r.faults, r.located(f))
 		}
-		list, _, _ := strings.Cut(f.Key, "[") // a variable sets a list as a whole
-		if source, ok := r.sources[list]; ok {
-			f.Source = source
-		} else if at := r.place(f.Key); at != nil {
-			f.Line, f.Column = at.Line, at.Column
-		}
-		r.faults = append(r.faults, f)
 	}
+	for _, w := range k.warnings {
+		r.warnings = append(r.warnings, r.located(w))
+	}
+}
+
+// located returns a fault with what set its key.
+func (r *reader) located(f Fault) Fault {
+	list, _, _ := strings.Cut(f.Key, "[") // a variable sets a list as a whole
+	if source, ok := r.sources[list]; ok {
+		f.Source = source
+	} else if at := r.place(f.Key); at != nil {
+		f.Line, f.Column = at.Line, at.Column
+	}
+	return f
 }
 
 // place finds where the file set a key, or the nearest key above it.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -210,13 +211,13 @@ func (m *MirrorConfig) check(k *check, key string) {
 	if m.Mode == string(mirror.ModePull) {
 		k.missing(key+".prefix", usertext.CheckPath(m.Prefix))
 	}
-	k.rules(m, key)
+	k.rules(reflect.ValueOf(*m), key)
 }
 
 // Faults returns what is wrong with the settings. Each key begins with a dot.
 func (c *ChangeConfig) Faults() Faults {
 	var k check
-	k.rules(c, "")
+	k.rules(reflect.ValueOf(*c), "")
 	for i := range k.faults {
 		k.faults[i].Key = "." + k.faults[i].Key
 	}
@@ -252,7 +253,7 @@ func (c *Config) checkTriggers(k *check) {
 		case !slices.ContainsFunc(c.Mirrors, covers):
 			k.add(key+".path", "no mirror covers %s: triggers run after files changed", prefix)
 		}
-		k.rules(&t, key)
+		k.rules(reflect.ValueOf(t), key)
 		for n, e := range t.Env {
 			if name, _, ok := strings.Cut(e, "="); !ok || name == "" || strings.ContainsRune(e, 0) {
 				k.add(fmt.Sprintf("%s.env[%d]", key, n), "want NAME=VALUE")

@@ -18,7 +18,7 @@ import (
 // these say what must hold for a setting, whether it stands in the file, in flags or in the services file:
 //
 //	required    it must be set; on the command line it is an argument
-//	is          what else its value is, see checkValue: command, pattern, user, group, timeout, splay or waves
+//	is          what else its value is, see check.value: command, pattern, user, group, timeout, splay or waves
 //	modes       the modes of a mirror in which it has a meaning
 //	needs       settings of which one must be set, too
 //	conflicts   a setting that must not be set
@@ -28,13 +28,16 @@ import (
 //	no_service  why the services file cannot have it
 
 // origin is where settings come from.
-type origin string
+type origin int
 
 const (
-	fromFile     origin = "file"
-	fromFlags    origin = "flags"
-	fromServices origin = "services"
+	fromFile origin = iota
+	fromFlags
+	fromServices
 )
+
+// origins are their names in the tag tolerated.
+var origins = []string{fromFile: "file", fromFlags: "flags", fromServices: "services"}
 
 // entry is a mirror, template or trigger: its settings by their keys.
 type entry map[string]setting
@@ -81,35 +84,26 @@ func (e entry) meaningless(s setting) string {
 }
 
 func (s setting) toleratedFrom(o origin) bool {
-	return slices.Contains(strings.Fields(s.tag.Get("tolerated")), string(o))
+	return slices.Contains(strings.Fields(s.tag.Get("tolerated")), origins[o])
 }
 
-// validation applies the rules of the tags.
-type validation struct {
-	check
-	warnings Faults
-
-	from  origin
-	given func(key string) bool // whether a key was written, even if its value is zero
-}
-
-// validate checks a mirror, template or trigger by itself. The keys of its faults begin with name, if that is not empty.
-func (v *validation) validate(of reflect.Value, name string) {
+// rules checks a mirror, template or trigger by itself. The keys of its faults begin with name, if that is not empty.
+func (k *check) rules(of reflect.Value, name string) {
 	e := entryOf(of)
 	for _, s := range fields(of, "") {
 		key := strings.TrimPrefix(name+"."+s.key, ".")
 		why := e.meaningless(s)
 		switch {
-		case s.tag.Get("required") != "" && !e.has(s.key) && v.from != fromFlags:
-			v.add(key, "%s", missingText(s))
-		case why != "" && s.toleratedFrom(v.from):
-			v.warnings = append(v.warnings, Fault{Key: key, Message: why})
+		case s.tag.Get("required") != "" && !e.has(s.key) && k.from != fromFlags:
+			k.add(key, "%s", missingText(s))
+		case why != "" && s.toleratedFrom(k.from):
+			k.warn(key, "%s", why)
 		case why != "":
-			v.add(key, "%s", why)
+			k.add(key, "%s", why)
 		}
-		v.checkValue(e, s, key)
-		if v.from == fromServices && e.has(s.key) {
-			v.checkForServices(s, key)
+		k.value(e, s, key)
+		if k.from == fromServices && e.has(s.key) {
+			k.forServices(s, key)
 		}
 	}
 }
@@ -123,116 +117,94 @@ func missingText(s setting) string {
 	return "missing"
 }
 
-// checkValue checks a setting by its type and its tag is. Only the file's validation looks for users and groups: that may block, and the
+// value checks a setting by its type and its tag is. Users and groups are looked up only for the file: that may block, and the
 // services file is for other hosts.
-func (v *validation) checkValue(e entry, s setting, key string) {
+func (k *check) value(e entry, s setting, key string) {
 	is := s.tag.Get("is")
 	switch value := s.value.Interface().(type) {
 	case FileMode:
-		v.missing(key, value.fault())
+		k.missing(key, value.fault())
 	case DebounceConfig:
 		outOfOrder := value.Max > 0 && value.Min > value.Max
 		if value.Min < 0 || value.Max < 0 || outOfOrder {
-			v.add(key, "want min at most max, both from 0s on")
+			k.add(key, "want min at most max, both from 0s on")
 		}
 	case Duration:
-		v.checkDuration(is, key, value)
+		k.duration(is, key, value)
 	case []string:
-		v.checkList(e, is, key, value)
+		k.list(e, is, key, value)
 	case string:
-		if is == "user" && v.from == fromFile {
-			v.user(key, value)
+		if is == "user" && k.from == fromFile {
+			k.user(key, value)
 		}
-		if is == "group" && v.from == fromFile {
-			v.group(key, value)
+		if is == "group" && k.from == fromFile {
+			k.group(key, value)
 		}
 	}
 }
 
-func (v *validation) checkDuration(is, key string, d Duration) {
+func (k *check) duration(is, key string, d Duration) {
 	switch {
 	case is == "splay":
-		v.atMost(key, d, trigger.MaxSplay)
+		k.atMost(key, d, trigger.MaxSplay)
 	case is != "timeout":
 	case d != 0:
-		v.atMost(key, d, trigger.MaxTimeout)
-	case v.from == fromFlags:
-		v.add(key, "want a duration up to %s, not 0s", Duration(trigger.MaxTimeout))
-	case v.given(key):
-		message := fmt.Sprintf("0s has no meaning, so the default of %s applies", Duration(trigger.DefaultTimeout))
-		v.warnings = append(v.warnings, Fault{Key: key, Message: message})
+		k.atMost(key, d, trigger.MaxTimeout)
+	case k.from == fromFlags:
+		k.add(key, "want a duration up to %s, not 0s", Duration(trigger.MaxTimeout))
+	case k.written[key] != nil:
+		k.warn(key, "0s has no meaning, so the default of %s applies", Duration(trigger.DefaultTimeout))
 	}
 }
 
-func (v *validation) checkList(e entry, is, key string, list []string) {
+func (k *check) list(e entry, is, key string, list []string) {
 	switch is {
 	case "command":
 		if len(list) > 0 && list[0] == "" {
-			v.add(key, "the program is empty; %s", wantCommand)
+			k.add(key, "the program is empty; %s", wantCommand)
 		}
 		if strings.ContainsRune(strings.Join(list, ""), 0) {
-			v.add(key, "a NUL byte cannot be in an argument")
+			k.add(key, "a NUL byte cannot be in an argument")
 		}
 	case "pattern":
 		for i, pattern := range list {
 			key, err := fmt.Sprintf("%s[%d]", key, i), mirror.CheckPattern(pattern)
 			if errors.Is(err, mirror.ErrForeign) { // earlier releases took it, so the agent starts, and the mirror stays off
-				v.missing(key, err)
+				k.missing(key, err)
 			} else if err != nil {
-				v.add(key, "%v", err)
+				k.add(key, "%v", err)
 			}
 		}
 	case "waves":
 		hold, splay := time.Duration(e["hold"].value.Int()), time.Duration(e["splay"].value.Int())
 		if e.has("probe") && len(list) == 0 { // the hold is only the probe's
-			v.atMost(strings.TrimSuffix(key, "waves")+"hold", Duration(hold), maxHold)
+			k.atMost(strings.TrimSuffix(key, "waves")+"hold", Duration(hold), maxHold)
 			hold = 0
 		}
 		if err := CheckWaves(list, hold, splay); err != nil {
-			v.add(key, "%v", err)
+			k.add(key, "%v", err)
 		}
 	}
 }
 
-// checkForServices checks a setting of the services file, which has no directory at which a relative path could start.
-func (v *validation) checkForServices(s setting, key string) {
+// forServices checks a setting of the services file, which has no directory at which a relative path could start.
+func (k *check) forServices(s setting, key string) {
 	if why := s.tag.Get("no_service"); why != "" {
-		v.add(key, "%s", why)
+		k.add(key, "%s", why)
 	}
 	if s.tag.Get("path") == "true" && !filepath.IsAbs(s.value.String()) {
-		v.add(key, "want a path that begins with /")
+		k.add(key, "want a path that begins with /")
 	}
-}
-
-// rules adds the faults of a mirror, template or trigger of the file. Settings points to it.
-func (k *check) rules(settings any, name string) {
-	v := validation{from: fromFile, given: func(string) bool { return false }}
-	v.validate(reflect.ValueOf(settings).Elem(), name)
-	k.faults = append(k.faults, v.faults...)
 }
 
 // CheckFlags checks the settings of a mirror or template that flags have made. The keys are those of the settings, see FlagName.
 // Warnings name settings that have no effect. It looks neither at the disk nor for users.
 func CheckFlags[T MirrorConfig | TemplateConfig](settings *T) (faults, warnings Faults) {
 	of := reflect.ValueOf(settings).Elem()
-	v := validation{from: fromFlags}
-	v.words(slices.DeleteFunc(fields(of, ""), func(s setting) bool { return s.value.IsZero() }))
-	v.validate(of, "")
-	return v.faults, v.warnings
-}
-
-// validate applies the rules to all mirrors, templates and triggers that were read.
-func (r *reader) validate(from origin) (faults, warnings Faults) {
-	v := validation{from: from, given: func(key string) bool { return r.places[key] != nil }}
-	for _, list := range r.config.settings() {
-		if list.isText() {
-			continue
-		}
-		for i := range list.value.Len() {
-			v.validate(list.value.Index(i), fmt.Sprintf("%s[%d]", list.key, i))
-		}
-	}
-	return v.faults, v.warnings
+	k := check{from: fromFlags}
+	k.words(slices.DeleteFunc(fields(of, ""), func(s setting) bool { return s.value.IsZero() }))
+	k.rules(of, "")
+	return k.faults, k.warnings
 }
 
 // Warnings returns the settings of a configuration that are accepted, but have no effect. Check reports a file that cannot be read.
@@ -241,12 +213,5 @@ func Warnings(file string) Faults {
 	if err != nil {
 		return nil
 	}
-	r := read(file, text, os.LookupEnv, nil)
-	_, warnings := r.validate(fromFile)
-	for i, w := range warnings {
-		if at := r.place(w.Key); at != nil {
-			warnings[i].Line, warnings[i].Column = at.Line, at.Column
-		}
-	}
-	return warnings
+	return read(file, text, os.LookupEnv, nil).warnings
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -47,8 +48,7 @@ func TestRulesByOrigin(t *testing.T) {
 	} {
 		list := "mirrors: [{prefix: /a, dir: /srv/a, " + c.settings + "}]"
 		r := read("", []byte(list), func(string) (string, bool) { return "", false }, nil)
-		_, warnings := r.validate(fromFile)
-		file := outcome(r.faults, warnings)
+		file := outcome(r.faults, r.warnings)
 
 		m := r.config.Mirrors[0]
 		if !strings.Contains(c.settings, "timeout") {
@@ -68,15 +68,12 @@ func TestRulesByOrigin(t *testing.T) {
 func TestTagsNameWhatExists(t *testing.T) {
 	for _, settings := range []any{MirrorConfig{}, TemplateConfig{}, TriggerConfig{}} {
 		e := entryOf(reflect.ValueOf(settings))
-		var keys []string
-		for key := range e {
-			keys = append(keys, key)
-		}
+		keys := slices.Collect(maps.Keys(e))
 		for tag, known := range map[string][]string{
 			"needs": keys, "conflicts": keys,
 			"modes":     {"pull", "push", "both"},
 			"is":        {"command", "pattern", "user", "group", "timeout", "splay", "waves"},
-			"tolerated": {string(fromFile), string(fromFlags), string(fromServices)},
+			"tolerated": origins,
 		} {
 			for _, s := range e {
 				for word := range strings.FieldsSeq(s.tag.Get(tag)) {

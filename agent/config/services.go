@@ -71,21 +71,11 @@ func readGroup(name string, n ast.Node) (Group, Faults) {
 		g.Templates[i].Name = cmp.Or(g.Templates[i].Name, nameAfter(g.Templates[i].Destination))
 	}
 	r.config.File, r.config.Mirrors, r.config.Templates = SystemFile, g.Mirrors, g.Templates
-	r.check()
-	r.faults = slices.DeleteFunc(r.faults, func(f Fault) bool {
-		return f.Missing && (strings.HasSuffix(f.Key, ".owner") || strings.HasSuffix(f.Key, ".group"))
-	})
-	found := slices.Clone(r.faults)
+	r.check(fromServices)
 	for i, f := range r.faults {
 		r.faults[i].Key = strings.TrimSuffix(name+"."+f.Key, ".")
 	}
-	faults, warnings := r.validate(fromServices)
-	for _, f := range faults {
-		if !slices.ContainsFunc(found, func(known Fault) bool { return known.Key == f.Key }) {
-			r.faults = append(r.faults, g.Fault(f.Key, f.Message))
-		}
-	}
-	for _, w := range warnings {
+	for _, w := range r.warnings {
 		g.warnings = append(g.warnings, g.Fault(w.Key, w.Message))
 	}
 	return g, r.faults

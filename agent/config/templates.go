@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
+	"reflect"
 	"strings"
 
 	"syncagent/crdtstore/record"
@@ -112,7 +113,7 @@ func (t *TemplateConfig) check(k *check, key string) {
 	if t.Prefix != "" {
 		k.prefix(key+".prefix", t.Prefix)
 	}
-	k.rules(t, key)
+	k.rules(reflect.ValueOf(*t), key)
 }
 
 // Closed says why the template cannot be rendered on this host at present; empty: it can.
