@@ -42,6 +42,8 @@ type Faults []Fault
 //	env      "no": only the file can set it
 //	example  of a mirror and the like: the value in the example
 //	flag     of a mirror or template: the help of its flag, with the word for the value in <>
+//
+// Further tags say what must hold for the settings of mirrors, templates and triggers. rules.go describes them.
 type Config struct {
 	// File is where the settings were read from. Relative paths in it start at its directory, and identity.key,
 	// admin.key and policy.txt lie beside it.
