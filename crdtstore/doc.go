@@ -23,6 +23,7 @@
 //
 //	apply      the apply loop: every change of the rows
 //	view       what a path shows, as a pure function
+//	policies   which policy is in force and which texts are kept, as a pure type
 //	chain      the version vector, forks and truncation points
 //	engine     go-ds-crdt, which makes the blocks of this agent
 //	feed       the last changes in memory, and which watches they concern

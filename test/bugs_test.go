@@ -127,7 +127,7 @@ var bugs = []bug{
 	{"keep-unreadable", simulated(300), []edit{{`s.Has() && !reads && !s.Own`, notBug}}},
 	{"skip-rejudge", simulated(100), []edit{{`if !c.Judging() {`, `if BUG { c.Judged = c.Generation }; SAME`}}},
 	{"forget-revocations", simulated(500), []edit{
-		{`policy, err := l.Judge(in, kept)`, `SAME; if BUG { policy, err = l.Judge(in, []*acl.Signed{in}) }`},
+		{`policy, err := l.Judge(set.InForce(), set.Texts())`, `SAME; if BUG { policy, err = l.Judge(set.InForce(), set.Texts()[:1]) }`},
 	}},
 	{"forget-strangers", simulated(500), []edit{{`!t.policy.Known(author) && !record.IsSighting(tags)`, notBug}}},
 

@@ -57,7 +57,7 @@ func (t *Turn) judgeInvited() error {
 	if len(t.policy.File().Invitations()) == 0 {
 		return nil
 	}
-	p, err := l.Judge(l.effective(l.texts), l.texts)
+	p, err := l.Judge(l.policies.InForce(), l.policies.Texts())
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (t *Turn) judgeInvited() error {
 	if err != nil {
 		return err
 	}
-	t.putInForce(p, l.texts, stay)
+	t.putInForce(p, stay)
 	return nil
 }
 

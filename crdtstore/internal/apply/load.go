@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"syncagent/acl"
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/fault"
 	"syncagent/crdtstore/internal/chain"
+	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
@@ -25,9 +25,11 @@ func (l *Loop) load() error {
 	if err != nil {
 		return err
 	}
-	if err := l.loadAdmins(v); err != nil {
+	set, surplus, err := policies.Load(l.Network, l.Pins, l.Floor, storedPolicies(v))
+	if err != nil {
 		return err
 	}
+	l.policies = set
 	if found {
 		err = l.loadRows(v, id)
 	} else {
@@ -46,7 +48,8 @@ func (l *Loop) load() error {
 			return err
 		}
 	}
-	return l.start()
+	l.publishPolicies()
+	return l.start(surplus)
 }
 
 // create makes a new store: its identity row and the genesis block, in one commit.
@@ -102,7 +105,7 @@ func (l *Loop) newIncarnation(r *disk.Rows) error {
 
 // start adds a row for the new run to the change feed, so that each of its cursors names a row. It makes everything
 // durable before anything leaves the host.
-func (l *Loop) start() error {
+func (l *Loop) start(surplus []policies.ID) error {
 	l.Opened = l.Clock.Milli()
 	l.invitedJudged = l.Opened
 	l.counters.AgentTime = l.Opened
@@ -117,13 +120,10 @@ func (l *Loop) start() error {
 	}
 	l.storeSleep(r)
 	if l.DB.Room() == disk.Roomy { // deletes need room, too; else a later start does it
-		for _, p := range l.surplusTexts {
-			deletePolicy(r, p)
-		}
+		deletePolicies(r, surplus)
 	}
-	l.surplusTexts = nil
 	l.counters.AddFeed(r, l.run, nil)
-	mark := fingerprint(l.texts, l.Policy())
+	mark := l.policies.Fingerprint(l.Policy())
 	r.Set(schema.PolicyMarkKey, mark[:])
 	r.Set(schema.CountersKey, l.counters.Encode())
 	fault.Point("start.before-commit")
@@ -159,7 +159,7 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 		return err
 	}
 	l.Clock.Set(l.counters.AgentTime)
-	if err := l.loadPolicies(v); err != nil {
+	if err := l.loadPolicy(v); err != nil {
 		return err
 	}
 	if err := l.loadDAG(v); err != nil {
@@ -188,49 +188,23 @@ func (l *Loop) loadRows(v disk.View, id schema.Identity) error {
 	})
 }
 
-// loadTexts reads the stored texts that count. Earlier releases kept thousands: they are sorted out one by one, so that they are never
-// in memory together.
-func (l *Loop) loadTexts(v disk.View) error {
-	l.texts, l.voidTexts, l.surplusTexts = nil, nil, nil
-	trusted, others := l.newKeeper(), acl.Keeper{Network: l.Network}
-	return v.Scan([]byte{'p'}, nil, true, func(_, value []byte) (bool, error) {
-		p, err := acl.ParseSigned(append([]byte(nil), value...))
-		if err != nil {
-			return false, fmt.Errorf("%w: stored policy: %w", disk.ErrCorrupt, err)
-		}
-		counts := l.admins.Signed(p) // the policies of an admin that is no longer trusted do not
-		switch {
-		case counts && trusted.Keeps(p):
-			l.texts = append(l.texts, p)
-		case !counts && others.Keeps(p):
-			l.voidTexts = append(l.voidTexts, p)
-		default:
-			l.surplusTexts = append(l.surplusTexts, &acl.Signed{Serial: p.Serial, Hash: p.Hash})
-		}
-		return true, nil
-	})
-}
-
-func (l *Loop) loadPolicies(v disk.View) error {
-	if err := l.loadTexts(v); err != nil {
-		return err
-	}
+// loadPolicy puts the policy of the stored texts in force.
+func (l *Loop) loadPolicy(v disk.View) error {
 	judged, _, err := v.Get(schema.PolicyMarkKey)
 	if err != nil {
 		return err
 	}
-	p, err := l.Judge(l.effective(l.texts), l.texts)
+	p, err := l.Judge(l.policies.InForce(), l.policies.Texts())
 	if err != nil {
 		return err
 	}
-	if mark := fingerprint(l.texts, p); !bytes.Equal(judged, mark[:]) {
+	if mark := l.policies.Fingerprint(p); !bytes.Equal(judged, mark[:]) {
 		// The pins in the config changed since the rows were judged, or a host came or went by an invitation.
 		l.counters.JudgeAnew()
 	}
 	if p != nil {
 		l.enforce(p)
 	}
-	l.publishTexts()
 	return nil
 }
 

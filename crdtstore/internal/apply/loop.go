@@ -29,6 +29,7 @@ import (
 	"syncagent/crdtstore/internal/feed"
 	"syncagent/crdtstore/internal/incoming"
 	"syncagent/crdtstore/internal/missing"
+	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 )
@@ -157,12 +158,8 @@ type memory struct {
 	lostAlarm  string                    // the message of the alarm about them
 
 	// Policies and invitations.
-	admins        acl.Admins        // after the handovers in the stored policies
-	texts         []*acl.Signed     // policies that are kept
-	voidTexts     []*acl.Signed     // stored policies of keys that are no longer trusted
-	surplusTexts  []*acl.Signed     // serial and hash of stored policies that start deletes
-	forkAlarm     string            // as last raised
-	voidAlarm     string            // as last raised
+	policies      policies.Set
+	policyAlarms  policies.Alarms   // as last raised
 	rowsBy        []*acl.Policy     // the policies that rows may follow while they are being judged anew; none: not known
 	foreseen      []record.Sighting // while Filling: all that will come
 	firstBlock    []byte            // by which this host shows the invitation; nil: not made yet
@@ -184,14 +181,13 @@ type memory struct {
 
 // published is what other goroutines learn of the turns, through methods of Loop.
 type published struct {
-	force         atomic.Pointer[InForce]
-	trusted       atomic.Pointer[acl.Admins]
-	sharedTexts   atomic.Pointer[[]*acl.Signed] // texts, once they are committed
-	stats         atomic.Pointer[Stats]
-	showsReplaced atomic.Bool // something may be shown that its maker no longer publishes
-	ahead         atomic.Pointer[clockAhead]
-	clockRefusal  atomic.Pointer[string]
-	marked        chan struct{} // has a token when marks came
+	force          atomic.Pointer[InForce]
+	sharedPolicies atomic.Pointer[policies.Set] // once they are committed
+	stats          atomic.Pointer[Stats]
+	showsReplaced  atomic.Bool // something may be shown that its maker no longer publishes
+	ahead          atomic.Pointer[clockAhead]
+	clockRefusal   atomic.Pointer[string]
+	marked         chan struct{} // has a token when marks came
 
 	// The change feed.
 	reported atomic.Uint64 // last number that watches may report: its turn is concluded

@@ -1,17 +1,18 @@
 package apply
 
 import (
-	"bytes"
-	"crypto/sha256"
+	"errors"
 	"fmt"
-	"slices"
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 )
+
+// Package policies decides about the texts of the policy. This file stores its decisions, and puts them in force.
 
 // PolicyTask takes a signed text.
 func PolicyTask(p *acl.Signed) *Task {
@@ -21,75 +22,71 @@ func PolicyTask(p *acl.Signed) *Task {
 // SuccessorTask takes a signed text only if that undoes no change that its admin has not seen: a compare-and-set on its parent.
 func SuccessorTask(p *acl.Signed) *Task {
 	return NewTask(func(t *Turn) error {
-		if in := t.loop.effective(t.loop.texts); !p.Follows(in) {
+		if in := t.loop.policies.InForce(); !p.Follows(in) {
 			return t.Refuse(fmt.Errorf("%w: the policy was changed meanwhile: serial %d is in force now", ErrPrecondition, in.Serial))
 		}
 		return t.takePolicy(p)
 	})
 }
 
-// effective returns the text in force, or nil if there is none: the highest one that is not older than the floor. Older
-// texts are kept for their revoke lines.
-func (l *Loop) effective(texts []*acl.Signed) *acl.Signed {
-	in := acl.Effective(append(slices.Clone(texts), l.Floor))
-	if in == l.Floor { // no text is newer, but one may be the floor itself
-		for _, p := range texts {
-			if p.Serial == l.Floor.Serial && p.Hash == l.Floor.Hash {
-				return p
-			}
-		}
-		return nil
-	}
-	return in
+// Policies returns the texts and admin keys as of the last turn that is concluded.
+func (l *Loop) Policies() policies.Set { return *l.sharedPolicies.Load() }
+
+// CheckSigners refuses a text that no present admin has signed, without waiting for a turn. Errors wrap ErrPolicy.
+func (l *Loop) CheckSigners(p *acl.Signed) error {
+	set := l.Policies()
+	_, refused := set.Admins().Accept(p)
+	return l.refusePolicy(set, refused)
 }
 
-// fingerprint returns a hash of a set of policy texts, and of the hosts that came by invitations, if there are any.
-func fingerprint(texts []*acl.Signed, in *acl.Policy) [32]byte {
-	var hashes [][]byte
-	for _, p := range texts {
-		hashes = append(hashes, p.Hash[:])
+// refusePolicy returns the error for whoever offered a text, if there is a reason, and raises the alarm about a rival handover.
+func (l *Loop) refusePolicy(set policies.Set, reason error) error {
+	if reason == nil {
+		return nil
 	}
-	slices.SortFunc(hashes, bytes.Compare)
-	if judge := in.Judge(); judge != in.Hash() {
-		hashes = append(hashes, judge[:])
+	if message := set.RivalAlarm(reason); message != "" {
+		l.Alarm(alarmcode.RivalHandover, message)
 	}
-	return sha256.Sum256(bytes.Join(hashes, nil))
+	return fmt.Errorf("%w: %w", ErrPolicy, reason)
 }
 
 // takePolicy keeps a text if it is new. With this turn the highest text comes into force: every read judges by it, and later turns
 // update the rows.
 func (t *Turn) takePolicy(p *acl.Signed) error {
 	l := t.loop
-	if counts, err := t.followAdmins(p); !counts {
-		return err
-	}
-	if i := slices.IndexFunc(l.texts, func(o *acl.Signed) bool { return o.Hash == p.Hash }); i >= 0 {
-		t.addSignatures(i, p)
-		return nil
-	}
-	texts := append(slices.Clone(l.texts), p)
-	in := l.effective(texts)
-	kept := l.pruneTexts(texts, t.rows)
-	if !slices.Contains(kept, p) { // an old text, from a peer that does not know ours yet
-		return nil
-	}
-	storePolicy(t.rows, p)
-	t.rows.Set(schema.TakenKey(p.Hash), schema.U64(uint64(t.now)))
-	policy, err := l.Judge(in, kept)
+	set, change, err := l.policies.Add(p, storedPolicies(t.view))
 	if err != nil {
 		return err
 	}
-	t.putInForce(policy, kept, false)
-	if in == nil {
-		t.refusal = fmt.Errorf("%w: serial %d is not above %d, which was in force when this host joined; put a higher `serial` line into the text", ErrPolicy,
-			p.Serial, l.Floor.Serial)
+	l.policies, t.refusal = set, l.refusePolicy(set, change.Refused)
+	if change.HandedOver {
+		l.Log.Info("the network was handed over", "admins", acl.JoinKeys(set.Admins().Keys(), ","))
 	}
+	if change.Store == nil {
+		return nil
+	}
+	storePolicy(t.rows, change.Store)
+	deletePolicies(t.rows, change.Delete)
+	if !change.New {
+		t.then = func() {
+			l.publishPolicies()
+			l.newPolicy()
+		}
+		return nil
+	}
+	t.rows.Set(schema.TakenKey(p.Hash), schema.U64(uint64(t.now)))
+	policy, err := l.Judge(set.InForce(), set.Texts())
+	if err != nil {
+		return err
+	}
+	t.putInForce(policy, false)
 	return nil
 }
 
-// putInForce puts a policy of these texts in force with this turn. The rows are judged by it later, unless they stay as they are.
-func (t *Turn) putInForce(p *acl.Policy, texts []*acl.Signed, stay bool) {
-	l, mark := t.loop, fingerprint(texts, p)
+// putInForce puts a policy of the present texts in force with this turn. The rows are judged by it later, unless they stay as they are.
+func (t *Turn) putInForce(p *acl.Policy, stay bool) {
+	l := t.loop
+	mark := l.policies.Fingerprint(p)
 	t.rows.Set(schema.PolicyMarkKey, mark[:])
 	if !stay {
 		l.rowsBy = l.judgesOfRows()
@@ -97,11 +94,9 @@ func (t *Turn) putInForce(p *acl.Policy, texts []*acl.Signed, stay bool) {
 		l.counters.JudgeAnew()
 		t.rows.Set(schema.UnknownAuthorKey(nil), nil)
 	}
-	l.texts = texts
 	t.feed = append(t.feed, schema.FeedItem{Kind: schema.FeedPolicy})
 	t.then = func() {
-		l.publishAdmins()
-		l.publishTexts() // first, so that a reader finds the text of the policy in force
+		l.publishPolicies() // first, so that a reader finds the text of the policy in force
 		l.enforce(p)
 		l.newPolicy()
 	}
@@ -114,28 +109,18 @@ func (l *Loop) newPolicy() {
 	}
 }
 
-// Texts returns the texts that count, the highest first. They must not be changed.
-func (l *Loop) Texts() []*acl.Signed {
-	if texts := l.sharedTexts.Load(); texts != nil {
-		return *texts
+// publishPolicies shows the texts to other goroutines, and raises or ends their alarms.
+func (l *Loop) publishPolicies() {
+	set := l.policies
+	l.sharedPolicies.Store(&set)
+	alarms := set.Alarms(l.Clock.Time())
+	if alarms.Fork != l.policyAlarms.Fork {
+		l.Alarm(alarmcode.PolicyTwins, alarms.Fork)
 	}
-	return nil
-}
-
-// publishTexts shows the texts to other goroutines, and raises or ends the alarms for forks.
-func (l *Loop) publishTexts() {
-	texts := slices.SortedFunc(slices.Values(l.texts), acl.Descending)
-	l.sharedTexts.Store(&texts)
-	in, alarm := l.effective(texts), ""
-	if forks := acl.Forks(in, texts); len(forks) > 0 {
-		alarm = fmt.Sprintf("the policy was changed in two places: serial %d is in force, and lacks the changes of serial %d with hash %x",
-			in.Serial, forks[0].Serial, forks[0].Hash[:6])
+	if alarms.RevocationLost != l.policyAlarms.RevocationLost {
+		l.Alarm(alarmcode.RevocationLost, alarms.RevocationLost)
 	}
-	if alarm != l.forkAlarm {
-		l.forkAlarm = alarm
-		l.Alarm(alarmcode.PolicyTwins, alarm)
-	}
-	l.reportLostRevocations(in)
+	l.policyAlarms = alarms
 }
 
 // enforce puts a policy in force for readers and writers. If it asks for a newer format than this program knows, the
@@ -151,30 +136,14 @@ func (l *Loop) enforce(p *acl.Policy) {
 	}
 }
 
-// addSignatures adds the signatures of other admins to a text that is kept already. If the first admin is unpinned, the
-// text remains valid by the second.
-func (t *Turn) addSignatures(i int, p *acl.Signed) {
-	l := t.loop
-	merged := *l.texts[i]
-	merged.Signatures = slices.Clone(merged.Signatures)
-	for _, sig := range p.Signatures {
-		one := merged
-		one.Signatures = []acl.Signature{sig}
-		_, good := one.SignedBy(l.Network, l.admins.Keys())
-		if good && !slices.ContainsFunc(merged.Signatures, func(o acl.Signature) bool { return o.Admin == sig.Admin }) {
-			merged.Signatures = append(merged.Signatures, sig)
+// storedPolicies reads the rows of the texts.
+func storedPolicies(v disk.View) policies.Stored {
+	return func(each func([]byte) error) error {
+		err := v.Scan([]byte{'p'}, nil, true, func(_, text []byte) (bool, error) { return true, each(text) })
+		if errors.Is(err, policies.ErrUnreadable) {
+			return fmt.Errorf("%w: %w", disk.ErrCorrupt, err)
 		}
-	}
-	if len(merged.Signatures) == len(l.texts[i].Signatures) {
-		return
-	}
-	slices.SortFunc(merged.Signatures, func(a, b acl.Signature) int { return record.CompareKeys(a.Admin, b.Admin) })
-	storePolicy(t.rows, &merged)
-	l.texts = slices.Clone(l.texts)
-	l.texts[i] = &merged
-	t.then = func() {
-		l.publishTexts()
-		l.newPolicy()
+		return err
 	}
 }
 
@@ -190,7 +159,7 @@ func storePolicy(r *disk.Rows, p *acl.Signed) {
 func (l *Loop) addSparePolicies(r *disk.Rows) error {
 	v := l.DB.View()
 	defer v.Close()
-	for _, p := range l.texts {
+	for _, p := range l.policies.Texts() {
 		_, there, err := v.Get(schema.SparePolicyKey(p.Hash))
 		if err != nil {
 			return err
@@ -202,26 +171,10 @@ func (l *Loop) addSparePolicies(r *disk.Rows) error {
 	return nil
 }
 
-// pruneTexts returns the texts that are kept, and deletes the others.
-func (l *Loop) pruneTexts(texts []*acl.Signed, r *disk.Rows) (kept []*acl.Signed) {
-	slices.SortFunc(texts, acl.Descending)
-	keeper := l.newKeeper()
-	for _, p := range texts {
-		if keeper.Keeps(p) {
-			kept = append(kept, p)
-		} else {
-			deletePolicy(r, p)
-		}
+func deletePolicies(r *disk.Rows, texts []policies.ID) {
+	for _, id := range texts {
+		r.Delete(schema.PolicyKey(id.Serial, id.Hash))
+		r.Delete(schema.SparePolicyKey(id.Hash))
+		r.Delete(schema.TakenKey(id.Hash))
 	}
-	return kept
-}
-
-func (l *Loop) newKeeper() acl.Keeper {
-	return acl.Keeper{Network: l.Network, Admins: l.admins.Keys(), Proves: l.admins.Proves}
-}
-
-func deletePolicy(r *disk.Rows, p *acl.Signed) {
-	r.Delete(schema.PolicyKey(p.Serial, p.Hash))
-	r.Delete(schema.SparePolicyKey(p.Hash))
-	r.Delete(schema.TakenKey(p.Hash))
 }
