@@ -160,7 +160,7 @@ func TestStoppedHostsAreBounded(t *testing.T) {
 		seen = append(seen, record.Sighting{By: invitation.Key, Host: host, At: record.HLCFromMilli(now.UnixMilli())},
 			record.Heartbeat(host, "host", now.UnixMilli()+1, record.Stops))
 		p := a.Policy().WithHosts(a.network, seen, acl.Observer{Self: a.self, Now: now})
-		if err := checkRoom(p, invitation, record.PublicKey{}, now); (err == nil) != (stopped < stoppedPerPlace) {
+		if err := a.checkRoom(p, invitation, record.PublicKey{}); (err == nil) != (stopped < stoppedPerPlace) {
 			t.Fatalf("with %d stopped hosts: %v", stopped, err)
 		}
 	}
