@@ -116,6 +116,9 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 			retry.startOver()
 		}
 		synced = true
+		if err := s.trySettings(ctx); err != nil {
+			return synced, err
+		}
 		if s.outdated == 0 {
 			s.inbox.Placed()
 		}
@@ -131,6 +134,8 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 		case s.outdated > 0:
 			waits++
 			again = time.After(watchWait)
+		case s.m.settings.undecided():
+			waits, again = 0, time.After(watchWait)
 		default:
 			waits = 0
 		}

@@ -59,6 +59,7 @@
 //	step       chooses what of a plan is carried out: all of it, or what applies on top of the last good state
 //	desired    what the source shows
 //	backup     the files before a change on trial
+//	savepoint  files and journal before a trial of new settings
 //	displaced  files of others that a rollout replaces
 //	dirwatch   reports local changes
 //	inbox      collects the changes of the source during a pass
@@ -69,6 +70,7 @@
 //
 // Features that only some mirrors use have files of their own: publishing (push*.go, local.go), checks (check*.go), rollback
 // (rollback.go, owed.go, probe.go), directory swaps (swap*.go) and waves (waves.go).
+// settings.go and savepoint.go try new settings and take them back.
 // verdict.go records and reads the verdict on each change, recover.go finishes what a crash interrupted, and
 // recover_adopt.go takes over a directory whose journal is lost.
 //
@@ -140,6 +142,7 @@ type runState struct {
 	feedback map[string]feedback    // by path
 	tooLarge map[string]refusedFile // by path
 	series   series
+	settings *settingsTrial // nil: they are not on trial
 
 	lastOutput check.Output // of the last refusal
 	ranAt      time.Time    // when Options.Trial last ran
@@ -281,6 +284,8 @@ func (m *Mirror) Run(ctx context.Context) error {
 		}
 	}
 	done := m.ran(j)
+	m.settings = m.findSettingsTrial()
+	defer m.settings.close()
 	m.begin(j)
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = m.o.Triggers.Run(ctx, done) }) // it returns nil only
@@ -365,6 +370,9 @@ func (m *Mirror) restoreTriggers(j *journal.Journal) (err error) {
 		}
 		switch {
 		case name == owedName && len(m.o.Trial) > 0:
+		case len(m.o.Trial) > 0 && !triggers.Has(name): // the trigger has become the command
+			owed := journal.NewMarks(owedName, slices.Collect(maps.Keys(marks)), dropped.Seq)
+			err = errors.Join(err, j.Append(journal.Record{Due: owed, Ran: &dropped}))
 		case triggers.Empty(): // the marks stay until there are triggers again
 			err = errors.Join(err, j.Tried(dropped))
 		case name != owedName && triggers.Has(name):
@@ -403,7 +411,9 @@ func (m *Mirror) ran(j *journal.Journal) trigger.Done {
 // failed logs err and makes it the mirror's state. No command waits for its files then.
 func (m *Mirror) failed(err error) {
 	m.o.Triggers.Ignore()
-	if state, changed := m.setError(err); changed {
+	state, changed := m.setError(err)
+	m.settings.mirrorFails(state, err)
+	if changed {
 		m.o.Log.Warn("mirror cannot go on and tries again", "dir", m.o.Dir, "state", string(state), "error", err, "journal", m.journalPath)
 	}
 }

@@ -60,7 +60,7 @@ func (rb *rollback) runOwed(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if r.Err != nil {
-		rb.failure = r.Err.Error()
+		rb.failure, rb.output = r.Err.Error(), r.Output
 		if advice := startlimit.Advice(rb.s.m.o.Trial, r.Output); advice != "" {
 			rb.failure += " (" + advice + ")"
 		}

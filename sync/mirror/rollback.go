@@ -32,6 +32,7 @@ type rollback struct {
 	edited []plan.Item // as of the last plan, see plan.Plan.Edited
 
 	failure   string // why the run that is owed failed; empty: none is owed, or none has run
+	output    []byte // of that run
 	ran       bool   // the command has run in this pass, for the files as they are
 	recovered bool   // see beforeRetry
 }
@@ -152,6 +153,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 	}
 	if rb.probes(trial) {
 		s.generations.unshareBeforeProbe()
+		s.m.settings.probeBegins()
 		r := rb.probe(ctx, paths, (*check.Probe).Holds)
 		switch {
 		case ctx.Err() != nil:

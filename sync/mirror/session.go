@@ -92,6 +92,9 @@ var errStartAgain = step.ErrStartAgain
 // open lists the source, locks the root and finishes what a crash interrupted.
 func (m *Mirror) open(ctx context.Context, j *journal.Journal, once bool) (s *session, cursor string, err error) {
 	s = m.newSession(j, once)
+	if err := m.settings.begin(j, m.swaps()); err != nil {
+		return nil, "", err
+	}
 	// The source comes first: if it is not there, nothing is made.
 	cursor, err = s.list(ctx)
 	if err != nil {

@@ -122,6 +122,9 @@ func (d *directory) Apply(ctx context.Context, p plan.Plan) error {
 	if err := s.stepper.NoteAttempt(func() bool { return s.rollback.isDown(ctx) }); err != nil {
 		return err
 	}
+	if err := s.m.settings.keepChanges(p); err != nil {
+		return err
+	}
 	if err := d.saveDisplaced(ctx, p.Changes()); err != nil {
 		return err
 	}

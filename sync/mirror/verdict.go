@@ -26,6 +26,7 @@ func (s *session) endStep(err error) error {
 	if len(s.j.Summary().Undo) > 0 {
 		return err
 	}
+	s.m.settings.stepEnded(end)
 	end.InTurn = s.stepper.InTurn() && !end.Undone
 	end.Incomplete = err != nil || s.outdated > 0 || s.stepper.Incomplete()
 	if t, ok := s.m.src.(Templated); ok {

@@ -49,6 +49,7 @@ type Runner struct {
 	triggers []*state
 	slots    chan struct{}
 	failed   atomic.Pointer[Failed] // see OnFailure
+	atOnce   atomic.Bool            // see SkipDelays
 
 	// defaultDebounce reports whether Options set no debounce.
 	defaultDebounce bool
@@ -126,6 +127,9 @@ func (r *Runner) Hurry(write string) {
 		t.hurry(write)
 	}
 }
+
+// SkipDelays has commands start without debounce and splay from now on, or with them again. The delay after a failure stays.
+func (r *Runner) SkipDelays(skip bool) { r.atOnce.Store(skip) }
 
 // Restore reports changes to one trigger that none of its finished runs had seen before the last stop.
 func (r *Runner) Restore(name string, seq uint64, changes []Change) {

@@ -129,6 +129,9 @@ func (t *state) due(minimum, maximum time.Duration) (time.Time, bool) {
 		minimum = 0
 	}
 	at := runAt(t.first, t.last, minimum, maximum).Add(t.splay)
+	if t.runner.atOnce.Load() {
+		at = t.first
+	}
 	if at.Before(t.notBefore) {
 		at = t.notBefore
 	}

@@ -1,0 +1,204 @@
+package savepoint
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/tree"
+)
+
+// Root is a directory in which a mirror changes files.
+type Root struct {
+	Dir  string `json:"root"`
+	File string `json:"file,omitempty"` // see mirror.Options.File
+}
+
+func (r Root) disk() fsys.OS {
+	if r.File != "" {
+		return fsys.SharedOS(r.File)
+	}
+	return fsys.OS{}
+}
+
+// open returns an empty tree for a directory that does not exist.
+func (r Root) open() (*tree.Tree, error) {
+	dir, err := r.disk().OpenDir(r.Dir)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return newTree(nil), nil
+	}
+	return newTree(dir), err
+}
+
+func newTree(dir fsys.Dir) *tree.Tree { return tree.New(dir, -1, -1, map[string]plan.Fingerprint{}) }
+
+// kind says what a path was.
+type kind string
+
+const (
+	nothing   kind = ""
+	file      kind = "file" // or a link, or anything else that is no directory
+	copied    kind = "copy" // a file that is written in place, so that a hard link would change with it
+	directory kind = "dir"
+	// The roots have the path ".". Own names in the first, and all names in the second, did not exist unless they have an entry.
+	mirrorRoot kind = "mirror"
+	stateRoot  kind = "state"
+)
+
+// entry is a line of the log.
+type entry struct {
+	Root
+	Path  string `json:"path"`
+	Kind  kind   `json:"kind,omitempty"`
+	Saved string `json:"saved,omitempty"` // its name in files
+
+	Inode    uint64      `json:"inode,omitempty"` // with Modified, it recognises a file that was never replaced
+	Modified int64       `json:"modified,omitempty"`
+	Mode     fs.FileMode `json:"mode,omitempty"`
+	UID      int         `json:"uid,omitempty"`
+	GID      int         `json:"gid,omitempty"`
+}
+
+// key sorts a directory before what is in it.
+func (e entry) key() string {
+	if e.Path == "." {
+		return e.Dir + "/"
+	}
+	return filepath.Join(e.Dir, e.disk().NameOnDisk(e.Path))
+}
+
+func isOwn(name string) bool { return strings.HasPrefix(name, layout.OwnPrefix+"-") }
+
+func (p *Point) add(e entry) {
+	p.entries[e.key()], p.pending = e, append(p.pending, e)
+}
+
+// keepState keeps everything in the state directory.
+func (p *Point) keepState(stateDir string) error {
+	r := Root{Dir: stateDir}
+	t, err := r.open()
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	names, err := t.Root.Entries()
+	for _, e := range names {
+		switch {
+		case strings.HasPrefix(e.Name(), name):
+		case e.Type().IsRegular():
+			saved := layout.RandomHex(8)
+			err = errors.Join(err, t.CopyTo(e.Name(), p.files.Root, saved, true))
+			p.add(entry{Root: r, Path: e.Name(), Kind: copied, Saved: saved})
+		default:
+			err = errors.Join(err, p.keepAll(r, t, e.Name()))
+		}
+	}
+	p.add(entry{Root: r, Path: ".", Kind: stateRoot})
+	return errors.Join(err, p.flush())
+}
+
+// Keep must be called before a mirror changes anything in its root, and again before it changes these paths. The first call keeps the
+// mirror's own entries, such as its marker and its generations, or notes that the root is missing. A path that is kept already costs
+// no I/O.
+func (p *Point) Keep(r Root, paths []string) error {
+	t, err := r.open()
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	if err := p.keepRoot(r, t); err != nil {
+		return err
+	}
+	for _, path := range paths {
+		if _, err := p.keep(r, t, path); err != nil {
+			return err
+		}
+	}
+	return p.flush()
+}
+
+func (p *Point) keepRoot(r Root, t *tree.Tree) error {
+	top := entry{Root: r, Path: ".", Kind: mirrorRoot}
+	if _, known := p.entries[top.key()]; known {
+		return nil
+	}
+	for dir := r.Dir; ; dir = filepath.Dir(dir) {
+		if _, err := (fsys.OS{}).Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		p.add(entry{Root: Root{Dir: filepath.Dir(dir)}, Path: filepath.Base(dir)})
+	}
+	var names []fs.DirEntry
+	var err error
+	if t.Root != nil {
+		names, err = t.Root.Entries()
+	}
+	for _, e := range names {
+		if isOwn(e.Name()) {
+			err = errors.Join(err, p.keepAll(r, t, e.Name()))
+		}
+	}
+	if err == nil {
+		p.add(top)
+	}
+	return err
+}
+
+// keepAll keeps a path with all that is below it.
+func (p *Point) keepAll(r Root, t *tree.Tree, path string) error {
+	was, err := p.keep(r, t, path)
+	if err != nil || was != directory {
+		return err
+	}
+	dir, err := t.Open(path)
+	if err != nil {
+		return err
+	}
+	names, err := dir.Entries()
+	for _, e := range names {
+		err = errors.Join(err, p.keepAll(r, t, layout.Join(path, e.Name())))
+	}
+	return err
+}
+
+// keep keeps a path and the directories above it, and returns what it was. Below anything but a directory there was nothing, whatever a
+// mirror has made of it since.
+func (p *Point) keep(r Root, t *tree.Tree, path string) (kind, error) {
+	e := entry{Root: r, Path: path}
+	if known, ok := p.entries[e.key()]; ok {
+		return known.Kind, nil
+	}
+	if parent := layout.Parent(path); parent != "." {
+		above, err := p.keep(r, t, parent)
+		if err != nil {
+			return nothing, err
+		}
+		if above != directory {
+			p.add(e)
+			return nothing, nil
+		}
+	}
+	info, err := t.Lstat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil && !fsys.AffectsAll(err): // the mirror cannot reach it either, and reports that
+		return nothing, nil
+	case err != nil:
+		return nothing, err
+	case info.IsDir():
+		owner := info.Sys().(*syscall.Stat_t)
+		e.Kind, e.Mode, e.UID, e.GID = directory, info.Mode().Perm(), int(owner.Uid), int(owner.Gid)
+	default:
+		e.Kind, e.Saved, e.Inode, e.Modified = file, layout.RandomHex(8), fsys.Inode(info), info.ModTime().UnixNano()
+		if err := t.Save(path, p.files, e.Saved); err != nil {
+			return nothing, err
+		}
+	}
+	p.add(e)
+	return e.Kind, nil
+}

@@ -1,0 +1,194 @@
+package mirror
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/savepoint"
+	"syncagent/sync/mirror/internal/statedir"
+	"syncagent/sync/mirror/internal/tree"
+)
+
+// A StateDir is the state directory of one directory or file. Its methods let a manager of services try new settings there:
+//
+//  1. It stops the mirror, and calls Save.
+//  2. It starts a mirror with the new settings. That keeps each file before it first changes it, tests the settings on the files that it
+//     then has, and records a verdict; see settings.go.
+//  3. It reads the verdict with Trial. After a refusal it stops that mirror, and calls Restore.
+//  4. It calls DropSavepoint.
+//
+// Only Trial and DropSavepoint may be called while a mirror runs. After a crash, the manager continues with Restore or DropSavepoint.
+type StateDir string
+
+type (
+	// SettingsTrial is the record of the trial. Its fields are Verdict, Final (a refusal is not tried again), Detail (of a refusal; it
+	// may name paths and repeat output) and Load (see Save).
+	SettingsTrial = savepoint.Trial
+	// Restored says what Restore has found. Its fields are Touched (a mirror was about to change a file), Changed (a file was not as
+	// before) and Left (why some paths are not back).
+	Restored = savepoint.Restored
+)
+
+// Save makes the savepoint. With load, the next mirror runs its commands once, even if its files are in place.
+func (d StateDir) Save(load bool) error { return savepoint.Make(string(d), SettingsTrial{Load: load}) }
+
+// Trial returns the record of the trial. The error is fs.ErrNotExist without a savepoint.
+func (d StateDir) Trial() (SettingsTrial, error) { return savepoint.ReadTrial(string(d)) }
+
+// DropSavepoint ends the trial. It is no error if there is none.
+func (d StateDir) DropSavepoint() error { return savepoint.Remove(string(d)) }
+
+// Restore brings files and journals back to the savepoint. It does nothing if there is none.
+func (d StateDir) Restore() (r Restored, err error) {
+	if !savepoint.Exists(string(d)) {
+		return r, nil
+	}
+	err = d.with(func(p *savepoint.Point) error {
+		r, err = p.Restore()
+		return err
+	})
+	return r, err
+}
+
+func (d StateDir) with(fn func(*savepoint.Point) error) error {
+	p, err := savepoint.Open(string(d))
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	return fn(p)
+}
+
+// journals returns the paths of the journals. There are two if a prefix has turned out to be a single value.
+func (d StateDir) journals() (paths []string, err error) {
+	names, err := os.ReadDir(string(d))
+	for _, e := range names {
+		if filepath.Ext(e.Name()) == ".journal" {
+			paths = append(paths, filepath.Join(string(d), e.Name()))
+		}
+	}
+	return paths, err
+}
+
+// eachJournal calls fn with the journals that have had a directory.
+func (d StateDir) eachJournal(fn func(path string, j *journal.Journal) error) error {
+	journals, err := d.journals()
+	for _, path := range journals {
+		j, failed := journal.Open(fsys.OS{}, path, slog.New(slog.DiscardHandler))
+		if failed != nil {
+			return failed
+		}
+		if j.Summary().Header.ID != "" {
+			err = errors.Join(err, fn(path, j))
+		}
+		err = errors.Join(err, j.Close())
+	}
+	return err
+}
+
+// Owe has the next mirror run its commands until they succeed, as after a change of all its files.
+func (d StateDir) Owe() error {
+	return d.eachJournal(func(_ string, j *journal.Journal) error {
+		return j.Append(journal.Record{Due: journal.NewMarks(owedName, filesOf(j), j.Summary().Seq)})
+	})
+}
+
+func filesOf(j *journal.Journal) (paths []string) {
+	j.EachFile(func(path string) { paths = append(paths, path) })
+	return paths
+}
+
+// Release makes the mirror's directory an ordinary one, so that another mirror can have it, or a directory in it. The files stay, and
+// the journals are removed. It needs a savepoint, and does nothing if a mirror is running there.
+func (d StateDir) Release(dir string) error {
+	if isLocked(dir) {
+		return nil
+	}
+	err := d.with(func(p *savepoint.Point) error { return p.Keep(savepoint.Root{Dir: dir}, nil) })
+	if err != nil {
+		return err
+	}
+	journals, err := d.journals()
+	for _, path := range journals {
+		err = errors.Join(err, os.Remove(path))
+	}
+	return errors.Join(err, RemoveMarker(dir))
+}
+
+func isLocked(dir string) bool {
+	root, err := fsys.OS{}.OpenDir(dir)
+	if err != nil {
+		return false
+	}
+	defer root.Close() //nolint:errcheck // opened for reading
+	return HasMarker(dir) && fsys.Locked(root, layout.Marker)
+}
+
+// HasMarker reports whether a directory is the root of a mirror, which need not be running.
+func HasMarker(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, layout.Marker))
+	return err == nil
+}
+
+// RemoveLeftovers removes those files of a stopped mirror that goes selects, unless somebody has edited them. Goes gets the relative
+// path, and whether the value has a TTL. A mirror that gets the journal later has never had these files. It needs a savepoint.
+func (d StateDir) RemoveLeftovers(goes func(path string, expires bool) bool) error {
+	return d.with(func(p *savepoint.Point) error {
+		return d.eachJournal(func(journalPath string, j *journal.Journal) error {
+			var paths []string
+			j.EachBase(func(path string, b plan.Base) {
+				if goes(path, !b.Expires.IsZero()) {
+					paths = append(paths, path)
+				}
+			})
+			if len(paths) == 0 {
+				return nil
+			}
+			root := savepoint.Root{Dir: j.Summary().Header.Dir}
+			if journalPath != statedir.JournalPath(string(d), root.Dir) {
+				root.File = paths[0]
+			}
+			if err := p.Keep(root, paths); err != nil {
+				return err
+			}
+			return removeLeftovers(j, paths)
+		})
+	})
+}
+
+func removeLeftovers(j *journal.Journal, paths []string) error {
+	now := j.Summary()
+	root, err := fsys.OS{}.OpenDir(now.Header.Dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	top := tree.New(root, -1, -1, map[string]plan.Fingerprint{})
+	defer top.Close()
+	var o journal.Outcome
+	for _, path := range slices.Sorted(slices.Values(paths)) {
+		i := plan.Item{Path: filepath.Join(now.Generation, path)}
+		i.Base, i.HasBase = j.Base(path)
+		if top.Observe(&i) != nil || !i.OnDisk.SameAsBase {
+			continue
+		}
+		if err := top.Remove(i.Path); err != nil {
+			return err
+		}
+		if now.Generation != "" && layout.First(path) == path && top.LinkTarget(path) != "" {
+			err = errors.Join(err, top.Remove(path)) // its link leads nowhere now
+		}
+		o.Gone = append(o.Gone, journal.Gone{Path: path})
+	}
+	return errors.Join(err, top.Sync(), j.Append(journal.Record{Done: &o}))
+}

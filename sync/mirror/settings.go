@@ -1,0 +1,316 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror/internal/check"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/savepoint"
+	"syncagent/sync/trigger"
+)
+
+// A mirror that finds a savepoint in its state directory has its settings on trial; see StateDir. It runs as always, with three
+// additions. It keeps each file in the savepoint before it first changes it. Its triggers run without delay. And when it has its files,
+// it runs those tests on them that no change has made it run: the check, the commands if they are new, and the probe.
+
+// settingsAgain is how soon a test of the settings is repeated after a failure, which another service may be about to repair.
+const settingsAgain = time.Second
+
+// settingsTrial is the state of that trial. A nil one does nothing. Only Run uses it.
+type settingsTrial struct {
+	stateDir string
+	root     savepoint.Root
+	triggers *trigger.Runner
+
+	point  *savepoint.Point // nil: not opened yet
+	record savepoint.Trial
+	passed progress.Tests // by the files as they are
+	loaded bool           // the commands have been asked for their run
+	next   time.Time      // no test runs before then
+}
+
+// findSettingsTrial returns nil unless the state directory has a savepoint.
+func (m *Mirror) findSettingsTrial() *settingsTrial {
+	if !savepoint.Exists(m.o.StateDir) {
+		return nil
+	}
+	m.o.Triggers.SkipDelays(true)
+	return &settingsTrial{stateDir: m.o.StateDir, root: savepoint.Root{Dir: m.o.Dir, File: m.o.File}, triggers: m.o.Triggers}
+}
+
+// begin is called before a session touches the directory. Recovery and a conversion from or to a swap move files outside of any plan.
+func (t *settingsTrial) begin(j *journal.Journal, swaps bool) error {
+	if t == nil {
+		return nil
+	}
+	now := j.Summary()
+	if t.point == nil {
+		if err := t.open(now.Refusals.Whole.Change); err != nil {
+			return t.unlessEnded(err)
+		}
+	}
+	paths := undoPaths(now.Undo)
+	for _, f := range now.Staged {
+		paths = append(paths, f.Path)
+	}
+	if swaps != (now.Generation != "") || now.Swap != nil {
+		paths = append(paths, filesOf(j)...)
+	}
+	return t.keep(paths)
+}
+
+// open opens the savepoint. Refused is the change that the journal has a refusal of.
+func (t *settingsTrial) open(refused string) (err error) {
+	t.record, err = savepoint.ReadTrial(t.stateDir)
+	if err != nil {
+		return err
+	}
+	t.point, err = savepoint.Open(t.stateDir)
+	if err != nil || t.record.Verdict.Result != progress.ResultUnknown {
+		return err
+	}
+	t.record.Excused = refused
+	return t.note(stillOpen)
+}
+
+// keepChanges is called before a plan is carried out.
+func (t *settingsTrial) keepChanges(p plan.Plan) error {
+	if t == nil || t.point == nil {
+		return nil
+	}
+	var paths []string
+	for _, i := range p.Changes() {
+		paths = append(paths, i.Path)
+	}
+	return t.keep(paths)
+}
+
+func (t *settingsTrial) keep(paths []string) error {
+	if !savepoint.Exists(t.stateDir) {
+		t.close()
+		return nil
+	}
+	return t.unlessEnded(t.point.Keep(t.root, paths))
+}
+
+// unlessEnded returns an error of the savepoint, unless its manager has removed it meanwhile.
+func (t *settingsTrial) unlessEnded(err error) error {
+	if err == nil {
+		return nil
+	}
+	if savepoint.Exists(t.stateDir) {
+		return fmt.Errorf("keep the files for a trial of the settings: %w", err)
+	}
+	t.close()
+	return nil
+}
+
+func (t *settingsTrial) close() {
+	if t == nil {
+		return
+	}
+	if t.point != nil {
+		t.point.Close()
+	}
+	t.point = nil
+	t.triggers.SkipDelays(false)
+}
+
+// undecided reports whether the verdict may still change.
+func (t *settingsTrial) undecided() bool { return t != nil && t.point != nil && !t.record.Final }
+
+// stepEnded takes in the tests of a change, which need not run again.
+func (t *settingsTrial) stepEnded(end journal.StepEnd) {
+	if t != nil && !end.Undone {
+		t.passed |= end.Tests
+	}
+}
+
+// probeBegins ends a refusal by the check, which has passed by now: a probe takes longer than the manager waits for a repair.
+func (t *settingsTrial) probeBegins() {
+	if t.undecided() && t.record.Verdict.Failure == progress.FailureCheck {
+		_ = t.note(stillOpen) // the next verdict meets the same error
+	}
+}
+
+// mirrorFails records that no session can run.
+func (t *settingsTrial) mirrorFails(state State, err error) {
+	if t.undecided() {
+		_ = t.note(refusalOf("it is "+string(state), 0, err.Error())) // the manager has a time limit
+	}
+}
+
+// finding is a verdict on the settings, with the fields of savepoint.Trial.
+type finding struct {
+	progress.Verdict
+	final  bool
+	detail string
+}
+
+var stillOpen = finding{Verdict: progress.Verdict{Result: progress.ResultOpen}}
+
+func refusalOf(why string, kind progress.FailureKind, detail string) finding {
+	return finding{Verdict: progress.Verdict{Result: progress.ResultRefused, Why: why, Failure: kind}, detail: detail}
+}
+
+func (t *settingsTrial) note(f finding) error {
+	next := t.record
+	next.Verdict, next.Final, next.Detail = f.Verdict, f.final, f.detail
+	if next == t.record {
+		return nil
+	}
+	if err := t.point.Record(next); err != nil {
+		return t.unlessEnded(err)
+	}
+	t.record = next
+	t.triggers.SkipDelays(!f.final)
+	return nil
+}
+
+// trySettings takes the trial as far as it can after a pass, and records the verdict.
+func (s *session) trySettings(ctx context.Context) error {
+	t := s.m.settings
+	if !t.undecided() || time.Now().Before(t.next) {
+		return nil
+	}
+	f, err := s.testSettings(ctx)
+	if err := errors.Join(err, ctx.Err()); err != nil || !t.undecided() {
+		return err
+	}
+	if f.Result == progress.ResultRefused {
+		t.next = time.Now().Add(settingsAgain)
+	}
+	return t.note(f)
+}
+
+// testSettings runs the tests that are missing. Without files it runs none, since the commands may need them.
+func (s *session) testSettings(ctx context.Context) (finding, error) {
+	t, o, paths := s.m.settings, &s.m.o, filesOf(s.j)
+	if f, lacks := s.lacksFiles(); lacks {
+		return f, nil
+	}
+	needs := func(test progress.Tests, command []string) bool {
+		return len(command) > 0 && len(paths) > 0 && !t.passed.Has(test)
+	}
+	if needs(progress.TestCheck, o.Check) {
+		job := s.checker.job(o.Check, paths)
+		if r := job.On(ctx, filepath.Join(o.Dir, s.j.Summary().Generation)); r.Err != nil {
+			return refusalOf(fmt.Sprint("its check fails: ", r.Err), progress.FailureCheck, string(r.Output)), nil
+		}
+		t.passed |= progress.TestCheck
+	}
+	if t.record.Load && !t.loaded && len(paths) > 0 {
+		if err := s.loadOnce(ctx, paths); err != nil {
+			return finding{}, err
+		}
+		t.loaded = true
+	}
+	if f, lacks := s.lacksRuns(); lacks {
+		return f, nil
+	}
+	if needs(progress.TestProbe, o.Probe) {
+		if r := s.probeSettings(ctx, paths); r.Err != nil {
+			f := refusalOf(fmt.Sprint("its probe fails: ", r.Err), progress.FailureCommand, string(r.Output))
+			f.final = true // the application has had its time to come up
+			return f, nil
+		}
+		t.passed |= progress.TestProbe
+	}
+	return finding{Verdict: progress.Verdict{Result: progress.ResultPassed, Evidence: progress.Evidence{Tests: t.passed}}, final: true}, nil
+}
+
+// lacksFiles says why the directory is not ready for the tests. The settings are not at fault for local edits, for changes that wait, or
+// for a change that was refused before the trial. They are tested on the last good state then.
+func (s *session) lacksFiles() (f finding, lacks bool) {
+	status, refusal := s.m.Status(), s.j.Summary().Refusals.Whole
+	excused := refusal.Change != "" && refusal.Change == s.m.settings.record.Excused && status.Files > 0
+	detail := status.LastError + "\n" + status.LastOutput
+	for path, why := range s.fileReasons() {
+		_, edited := s.drifted[path]
+		switch {
+		case edited, strings.HasPrefix(why, HeldBack), why == refusal.Why && excused:
+		case why == refusal.Why:
+			return refusalOf(why, refusal.Kind, detail), true
+		default:
+			return refusalOf("it is incomplete", 0, detail), true
+		}
+	}
+	switch {
+	case s.outdated > 0, s.stepper.Pinned, s.publisher.unsettled(), status.Files == 0 && status.State == StateSyncing:
+		return stillOpen, true
+	case status.Files == 0 && status.State == StateHeld:
+		return refusalOf("it is held", 0, detail), true
+	}
+	return f, false
+}
+
+// loadOnce has the commands run for all files, unless a change has made them run already.
+func (s *session) loadOnce(ctx context.Context, paths []string) error {
+	if len(s.m.o.Trial) > 0 && !s.m.settings.passed.Has(progress.TestCommand) {
+		if err := s.j.Append(s.rollback.owe(paths)); err != nil {
+			return err
+		}
+		if err := s.rollback.runOwed(ctx); err != nil {
+			return err
+		}
+	}
+	seq := s.j.Summary().Seq
+	for _, t := range s.m.o.Triggers.Status() {
+		if t.Runs > 0 || t.Pending {
+			continue
+		}
+		covered := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !record.Covers(t.Path, s.desired.Absolute(path)) })
+		if err := s.j.Append(journal.Record{Due: journal.NewMarks(t.Name, covered, seq)}); err != nil {
+			return err
+		}
+		changes := make([]trigger.Change, len(covered))
+		for n, path := range covered {
+			changes[n].Path = s.desired.Absolute(path)
+		}
+		s.m.o.Triggers.Restore(t.Name, seq, changes)
+	}
+	return nil
+}
+
+// lacksRuns reads from the journal's verdicts whether all commands have succeeded for the files in place.
+func (s *session) lacksRuns() (f finding, lacks bool) {
+	output := s.rollback.output
+	for _, t := range s.m.o.Triggers.Status() {
+		if t.Pending && t.Runs == 0 { // a failure in the journal is that of the earlier settings
+			return stillOpen, true
+		}
+		if t.LastError != "" {
+			output = t.LastOutput
+		}
+	}
+	v := progress.Overall(s.j.Standing().Unsettled)
+	wasBlind := v.Result == progress.ResultUnjudged && s.j.Summary().Blind != journal.Blind{} // the check has seen the files in place since
+	switch {
+	case v.Result == progress.ResultPassed, wasBlind:
+		return f, false
+	case v.Result == progress.ResultOpen:
+		return stillOpen, true
+	}
+	return refusalOf("its command fails: "+v.Why, progress.FailureCommand, string(output)), true
+}
+
+// probeSettings runs the probe on files that no change has had probed. A long hold is meant for waves, and would delay every host.
+func (s *session) probeSettings(ctx context.Context, paths []string) trigger.Result {
+	_ = s.m.settings.note(stillOpen) // the next verdict meets the same error
+	s.m.probing.Store(true)
+	defer s.m.probing.Store(false)
+	probe := check.Probe{
+		Job: s.checker.job(s.m.o.Probe, paths), Hold: min(s.m.o.Hold, DefaultHold),
+		Loaded: func() (bool, error) { return true, nil }, Overtaken: func() (waits, mayRepair bool) { return false, false },
+	}
+	return probe.Holds(ctx)
+}

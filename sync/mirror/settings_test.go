@@ -1,0 +1,216 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"syncagent/internal/progress"
+	"syncagent/sync/trigger"
+)
+
+// tryOut runs the mirror with its settings on trial until it has a verdict.
+func (b *bench) tryOut(load bool) (t SettingsTrial) {
+	b.t.Helper()
+	state := StateDir(b.state)
+	if err := state.Save(load); err != nil {
+		b.t.Fatal(err)
+	}
+	return b.awaitVerdict()
+}
+
+func (b *bench) awaitVerdict() (t SettingsTrial) {
+	b.t.Helper()
+	defer b.start(b.mirror())()
+	eventually(b.t, "a verdict on the settings", func() bool {
+		t, _ = StateDir(b.state).Trial()
+		return t.Verdict.Result == progress.ResultPassed || t.Verdict.Result == progress.ResultRefused
+	})
+	return t
+}
+
+// everything describes all below the test's directory except the savepoint: kinds, modes, contents and the targets of links.
+func (b *bench) everything() map[string]string {
+	b.t.Helper()
+	all, top := map[string]string{}, filepath.Dir(b.state)
+	err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || path == b.state {
+			return err
+		}
+		if d.Name() == ".savepoint" {
+			return fs.SkipDir
+		}
+		info, err := d.Info()
+		if err != nil {
+			return err
+		}
+		content, _ := os.Readlink(path)
+		if info.Mode().IsRegular() {
+			text, _ := os.ReadFile(path)
+			content = string(text)
+		}
+		all[strings.TrimPrefix(path, top)] = fmt.Sprint(info.Mode(), content)
+		return nil
+	})
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return all
+}
+
+func TestRestoreLeavesNoTraceOfATrial(t *testing.T) {
+	t.Parallel()
+	plain, swap := func(*bench) {}, func(b *bench) { b.opt.Swap = SwapDirectory }
+	for name, tc := range map[string]struct{ before, tried func(*bench) }{
+		"a new directory":      {nil, func(b *bench) { b.opt.Dir = b.path("x/y") }},
+		"files of others":      {nil, func(b *bench) { b.write("a", "theirs"); b.write("d/b", "new"); b.write("other", "stays") }},
+		"a single file":        {nil, func(b *bench) { b.write("a", "theirs"); b.opt.File = "a" }},
+		"a new swap":           {nil, swap},
+		"another mode":         {plain, func(b *bench) { b.opt.FileMode = 0o600 }},
+		"into a swap":          {plain, swap},
+		"out of a swap":        {swap, func(b *bench) { b.opt.Swap = SwapFiles }},
+		"the next generation":  {swap, plain},
+		"with its own backups": {plain, func(b *bench) { b.opt.Trial = []string{"true"} }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t)
+			b.src.write(put("/p/a", "old"), put("/p/d/b", "old"), put("/p/gone/c", "old"))
+			if tc.before != nil {
+				tc.before(b)
+				b.mustOnce()
+			}
+			tc.tried(b)
+			want := b.everything()
+			b.src.write(put("/p/a", "new"), put("/p/d/b", "new"), put("/p/e/f", "new"), del("/p/gone/c"))
+			if got := b.tryOut(false); got.Verdict.Result != progress.ResultPassed {
+				t.Fatalf("%+v", got)
+			}
+			for _, changed := range []bool{true, false} { // a crash may repeat it
+				r, err := StateDir(b.state).Restore()
+				if err != nil || len(r.Left) > 0 || r.Changed != changed {
+					t.Errorf("%+v, %v", r, err)
+				}
+				if got := b.everything(); !maps.Equal(got, want) {
+					t.Errorf("\n got %s\nwant %s", show(got), show(want))
+				}
+			}
+		})
+	}
+}
+
+func TestSettingsAreTestedOnFilesInPlace(t *testing.T) {
+	t.Parallel()
+	failing := shell("echo secret; exit 3")
+	triggers := func(command string) *trigger.Runner {
+		return trigger.New(trigger.Options{Specs: []trigger.Spec{{Name: "t", Path: "/p", Command: command, Timeout: time.Minute}}, Splay: time.Hour})
+	}
+	for name, tc := range map[string]struct {
+		set  func(*Options)
+		load bool
+		says string // empty: a pass
+	}{
+		"check":           {func(o *Options) { o.Check = failing }, false, "its check fails"},
+		"probe":           {func(o *Options) { o.Probe, o.Hold = failing, time.Millisecond }, false, "its probe fails"},
+		"new command":     {func(o *Options) { o.Trial = failing }, true, "its command fails"},
+		"same command":    {func(o *Options) { o.Trial = failing }, false, ""},
+		"new trigger":     {func(o *Options) { o.Triggers = triggers(failing[2]) }, true, "its command fails"},
+		"without a splay": {func(o *Options) { o.Triggers = triggers("true") }, true, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t)
+			b.src.write(put("/p/a", "1"))
+			b.mustOnce()
+			tc.set(&b.opt)
+			got := b.tryOut(tc.load)
+			refused := got.Verdict.Result == progress.ResultRefused
+			if refused != (tc.says != "") || !strings.HasPrefix(got.Verdict.Why, tc.says) || strings.Contains(got.Verdict.Why, "secret") {
+				t.Errorf("%+v", got)
+			}
+			if refused && !strings.Contains(got.Detail, "secret") {
+				t.Errorf("the output is lost: %+v", got)
+			}
+		})
+	}
+}
+
+func TestOwedTriggerBecomesTheCommand(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.opt.Probe = nil
+	s.reloadByTrigger("false")
+	if s.once() == nil {
+		t.Fatal("the trigger has succeeded")
+	}
+	s.opt.Triggers, s.opt.Trial = nil, shell(s.reload)
+	if got := s.tryOut(false); got.Verdict.Result != progress.ResultPassed || !s.serves("200") {
+		t.Errorf("the run is forgotten: %+v", got)
+	}
+}
+
+func TestEarlierRefusalIsNoFaultOfTheSettings(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	loaded := b.dir + ".loaded"
+	b.opt.Trial = shell("cat '" + b.path("a") + "' >> '" + loaded + "'; ! grep bad '" + b.path("a") + "'")
+	b.src.write(put("/p/a", "good "))
+	b.mustOnce()
+	b.src.write(put("/p/a", "bad "))
+	if err := b.once(); !errors.Is(err, ErrIncomplete) {
+		t.Fatal(err)
+	}
+	got := b.tryOut(false)
+	if text, _ := os.ReadFile(loaded); got.Verdict.Result != progress.ResultPassed || string(text) != "good bad good " {
+		t.Errorf("%+v; loaded: %s", got, text)
+	}
+
+	b.src.write(put("/p/a", "bad, too"))
+	if err := StateDir(b.state).DropSavepoint(); err != nil {
+		t.Fatal(err)
+	}
+	if got := b.tryOut(false); got.Verdict.Result != progress.ResultRefused {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestLeftoversWithATTLGoAndComeBack(t *testing.T) {
+	t.Parallel()
+	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
+		b := newBench(t)
+		b.opt.Swap = swap
+		b.src.write(put("/p/a", "1"), put("/p/token", "2").until(time.Now().Add(time.Hour)))
+		b.mustOnce()
+		before, state := b.everything(), StateDir(b.state)
+		if err := errors.Join(state.Save(false), state.RemoveLeftovers(func(_ string, expires bool) bool { return expires })); err != nil {
+			t.Fatal(err)
+		}
+		b.expectShown("a=1")
+		if _, err := state.Restore(); err != nil || !maps.Equal(b.everything(), before) {
+			t.Errorf("%s: %v\n got %s\nwant %s", swap, err, show(b.everything()), show(before))
+		}
+	}
+}
+
+func TestReleasedDirectoryTakesAnotherPrefix(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/a", "p"), put("/p/b", "p"), put("/q/a", "q"))
+	b.mustOnce()
+	before, state := b.everything(), StateDir(b.state)
+	if err := errors.Join(state.Save(true), state.Release(b.dir)); err != nil {
+		t.Fatal(err)
+	}
+	b.opt.Prefix = "/q"
+	b.awaitVerdict()
+	b.expect(map[string]string{"a": "q", "b": "p"})
+	if _, err := state.Restore(); err != nil || !maps.Equal(b.everything(), before) {
+		t.Errorf("%v\n got %s\nwant %s", err, show(b.everything()), show(before))
+	}
+}

@@ -1,0 +1,23 @@
+package template
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+
+	"syncagent/crdtstore/record"
+)
+
+// RememberedIn returns the values that the last texts were made of, by the files that MemoryFile has named in a directory. It leaves
+// out what it cannot read.
+func RememberedIn(dir string) map[string]record.Version {
+	versions := map[string]record.Version{}
+	files, _ := os.ReadDir(dir)
+	for _, f := range files {
+		if filepath.Ext(f.Name()) == ".used" {
+			maps.Copy(versions, remembered(filepath.Join(dir, f.Name())))
+		}
+	}
+	maps.DeleteFunc(versions, func(_ string, v record.Version) bool { return v.IsZero() })
+	return versions
+}
