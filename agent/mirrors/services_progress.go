@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
@@ -60,9 +61,29 @@ func (s *services) files(p progress.PathVersion) (all []namedFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, one := range s.list {
-		all = append(all, namedFile{one.file(p), one.shownAs, one.scope(), one.Rollouts, one.gate})
+		f := one.file(p)
+		if !f.mirrored && one.followsGroups() && s.isOfOwnGroup(p.Path) { // it notices a new group only some seconds after the agent
+			f = fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
+		}
+		all = append(all, namedFile{f, one.shownAs, one.scope(), one.Rollouts, one.gate})
 	}
 	return all
+}
+
+// followsGroups reports whether the service is the running follower of the services of groups.
+func (one *service) followsGroups() bool {
+	return one.Prefix == api.ServicesPrefix && one.Name == api.FollowerName && one.gone.IsZero()
+}
+
+// isOfOwnGroup reports whether a path has the services of a group that this host is in.
+func (s *services) isOfOwnGroup(path string) bool {
+	group, below := strings.CutPrefix(path, api.ServicesPrefix+"/")
+	rights := s.waves.Store.Policy()
+	if !below || rights == nil {
+		return false
+	}
+	self := rights.Alias(s.waves.Store.Self())
+	return slices.ContainsFunc(rights.File().Groups, func(g acl.Group) bool { return g.Name == group && slices.Contains(g.Members, self) })
 }
 
 // questionsNow returns the questions that the service has not got yet, and forgets them. The newest version is first: if its change

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
@@ -50,6 +51,7 @@ func Enable(ctx context.Context, env *cli.Env, wait bool) error {
 	}
 	env.Note("the agent runs, and this host follows the services of its groups")
 	if !wait {
+		awaitFollower(ctx, env)
 		return nil
 	}
 	return awaitServices(ctx, env)
@@ -80,7 +82,7 @@ func noteIdentity(ctx context.Context, cfg *config.Config) error {
 		m = memory{Network: cfg.Network}
 	}
 	if m.Host != self {
-		m.Host, m.Invitations = self, nil
+		m.Host, m.Invitations, m.Name, m.Since = self, nil, "", time.Now().UnixMilli()
 	}
 	invitation, err := cfg.ReadInvitation()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -95,6 +97,9 @@ func noteIdentity(ctx context.Context, cfg *config.Config) error {
 // Disable opts out. The services keep running, and count as made by hand. What this host has verified stays known.
 func Disable(ctx context.Context, env *cli.Env) error {
 	if err := unit.Disable(ctx, followerUnit); err != nil {
+		return err
+	}
+	if err := forgetServices(ctx, env); err != nil {
 		return err
 	}
 	all, err := unit.ReadAll()
@@ -112,4 +117,26 @@ func Disable(ctx context.Context, env *cli.Env) error {
 	}
 	env.Note("this host no longer follows the services of its groups; those that it has keep running")
 	return unit.ReportEnd(ctx, env, followerUnit, publishedDir())
+}
+
+// forgetServices takes back a trial that the follower has not finished, and leaves the units to the operator.
+func forgetServices(ctx context.Context, env *cli.Env) error {
+	lock, err := lockState(ctx)
+	if errors.Is(err, fs.ErrNotExist) { // the host has never opted in
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer lock.Close() //nolint:errcheck // nothing is written to it
+	h := &host{env: env, trust: &trust{}}
+	h.memory, err = readState[memory](memoryFile)
+	if err != nil {
+		return nil //nolint:nilerr // a damaged memory must not keep the host from opting out
+	}
+	if err := h.endTrial(ctx); err != nil {
+		return err
+	}
+	h.Services, h.Refused = nil, nil
+	return writeState(memoryFile, h.memory)
 }

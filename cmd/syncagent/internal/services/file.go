@@ -21,26 +21,6 @@ const (
 	maxServices = 100 // of a host
 )
 
-// Definition is one service of a group.
-type Definition struct {
-	unit.Service
-	group   string
-	flags   map[string]string
-	text    string          // of the unit's file
-	timeout config.Duration // of its commands
-	closed  func() string   // says why it cannot run on this host
-}
-
-// String returns a name such as "mirror certs".
-func (d *Definition) String() string { return title(&d.Service) }
-
-func title(s *unit.Service) string {
-	if s.Kind == unit.Render {
-		return "template " + s.Name
-	}
-	return "mirror " + s.Name
-}
-
 // File has the definitions of all groups. The zero value has none.
 type File struct {
 	groups      []config.Group
@@ -56,9 +36,10 @@ func Parse(name string, text []byte) (f File, err error) {
 	f.groups = groups
 	for i := range groups {
 		g := &groups[i]
-		add := func(key string, d Definition, files ...string) {
+		add := func(key string, d Definition) {
 			d.group, d.OfGroup = g.Name, true
-			if err := d.complete(files); err != nil {
+			d.Name = strings.ReplaceAll(d.Name, Self, "self") // a service without a name has that of its path
+			if err := d.check(); err != nil {
 				faults = append(faults, g.Fault(key, err.Error()))
 			}
 			f.definitions = append(f.definitions, d)
@@ -67,16 +48,12 @@ func Parse(name string, text []byte) (f File, err error) {
 			m := &g.Mirrors[n]
 			prefix, _ := record.CleanPrefix(m.Prefix) // faults has the error
 			s := unit.Service{Kind: unit.Mirror, Name: m.Name, From: prefix, To: filepath.Clean(m.Dir)}
-			add(fmt.Sprintf("mirrors[%d]", n), Definition{Service: s, flags: config.MirrorFlags(m), timeout: m.Timeout, closed: m.Closed})
+			add(fmt.Sprintf("mirrors[%d]", n), Definition{Service: s, Flags: config.MirrorFlags(m), closed: m.Closed})
 		}
 		for n := range g.Templates {
 			t := &g.Templates[n]
 			s := unit.Service{Kind: unit.Render, Name: t.Name, From: t.Source, To: filepath.Clean(t.Destination)}
-			var source []string
-			if !t.FromStore {
-				source = []string{t.Source}
-			}
-			add(fmt.Sprintf("templates[%d]", n), Definition{Service: s, flags: config.TemplateFlags(t), timeout: t.Timeout, closed: t.Closed}, source...)
+			add(fmt.Sprintf("templates[%d]", n), Definition{Service: s, Flags: config.TemplateFlags(t), closed: t.Closed})
 		}
 	}
 	return f, faults.ServicesErr(name)
@@ -90,34 +67,6 @@ func (f *File) Warnings() (all config.Faults) {
 	return all
 }
 
-// complete checks what only services require, and writes the text. Reads are files that the service has to see.
-func (d *Definition) complete(reads []string) (err error) {
-	if err := unit.CheckName("name", d.Name); err != nil {
-		return err
-	}
-	if err := unit.CheckVisible(append(reads, d.To)...); err != nil {
-		return err
-	}
-	if overlap(d.To, StateDir) {
-		return fmt.Errorf("%s overlaps %s, where hosts keep what they have verified", d.To, StateDir)
-	}
-	var variables []unit.Variable
-	for _, flag := range slices.Sorted(maps.Keys(d.flags)) {
-		name := strings.ReplaceAll("syncagent_"+d.Kind+"_"+flag, "-", "_")
-		variables = append(variables, unit.Variable{Name: strings.ToUpper(name), Value: d.flags[flag]})
-	}
-	d.text, err = d.Text(variables)
-	return err
-}
-
-// overlap reports whether one of two clean paths is the other, or lies below it.
-func overlap(a, b string) bool { return record.Covers(a, b) || record.Covers(b, a) }
-
-// collide reports whether two services cannot run on one host. A template may write into the directory of a mirror.
-func collide(a, b *unit.Service) bool {
-	return a.Unit() == b.Unit() || a.To == b.To || a.Kind == unit.Mirror && b.Kind == unit.Mirror && overlap(a.To, b.To)
-}
-
 // Groups returns the names of the groups.
 func (f *File) Groups() (names []string) {
 	for i := range f.groups {
@@ -126,17 +75,26 @@ func (f *File) Groups() (names []string) {
 	return names
 }
 
-// For returns the services of a host that is in these groups. Several of them may have the same service.
-func (f *File) For(groups []string) (all []Definition, err error) {
-	for _, d := range f.definitions {
-		if !slices.Contains(groups, d.group) {
+// Of returns the definitions of one group as they are written.
+func (f *File) Of(group string) []Definition {
+	return slices.DeleteFunc(slices.Clone(f.definitions), func(d Definition) bool { return d.group != group })
+}
+
+// For returns the services of a host that has this name and is in these groups. Several of them may have the same service.
+func (f *File) For(name string, groups []string) (all []Definition, err error) {
+	for _, written := range f.definitions {
+		if !slices.Contains(groups, written.group) {
 			continue
+		}
+		d, err := written.On(name)
+		if err != nil {
+			return nil, err
 		}
 		i := slices.IndexFunc(all, func(other Definition) bool { return collide(&d.Service, &other.Service) })
 		switch {
 		case i < 0:
 			all = append(all, d)
-		case all[i].Unit() != d.Unit() || all[i].text != d.text:
+		case !all[i].equal(&d):
 			return nil, fmt.Errorf("%s of %s and %s of %s have the same name or files", &all[i], all[i].group, &d, d.group)
 		}
 	}
@@ -153,12 +111,12 @@ func (f *File) CheckAgainst(name string, policy *inforce.Policy) error {
 		g := &f.groups[i]
 		if !policy.All.HasGroup(g.Name) {
 			faults = append(faults, g.Fault("", "the policy has no such group; `syncagent acl show` lists them"))
-		} else if _, err := f.For([]string{g.Name}); err != nil {
+		} else if _, err := f.For(Self, []string{g.Name}); err != nil {
 			faults = append(faults, g.Fault("", err.Error()))
 		}
 	}
 	for _, h := range HostsOf(policy) {
-		if _, err := f.For(h.Groups); err != nil && len(faults) == 0 {
+		if _, err := f.For(h.Alias, h.Groups); err != nil && len(faults) == 0 {
 			faults = append(faults, config.Fault{Message: fmt.Sprintf("on %s: %v", h.Alias, err)})
 		}
 	}
@@ -178,8 +136,8 @@ func Compare(before, after []Definition) (changes []Change) {
 		switch old := find(before, d.Unit()); {
 		case old == nil:
 			changes = append(changes, Change{Verb: "add", Service: d.String()})
-		case old.text != d.text:
-			changes = append(changes, Change{Verb: "change", Service: d.String(), Settings: d.differences(old)})
+		case !old.equal(&d):
+			changes = append(changes, Change{Verb: "change", Service: d.String(), Settings: d.Differences(old)})
 		}
 	}
 	for _, d := range before {
@@ -190,17 +148,8 @@ func Compare(before, after []Definition) (changes []Change) {
 	return changes
 }
 
-// find returns the definition of a unit; nil if there is none.
-func find(all []Definition, name string) *Definition {
-	i := slices.IndexFunc(all, func(d Definition) bool { return d.Unit() == name })
-	if i < 0 {
-		return nil
-	}
-	return &all[i]
-}
-
-// differences names the settings in which two definitions of a unit differ.
-func (d *Definition) differences(old *Definition) []string {
+// Differences names the settings in which two definitions of one kind differ.
+func (d *Definition) Differences(old *Definition) []string {
 	mine, theirs := d.settings(), old.settings()
 	differ := map[string]bool{}
 	for name, value := range mine {
@@ -218,6 +167,6 @@ func (d *Definition) settings() map[string]string {
 	if d.Kind == unit.Render {
 		all = map[string]string{"source": d.From, "destination": d.To}
 	}
-	maps.Copy(all, d.flags)
+	maps.Copy(all, d.Flags)
 	return all
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
+	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -30,6 +31,12 @@ const (
 // Follow keeps the services of this host equal to those of its groups, until ctx ends. The mirror brings new files. This loop follows
 // what changes beside them: the groups of the host, and the services that are made by hand.
 func Follow(ctx context.Context, env *cli.Env, log *slog.Logger) error {
+	client, err := env.Dial()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	mirrors.ForFiles(client)
 	var running *follower
 	defer func() { running.stop(context.Cause(ctx)) }()
 	started, logged := false, ""
@@ -48,8 +55,7 @@ func Follow(ctx context.Context, env *cli.Env, log *slog.Logger) error {
 		// A new host waits for its groups, so that its first fill has them. With any other error the mirror runs to report it.
 		waits := errors.Is(err, errNoAgent) || errors.Is(err, errNoMember)
 		if running == nil && !waits || running != nil && known && !slices.Equal(groups, running.groups) {
-			running.stop(mirrors.ErrSuperseded)
-			running, err = startFollower(ctx, env, log, groups)
+			running, err = startFollower(ctx, env, client, log, groups, running)
 			if err != nil {
 				return err
 			}
@@ -71,21 +77,23 @@ func Follow(ctx context.Context, env *cli.Env, log *slog.Logger) error {
 // follower is the running mirror of the copies for some groups.
 type follower struct {
 	groups []string
+	mirror *mirrors.Mirror
 	cancel context.CancelCauseFunc
 	ended  chan struct{}
 	err    error // set before ended is closed
 }
 
-func startFollower(ctx context.Context, env *cli.Env, log *slog.Logger, groups []string) (*follower, error) {
+// startFollower starts the mirror in place of the one before, which may be nil. That one reports until the agent knows the new one, so
+// that `services apply --wait` always finds this host.
+func startFollower(ctx context.Context, env *cli.Env, client *client.Client, log *slog.Logger, groups []string, before *follower) (*follower, error) {
+	before.stop(mirrors.ErrSuperseded)
+	if err := writeState(followedFile, followed{Groups: append([]string{}, groups...)}); err != nil {
+		return nil, err
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	client, err := env.Dial()
-	if err != nil {
-		return nil, err
-	}
-	mirrors.ForFiles(client)
 	step := []string{self, "--config", config.Find(env.ConfigFile), "--socket", env.Socket, "services", "follow"}
 	settings := config.DefaultMirror()
 	settings.Prefix, settings.Dir, settings.MaxDelete = api.ServicesPrefix, publishedDir(), 1
@@ -103,11 +111,14 @@ func startFollower(ctx context.Context, env *cli.Env, log *slog.Logger, groups [
 	if err != nil {
 		return nil, err
 	}
+	_ = m.HandOver() // its reports end with the next mirror, or with the process
+	if before != nil {
+		m.TakeOver(before.mirror)
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	f := &follower{groups: groups, cancel: cancel, ended: make(chan struct{})}
+	f := &follower{groups: groups, mirror: m, cancel: cancel, ended: make(chan struct{})}
 	go func() {
 		defer close(f.ended)
-		defer client.Close()
 		f.err = m.Serve(ctx, client)
 	}()
 	return f, nil

@@ -35,28 +35,45 @@ func withHost(ctx context.Context, env *cli.Env, fn func(*host) error) error {
 		return err
 	}
 	defer lock.Close() //nolint:errcheck // nothing is written to it
+	h := &host{env: env, trust: &trust{}}
+	h.report, _ = readState[report](reportFile) // it is written anew
+	if err := h.resume(ctx); err != nil {
+		return h.stay(err)
+	}
 	shown, err := cli.Ask(ctx, env, env.Agent().Policy.Show, &apiv1.ShowRequest{})
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNoAgent, err)
 	}
-	h := &host{env: env}
-	h.report, _ = readState[report](reportFile) // it is written anew
-	if err := h.load(shown.GetSigned()); err != nil {
-		h.NotRun = "the services stay as they are: " + oneLine(err)
-		return errors.Join(err, writeState(reportFile, h.report))
+	if err := h.load(shown); err != nil {
+		return h.stay(err)
 	}
 	return errors.Join(fn(h), h.save())
+}
+
+// resume reads the memory, and ends a trial that a crash has interrupted. That comes first: the files of a refused service must go
+// even if the agent does not start.
+func (h *host) resume(ctx context.Context) (err error) {
+	h.memory, err = readState[memory](memoryFile)
+	if err != nil {
+		return err
+	}
+	if err := h.endTrial(ctx); err != nil {
+		return err
+	}
+	return h.adoptUnits()
+}
+
+// stay reports why nothing can change.
+func (h *host) stay(why error) error {
+	h.NotRun = "the services stay as they are: " + brief(why)
+	return errors.Join(why, writeState(reportFile, h.report))
 }
 
 // errNoAgent: the agent is down or has no policy, and has its own alarms for that.
 var errNoAgent = errors.New("the agent shows no policy")
 
-func (h *host) load(policy []byte) (err error) {
+func (h *host) load(shown *apiv1.ShowResponse) (err error) {
 	h.cfg, err = protectedConfig(h.env)
-	if err != nil {
-		return err
-	}
-	m, err := readState[memory](memoryFile)
 	if err != nil {
 		return err
 	}
@@ -72,11 +89,12 @@ func (h *host) load(policy []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	h.trust, err = newTrust(m, network, pins, floor)
+	h.trust, err = newTrust(h.memory, network, pins, floor)
 	if err != nil {
 		return err
 	}
-	h.doubt = h.takePolicy(policy)
+	h.doubt = h.takePolicy(shown.GetSigned())
+	h.Name = cmp.Or(h.name(shown.GetGuests()), h.Name)
 	if now, err := publicKeyIn(h.cfg.IdentityFile()); err == nil && now != h.Host {
 		h.doubt = errors.New("this host has another identity than when it opted in: if that is right, run `syncagent services enable`")
 	}
@@ -113,6 +131,14 @@ func publicKeyIn(file string) (string, error) {
 
 func publicKeyOf(key ed25519.PrivateKey) string {
 	return record.KeyOf(ed25519.NewKeyFromSeed(key.Seed())).String()
+}
+
+// brief returns what other hosts may see of an error.
+func brief(err error) string {
+	if f, ok := errors.AsType[*failure](err); ok {
+		return f.brief
+	}
+	return oneLine(err)
 }
 
 func oneLine(err error) string { return strings.Join(strings.Fields(err.Error()), " ") }

@@ -25,6 +25,8 @@ import (
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
 )
 
 var network = record.NetworkID{1}
@@ -41,9 +43,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// testHost is a host that has opted in, with a systemctl that only keeps a log. It is also its own agent, by which every unit has one file.
+// testHost is a host that has opted in, with a systemctl that only keeps a log. It is also its own agent, and gives the verdicts of its units.
 type testHost struct {
-	apiv1connect.UnimplementedAgentHandler
 	t       *testing.T
 	dir     string
 	env     *cli.Env
@@ -58,11 +59,12 @@ type testHost struct {
 func newHost(t *testing.T, invited string) *testHost {
 	t.Helper()
 	h := &testHost{t: t, dir: t.TempDir(), state: "ok", cfg: config.Default()}
-	oldDir, oldFiles, oldState, oldHidden, oldGrace := StateDir, unit.Files, unit.State, unit.Hidden, grace
+	oldDir, oldFiles, oldState, oldRender, oldHidden, oldGrace, oldRead := StateDir, unit.Files, unit.State, unit.RenderState, unit.Hidden, grace, readTrial
 	t.Cleanup(func() {
-		StateDir, unit.Files, unit.State, unit.Hidden, grace = oldDir, oldFiles, oldState, oldHidden, oldGrace
+		StateDir, unit.Files, unit.State, unit.RenderState, unit.Hidden, grace, readTrial = oldDir, oldFiles, oldState, oldRender, oldHidden, oldGrace, oldRead
 	})
-	StateDir, unit.Files, unit.State, unit.Hidden, grace = h.dir+"/state", h.dir, h.dir+"/journals", regexp.MustCompile(`^$`), 0
+	LiveIn(h.dir)
+	unit.Files, grace, readTrial = h.dir, 0, h.verdict
 	must(t, os.WriteFile(h.dir+"/systemctl", []byte("#!/bin/sh\necho \"$@\" >>\"$0.log\"\n"), 0o700))
 	t.Setenv("PATH", h.dir)
 
@@ -78,7 +80,6 @@ func newHost(t *testing.T, invited string) *testHost {
 	must(t, os.Mkdir(publishedDir(), 0o700))
 
 	mux := http.NewServeMux()
-	mux.Handle(apiv1connect.NewAgentHandler(h))
 	mux.Handle(apiv1connect.PolicyShowProcedure, connect.NewUnaryHandler(apiv1connect.PolicyShowProcedure, h.show))
 	mux.Handle(apiv1connect.MirrorsReportMirrorProcedure, connect.NewUnaryHandler(apiv1connect.MirrorsReportMirrorProcedure, ended))
 	mux.Handle(apiv1connect.KVHistoryProcedure, connect.NewUnaryHandler(apiv1connect.KVHistoryProcedure, h.versions))
@@ -131,15 +132,14 @@ func ended(context.Context, *connect.Request[apiv1.ReportMirrorRequest]) (*conne
 	return connect.NewResponse(&apiv1.ReportMirrorResponse{}), nil
 }
 
-func (h *testHost) Status(context.Context, *connect.Request[apiv1.StatusRequest]) (*connect.Response[apiv1.StatusResponse], error) {
+func (h *testHost) verdict(mirror.StateDir) (t mirror.SettingsTrial, _ error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	all, err := unit.ReadAll()
-	r := &apiv1.StatusResponse{}
-	for _, s := range all {
-		r.Mirrors = append(r.Mirrors, &apiv1.Mirror{Prefix: s.From, Dir: s.To, State: h.state, Files: 1})
+	t.Verdict.Result = progress.ResultPassed
+	if h.state != "ok" {
+		t.Verdict, t.Detail = progress.Verdict{Result: progress.ResultRefused, Why: "it is " + h.state}, "secret"
 	}
-	return connect.NewResponse(r), err
+	return t, nil
 }
 
 func (h *testHost) setState(state string) {

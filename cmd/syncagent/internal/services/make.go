@@ -10,91 +10,103 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
-	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/pause"
 )
 
 // Check is the check of the follower's mirror. It fails unless the mirrored file is verified, and this host can make its services.
+//
+// If the host has just entered a group, the mirror does not take that group's copy yet. Check then waits: the follower ends it, and starts
+// a mirror that brings all copies as one change.
 func Check(ctx context.Context, env *cli.Env) error {
-	return withHost(ctx, env, func(h *host) error {
-		s, err := h.accept(publishedDir(), h.groups, false)
-		if err == nil {
-			_, err = runnable(s, h.groups)
+	for {
+		behind := false
+		err := withHost(ctx, env, func(h *host) error {
+			taken, _ := readState[followed](followedFile) // unknown after an error
+			behind = taken.Groups != nil && len(h.groupsAmong(taken.Groups)) < len(h.groups)
+			if behind {
+				return nil
+			}
+			s, _, err := h.accept(publishedDir(), h.groups, false)
+			if err == nil {
+				_, _, err = h.runnable(s, h.groups)
+			}
+			h.Refusal = ""
+			return h.refuse(err)
+		})
+		if !behind {
+			return err
 		}
-		h.Refusal = ""
-		return h.refuse(err)
-	})
+		if !pause.For(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
 }
 
-// Make is the command of the follower's mirror. It makes the services of the mirrored file, and fails unless those work that differ from
-// the file in force.
+// Make is the command of the follower's mirror. It changes the services to those of the mirrored file, or fails and leaves the host as
+// it was.
 func Make(ctx context.Context, env *cli.Env) error {
 	return withHost(ctx, env, func(h *host) error {
 		inForce := remembered(h.InForce)
-		s, err := h.accept(publishedDir(), h.groups, true)
-		if err == nil && s != nil {
-			return h.refuse(h.try(ctx, s, inForce))
+		s, groups, err := h.accept(publishedDir(), h.groups, true)
+		enters := slices.ContainsFunc(groups, func(g string) bool { return !slices.Contains(h.InForceFor, g) })
+		if s != nil && (enters || !s.Same(inForce)) {
+			return h.refuse(h.try(ctx, s, groups))
 		}
-		if inForce == nil && h.Target != nil {
-			// The first file has failed, and there is nothing to go back to. A new host may only lack a package yet. So its services
-			// stay, and this failure makes the mirror try again.
-			return cmp.Or(h.refuse(err), errors.New("no services have worked on this host yet"))
+		if err == nil && h.isNew() {
+			return errors.New("no services have worked on this host yet") // so the mirror tries again
 		}
-		h.Target, h.TargetFor = h.InForce, h.InForceFor
 		return errors.Join(h.refuse(err), h.follow(ctx, true))
 	})
 }
 
+// isNew reports whether this host has only failed with a file that is older than itself. It may only lack a package yet, and nobody
+// waits for it who would publish a repair.
+func (h *host) isNew() bool {
+	newest := remembered(h.Newest)
+	return h.InForce == nil && newest != nil && (h.Since == 0 || newest.Serial < uint64(h.Since))
+}
+
 // refuse notes why a file is refused, if it is.
 func (h *host) refuse(err error) error {
-	if f, ok := errors.AsType[*failure](err); ok {
-		h.Refusal = f.brief
-	} else if err != nil {
-		h.Refusal = oneLine(err)
+	if err != nil {
+		h.Refusal = brief(err)
 	}
 	return err
 }
 
-// runnable returns the services that a file has for these groups, or why one of them cannot run here.
-func runnable(s *Signed, groups []string) ([]Definition, error) {
-	all, err := s.For(groups)
+// runnable returns the services that a file has for these groups, or why one of them cannot run here. It leaves out those that clash.
+func (h *host) runnable(s *Signed, groups []string) (all []Definition, clashes []string, err error) {
+	all, err = s.For(h.Name, groups)
 	for _, d := range all {
 		if why := d.closed(); why != "" {
 			err = cmp.Or(err, fmt.Errorf("%s: %s", &d, why))
 		}
 	}
-	return all, err
+	if err != nil {
+		return nil, nil, err
+	}
+	return h.withoutClashes(all)
 }
 
-// try makes the services of a verified file. It is in force if they work.
-func (h *host) try(ctx context.Context, s, inForce *Signed) error {
-	groups := slices.DeleteFunc(slices.Clone(h.groups), func(g string) bool { return len(userfile.Existing(filepath.Join(publishedDir(), g))) == 0 })
-	all, err := runnable(s, groups)
+// try changes the services to those that a verified file has for these groups. It is in force if they work.
+func (h *host) try(ctx context.Context, s *Signed, groups []string) error {
+	all, _, err := h.runnable(s, groups)
 	if err != nil {
 		return err
 	}
-	if s.Same(inForce) { // the copy of a group that the host has left stays, so its return is no change for the mirror
+	if s.Same(remembered(h.InForce)) { // the copy of a group that the host has left stays, so its return is no change for the mirror
 		groups = slices.Compact(slices.Sorted(slices.Values(append(groups, h.InForceFor...))))
 	}
-	h.Target, h.TargetFor = s.Encode(), groups
-	if err := h.save(); err != nil { // before any unit changes
-		return err
+	_ = h.makeUnits(ctx, false) // it takes over their state; one that does not start may be about to be replaced
+	err = h.change(ctx, all, func() { h.InForce, h.InForceFor, h.Refused = s.Encode(), groups, nil })
+	if err == nil {
+		_ = h.follow(ctx, true) // the file is in force, and the report has the error
 	}
-	if err := h.follow(ctx, true); err != nil {
-		return err
-	}
-	all, _, err = h.withoutClashes(all)
-	if err != nil {
-		return err
-	}
-	before, _ := inForce.For(h.groupsAmong(h.InForceFor)) // after an error all count as new
-	if err := prove(ctx, h.env, before, all); err != nil {
-		return err
-	}
-	h.InForce, h.InForceFor = h.Target, h.TargetFor
-	return nil
+	return err
 }
 
 // groupsAmong returns those of the groups that this host is in.
@@ -102,28 +114,50 @@ func (h *host) groupsAmong(groups []string) []string {
 	return slices.DeleteFunc(slices.Clone(groups), func(g string) bool { return !slices.Contains(h.groups, g) })
 }
 
-// follow makes the units equal to the target, and notes what keeps them from it. With startAll it also starts unchanged ones, in case a
-// crash came between their settings and their start.
+// follow keeps the services equal to those of the file in force while groups, name and services made by hand change, and notes what
+// keeps them from that. With startAll it also starts unchanged ones.
 func (h *host) follow(ctx context.Context, startAll bool) error {
-	target := remembered(h.Target)
-	var clashes []string
-	all, err := target.For(h.groupsAmong(h.TargetFor))
+	inForce := remembered(h.InForce)
+	started := h.makeUnits(ctx, startAll)
+	var reasons []string
+	all, err := inForce.For(h.Name, h.groupsAmong(h.InForceFor))
 	if err == nil {
-		all, clashes, err = h.withoutClashes(all)
+		all, reasons, err = h.withoutClashes(all)
 	}
-	if err == nil && target != nil {
-		err = h.makeUnits(ctx, all, startAll)
+	if err == nil && inForce != nil {
+		err = h.catchUp(ctx, all)
 	}
-	reasons := slices.Concat(clashes, h.hiddenCopies(ctx))
-	for _, problem := range []error{err, h.doubt} {
+	for i := range h.Refused {
+		reasons = append(reasons, fmt.Sprintf("%s has failed its trial on this host: run `syncagent services apply` again", &h.Refused[i]))
+	}
+	reasons = append(reasons, h.hiddenCopies(ctx)...)
+	for _, problem := range []error{started, err, h.doubt} {
 		if problem != nil {
-			reasons = append(reasons, oneLine(problem))
+			reasons = append(reasons, brief(problem))
 		}
 	}
-	if target != nil && target.Verify(h.network, h.admins) != nil {
+	if inForce != nil && inForce.Verify(h.network, h.admins) != nil {
 		reasons = append(reasons, "the services were signed by a key that is no admin any more, so new hosts refuse them: run `syncagent services apply` again")
 	}
 	h.NotRun = strings.Join(reasons, "; ")
+	return errors.Join(started, err)
+}
+
+// catchUp changes the services although the file has not changed. Those that are no longer for this host end first, whatever becomes of
+// the others. What has failed its trial is not tried again.
+func (h *host) catchUp(ctx context.Context, want []Definition) error {
+	staying := slices.DeleteFunc(slices.Clone(h.Services), func(d Definition) bool { return find(want, d.Unit()) == nil && d.Heir(want) == nil })
+	if err := h.change(ctx, staying, func() {}); err != nil {
+		return err
+	}
+	added := without(want, h.Services)
+	if len(added) > 0 && len(added) == len(h.Refused) && len(without(added, h.Refused)) == 0 {
+		return nil
+	}
+	err := h.change(ctx, want, func() { h.Refused = nil })
+	if err != nil && ctx.Err() == nil {
+		h.Refused = added
+	}
 	return err
 }
 

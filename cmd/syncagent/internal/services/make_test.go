@@ -1,15 +1,22 @@
 package services
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"syncagent/acl"
+	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror"
 )
 
 func TestOnlyWhatChangedIsRestarted(t *testing.T) {
@@ -17,7 +24,7 @@ func TestOnlyWhatChangedIsRestarted(t *testing.T) {
 	must(t, h.take(signed(1, "a", "b", "c")))
 	must(t, h.take(signed(2, "a", "b, file_mode: '0600'", "d")))
 	h.wantUnits("a b d")
-	if got, want := h.stopped(), "disable --now syncagent-mirror@c; stop syncagent-mirror@b"; got != want {
+	if got, want := h.stopped(), "disable --now syncagent-mirror@b; disable --now syncagent-mirror@c"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 
@@ -30,11 +37,7 @@ func TestOnlyWhatChangedIsRestarted(t *testing.T) {
 
 func TestBrokenDefinitionFailsAndGoesBack(t *testing.T) {
 	for _, tc := range []struct{ settings, state, says string }{
-		{"a, check: echo secret; exit 3", "ok", "mirror a: its check fails"},
-		{"a, on_change: [/bin/sh, -c, 'echo secret; exit 3']", "ok", "mirror a: its on-change fails"},
-		{"a, probe: echo secret; exit 3", "ok", "mirror a: its probe fails"},
-		{"a, file_mode: '0600'", "incomplete", "mirror a is incomplete"},
-		{"a, file_mode: '0600'", "gone", "mirror a does not run"},
+		{"a, file_mode: '0600'", "incomplete", "mirror a: it is incomplete"},
 		{"a, owner: nobody-has-this-name", "ok", "mirror a: owner"},
 	} {
 		t.Run(tc.says, func(t *testing.T) {
@@ -70,7 +73,7 @@ func TestEnteredGroupWaitsForItsCopy(t *testing.T) {
 
 	h.placeFor("@db", file)
 	h.setState("incomplete")
-	wantText(t, fmt.Sprint(Make(t.Context(), h.env)), "mirror db is incomplete")
+	wantText(t, fmt.Sprint(Make(t.Context(), h.env)), "mirror db: it is incomplete")
 	h.placeFor("@db", nil)
 	must(t, Make(t.Context(), h.env))
 	h.wantUnits("a")
@@ -97,9 +100,91 @@ func TestNewHostKeepsTrying(t *testing.T) {
 	if Make(t.Context(), h.env) == nil {
 		t.Error("after a rollback that succeeds, the mirror does not try again")
 	}
-	h.wantUnits("a")
+	h.wantUnits("")
 	h.setState("ok")
 	must(t, h.take(signed(1, "a")))
+}
+
+// The admin who has just published the file sees the refusal, and other hosts hold the change.
+func TestFirstFileAfterOptingInStaysRefused(t *testing.T) {
+	h := newHost(t, "")
+	h.setState("incomplete")
+	wantText(t, fmt.Sprint(h.take(signed(uint64(time.Now().UnixMilli()), "a"))), "incomplete")
+	h.place(nil)
+	must(t, Make(t.Context(), h.env))
+	h.wantUnits("")
+}
+
+func TestCrashedTrialIsTakenBackWithoutTheAgent(t *testing.T) {
+	h := newHost(t, "")
+	must(t, h.take(signed(1, "a")))
+	h.place(signed(2, "b"))
+	ctx, crash := context.WithCancel(t.Context())
+	readTrial = func(mirror.StateDir) (mirror.SettingsTrial, error) { crash(); return mirror.SettingsTrial{}, nil }
+	wantText(t, fmt.Sprint(Make(ctx, h.env)), "no verdict")
+	h.wantUnits("b")
+
+	away := cli.NewEnv(t.Context(), nil, io.Discard, io.Discard)
+	away.ConfigFile, away.Socket = h.cfg.File, h.dir+"/none"
+	if withHost(t.Context(), away, func(*host) error { return nil }) == nil {
+		t.Error("the agent is away, and that is no error")
+	}
+	h.wantUnits("a")
+}
+
+func TestServiceThatFailsAfterAClashIsTriedOnce(t *testing.T) {
+	h := newHost(t, "")
+	must(t, os.WriteFile(h.dir+"/mirror-mine.env", []byte("PREFIX=/y\nDIR=/srv/b\n"), 0o600))
+	must(t, h.take(signed(1, "a", "b")))
+	must(t, os.Remove(h.dir+"/mirror-mine.env"))
+	h.setState("incomplete")
+	wantText(t, fmt.Sprint(h.look()), "incomplete")
+	h.stopped()
+	must(t, h.look())
+	h.wantUnits("a")
+	wantText(t, h.stopped(), "")
+	wantText(t, h.report().NotRun, "mirror b has failed its trial")
+}
+
+func TestServiceOfAnEarlierReleaseKeepsItsJournal(t *testing.T) {
+	h := newHost(t, "")
+	file := signed(1, `a, on_change: "echo \"$x\"\nreload"`)
+	must(t, writeState(memoryFile, memory{Network: network.String(), Host: record.KeyOf(key("web1")).String(), InForce: file, InForceFor: []string{"@web"}}))
+	text := unit.GroupMark + "PREFIX=\"/a\"\nDIR=\"/srv/a\"\nSYNCAGENT_MIRROR_MODE=\"pull\"\nSYNCAGENT_MIRROR_ON_CHANGE=\"echo \\\"\\$x\\\"\nreload\"\n"
+	earlier := unit.JournalsBelow(unit.State + "/a")
+	must(t, errors.Join(os.WriteFile(h.dir+"/mirror-a.env", []byte(text), 0o600), os.MkdirAll(earlier, 0o700), os.WriteFile(earlier+"/a.journal", nil, 0o600)))
+	h.setState("incomplete") // a trial would fail
+	must(t, h.look())
+	wantText(t, h.stopped(), "stop syncagent-mirror@a")
+	if len(userfile.Existing(string(stateOf("/srv/a"))+"/a.journal")) == 0 {
+		t.Error("the journal is not with its directory")
+	}
+}
+
+func TestSelfIsTheNameInThePolicy(t *testing.T) {
+	f, err := Parse("file", []byte(`"@web":
+  mirrors: [{prefix: "/hosts/{self}", dir: "/srv/{self}"}]
+  templates: [{name: t, source: "/t/{self}", from_store: true, prefix: "/v/{self}", destination: "/etc/{self}.conf"}]`))
+	must(t, err)
+	all, err := f.For("web1", []string{"@web"})
+	must(t, err)
+	got := fmt.Sprintln(all[0].Name, all[0].From, all[0].To, all[1].From, all[1].Flags["prefix"], all[1].To)
+	wantText(t, got, "hosts-self /hosts/web1 /srv/web1 /t/web1 /v/web1 /etc/web1.conf")
+	for _, name := range []string{"", "..", "a/b", "../../etc"} {
+		if _, err := f.For(name, []string{"@web"}); err == nil {
+			t.Errorf("the name %q is taken", name)
+		}
+	}
+
+	guest := record.KeyOf(key("guest"))
+	policy, err := acl.ParseSigned(acl.Sign(policyText(2), network, key("admin")))
+	must(t, err)
+	invited := trust{memory: memory{Host: guest.String()}, policy: policy}
+	for alias, counts := range map[string]bool{acl.GuestAlias("web", guest): true, "db1": false, acl.GuestAlias("../x", guest): false} {
+		if got := invited.name(fmt.Sprintln("identity", alias, guest)); (got == alias) != counts {
+			t.Errorf("the agent says %q, and the name is %q", alias, got)
+		}
+	}
 }
 
 func TestServicesMadeByHandStay(t *testing.T) {
@@ -131,7 +216,7 @@ func TestServicesMadeByHandStay(t *testing.T) {
 func TestDirectoryCanGetAnotherPrefix(t *testing.T) {
 	h := newHost(t, "")
 	dir := t.TempDir()
-	marker, journal := dir+"/.syncagent-mirror", unit.JournalsBelow(unit.State+"/a")+"/a.journal"
+	marker, journal := dir+"/.syncagent-mirror", string(stateOf(dir))+"/a.journal"
 	for serial, tc := range []struct {
 		prefix, flags string
 		stays         bool

@@ -17,9 +17,16 @@ const historyDepth = 20
 
 // Copy is what the store has at the path of a group. Hosts may have written there, so nothing counts without a signature.
 type Copy struct {
-	Exists bool    // or did
-	Newest *Signed // that a present admin has signed; nil: none
-	Hidden bool    // a later write has replaced or deleted it
+	Exists  bool      // or did
+	Newest  *Signed   // that a present admin has signed; nil: none
+	Hidden  bool      // a later write has replaced or deleted it
+	History []Version // all that a present admin has signed, the last write first
+}
+
+// Version is a file with its version in the store.
+type Version struct {
+	*Signed
+	Version string
 }
 
 // ReadCopy reads the history of a group's path. One that the caller may not read does not exist.
@@ -31,7 +38,11 @@ func ReadCopy(ctx context.Context, env *cli.Env, group string, network record.Ne
 	for i, e := range r.GetEntries() {
 		c.Exists = true
 		s, invalid := ParseSigned(e.GetValue())
-		if invalid == nil && (c.Newest == nil || s.Serial > c.Newest.Serial) && s.Verify(network, admins) == nil {
+		if invalid != nil || s.Verify(network, admins) != nil {
+			continue
+		}
+		c.History = append(c.History, Version{s, e.GetVersion()})
+		if c.Newest == nil || s.Serial > c.Newest.Serial {
 			c.Newest, c.Hidden = s, i > 0
 		}
 	}

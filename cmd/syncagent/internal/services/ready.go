@@ -5,18 +5,26 @@ package services
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
 )
 
-const defaultWait = 2 * time.Minute
+const (
+	defaultWait  = 2 * time.Minute
+	followerWait = 10 * time.Second
+)
 
 // awaitServices returns when the services of this host have their files and their commands have run, or says why they have not.
 func awaitServices(ctx context.Context, env *cli.Env) error {
@@ -42,10 +50,27 @@ func awaitServices(ctx context.Context, env *cli.Env) error {
 	return noteReady(ctx, env, status, all)
 }
 
+// awaitFollower gives the follower a moment to report, so that a `services apply --wait` that comes next counts this host. One that has
+// no policy or is not admitted yet cannot report.
+func awaitFollower(ctx context.Context, env *cli.Env) {
+	ctx, cancel := context.WithTimeout(ctx, followerWait)
+	defer cancel()
+	_, _ = await(ctx, env, func(s *apiv1.StatusResponse) (missing *failure, broken bool) {
+		if followerIn(s) == nil {
+			missing = &failure{}
+		}
+		return missing, false
+	})
+}
+
+func followerIn(status *apiv1.StatusResponse) *apiv1.Mirror {
+	return reportOf(status, &unit.Service{Kind: unit.Mirror, From: api.ServicesPrefix, To: publishedDir()})
+}
+
 // definitionsHere returns the services that this host has made, or what the follower still lacks.
 func definitionsHere(status *apiv1.StatusResponse) (all []Definition, missing *failure, broken bool) {
 	r, _ := readState[report](reportFile) // the follower reports that error
-	m := reportOf(status, &unit.Service{Kind: unit.Mirror, From: api.ServicesPrefix, To: publishedDir()})
+	m := followerIn(status)
 	if m == nil {
 		reasons := []string{cmp.Or(r.NotRun, "this host has not received the policy")}
 		for _, a := range status.GetAlarms() {
@@ -100,6 +125,96 @@ func noteReady(ctx context.Context, env *cli.Env, status *apiv1.StatusResponse, 
 				WithHint("give its group that right: syncagent acl apply")
 		default:
 			env.Warn("%s runs, but nothing lies below %s yet", d, d.From)
+		}
+	}
+	return nil
+}
+
+// await returns the first status of the agent with which look finds nothing missing. It gives up when ctx ends, or when look has
+// said for all of grace that something is broken.
+func await(ctx context.Context, env *cli.Env, look func(*apiv1.StatusResponse) (missing *failure, broken bool)) (*apiv1.StatusResponse, error) {
+	missing := &failure{brief: "the agent does not answer"}
+	var brokenSince time.Time
+	for {
+		status, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
+		broken := false
+		if err == nil {
+			missing, broken = look(status)
+		} else if ctx.Err() == nil {
+			missing = &failure{"the agent does not answer", api.ErrorOf(err).Message}
+		}
+		switch {
+		case missing == nil:
+			return status, nil
+		case !broken:
+			brokenSince = time.Time{}
+		case brokenSince.IsZero():
+			brokenSince = time.Now()
+		case time.Since(brokenSince) >= grace:
+			return nil, missing
+		}
+		if !pause.For(ctx, poll) {
+			return nil, missing
+		}
+	}
+}
+
+// notReady returns what the services still lack. A broken one comes before one that is on its way.
+func notReady(status *apiv1.StatusResponse, all []Definition) (missing *failure, broken bool) {
+	for i := range all {
+		f, broken := all[i].notReady(status)
+		if broken {
+			return f, true
+		}
+		missing = cmp.Or(missing, f)
+	}
+	return missing, false
+}
+
+// notReady returns nil if the service has its files, and its commands have run. Changes of values that wait in waves do not count.
+func (d *Definition) notReady(status *apiv1.StatusResponse) (missing *failure, broken bool) {
+	m := reportOf(status, &d.Service)
+	if m == nil {
+		return &failure{brief: fmt.Sprintf("%s does not run: `journalctl -u %s` there says why", d, d.Unit())}, true
+	}
+	prefix := m.GetPrefix() // that its commands get
+	if d.Kind == unit.Render {
+		prefix = filepath.Dir(m.GetDir())
+	}
+	triggers := slices.DeleteFunc(slices.Clone(status.GetTriggers()), func(t *apiv1.Trigger) bool { return t.GetPath() != prefix })
+	mirrors.CompleteStatus(m, triggers)
+	state, waits := mirror.State(m.GetState()), m.GetWaits() != ""
+	switch {
+	case state == mirror.StateOK, m.GetFiles() > 0 && (state == mirror.StateHeld || state == mirror.StateSyncing && waits):
+	case state == mirror.StateStarting, state == mirror.StateSyncing:
+		return &failure{brief: fmt.Sprintf("%s does not have its files yet", d)}, false
+	default:
+		return &failure{fmt.Sprintf("%s is %s", d, state), m.GetLastError() + "\n" + m.GetLastOutput()}, true
+	}
+	switch verdict := m.GetVerdict(); verdict.GetResult() {
+	case apiv1.Verdict_RESULT_PASSED:
+		return nil, false
+	case apiv1.Verdict_RESULT_REFUSED, apiv1.Verdict_RESULT_UNJUDGED:
+		missing = &failure{brief: fmt.Sprintf("%s: its command fails: %s", d, verdict.GetWhy())}
+		for _, t := range triggers {
+			if t.GetLastExit() != 0 {
+				missing.detail = t.GetLastOutput()
+			}
+		}
+		return missing, true
+	default:
+		return &failure{brief: fmt.Sprintf("%s: its command has not finished", d)}, false
+	}
+}
+
+// reportOf returns what a service that runs has told the agent; nil if there is none.
+func reportOf(status *apiv1.StatusResponse, s *unit.Service) *apiv1.Mirror {
+	for _, dir := range s.Reported() {
+		for _, m := range status.GetMirrors() {
+			itsOwn := s.Kind == unit.Render || m.GetPrefix() == s.From || m.GetPrefix() == filepath.Dir(s.From)
+			if m.GetDir() == dir && itsOwn && m.GetState() != "gone" {
+				return m
+			}
 		}
 	}
 	return nil

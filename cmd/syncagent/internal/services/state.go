@@ -27,8 +27,9 @@ var StateDir = "/var/lib/syncagent-services"
 func publishedDir() string { return filepath.Join(StateDir, "published") }
 
 const (
-	memoryFile = "memory.json"
-	reportFile = "report.json"
+	memoryFile   = "memory.json"
+	reportFile   = "report.json"
+	followedFile = "followed.json"
 )
 
 // memory is what root knows without asking the agent.
@@ -37,19 +38,24 @@ type memory struct {
 	Network     string   `json:"network"`
 	Host        string   `json:"host"`
 	Invitations []string `json:"invitations,omitempty"`
+	Since       int64    `json:"since,omitempty"` // when it opted in, in Unix milliseconds as serials are; 0: under an earlier release
+	Name        string   `json:"name,omitempty"`  // the last one that it had in the policy
 
 	Policy    []byte `json:"policy,omitempty"`    // the newest that was verified
 	Handovers []byte `json:"handovers,omitempty"` // that were followed
 
 	// Signed files, all of which were verified.
 	Newest  []byte `json:"newest,omitempty"`   // no older one is accepted, even if this one failed
-	Target  []byte `json:"target,omitempty"`   // the units follow it
 	InForce []byte `json:"in_force,omitempty"` // the last one whose services worked
 
-	// The groups whose copies of these files the mirror has let through. A file that works for one group may be stopped for another, so a
-	// host that enters a group waits for that group's copy.
-	TargetFor  []string `json:"target_for,omitempty"`
+	// The groups for which that file has worked. It may be stopped for another one, so a host that enters a group waits for that group's
+	// copy.
 	InForceFor []string `json:"in_force_for,omitempty"`
+
+	Services []Definition `json:"services,omitempty"` // that have passed their trial; the units follow them
+	Trial    *trial       `json:"trial,omitempty"`    // nil: none is under way
+	// Refused are services of the file in force that have failed their trial, after a clash had ended or the host had returned to a group.
+	Refused []Definition `json:"refused,omitempty"`
 
 	Mirrored map[string]string `json:"mirrored,omitempty"` // the last prefix of each directory that a group's mirror has kept
 }
@@ -57,12 +63,17 @@ type memory struct {
 // report is what the mirror tells the agent besides its own state. Other hosts may see it, so it names no path of a service's prefix,
 // and repeats no output.
 type report struct {
-	NotRun  string `json:"not_run,omitempty"` // why the units do not follow the target in full
+	NotRun  string `json:"not_run,omitempty"` // why the units do not follow the file in force in full
 	Refusal string `json:"refusal,omitempty"` // why the last file was refused
 }
 
+// followed names the groups whose copies the mirror takes at present.
+type followed struct {
+	Groups []string `json:"groups"`
+}
+
 // readState reads a file of StateDir. A missing one gives the zero value.
-func readState[T memory | report](name string) (state T, err error) {
+func readState[T memory | report | followed](name string) (state T, err error) {
 	text, err := readProtected(filepath.Join(StateDir, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return state, nil
@@ -77,7 +88,7 @@ func readState[T memory | report](name string) (state T, err error) {
 }
 
 // writeState writes a file of StateDir, unless it has this content already.
-func writeState[T memory | report](name string, state T) error {
+func writeState[T memory | report | followed](name string, state T) error {
 	if old, err := readState[T](name); err == nil && reflect.DeepEqual(old, state) {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"syncagent/acl"
 	"syncagent/crdtstore/record"
@@ -91,12 +92,36 @@ func (t *trust) groups() (groups []string, err error) {
 	return slices.Compact(groups), nil
 }
 
-// accept verifies the copies of these groups in a directory, and returns the file; nil if there is no copy, and none is missed. With
-// restored, it also accepts the file in force, which the mirror has brought back after a newer one failed.
-func (t *trust) accept(dir string, groups []string, restored bool) (*Signed, error) {
-	var found *Signed
+// name returns what {self} stands for on this host; empty: nothing yet. The name of an invited host is in no signed text, so it is taken
+// from the agent's lines, but only if it ends in this host's key. It cannot be the name of another host then.
+func (t *trust) name(guestLines string) string {
+	self, err := record.ParsePublicKey(t.Host)
+	if err != nil || t.policy == nil {
+		return ""
+	}
+	for _, id := range t.policy.File.Identities {
+		if id.Key == self {
+			return id.Alias
+		}
+	}
+	ending := strings.TrimPrefix(acl.GuestAlias("x", self), "x")
+	for line := range strings.Lines(guestLines) {
+		id, err := acl.ParseIdentity(line)
+		if err == nil && id.Key == self && strings.HasSuffix(id.Alias, ending) {
+			return id.Alias
+		}
+	}
+	return ""
+}
+
+// accept verifies the copies of these groups in a directory. It returns the file and the groups that have a copy; nil if there is none,
+// and none is missed. With restored, it also accepts what the mirror has brought back after a newer file failed: the file in force, and
+// for a group that the host is entering no copy, or the one from its last time there.
+func (t *trust) accept(dir string, groups []string, restored bool) (found *Signed, copied []string, err error) {
 	var missing []string
 	inForce := remembered(t.InForce)
+	entering := func(group string) bool { return restored && !slices.Contains(t.InForceFor, group) }
+	outdated := func(s *Signed) bool { return inForce != nil && s.Serial < inForce.Serial && t.verify(s) != nil }
 	for _, group := range groups {
 		s, err := readCopy(filepath.Join(dir, group))
 		switch {
@@ -104,32 +129,33 @@ func (t *trust) accept(dir string, groups []string, restored bool) (*Signed, err
 			missing = append(missing, group)
 			continue
 		case err != nil:
+		case entering(group) && outdated(s):
+			continue
 		case found != nil && !found.Same(s):
 			err = errors.New("it differs from the copy for another group")
 		case !restored || !s.Same(inForce):
 			err = t.verify(s)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s is refused: %w", PathOf(group), err)
+			return nil, nil, fmt.Errorf("%s is refused: %w", PathOf(group), err)
 		}
-		found = s
+		found, copied = s, append(copied, group)
 	}
 	for _, s := range []*Signed{found, inForce} {
-		f, err := s.file()
+		f, err := s.File()
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		for _, group := range missing {
-			entering := restored && s.Same(inForce) && !slices.Contains(t.InForceFor, group) // its copy has failed, and was taken back
-			if slices.Contains(f.Groups(), group) && !entering {
-				return nil, fmt.Errorf("%s is missing: somebody deleted it", PathOf(group))
+			if slices.Contains(f.Groups(), group) && !entering(group) {
+				return nil, nil, fmt.Errorf("%s is missing: somebody deleted it", PathOf(group))
 			}
 		}
 	}
 	if found != nil && t.verify(found) == nil {
 		t.Newest = found.Encode()
 	}
-	return found, nil
+	return found, copied, nil
 }
 
 // verify returns an error unless a present admin has signed the file, and this host has seen no newer one.
@@ -158,17 +184,17 @@ func readCopy(name string) (*Signed, error) {
 	return ParseSigned(value)
 }
 
-// file returns the definitions. A nil Signed has none.
-func (s *Signed) file() (File, error) {
+// File returns the definitions. A nil Signed has none.
+func (s *Signed) File() (File, error) {
 	if s == nil {
 		return File{}, nil
 	}
 	return Parse(fmt.Sprint("the services of serial ", s.Serial), s.Text)
 }
 
-// For returns the services of a host that is in these groups. A nil Signed has none.
-func (s *Signed) For(groups []string) ([]Definition, error) {
-	f, err := s.file()
-	all, collision := f.For(groups)
+// For is File.For. A nil Signed has none.
+func (s *Signed) For(name string, groups []string) ([]Definition, error) {
+	f, err := s.File()
+	all, collision := f.For(name, groups)
 	return all, cmp.Or(err, collision)
 }

@@ -150,7 +150,7 @@ func FuzzParseSigned(f *testing.F) {
 	f.Add(signed(5, "a"))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		if s, err := ParseSigned(value); err == nil {
-			_, _ = s.For([]string{"@web"})
+			_, _ = s.For("web1", []string{"@web"})
 			if !bytes.Equal(s.Encode(), value) {
 				t.Error("it has another encoding")
 			}

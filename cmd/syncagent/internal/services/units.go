@@ -6,83 +6,111 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"syscall"
 
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/internal/atomicfile"
-	"syncagent/sync/mirror"
 )
 
-// makeUnits makes these the only services of groups on this host. One that fails does not keep the others from starting.
-func (h *host) makeUnits(ctx context.Context, all []Definition, startAll bool) error {
+// adoptUnits brings the memory in line with who owns each unit. The units of groups that it lacks are those of an earlier release, or of
+// a memory that was lost. One that has lost its mark belongs to the operator.
+func (m *memory) adoptUnits() error {
 	present, err := unit.ReadAll()
 	if err != nil {
 		return err
 	}
-	for _, s := range present { // first: another service may take over the directory
-		if d := find(all, s.Unit()); !s.OfGroup || d != nil && d.Service == s {
-			continue
-		}
-		if err := s.Remove(ctx); err != nil {
-			return err
-		}
-		h.env.Note("%s is removed; %s stays as it is", s.Unit(), s.To)
-		if err := unit.ReportEnd(ctx, h.env, s.Unit(), s.Reported()...); err != nil {
-			return err
+	for _, s := range present {
+		switch known := find(m.Services, s.Unit()) != nil; {
+		case known && !s.OfGroup:
+			m.Services = slices.DeleteFunc(m.Services, func(d Definition) bool { return d.Unit() == s.Unit() })
+		case !known && s.OfGroup:
+			flags, err := s.ReadFlags()
+			if err != nil {
+				return err
+			}
+			delete(flags, stateFlag)
+			m.Services = append(m.Services, Definition{Service: s, Flags: flags})
 		}
 	}
-	for i := range all {
-		err = errors.Join(err, h.makeUnit(ctx, &all[i], startAll))
+	m.noteMirrored(nil)
+	return nil
+}
+
+// makeUnits makes the units equal to the services of this host, which have had their trial. One that fails does not keep the others from
+// starting. With startAll it also starts unchanged ones, in case a crash came between their settings and their start.
+func (h *host) makeUnits(ctx context.Context, startAll bool) (err error) {
+	for i := range h.Services {
+		err = errors.Join(err, h.makeUnit(ctx, &h.Services[i], startAll))
 	}
 	return err
 }
 
 func (h *host) makeUnit(ctx context.Context, d *Definition, start bool) error {
-	old, err := os.ReadFile(d.File())
-	changes := string(old) != d.text
+	text, err := d.text()
+	if err != nil {
+		return err
+	}
+	old, missing := os.ReadFile(d.File())
+	changes := string(old) != text
 	if !changes && !start {
 		return nil
 	}
-	if changes && err == nil { // a unit that runs must always have the settings of its file
+	if changes && missing == nil { // a unit that runs must always have the settings of its file
 		if _, err := systemd.Ctl(ctx, "stop", d.Unit()); err != nil {
 			return err
 		}
+		if err := d.takeOverState(); err != nil {
+			return hidden(fmt.Sprintf("the journal of %s cannot be taken over", d), err)
+		}
 	}
 	if changes {
-		if err := h.claimDir(d); err != nil {
-			return err
-		}
-		if err := atomicfile.Write(d.File(), []byte(d.text), 0o600); err != nil { // a command may hold a secret
+		if err := atomicfile.Write(d.File(), []byte(text), 0o600); err != nil { // a command may hold a secret
 			return err
 		}
 		h.env.Note("%s starts with new settings", d.Unit())
 	}
 	if _, err := systemd.Ctl(ctx, "--quiet", "--no-reload", "enable", "--now", d.Unit()); err != nil {
-		return &failure{fmt.Sprintf("%s does not start: `journalctl -u %s` there says why", d, d.Unit()), err.Error()}
+		return hidden(fmt.Sprintf("%s does not start: `journalctl -u %s` there says why", d, d.Unit()), err)
 	}
 	return nil
 }
 
-// claimDir lets a mirror have a directory in which an earlier mirror of a group has kept another prefix. The marker of that one would halt
-// it until somebody logs in. The marker of any other mirror stays.
-func (h *host) claimDir(d *Definition) error {
-	if d.Kind != unit.Mirror {
+// takeOverState moves the state that an earlier release has kept under the name of a stopped service to its destination.
+func (d *Definition) takeOverState() error {
+	to := string(stateOf(d.To))
+	_, known := os.Lstat(to)
+	_, earlier := os.Lstat(d.DefaultState())
+	if known == nil || errors.Is(earlier, fs.ErrNotExist) {
 		return nil
 	}
-	if before, known := h.Mirrored[d.To]; known && before != d.From {
-		dir := d.To
-		if info, err := os.Lstat(dir); err == nil && !info.IsDir() { // a single file
-			dir = filepath.Dir(dir)
+	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+		return err
+	}
+	err := os.Rename(d.DefaultState(), to)
+	if errors.Is(err, syscall.EXDEV) { // it stays on its mount
+		err = os.Symlink(d.DefaultState(), to)
+	}
+	return errors.Join(err, atomicfile.SyncDir(filepath.Dir(to)), atomicfile.SyncDir(StateDir))
+}
+
+// removeUnits stops those of the services that exist, and removes their settings. Their files and journals stay.
+func removeUnits(ctx context.Context, all []Definition) error {
+	for i := range all {
+		d := &all[i]
+		if s, err := unit.Read(d.File()); err != nil || !s.OfGroup {
+			continue
 		}
-		if err := mirror.RemoveMarker(dir); err != nil {
+		if err := unit.Disable(ctx, d.Unit()); err != nil {
+			return err
+		}
+		if err := os.Remove(d.File()); err != nil {
 			return err
 		}
 	}
-	if h.Mirrored == nil {
-		h.Mirrored = map[string]string{}
-	}
-	h.Mirrored[d.To] = d.From
-	return nil
+	return atomicfile.SyncDir(unit.Files)
 }

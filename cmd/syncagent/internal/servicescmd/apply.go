@@ -37,9 +37,13 @@ group of the policy, with the settings of syncagent.yaml:
     mirrors:
       - {name: certs, prefix: /certs/web, dir: /etc/ssl/web, on_change: systemctl reload nginx}
 
-It replaces the earlier file as a whole. Hosts that were set up with --services make, change and
-remove their services, as root. The files of a removed service stay. A change goes to one host
-first, then to a tenth, then to all; it stops at a host where a changed service does not work.
+In prefixes, sources and destinations, {self} is the name of each host.
+
+FILE replaces the earlier one as a whole. The command first prints the plan on standard error:
+what is added, changed and removed, with the number of values. Hosts that were set up with
+--services then make, change and remove their services, as root. The files of a removed service
+stay, except those with a TTL. A change goes to one host first, then to a tenth, then to all. A
+host on which a changed service does not work restores its files and services, and stops the change.
 
 If the policy does not let a group read the file, or this host publish it, the rules are added.
 
@@ -90,12 +94,17 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	if err != nil {
 		return err
 	}
+	running := askRunning(ctx, env, policy, before)
+	changes := showPlan(ctx, env, policy, groups, running, &file)
 	if o.dryRun {
 		for _, rule := range rules {
 			env.Note("would add to the policy: %s", rule)
 		}
-		showChanges(env, policy, before.newest, &file)
+		showChanges(env, running, &file)
 		return nil
+	}
+	if !changes {
+		env.Note("no service changes")
 	}
 	serial := uint64(time.Now().UnixMilli()) // higher than that of a file which this host has not seen
 	if before.newest != nil {
@@ -127,11 +136,11 @@ type hostChange struct {
 }
 
 // showChanges prints what a file changes on each host.
-func showChanges(env *cli.Env, policy *cli.Policy, before *services.Signed, after *services.File) {
+func showChanges(env *cli.Env, running runningFiles, after *services.File) {
 	var changes []hostChange
-	for _, h := range services.HostsOf(policy) {
-		old, _ := before.For(h.Groups) // after an error the host runs none of them
-		now, _ := after.For(h.Groups)  // CheckAgainst has seen it
+	for _, h := range running.hosts {
+		old, _ := running.on(h).For(h.Alias, h.Groups) // after an error the host runs none of them
+		now, _ := after.For(h.Alias, h.Groups)         // CheckAgainst has seen it
 		for _, c := range services.Compare(old, now) {
 			changes = append(changes, hostChange{h.Alias, c})
 		}

@@ -51,9 +51,10 @@ func runShow(ctx context.Context, env *cli.Env, _ []string) error {
 
 // published is what the store has below api.ServicesPrefix.
 type published struct {
-	newest *services.Signed // that a present admin has signed, also if it was replaced or deleted; nil: none
-	groups []string         // of the policy that have a copy, or had one
-	wrong  []string         // paths that do not show newest
+	newest *services.Signed         // that a present admin has signed, also if it was replaced or deleted; nil: none
+	groups []string                 // of the policy that have a copy, or had one
+	copies map[string]services.Copy // by group
+	wrong  []string                 // paths that do not show newest
 }
 
 func readPublished(ctx context.Context, env *cli.Env, policy *cli.Policy) (p published, err error) {
@@ -65,6 +66,7 @@ func readPublished(ctx context.Context, env *cli.Env, policy *cli.Policy) (p pub
 		p.newest = s
 	}
 	copies := map[string]services.Copy{}
+	p.copies = copies
 	for _, g := range policy.File.Groups {
 		if _, seen := copies[g.Name]; seen {
 			continue

@@ -24,9 +24,6 @@ func (s *Service) Remove(ctx context.Context) error {
 		return api.Errorf("file", "%s is stopped, but old copies of its files remain: %w", s.Unit(), err).
 			WithHint("fix that, and run this command again")
 	}
-	if err := s.dropJournals(); err != nil {
-		return err
-	}
 	if err := os.Remove(s.File()); err != nil {
 		return fmt.Errorf("remove the settings of %s: %w", s.Unit(), err)
 	}
@@ -59,29 +56,23 @@ const maxReportID = 64
 // JournalsBelow returns the default of --state-dir for a value of XDG_STATE_HOME.
 func JournalsBelow(stateHome string) string { return filepath.Join(stateHome, "syncagent", "mirrors") }
 
-// dropGenerations removes the old generations of a stopped service. Its state directory is that of --state-dir, or the default below
-// the XDG_STATE_HOME of its unit.
+// DefaultState returns the state directory of a service that has no --state-dir. The units set XDG_STATE_HOME.
+func (s *Service) DefaultState() string {
+	if s.Kind == Render {
+		return JournalsBelow(filepath.Join(RenderState, s.Name))
+	}
+	return JournalsBelow(filepath.Join(State, s.Name))
+}
+
+// dropGenerations removes the old generations of a stopped service.
 func (s *Service) dropGenerations() error {
 	text, err := os.ReadFile(s.File())
 	if err != nil || s.Kind != Mirror {
 		return err
 	}
-	state := cmp.Or(variableIn(text, "SYNCAGENT_MIRROR_STATE_DIR"), JournalsBelow(filepath.Join(State, s.Name)))
+	state := cmp.Or(variableIn(text, "SYNCAGENT_MIRROR_STATE_DIR"), s.DefaultState())
 	for _, dir := range s.Reported() {
 		err = errors.Join(err, mirror.DropGenerations(state, dir))
-	}
-	return err
-}
-
-// dropJournals lets the mirror of a group start over. Its name and directory may come back with another prefix, at which the journal
-// would halt it until somebody logs in. Without a journal it compares the files that it finds.
-func (s *Service) dropJournals() (err error) {
-	if !s.OfGroup || s.Kind != Mirror {
-		return nil
-	}
-	journals, _ := filepath.Glob(JournalsBelow(filepath.Join(State, s.Name)) + "/*.journal") // the pattern is valid
-	for _, journal := range journals {
-		err = errors.Join(err, os.Remove(journal))
 	}
 	return err
 }

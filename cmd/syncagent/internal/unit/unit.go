@@ -33,8 +33,9 @@ type Service struct {
 
 // These are fixed in the units. Tests change them.
 var (
-	Files = "/etc/syncagent"            // has the settings
-	State = "/var/lib/syncagent-mirror" // has the state of each mirror
+	Files       = "/etc/syncagent"            // has the settings
+	State       = "/var/lib/syncagent-mirror" // has the state of each mirror
+	RenderState = "/var/lib/syncagent-render" // and of each template
 	// Hidden matches the directories that the units hide from their commands, or have of their own.
 	Hidden = regexp.MustCompile(`^/(home|root|run/user|tmp|var/tmp)(/|$)`)
 )
@@ -68,7 +69,9 @@ var (
 	refused = regexp.MustCompile(`[^\P{C}\t\n]|\x{FFFD}`)
 	// special are the characters with a meaning between double quotation marks, for systemd as for shells.
 	special = regexp.MustCompile("[\"\\\\$`]")
-	escaped = regexp.MustCompile("\\\\([\"\\\\$`])")
+	// assignment is a variable as Text writes it. Its value may have several lines.
+	assignment = regexp.MustCompile(`(?ms)^(\w+)="((?:[^"\\]|\\.)*)"$`)
+	escaped    = regexp.MustCompile("\\\\([\"\\\\$`])")
 )
 
 // unitTypes are the endings by which systemctl recognises a whole unit name. It would not add .service to them.
@@ -124,6 +127,23 @@ func Read(file string) (s Service, err error) {
 	s.From, s.To = variableIn(text, arguments[s.Kind][0]), variableIn(text, arguments[s.Kind][1])
 	s.OfGroup = strings.HasPrefix(string(text), GroupMark)
 	return s, err
+}
+
+// VariableOf returns the name of the variable that sets a flag of the service's command.
+func (s *Service) VariableOf(flag string) string {
+	return strings.ToUpper(strings.ReplaceAll("syncagent_"+s.Kind+"_"+flag, "-", "_"))
+}
+
+// ReadFlags returns the flags that Text has written into the service's file, by their names.
+func (s *Service) ReadFlags() (map[string]string, error) {
+	text, err := os.ReadFile(s.File())
+	flags := map[string]string{}
+	for _, line := range assignment.FindAllStringSubmatch(string(text), -1) {
+		if name, isFlag := strings.CutPrefix(line[1], s.VariableOf("")); isFlag {
+			flags[strings.ReplaceAll(strings.ToLower(name), "_", "-")] = Unescape(line[2])
+		}
+	}
+	return flags, err
 }
 
 // variableIn returns the value of a variable in the file of a service, or nothing.

@@ -1,0 +1,164 @@
+//go:build linux && !client
+
+package services
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror"
+)
+
+// Self stands for the name of each host in prefixes, sources and destinations, as it does in the policy.
+const Self = "{self}"
+
+// stateFlag gives a service the state of its destination. No definition can set it.
+const stateFlag = "state-dir"
+
+// Definition is one service of a group.
+type Definition struct {
+	unit.Service
+	Flags map[string]string // of its command, by their names; nobody changes them
+
+	group  string
+	closed func() string // says why it cannot run on this host; nil unless it comes from a file
+}
+
+// String returns a name such as "mirror certs".
+func (d *Definition) String() string {
+	if d.Kind == unit.Render {
+		return "template " + d.Name
+	}
+	return "mirror " + d.Name
+}
+
+func (d *Definition) equal(other *Definition) bool {
+	return d.Service == other.Service && maps.Equal(d.Flags, other.Flags)
+}
+
+// stateOf returns the state directory of a directory or file. It is the same for every service that keeps this destination.
+func stateOf(destination string) mirror.StateDir {
+	sum := sha256.Sum256([]byte(destination))
+	return mirror.StateDir(filepath.Join(StateDir, "destinations", fmt.Sprintf("%x", sum[:12])))
+}
+
+// text returns the content of the unit's file.
+func (d *Definition) text() (string, error) {
+	flags := map[string]string{stateFlag: string(stateOf(d.To))}
+	maps.Copy(flags, d.Flags)
+	var variables []unit.Variable
+	for _, flag := range slices.Sorted(maps.Keys(flags)) {
+		variables = append(variables, unit.Variable{Name: d.VariableOf(flag), Value: flags[flag]})
+	}
+	return d.Text(variables)
+}
+
+// check looks at what only services require.
+func (d *Definition) check() error {
+	if err := unit.CheckName("name", d.Name); err != nil {
+		return err
+	}
+	files := []string{d.To}
+	if d.Kind == unit.Render && !d.FromStore() {
+		files = []string{d.From, d.To}
+	}
+	if err := unit.CheckVisible(files...); err != nil {
+		return err
+	}
+	if overlap(d.To, StateDir) {
+		return fmt.Errorf("%s overlaps %s, where hosts keep what they have verified", d.To, StateDir)
+	}
+	_, err := d.text()
+	return err
+}
+
+// FromStore reports whether the definition is a template that is a value of the store.
+func (d *Definition) FromStore() bool { return d.Flags["from-store"] == "true" }
+
+// Publishes reports whether the definition is a mirror that only writes to the store.
+func (d *Definition) Publishes() bool { return d.Flags["mode"] == string(mirror.ModePush) }
+
+// HasSelf reports whether the definition differs from host to host.
+func (d *Definition) HasSelf() bool { return strings.Contains(d.From+d.To+d.Flags["prefix"], Self) }
+
+// On returns the definition for the host with this name in the policy. The name cannot lead a path anywhere else.
+func (d *Definition) On(name string) (Definition, error) {
+	switch {
+	case !d.HasSelf():
+		return *d, nil
+	case name == "":
+		return *d, fmt.Errorf("%s has %s, and the policy has no name for this host yet", d, Self)
+	case strings.Contains(name, "/"), strings.HasPrefix(name, "."):
+		return *d, errors.New("the name of this host is not one segment of a path")
+	}
+	own := *d
+	own.From, own.To, own.Flags = strings.ReplaceAll(d.From, Self, name), strings.ReplaceAll(d.To, Self, name), maps.Clone(d.Flags)
+	if prefix, has := d.Flags["prefix"]; has {
+		own.Flags["prefix"] = strings.ReplaceAll(prefix, Self, name)
+	}
+	if err := own.check(); err != nil {
+		return own, fmt.Errorf("%s: %w", d, err)
+	}
+	return own, nil
+}
+
+// overlap reports whether one of two clean paths is the other, or lies below it.
+func overlap(a, b string) bool { return record.Covers(a, b) || record.Covers(b, a) }
+
+// collide reports whether two services cannot run on one host. A template may write into the directory of a mirror.
+func collide(a, b *unit.Service) bool {
+	return a.Unit() == b.Unit() || a.To == b.To || a.Kind == unit.Mirror && b.Kind == unit.Mirror && overlap(a.To, b.To)
+}
+
+// find returns the definition of a unit; nil if there is none.
+func find(all []Definition, name string) *Definition {
+	return findBy(all, func(d *Definition) bool { return d.Unit() == name })
+}
+
+// keeperOf returns the definition that has a destination; nil if there is none.
+func keeperOf(all []Definition, destination string) *Definition {
+	return findBy(all, func(d *Definition) bool { return d.To == destination })
+}
+
+func findBy(all []Definition, matches func(*Definition) bool) *Definition {
+	for i := range all {
+		if matches(&all[i]) {
+			return &all[i]
+		}
+	}
+	return nil
+}
+
+// without returns the definitions that are not among the others.
+func without(all, others []Definition) []Definition {
+	return slices.DeleteFunc(slices.Clone(all), func(d Definition) bool { return findBy(others, d.equal) != nil })
+}
+
+// Heir returns the one of some definitions that continues to keep the files of this one, under whatever name; nil if there is none.
+func (d *Definition) Heir(among []Definition) *Definition {
+	next := keeperOf(among, d.To)
+	if next == nil || next.Kind != d.Kind || d.Kind == unit.Mirror && next.From != d.From {
+		return nil
+	}
+	return next
+}
+
+// Takes returns the test for whether a mirror has a file for a path, relative to its prefix.
+func (d *Definition) Takes() func(path string) bool {
+	f, err := mirror.NewFilter(d.list("include"), d.list("exclude"), d.From, d.To)
+	return func(path string) bool { return err != nil || f.Takes(path) } // the service does not start with such a pattern
+}
+
+// list returns a flag that has several values.
+func (d *Definition) list(flag string) (values []string) {
+	_ = json.Unmarshal([]byte(d.Flags[flag]), &values) // empty without the flag
+	return values
+}

@@ -1,0 +1,27 @@
+package services
+
+import (
+	"context"
+	"os"
+	"regexp"
+	"time"
+
+	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/unit"
+)
+
+// LiveIn has this process keep all that belongs to root below a directory, and refuse services sooner.
+func LiveIn(dir string) {
+	StateDir, unit.Files, unit.State, unit.RenderState = dir+"/state", dir+"/units", dir+"/mirrors", dir+"/templates"
+	unit.Hidden, grace = regexp.MustCompile(`^$`), 300*time.Millisecond
+}
+
+// OptIn does what Enable does before it starts the units, for the host in a directory.
+func OptIn(ctx context.Context, dir string, cfg *config.Config) error {
+	defer func(old string) { StateDir = old }(StateDir)
+	StateDir = dir + "/state"
+	if err := os.MkdirAll(dir+"/units", 0o700); err != nil {
+		return err
+	}
+	return noteIdentity(ctx, cfg)
+}

@@ -1,0 +1,219 @@
+//go:build linux && !client
+
+package services
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"syncagent/agent/mirrors"
+	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror"
+	"syncagent/sync/template"
+)
+
+// All services that differ between two lists change in one trial:
+//
+//  1. The memory records the trial.
+//  2. The old services stop. Each destination gets a savepoint, and what must not outlive an old service is removed.
+//  3. The new services start. Each tests its own settings and records a verdict, which prove.go reads.
+//  4. One write of the memory makes them the services of this host. After a refusal, undo.go restores the savepoints instead.
+//  5. The savepoints are removed.
+//
+// The state is locked throughout. So a process that takes the lock and finds a trial knows that a crash has ended it, and takes it back.
+
+// trial is a change of services that is under way.
+type trial struct {
+	Old []Definition `json:"old,omitempty"` // that end, or change
+	New []Definition `json:"new,omitempty"`
+	// Destinations have the savepoints, in the order in which they are made. The first of them are Released.
+	Destinations []string `json:"destinations"`
+	Released     []string `json:"released,omitempty"` // of earlier mirrors, whose marker or journal would halt a new one
+	Decided      bool     `json:"decided,omitempty"`  // the new services stay, or the old files are back: only step 5 is left
+}
+
+// newTrial returns the trial that leads from the services of this host to others; nil if they are the same.
+func (m *memory) newTrial(want []Definition) *trial {
+	t := &trial{Old: without(m.Services, want), New: without(want, m.Services)}
+	if len(t.Old)+len(t.New) == 0 {
+		return nil
+	}
+	for _, dir := range slices.Sorted(maps.Keys(m.Mirrored)) {
+		if m.isInTheWay(dir, want, t.New) {
+			t.Released = append(t.Released, dir)
+		}
+	}
+	t.Destinations = slices.Clone(t.Released)
+	for _, d := range slices.Concat(t.Old, t.New) {
+		if !slices.Contains(t.Destinations, d.To) {
+			t.Destinations = append(t.Destinations, d.To)
+		}
+	}
+	return t
+}
+
+// isInTheWay reports whether what a mirror has left at its destination would halt one of the added services.
+func (m *memory) isInTheWay(destination string, want, added []Definition) bool {
+	earlier := Definition{Service: unit.Service{Kind: unit.Mirror, From: m.Mirrored[destination], To: destination}}
+	root := rootOf(destination)
+	if earlier.Heir(want) != nil { // unless somebody has cleared the directory while it had no service
+		return keeperOf(m.Services, destination) == nil && !mirror.HasMarker(root)
+	}
+	return slices.ContainsFunc(added, func(d Definition) bool {
+		return d.To == destination || d.Kind == unit.Mirror && record.Covers(root, d.To)
+	})
+}
+
+// rootOf returns the directory of a mirror, whose destination may be a single file.
+func rootOf(destination string) string {
+	if info, err := os.Lstat(destination); err == nil && !info.IsDir() {
+		return filepath.Dir(destination)
+	}
+	return destination
+}
+
+// change makes these the services of this host, or leaves the host as it was. Accept adds to the memory what must change with them.
+func (h *host) change(ctx context.Context, want []Definition, accept func()) error {
+	t := h.newTrial(want)
+	if t == nil {
+		accept()
+		return nil
+	}
+	h.Trial = t
+	if err := h.save(); err != nil {
+		h.Trial = nil
+		return err
+	}
+	err := h.replace(ctx, t)
+	if err == nil {
+		err = prove(ctx, t.New)
+	}
+	if err != nil {
+		return errors.Join(err, h.endTrial(ctx))
+	}
+	h.Services, t.Decided = want, true
+	h.noteMirrored(t.Released)
+	accept()
+	if err := h.save(); err != nil {
+		return err
+	}
+	for i := range t.Old {
+		if d := &t.Old[i]; d.Heir(want) == nil {
+			h.env.Note("%s no longer keeps %s; its files stay, except those with a TTL", d, d.To)
+		}
+	}
+	_ = h.endTrial(ctx) // the services are in force; the next look repeats this, and reports its error
+	return nil
+}
+
+// noteMirrored records the prefixes of the mirrors, and forgets destinations that were released.
+func (m *memory) noteMirrored(released []string) {
+	maps.DeleteFunc(m.Mirrored, func(dir, _ string) bool { return slices.Contains(released, dir) })
+	for _, d := range m.Services {
+		if d.Kind != unit.Mirror {
+			continue
+		}
+		if m.Mirrored == nil {
+			m.Mirrored = map[string]string{}
+		}
+		m.Mirrored[d.To] = d.From
+	}
+}
+
+// replace stops the old services and starts the new ones.
+func (h *host) replace(ctx context.Context, t *trial) error {
+	if err := removeUnits(ctx, t.Old); err != nil {
+		return err
+	}
+	for _, destination := range t.Destinations {
+		if err := stateOf(destination).Save(t.hasNewCommand(destination)); err != nil {
+			return hidden("the state of a service cannot be saved", err)
+		}
+	}
+	for i := range t.Old {
+		if err := h.retire(ctx, &t.Old[i], t.Old[i].Heir(t.New)); err != nil {
+			return hidden(fmt.Sprintf("the values with a TTL of %s cannot be removed", &t.Old[i]), err)
+		}
+	}
+	for _, destination := range t.Released {
+		if err := stateOf(destination).Release(rootOf(destination)); err != nil {
+			return hidden("the directory of an earlier mirror cannot be released", err)
+		}
+	}
+	for i := range t.New {
+		if err := h.makeUnit(ctx, &t.New[i], true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hasNewCommand reports whether a destination gets a command that has not run for its files.
+func (t *trial) hasNewCommand(destination string) bool {
+	old, next := keeperOf(t.Old, destination), keeperOf(t.New, destination)
+	if next == nil {
+		return false
+	}
+	return old == nil || old.Heir(t.New) == nil || !old.hasCommandsOf(next)
+}
+
+// retire removes the files with a TTL that no service would remove at their expiry. Heir is the service that follows, or nil.
+func (h *host) retire(ctx context.Context, d, heir *Definition) error {
+	state := stateOf(d.To)
+	switch {
+	case d.Publishes(), heir != nil && d.Kind == unit.Render:
+		return nil
+	case heir != nil:
+		takes := heir.Takes()
+		return state.RemoveLeftovers(func(path string, expires bool) bool { return expires && (!takes(path) || heir.Publishes()) })
+	case d.Kind == unit.Render:
+		expiring, err := mirrors.Source{Client: h.env.Agent()}.Lifetimes(ctx, template.RememberedIn(string(state)))
+		if err != nil {
+			return err
+		}
+		return state.RemoveLeftovers(func(string, bool) bool { return len(expiring) > 0 })
+	}
+	if err := state.RemoveLeftovers(func(_ string, expires bool) bool { return expires }); err != nil {
+		return err
+	}
+	return mirror.DropGenerations(string(state), rootOf(d.To)) // they may hold deleted secrets
+}
+
+// endTrial finishes the trial, if there is one, and takes it back unless it is decided. It can be repeated after an error or a crash.
+func (h *host) endTrial(ctx context.Context) error {
+	t := h.Trial
+	if t == nil {
+		return nil
+	}
+	if !t.Decided {
+		if err := h.undo(ctx, t); err != nil {
+			return hidden("a change of services cannot be taken back yet", err)
+		}
+		t.Decided = true
+		if err := writeState(memoryFile, h.memory); err != nil {
+			return err
+		}
+	}
+	for _, destination := range t.Destinations {
+		if err := stateOf(destination).DropSavepoint(); err != nil {
+			return hidden("a savepoint cannot be removed", err)
+		}
+	}
+	started := h.makeUnits(ctx, true)
+	for _, d := range slices.Concat(t.Old, t.New) {
+		if keeperOf(h.Services, d.To) != nil {
+			continue
+		}
+		if err := unit.ReportEnd(ctx, h.env, d.Unit(), d.Reported()...); err != nil {
+			return err
+		}
+	}
+	h.Trial = nil
+	return errors.Join(started, writeState(memoryFile, h.memory))
+}

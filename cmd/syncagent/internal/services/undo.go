@@ -1,0 +1,103 @@
+//go:build linux && !client
+
+package services
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"syncagent/agent/config"
+	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
+	"syncagent/sync/trigger"
+)
+
+// undo stops the services of a trial, brings back the files, and has the applications load them. All files are back before the first
+// command runs, since an application may read those of several services.
+func (h *host) undo(ctx context.Context, t *trial) error {
+	if err := removeUnits(ctx, slices.Concat(t.New, t.Old)); err != nil {
+		return err
+	}
+	var stale []string // destinations whose application may have loaded something else
+	for _, destination := range slices.Backward(t.Destinations) {
+		state := stateOf(destination)
+		tried, err := state.Trial()
+		if errors.Is(err, fs.ErrNotExist) { // the trial did not get that far
+			continue
+		}
+		restored, failed := state.Restore()
+		if failed != nil {
+			return failed
+		}
+		for _, why := range restored.Left {
+			h.env.Warn("%v", why)
+		}
+		if err != nil || needsReload(tried, restored) {
+			stale = append(stale, destination)
+		}
+	}
+	for _, destination := range slices.Backward(stale) {
+		if err := h.reload(ctx, keeperOf(t.Old, destination), keeperOf(t.New, destination)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// needsReload reports whether files have come back, or a command may have run during the trial.
+func needsReload(tried mirror.SettingsTrial, restored mirror.Restored) bool {
+	commandsHadTheirTurn := tried.Verdict.Result != progress.ResultUnknown && tried.Verdict.Failure != progress.FailureCheck
+	return restored.Changed || commandsHadTheirTurn && (restored.Touched || tried.Load)
+}
+
+// reload runs the commands of a destination for its restored files. Either definition may be nil. Those of the refused one run once,
+// since they may be what has failed. Those of the old one are repeated by its service until they succeed.
+func (h *host) reload(ctx context.Context, old, refused *Definition) error {
+	if refused != nil && (old == nil || !old.hasCommandsOf(refused)) {
+		if err := refused.runCommands(ctx); err != nil {
+			h.env.Warn("the command of the refused %s fails with the earlier files, too", refused)
+		}
+	}
+	if old != nil && old.runCommands(ctx) != nil {
+		return cmp.Or(ctx.Err(), stateOf(old.To).Owe())
+	}
+	return ctx.Err()
+}
+
+func (d *Definition) hasCommandsOf(other *Definition) bool {
+	return d.Flags["on-change"] == other.Flags["on-change"] && d.Flags["triggers-dir"] == other.Flags["triggers-dir"]
+}
+
+// runCommands runs on_change and the triggers once. They are told that all below their paths has changed.
+func (d *Definition) runCommands(ctx context.Context) error {
+	o := trigger.Options{Prefix: d.From, Dir: rootOf(d.To)}
+	changed := d.From
+	if d.Kind == unit.Render {
+		o.Prefix, o.Dir, changed = filepath.Dir(d.To), filepath.Dir(d.To), d.To
+	}
+	if dir := d.Flags["triggers-dir"]; dir != "" {
+		o.Specs, _ = trigger.Load(dir) // the service reports the invalid ones
+	}
+	if command := d.Flags["on-change"]; command != "" {
+		var timeout config.Duration
+		_ = timeout.UnmarshalText([]byte(d.Flags["command-timeout"])) // zero without the flag
+		o.Specs = append(o.Specs, trigger.Spec{Name: "/on_change", Path: changed, Command: command, Timeout: cmp.Or(time.Duration(timeout), trigger.DefaultTimeout)})
+	}
+	runner := trigger.New(o)
+	for _, s := range o.Specs {
+		switch {
+		case record.Covers(s.Path, changed):
+			runner.Restore(s.Name, 0, []trigger.Change{{Path: changed}})
+		case record.Covers(changed, s.Path):
+			runner.Restore(s.Name, 0, []trigger.Change{{Path: s.Path}})
+		}
+	}
+	return runner.RunPending(ctx, nil)
+}

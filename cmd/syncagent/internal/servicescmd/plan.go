@@ -1,0 +1,155 @@
+package servicescmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/services"
+)
+
+// maxNamed is how many files or hosts one line of the plan names.
+const maxNamed = 10
+
+// edit is what happens to the definitions of one group. Old is nil for an addition, next for a removal.
+type edit struct{ old, next *services.Definition }
+
+// editsOf pairs definitions by their destination, so that a rename is one edit, and else by their name. It includes the unchanged ones.
+func editsOf(before, after []services.Definition) (edits []edit) {
+	paired := map[*services.Definition]*services.Definition{}
+	for i := range before {
+		if heir := before[i].Heir(after); heir != nil {
+			paired[heir] = &before[i]
+		}
+	}
+	for i := range before {
+		old := &before[i]
+		n := slices.IndexFunc(after, func(d services.Definition) bool { return d.Unit() == old.Unit() })
+		switch {
+		case old.Heir(after) != nil:
+		case n >= 0 && paired[&after[n]] == nil:
+			paired[&after[n]] = old
+		default:
+			edits = append(edits, edit{old: old})
+		}
+	}
+	for i := range after {
+		edits = append(edits, edit{paired[&after[i]], &after[i]})
+	}
+	return edits
+}
+
+// title says what the edit does; empty: nothing.
+func (e edit) title() string {
+	switch {
+	case e.old == nil:
+		return "add " + e.next.String()
+	case e.next == nil:
+		return "remove " + e.old.String()
+	}
+	settings := strings.Join(e.next.Differences(e.old), ", ")
+	switch renamed := e.old.Name != e.next.Name; {
+	case renamed && settings != "":
+		return fmt.Sprintf("rename %s to %s, and change it (%s)", e.old, e.next.Name, settings)
+	case renamed:
+		return fmt.Sprintf("rename %s to %s", e.old, e.next.Name)
+	case settings != "":
+		return fmt.Sprintf("change %s (%s)", e.next, settings)
+	}
+	return ""
+}
+
+// showPlan prints on standard error what a file changes for each group, and warns of services that would get no values. Running has the
+// files that the hosts of each group run. It reports whether anything changes.
+func showPlan(ctx context.Context, env *cli.Env, policy *cli.Policy, groups []string, running runningFiles, file *services.File) (changes bool) {
+	hosts := services.HostsOf(policy)
+	for _, group := range groups {
+		p := planner{env: env, group: group, said: map[string]bool{}}
+		for _, h := range hosts {
+			if slices.Contains(h.Groups, group) {
+				p.hosts = append(p.hosts, h.Alias)
+			}
+		}
+		for _, s := range running.of(group) {
+			before, _ := s.File() // after an error the hosts run none of them
+			for _, e := range editsOf(before.Of(group), file.Of(group)) {
+				p.show(ctx, e)
+				changes = changes || e.title() != ""
+			}
+		}
+	}
+	return changes
+}
+
+// planner prints the plan of one group.
+type planner struct {
+	env   *cli.Env
+	group string
+	hosts []string        // their names
+	said  map[string]bool // hosts that run different files have edits in common
+}
+
+func (p *planner) say(how func(string, ...any), format string, args ...any) {
+	line := p.group + ": " + fmt.Sprintf(format, args...)
+	if !p.said[line] {
+		p.said[line] = true
+		how("%s", line)
+	}
+}
+
+func (p *planner) show(ctx context.Context, e edit) {
+	title := e.title()
+	if e.next != nil {
+		has := services.Survey(ctx, p.env, e.next, p.hosts)
+		if title != "" {
+			p.say(p.env.Note, "%s: %s to %s, %s", title, e.next.From, e.next.To, countOf(has))
+		}
+		p.warnOfNothing(e.next, has)
+	}
+	if e.old == nil || e.next != nil && e.old.Heir([]services.Definition{*e.next}) != nil {
+		return
+	}
+	had := services.Survey(ctx, p.env, e.old, p.hosts)
+	if e.next == nil {
+		p.say(p.env.Note, "%s: %s to %s, %s", title, e.old.From, e.old.To, countOf(had))
+	}
+	switch {
+	case had.Unknown != "", e.old.Publishes():
+		p.say(p.env.Note, "%s: its files at %s stay, except those that it wrote of values with a TTL", e.old, e.old.To)
+		return
+	case len(had.Lasting) > 0:
+		p.say(p.env.Note, "%s: these files stay, and get no more changes: %s", e.old, some(had.Lasting))
+	}
+	if len(had.Expiring) > 0 {
+		p.say(p.env.Warn, "%s: these files have values with a TTL, and are removed: %s", e.old, some(had.Expiring))
+	}
+}
+
+func (p *planner) warnOfNothing(d *services.Definition, has services.Content) {
+	if has.Problem != "" {
+		p.say(p.env.Warn, "%s cannot be rendered: %s", d, has.Problem)
+	}
+	if len(has.Empty) > 0 {
+		p.say(p.env.Warn, "%s has no values: nothing for it lies at or below %s", d, some(has.Empty))
+	}
+}
+
+func countOf(c services.Content) string {
+	switch {
+	case c.Unknown != "":
+		return "an unknown number of values: " + c.Unknown
+	case c.Values == 1:
+		return "1 value"
+	}
+	return fmt.Sprintf("%d values", c.Values)
+}
+
+// some names the first of a list.
+func some(all []string) string {
+	if len(all) <= maxNamed {
+		return strings.Join(all, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(all[:maxNamed], ", "), len(all)-maxNamed)
+}
