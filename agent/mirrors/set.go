@@ -181,6 +181,7 @@ func (s *Set) titles() (titles []string) {
 
 // Run keeps the files until ctx ends or a mirror fails.
 func (s *Set) Run(ctx context.Context) error {
+	defer s.sayStops(ctx)
 	defer s.silence.contacts.save()
 	s.waits.save(s.o.Store.AgentTime()) // also a short run counts as the first
 	all, ctx := errgroup.WithContext(ctx)

@@ -36,8 +36,9 @@ const (
 // waves is what the gates of a host share.
 type waves struct {
 	Options
-	memory *waveMemory
-	claims claims
+	memory   *waveMemory
+	claims   claims
+	stopping stopping
 
 	mu    sync.Mutex
 	ctx   context.Context //nolint:containedctx // ends all looks when the set stops; nil: it does not run
@@ -91,6 +92,7 @@ type waveGate struct {
 	// Only the look that runs uses these.
 	turn    *wave.Turn
 	before  []mirror.Planned // the change of the last look
+	arrived time.Time        // of that change
 	repeats bool             // that change is onlyRepeats
 	outputs sync.Map         // wave.ID -> what that host's command printed
 
@@ -340,7 +342,7 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 		g.turn.MayRepair()
 	}
 	g.turn.Recall(o)
-	g.before = awaited
+	g.before, g.arrived = awaited, time.Now()
 	g.outputs.Clear()
 }
 

@@ -72,6 +72,10 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	if err := proto.Unmarshal(question, q); err != nil {
 		return nil, err
 	}
+	s.waves.stopping.note(asker, q.GetStops(), s.o.Store.AgentTime())
+	if q.GetStops() {
+		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
+	}
 	if q.GetLeft() {
 		s.silence.look() // it may have connected a moment ago
 		s.silence.contacts.noteLeft(asker, s.o.Store.AgentTime())

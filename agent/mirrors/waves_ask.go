@@ -30,7 +30,10 @@ func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]
 	for _, id := range ids {
 		all.Go(func() error {
 			answer, err := g.ask(ctx, hosts[id].Peer, change)
-			if errors.Is(err, p2p.ErrNotConnected) {
+			switch {
+			case err != nil && g.stopping.before(hosts[id].Peer, g.before, g.arrived):
+				answer, err = wave.Answer{Kind: wave.NotParticipating}, nil
+			case errors.Is(err, p2p.ErrNotConnected):
 				answer, err = wave.Answer{Kind: wave.Away}, nil
 			}
 			if err == nil {

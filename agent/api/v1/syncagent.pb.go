@@ -8168,7 +8168,9 @@ type WaveQuestion struct {
 	// The asking mirror holds a stopped change, and has set these values aside to try them without it.
 	Aside bool `protobuf:"varint,40,opt,name=aside,proto3" json:"aside,omitempty"`
 	// In place of all the above, and no question: `syncagent leave` has succeeded on the asker. It repeats this until its agent ends.
-	Left          bool `protobuf:"varint,41,opt,name=left,proto3" json:"left,omitempty"`
+	Left bool `protobuf:"varint,41,opt,name=left,proto3" json:"left,omitempty"`
+	// Likewise: the agent of the asker is being stopped, and takes no more changes.
+	Stops         bool `protobuf:"varint,42,opt,name=stops,proto3" json:"stops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8269,6 +8271,13 @@ func (x *WaveQuestion) GetAside() bool {
 func (x *WaveQuestion) GetLeft() bool {
 	if x != nil {
 		return x.Left
+	}
+	return false
+}
+
+func (x *WaveQuestion) GetStops() bool {
+	if x != nil {
+		return x.Stops
 	}
 	return false
 }
@@ -10712,7 +10721,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fadmins_fixed\x18\x15 \x01(\bR\vadminsFixed\x12#\n" +
 	"\rasker_stopped\x18\x16 \x01(\bR\faskerStopped\x12\x1f\n" +
 	"\vpolicy_hash\x18\x1e \x01(\tR\n" +
-	"policyHash\"\x92\x02\n" +
+	"policyHash\"\xa8\x02\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -10723,7 +10732,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05works\x18\a \x01(\bR\x05works\x12\x1a\n" +
 	"\btemplate\x18\b \x01(\tR\btemplate\x12\x14\n" +
 	"\x05aside\x18( \x01(\bR\x05aside\x12\x12\n" +
-	"\x04left\x18) \x01(\bR\x04left\"\xf2\x03\n" +
+	"\x04left\x18) \x01(\bR\x04left\x12\x14\n" +
+	"\x05stops\x18* \x01(\bR\x05stops\"\xf2\x03\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +

@@ -1,0 +1,81 @@
+package mirrors
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror"
+)
+
+// A host that vanishes just before a change arrives may have had it first, and may have died of it, so waves wait five minutes for it.
+// An agent that is stopped on purpose therefore tells the members. They do not wait for it with changes that were written after that.
+
+const (
+	// sayStopsWait is how long that may delay the end of the agent.
+	sayStopsWait = 500 * time.Millisecond
+	// stoppingKept is how long it counts. Waves do not wait for a host that has been away for so long anyway.
+	stoppingKept = time.Minute
+)
+
+// sayStops tells the connected members that this host takes no more changes, if it has any mirror with waves.
+func (s *Set) sayStops(ctx context.Context) {
+	inAgent := slices.ContainsFunc(s.current().list, func(one *Mirror) bool { return one.gate != nil })
+	inService := slices.ContainsFunc(s.services.states(nil), func(one state) bool { return one.gate != nil })
+	if !inAgent && !inService {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sayStopsWait)
+	defer cancel()
+	var all errgroup.Group
+	all.SetLimit(wavesAtOnce)
+	for _, p := range s.o.Peers() {
+		if p.Member && p.Connected {
+			all.Go(func() error {
+				_, err := s.waves.send(ctx, p.Peer, &apiv1.WaveQuestion{Stops: true})
+				return err
+			})
+		}
+	}
+	_ = all.Wait() // a member that misses it only waits for longer
+}
+
+// stopping has the hosts that have lately said that they stop. It is safe for concurrent use.
+type stopping struct {
+	mu    sync.Mutex
+	hosts map[record.PublicKey]stopMoment
+}
+
+// stopMoment is when this host heard that.
+type stopMoment struct{ local, agent time.Time }
+
+// note takes in a question. Any other one shows that the host is back: it asks before it takes a change.
+func (s *stopping) note(host record.PublicKey, stops bool, agentTime time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.hosts, host)
+	if !stops {
+		return
+	}
+	if s.hosts == nil {
+		s.hosts = map[record.PublicKey]stopMoment{}
+	}
+	maps.DeleteFunc(s.hosts, func(_ record.PublicKey, at stopMoment) bool { return time.Since(at.local) > stoppingKept })
+	s.hosts[host] = stopMoment{time.Now(), agentTime}
+}
+
+// before reports whether a host has stopped before a change was written, and before it arrived here. Either alone could mislead: the
+// author's clock may be ahead, and this host may be behind the others.
+func (s *stopping) before(host record.PublicKey, change []mirror.Planned, arrived time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at, said := s.hosts[host]
+	older := func(p mirror.Planned) bool { return !p.Version.HLC.Time().After(at.agent) }
+	return said && time.Since(at.local) <= stoppingKept && at.local.Before(arrived) && !slices.ContainsFunc(change, older)
+}
