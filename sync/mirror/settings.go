@@ -239,7 +239,8 @@ func (s *session) lacksFiles() (f finding, lacks bool) {
 		switch {
 		case edited, strings.HasPrefix(why, HeldBack), why == refusal.Why && excused:
 		case why == refusal.Why:
-			return refusalOf(why, refusal.Kind, detail), true
+			failed, _, _ := strings.Cut(why, "; ") // the rest is about the earlier files and retries, which the manager replaces
+			return refusalOf(failed, refusal.Kind, detail), true
 		default:
 			return refusalOf("it is incomplete", 0, detail), true
 		}

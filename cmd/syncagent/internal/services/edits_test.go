@@ -129,7 +129,7 @@ func newFleet(t *testing.T) *fleet {
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(top) })
 	f := &fleet{t: t, rand: rand.New(rand.NewPCG(testseed.For(t), 0)), top: top, groups: []string{"@blue", "@blue"}}
-	f.file = map[string][]service{"@blue": {{name: "first"}}, "@green": {{name: "first", prefix: 1}}}
+	f.file = map[string][]service{"@blue": {{name: "first"}, {name: "second", prefix: 2, dir: 2, rollback: true}}, "@green": {{name: "first", prefix: 1}}}
 	network, hosts, configs := agenttest.Genesis(), map[string]record.PublicKey{}, map[string]config.Config{}
 	first := testport.For(t)
 	for _, name := range []string{"a", "b"} {
@@ -166,15 +166,15 @@ func newFleet(t *testing.T) *fleet {
 			if strings.HasPrefix(name, "ttl") {
 				args = append(args, "--ttl", "24h")
 			}
-			f.do("", args...)
+			f.do(args...)
 		}
 	}
 	return f
 }
 
-func (f *fleet) do(stdin string, args ...string) string {
+func (f *fleet) do(args ...string) string {
 	f.t.Helper()
-	code, out := f.hosts[0].run(stdin, args...)
+	code, out := f.hosts[0].run("", args...)
 	if code != 0 {
 		f.t.Fatalf("%s: exit code %d: %s", args, code, out)
 	}
@@ -347,7 +347,9 @@ func (f *fleet) move() {
 		to = "@green"
 	}
 	line := func(group string) string { return fmt.Sprintf("group %s %s\n", group, f.hosts[n].name) }
-	f.do(strings.Replace(f.do("", "acl", "show", "--quiet"), line(from), line(to), 1), "acl", "apply", "-", "--yes")
+	policy := filepath.Join(f.top, "policy")
+	must(f.t, os.WriteFile(policy, []byte(strings.Replace(f.do("acl", "show", "--quiet"), line(from), line(to), 1)), 0o600))
+	f.do("acl", "apply", policy, "--yes")
 	f.groups[n] = to
 	f.apply(f.file, false)
 }

@@ -10,10 +10,11 @@ import (
 	"syncagent/cmd/syncagent/internal/unit"
 )
 
-// LiveIn has this process keep all that belongs to root below a directory, and refuse services sooner.
+// LiveIn has this process keep all that belongs to root below a directory, and wait less.
 func LiveIn(dir string) {
 	StateDir, unit.Files, unit.State, unit.RenderState = dir+"/state", dir+"/units", dir+"/mirrors", dir+"/templates"
 	unit.Hidden, grace = regexp.MustCompile(`^$`), 300*time.Millisecond
+	hold, lookInterval = 100*time.Millisecond, time.Second
 }
 
 // OptIn does what Enable does before it starts the units, for the host in a directory.

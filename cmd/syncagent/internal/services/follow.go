@@ -20,13 +20,14 @@ import (
 	"syncagent/sync/mirror"
 )
 
-const (
-	// hold is short: Make has seen the services work before it begins.
-	hold = 2 * time.Second
-
-	lookInterval  = 5 * time.Second        // how soon a change of groups or of a clash is noticed
-	firstInterval = 200 * time.Millisecond // the same while a new host waits for its policy
+// Tests shorten these.
+var (
+	hold         = 2 * time.Second // short: Make has seen the services work before it begins
+	lookInterval = 5 * time.Second // how soon a change of groups or of a clash is noticed
 )
+
+// firstInterval is lookInterval while a new host waits for its policy.
+const firstInterval = 200 * time.Millisecond
 
 // Follow keeps the services of this host equal to those of its groups, until ctx ends. The mirror brings new files. This loop follows
 // what changes beside them: the groups of the host, and the services that are made by hand.

@@ -76,7 +76,7 @@ func newMachine(t *testing.T, name, dir string, cfg config.Config) *machine {
 		m.powerOff()
 		server.Close()
 		if log, _ := os.ReadFile(dir + "/log"); t.Failed() {
-			t.Logf("the end of the log of %s:\n%s", name, log[max(0, len(log)-6000):])
+			t.Logf("the end of the log of %s:\n%s", name, log[max(0, len(log)-4000):])
 		}
 	})
 	m.boot()
