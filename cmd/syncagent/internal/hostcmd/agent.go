@@ -20,11 +20,15 @@ import (
 type agentOptions struct {
 	readyFD    int
 	supervised bool
+	newAgent   func(agent.Config, agent.Options) (*agent.Agent, error)
 }
 
 // Agent returns the command `syncagent agent`.
-func Agent(env *cli.Env) *cobra.Command {
-	var o agentOptions
+func Agent(env *cli.Env) *cobra.Command { return AgentOf(env, agent.New) }
+
+// AgentOf is Agent with another way to make the agent, so that a test can give it a network in memory.
+func AgentOf(env *cli.Env, newAgent func(agent.Config, agent.Options) (*agent.Agent, error)) *cobra.Command {
+	o := agentOptions{newAgent: newAgent}
 	cmd := &cobra.Command{
 		Use:        "agent",
 		SuggestFor: []string{"run", "start", "server", "serve", "daemon", "up"},
@@ -68,7 +72,7 @@ func runAgent(ctx context.Context, env *cli.Env, _ []string, o agentOptions) err
 	if err != nil {
 		return err
 	}
-	a, err := agent.New(cfg, agent.Options{
+	a, err := o.newAgent(cfg, agent.Options{
 		Version: env.Program.BuildInfo().Version, Log: log, Levels: levels,
 		OnReady: func() { notifyReady(ready) }, Load: load, Supervised: o.supervised,
 	})

@@ -16,9 +16,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"syncagent/agent"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/commands"
+	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/p2p"
 	"syncagent/test/wire"
 )
@@ -42,8 +45,12 @@ type machine struct {
 	api *http.Transport // nil: the agent does not run
 	end func()
 
+	socket *wire.Listener // of the agent that was made last
+	ready  chan struct{}  // closed when it serves
+
 	mu     sync.Mutex
-	called []string // the calls that it has got
+	called []string          // the calls that it has got
+	notify func(call string) // is told of each call; may be nil
 }
 
 func (m *machine) config() string { return filepath.Join(m.dir, "syncagent.yaml") }
@@ -59,17 +66,39 @@ func (m *machine) load() (agent.Config, error) {
 	return c, err
 }
 
-func (m *machine) start() {
+// newAgent makes an agent of the machine's configuration, on the network in memory. It closes ready when it serves.
+func (m *machine) newAgent(_ agent.Config, o agent.Options) (*agent.Agent, error) {
 	c, err := m.load()
-	must(m.t, err)
-	socket, ready := wire.NewListener(&net.UnixAddr{}), make(chan struct{})
-	o := agent.Options{Version: "test", API: socket, Load: m.load, Poll: 10 * time.Second, OnReady: func() { close(ready) }, Network: func(o *p2p.Options) {
+	if err != nil {
+		return nil, err
+	}
+	m.socket = wire.NewListener(&net.UnixAddr{})
+	o.API, o.Load, o.Poll, o.OnReady = m.socket, m.load, 10*time.Second, func() { close(m.ready) }
+	o.Network = func(o *p2p.Options) {
 		o.DialTCP, o.ListenTCP, o.Connections = m.network.DialTCP(m.place), m.network.ListenTCP, connections
-	}}
+	}
 	if *logs {
 		o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("host", c.Name)
 	}
-	a, err := agent.New(c, o)
+	return agent.New(c, o)
+}
+
+func (m *machine) connect() {
+	m.api = &http.Transport{DialContext: m.socket.DialContext, DisableCompression: true}
+}
+
+// addCommands adds the commands of the program. Its agent runs on the network in memory.
+func (m *machine) addCommands(env *cli.Env, root *cobra.Command) {
+	commands.Add(env, root)
+	usual, _, err := root.Find([]string{"agent"})
+	must(m.t, err)
+	root.RemoveCommand(usual)
+	root.AddCommand(hostcmd.AgentOf(env, m.newAgent))
+}
+
+func (m *machine) start() {
+	m.ready = make(chan struct{})
+	a, err := m.newAgent(agent.Config{}, agent.Options{Version: "test"})
 	must(m.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -77,14 +106,14 @@ func (m *machine) start() {
 	m.end = func() {
 		cancel()
 		if err := <-done; err != nil {
-			m.t.Errorf("the agent of %s: %v", c.Name, err)
+			m.t.Errorf("the agent of %s: %v", m.dir, err)
 		}
 	}
 	select {
-	case <-ready:
-		m.api = &http.Transport{DialContext: socket.DialContext, DisableCompression: true}
+	case <-m.ready:
+		m.connect()
 	case err := <-done:
-		m.t.Fatalf("the agent of %s does not start: %v", c.Name, err)
+		m.t.Fatalf("the agent of %s does not start: %v", m.dir, err)
 	}
 }
 
@@ -106,8 +135,18 @@ func (m *machine) RoundTrip(r *http.Request) (*http.Response, error) {
 	if name := callOf(r); !slices.Contains(m.called, name) {
 		m.called = append(m.called, name)
 	}
+	if m.notify != nil {
+		m.notify(callOf(r))
+	}
 	m.mu.Unlock()
 	return m.api.RoundTrip(r)
+}
+
+// onCall has fn called before each call goes to the agent.
+func (m *machine) onCall(fn func(call string)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.notify = fn
 }
 
 // takeCalls returns the calls that the agent has got since the last time.
@@ -138,7 +177,7 @@ func (m *machine) tryUntil(ctx context.Context, args ...string) result {
 		args = append([]string{"--config", m.config()}, args...)
 	}
 	var stdout, stderr bytes.Buffer
-	program := cli.Program{AddCommands: commands.Add, Transport: m}
+	program := cli.Program{AddCommands: m.addCommands, Transport: m}
 	code := program.Run(ctx, args, strings.NewReader(""), &stdout, &stderr)
 	return result{line, strings.TrimSpace(stdout.String()), stderr.String(), code}
 }

@@ -91,7 +91,7 @@ func (f *fleet) mayRead(h *host, path string) bool {
 	return h == f.depot || public
 }
 
-func newFleet(t *testing.T, s situation) *fleet {
+func newFleet(t *testing.T, s situation, withSystemd bool) *fleet {
 	dir, err := os.MkdirTemp("", "law") // the name of a test is too long for a socket
 	must(t, err)
 	f := &fleet{situation: s, t: t, dir: dir, network: wire.New(3, time.Millisecond, 1)}
@@ -101,7 +101,10 @@ func newFleet(t *testing.T, s situation) *fleet {
 		time.Sleep(time.Minute) // a bubble must outlive its goroutines
 		must(t, os.RemoveAll(dir))
 	})
-	f.trials = trialsOf(f)
+	f.trials = trialsOf(f, withSystemd)
+	if len(f.trials) == 0 {
+		t.Skip("-law.only selects no row")
+	}
 	f.depot = f.newHost("depot")
 	f.depot.run("init", "--name", "depot", "--listen", wire.TCPAddress(f.depot.place))
 	f.depot.start()
@@ -122,6 +125,9 @@ func newFleet(t *testing.T, s situation) *fleet {
 	f.versions[1] = f.currentVersions()
 	f.depot.run("backup", f.backup())
 	f.arrange()
+	if withSystemd {
+		f.installSystemd()
+	}
 	return f
 }
 

@@ -86,6 +86,8 @@ var table = []row{
 	{of: "mirror", line: "mirror $P $D/in --once --mode push --state-dir $D/state", promise: "each file is a value", before: writes("in/sec/b", "changed"), effect: changed},
 	{of: "mirror", line: "mirror $P $D/in --once --mode both --state-dir $D/state", promise: "an older file replaces no value",
 		before: inTurn(writes("in/sec/new", "changed"), backdates("in/sec/new")), effect: unchanged},
+	{of: "mirror", line: "mirror $P $D/in --once --mode both --state-dir $D/state", promise: "an edit replaces no later value",
+		before: editsBeforeTheDepot, prepared: values{"sec/own": "later"}, effect: unchanged},
 	{of: "compact", line: "compact", promise: "no value changes", effect: unchanged},
 
 	// Reading.
@@ -187,6 +189,7 @@ var table = []row{
 	{of: "config schema", line: "config schema", promise: "it prints the schema", atOnce: prints("data_dir")},
 	{of: "config show", line: "config show", promise: "it prints the settings", atOnce: prints("data_dir")},
 	{of: "reload", line: "reload", promise: "no value changes", effect: unchanged},
+	{of: "playground", line: "playground", promise: "its agents and files are gone", runner: inProcess, atOnce: removesWhatItNames},
 	{of: "completion", line: "completion bash", promise: "it prints a script", atOnce: prints("complete ")},
 	{of: "manpage", line: "manpage $D", promise: "the directory has the pages", atOnce: makes("syncagent.1", "syncagent-put.1")},
 	{of: "version", line: "version", promise: "it prints the version", atOnce: prints("syncagent")},
@@ -240,6 +243,7 @@ var table = []row{
 	{of: "Policy.Written", line: "acl revoke $CLIENT --since 30d", promise: "it lists all that the key wrote", client: true, atOnce: prints("$SIGNED")},
 
 	// These change how the host stands to the others, so they come last.
+	{of: "agent", line: "agent", promise: "it has stopped as it was told to, and all readers get what it has taken", runner: asAgent, effect: changed},
 	{of: "peers pause", line: "peers pause", promise: "the host has no connection", atOnce: isAlone, after: resumes},
 	{of: "Agent.PausePeers", request: `{}`, promise: "the host has no connection", atOnce: isAlone, after: resumes},
 	{of: "peers resume", line: "peers resume", promise: "the host connects again", before: runs("peers pause"), atOnce: reconnects},
@@ -249,14 +253,17 @@ var table = []row{
 	{of: "leave", line: "leave --timeout 2s", promise: "no value goes with the host", before: runs("put /private/$CLIENT v"), refused: true},
 	{of: "Membership.Leave", request: `{"timeout":"2s"}`, promise: "no value goes with the host", before: runs("put /private/$CLIENT v"), refused: true},
 
-	// These do not run here.
-	{of: "agent", promise: "it has stopped as it was told to", needs: "real sockets and signals"},
-	{of: "playground", promise: "its agents and files are gone", needs: "real sockets and signals"},
-	{of: "services", promise: "it lists the units of this host", needs: "systemd"},
-	{of: "services enable", promise: "this host follows the services of its groups", needs: "systemd"},
-	{of: "services disable", promise: "this host no longer follows them", needs: "systemd"},
-	{of: "services follow", promise: "it has stopped as it was told to", needs: "systemd"},
-	{of: "services remove", promise: "the unit is gone, and its files stay", needs: "systemd"},
+	// The units of the host.
+	{of: "services", line: "services -o json", promise: "it lists the units of this host", systemd: true, before: hasService,
+		atOnce: prints("syncagent-mirror@$CLIENT", `"active"`)},
+	{of: "services remove", line: "services remove $CLIENT", promise: "the unit is gone, and its files stay", systemd: true, before: hasService,
+		atOnce: all(unitRuns("syncagent-mirror@$CLIENT", false), serviceFileStays)},
+	{of: "services enable", line: "services enable", promise: "this host follows the services of its groups, and keeps its own", systemd: true,
+		before: hasService, atOnce: all(unitRuns(followerUnit, true), serviceStays)},
+	{of: "services follow", line: "services follow", promise: "it has stopped as it was told to, and the units run on", systemd: true, runner: untilItWatches,
+		before: inTurn(hasService, runs("services enable")), atOnce: serviceStays},
+	{of: "services disable", line: "services disable", promise: "this host no longer follows them, and the units run on", systemd: true,
+		before: inTurn(hasService, runs("services enable")), atOnce: all(unitRuns(followerUnit, false), serviceStays)},
 }
 
 // Checks and steps of single rows.
@@ -270,6 +277,25 @@ func backdates(name string) step {
 	return func(tr *trial) {
 		long := time.Now().AddDate(-1, 0, 0)
 		must(tr.t, os.Chtimes(tr.file(name), long, long))
+	}
+}
+
+// editsBeforeTheDepot has a mirror publish a file, edits the file, and then writes its path on the depot, or on the subject if the two are cut off.
+func editsBeforeTheDepot(tr *trial) {
+	tr.write("in/sec/own", "first")
+	backdates("in/sec/own")(tr)
+	tr.on(tr.subject, tr.line) // it fails where values are awaited
+	tr.write("in/sec/own", "edited")
+	must(tr.t, os.Chtimes(tr.file("in/sec/own"), time.Now(), time.Now()))
+	time.Sleep(time.Second)
+	writer := tr.depot
+	if tr.cutOff || tr.awaits {
+		writer = tr.subject
+	}
+	tr.must(writer, "put $P/sec/own later")
+	time.Sleep(5 * time.Second)
+	if tr.awaits { // the mirror fails for the other paths, and rightly brings this file up to date
+		tr.on(tr.subject, tr.line)
 	}
 }
 

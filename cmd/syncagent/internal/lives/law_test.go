@@ -43,8 +43,9 @@ type row struct {
 	remote   bool   // it needs an answer of other hosts, so it may fail where these are out of reach
 	endless  bool   // it runs until it is interrupted
 	refused  bool   // it fails even with all rights and values
+	systemd  bool   // it manages units, as root
 
-	needs string // what keeps the command from running in virtual time; its row is then only a promise
+	runner func(*trial) result // runs the line in a way of its own; may be nil
 }
 
 type (
@@ -69,29 +70,40 @@ func TestExitCodeZeroIsTrueOnEveryHost(t *testing.T) {
 	for _, s := range situations {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
-				f := newFleet(t, s)
-				for _, tr := range f.trials {
-					for range tr.runs {
-						tr.runOnce()
-					}
-				}
-				f.meetAgain()
-				shown := f.observe()
-				for _, tr := range f.trials {
-					tr.judge(shown)
-					tr.report()
-				}
-			})
+			runRows(t, s, false)
+		})
+		t.Run(s.name+" with systemd", func(t *testing.T) { // one at a time, before the parallel ones
+			if os.Geteuid() != 0 {
+				t.Skip("these commands need root")
+			}
+			runRows(t, s, true)
 		})
 	}
 }
 
+// runRows runs the rows that need systemd in a situation, or the others.
+func runRows(t *testing.T, s situation, withSystemd bool) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFleet(t, s, withSystemd)
+		for _, tr := range f.trials {
+			for range tr.runs {
+				tr.runOnce()
+			}
+		}
+		f.meetAgain()
+		shown := f.observe()
+		for _, tr := range f.trials {
+			tr.judge(shown)
+			tr.report()
+		}
+	})
+}
+
 // trialsOf returns the trials of the table. A row with an effect has two, so that a second run cannot make up for the first.
-func trialsOf(f *fleet) (all []*trial) {
+func trialsOf(f *fleet, withSystemd bool) (all []*trial) {
 	for i := range table {
 		r := &table[i]
-		if r.needs != "" || !strings.Contains(r.of, *only) {
+		if r.systemd != withSystemd || !strings.Contains(r.of, *only) {
 			continue
 		}
 		for runs := 1; runs <= 2; runs++ {
@@ -193,6 +205,8 @@ func (tr *trial) runOnce() {
 	tr.subject.takeCalls()
 	var r result
 	switch {
+	case tr.runner != nil:
+		r = tr.runner(tr)
 	case tr.line == "":
 		r = tr.subject.call(tr.of, tr.expand(tr.request))
 	case tr.endless:
@@ -298,9 +312,9 @@ func TestEveryCommandAndCallHasARow(t *testing.T) {
 		switch {
 		case !slices.Contains(all, r.of):
 			t.Errorf("%s has a row, and does not exist", r.of)
-		case r.promise == "" || !checked && r.needs == "":
+		case r.promise == "" || !checked:
 			t.Errorf("%s %s: the row promises nothing", r.of, r.line)
-		case r.needs == "" && !isCall(r.of) && !strings.HasPrefix(r.line+" ", r.of+" "):
+		case !isCall(r.of) && !strings.HasPrefix(r.line+" ", r.of+" "):
 			t.Errorf("%s: the row runs %s", r.of, r.line)
 		}
 	}

@@ -38,6 +38,9 @@ var (
 
 // TestMain makes what the agents and commands of a process share. It must belong to no bubble of synctest.
 func TestMain(m *testing.M) {
+	if os.Getenv(asProgram) != "" {
+		os.Exit(runAsProgram())
+	}
 	for _, name := range []string{"GOGC", "GOMEMLIMIT"} { // else agents tune the collector as if each had the process to itself
 		_ = os.Setenv(name, "off") // the runtime has read it already
 	}
