@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -17,6 +19,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
 )
 
@@ -24,23 +27,34 @@ const saveRest = 200 * time.Millisecond // between two times that the address bo
 
 // addrExchange keeps the address book current: it signs the addresses of this host, and passes records between members.
 //
-// Its goroutine is saveLoop; Node.tickLoop calls announce. It has no lock: the book has its own.
+// Its goroutine is saveLoop; Node.tickLoop calls announce and tidy. It has no lock: the book has its own.
 type addrExchange struct {
-	n          *Node
+	me         identity
 	configured []ma.Multiaddr // Options.Announce
-	unsaved    pause.Signal   // the book may have changed
+	net        network.Network
+	book       *addrbook.Book
+	sessions   *sessionTable
+	replica    Replica
+	wakeDialer func()
+	log        *slog.Logger
+	unsaved    pause.Signal // the book may have changed
 }
 
-func newAddrExchange(n *Node, announce []string) (*addrExchange, error) {
-	ax := &addrExchange{n: n, unsaved: pause.NewSignal()}
+func parseAnnounce(announce []string) (addrs []ma.Multiaddr, err error) {
 	for _, s := range announce {
 		t, err := peeraddr.ParseAnnounce(s)
 		if err != nil {
 			return nil, fmt.Errorf("announce %w", err)
 		}
-		ax.configured = append(ax.configured, t.Addr)
+		addrs = append(addrs, t.Addr)
 	}
-	return ax, nil
+	return addrs, nil
+}
+
+// ownRecord returns the signed addresses of this host.
+func (ax *addrExchange) ownRecord() []byte {
+	r, _ := ax.book.Get(ax.me.id)
+	return r.Signed
 }
 
 // own returns the configured addresses of this host, or else the detected ones.
@@ -52,7 +66,7 @@ func (ax *addrExchange) own() []ma.Multiaddr {
 }
 
 func (ax *addrExchange) detected() []ma.Multiaddr {
-	return peeraddr.Expand(ax.n.host.Network().ListenAddresses()) // what the library resolved itself is up to a minute old
+	return peeraddr.Expand(ax.net.ListenAddresses()) // what the library resolved itself is up to a minute old
 }
 
 // refresh signs our addresses anew if they changed, and reports whether they did.
@@ -64,21 +78,22 @@ func (ax *addrExchange) refresh() (changed bool, err error) {
 	}
 	addrs := ax.own()
 	if len(ax.configured) > 0 { // neighbours must find each other while the way outside is down
-		last, _ := ax.n.book.Get(ax.n.self.PeerID())
+		last, _ := ax.book.Get(ax.me.id)
 		for _, a := range ax.detected() {
 			known := slices.ContainsFunc(last.Addrs, a.Equal)
-			if !manet.IsIPLoopback(a) && !slices.ContainsFunc(addrs, a.Equal) && (known || used(a)) {
+			adds := !manet.IsIPLoopback(a) && !slices.ContainsFunc(addrs, a.Equal)
+			if adds && (known || used(a)) {
 				addrs = append(slices.Clip(addrs), a)
 			}
 		}
 	}
-	return ax.n.book.SignOwn(ax.n.key, ax.n.self.PeerID(), addrs, used)
+	return ax.book.SignOwn(ax.me.key, ax.me.id, addrs, used)
 }
 
 // usedIPs returns the addresses of this host from which its packets reach the connected peers. Connections by QUIC do not know
 // theirs, but the kernel does.
 func (ax *addrExchange) usedIPs() (ips []net.IP) {
-	for _, c := range ax.n.host.Network().Conns() {
+	for _, c := range ax.net.Conns() {
 		to, err := manet.ToIP(c.RemoteMultiaddr())
 		if err != nil {
 			continue
@@ -95,10 +110,10 @@ func (ax *addrExchange) usedIPs() (ips []net.IP) {
 func (ax *addrExchange) announce() {
 	changed, err := ax.refresh()
 	if err != nil {
-		ax.n.log.Warn("own addresses not signed", "err", err)
+		ax.log.Warn("own addresses not signed", "err", err)
 	}
-	if r, ok := ax.n.book.Get(ax.n.self.PeerID()); changed && ok {
-		ax.forwardRecord(r.Signed, ax.n.self.PeerID())
+	if r, ok := ax.book.Get(ax.me.id); changed && ok {
+		ax.forwardRecord(r.Signed, ax.me.id)
 	}
 }
 
@@ -106,19 +121,19 @@ func (ax *addrExchange) announce() {
 // with hello.
 func (ax *addrExchange) recordsFor(to peer.ID) (out [][]byte) {
 	add := func(id peer.ID) {
-		if len(out) == codec.MaxRecords || id == to || id == ax.n.self.PeerID() {
+		if len(out) == codec.MaxRecords || id == to || id == ax.me.id {
 			return
 		}
-		if r, _ := ax.n.book.Get(id); len(r.Addrs) > 0 {
+		if r, _ := ax.book.Get(id); len(r.Addrs) > 0 {
 			out = append(out, r.Signed)
 		}
 	}
-	for _, s := range ax.n.members() {
+	for _, s := range ax.sessions.members() {
 		add(s.id)
 	}
-	members := ax.n.replica.Rights().Members()
+	members := ax.replica.Rights().Members()
 	for _, i := range rand.Perm(len(members)) {
-		if len(out) < codec.MaxRecords && ax.n.memberSession(members[i]) == nil {
+		if len(out) < codec.MaxRecords && !ax.sessions.hasMember(members[i]) {
 			add(members[i].PeerID())
 		}
 	}
@@ -128,19 +143,25 @@ func (ax *addrExchange) recordsFor(to peer.ID) (out [][]byte) {
 // noteConnected tells the book which members are connected, so that they are the first to be dialled after a restart.
 func (ax *addrExchange) noteConnected() {
 	var ids []peer.ID
-	for _, s := range ax.n.members() {
+	for _, s := range ax.sessions.members() {
 		ids = append(ids, s.id)
 	}
-	ax.n.book.Meet(ids)
+	ax.book.Meet(ids)
+}
+
+// tidy has the book forget the peers that are not to be kept, and saves it.
+func (ax *addrExchange) tidy(keep func(peer.ID) bool) {
+	ax.book.Forget(func(id peer.ID) bool { return id == ax.me.id || keep(id) })
+	ax.unsaved.Notify()
 }
 
 // forwardRecord sends an address record that is new to us to the connected members.
 func (ax *addrExchange) forwardRecord(signed []byte, from peer.ID) {
 	ax.unsaved.Notify()
-	ax.n.dialer.Wake()
-	for _, s := range ax.n.members() {
+	ax.wakeDialer()
+	for _, s := range ax.sessions.members() {
 		if s.id != from {
-			s.records.Put(signed, len(signed))
+			s.records.put(signed, len(signed))
 		}
 	}
 }
@@ -165,29 +186,29 @@ func (ax *addrExchange) noteOwnRecord(s *session, signed []byte) {
 	if ax.noteRecord(s.id, signed) != nil {
 		return // without a valid one, it is reached as it was
 	}
-	if held, ok := ax.n.book.Get(s.id); ok && !bytes.Equal(held.Signed, signed) {
-		s.records.Put(held.Signed, len(held.Signed))
+	if held, ok := ax.book.Get(s.id); ok && !bytes.Equal(held.Signed, signed) {
+		s.records.put(held.Signed, len(held.Signed))
 	}
 }
 
 // noteRecord keeps the record of a member if it is new, and passes it on if it is the sender's own.
 func (ax *addrExchange) noteRecord(from peer.ID, signed []byte) error {
-	id, r, err := ax.n.book.Verify(signed)
+	id, r, err := ax.book.Verify(signed)
 	if err != nil {
 		return err
 	}
 	k, err := record.PublicKeyOf(id)
-	isMember := err == nil && ax.n.replica.Rights().Member(k)
-	last, _ := ax.n.book.Get(id)
+	isMember := err == nil && ax.replica.Rights().Member(k)
+	last, _ := ax.book.Get(id)
 	switch {
-	case !isMember || !ax.n.book.Keep(id, r):
-	case k == ax.n.self:
+	case !isMember || !ax.book.Keep(id, r):
+	case k == ax.me.public:
 		ax.announce() // signs the present addresses with a still later date
 	case id == from && len(last.Addrs)+len(r.Addrs) > 0: // a host that never listened is no news to others
 		ax.forwardRecord(signed, from)
 	default:
 		ax.unsaved.Notify()
-		ax.n.dialer.Wake()
+		ax.wakeDialer()
 	}
 	return nil
 }
@@ -201,7 +222,7 @@ func (ax *addrExchange) saveLoop(ctx context.Context) {
 }
 
 func (ax *addrExchange) saveBook() {
-	if err := ax.n.book.Save(); err != nil {
-		ax.n.log.Warn("known peers not saved", "err", err)
+	if err := ax.book.Save(); err != nil {
+		ax.log.Warn("known peers not saved", "err", err)
 	}
 }

@@ -6,20 +6,24 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
 
+	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
-	"syncagent/p2p/internal/pending"
+	"syncagent/p2p/internal/addrbook"
+	"syncagent/p2p/internal/dial"
+	"syncagent/p2p/internal/nethost"
 )
 
 const (
@@ -48,19 +52,21 @@ const (
 // that may be one, when members keep refusing it, when another host may have been away for too long, and when a bootstrap address may
 // lead to a part of the network that formed without it (admit_meet.go).
 //
-// Its goroutines are joinLoop, proofLoop, offerLoop, absentLoop and meetLoop, one for each case; libp2p calls handshakeAsMember.
-// Only pending has a lock.
+// Its goroutines are joinLoop, proofLoop, offerLoop, absentLoop and meetLoop, one for each case. Each keeps its state in local
+// variables, so there is no lock.
 type admission struct {
-	n       *Node
-	pending *pending.Hosts
-	resumed pause.Signal // by an operator
-
-	refuserBase atomic.Pointer[time.Time] // as session.clockBase, of the last member that refused this host's invitation
+	self       record.PublicKey
+	handshaker *handshaker
+	gate       *gater
+	sessions   *sessionTable
+	dialer     *dial.Dialer
+	book       *addrbook.Book
+	replica    Replica
+	alarm      alarmFunc
+	log        *slog.Logger
 }
 
-func newAdmission(n *Node) *admission {
-	return &admission{n: n, pending: pending.New(), resumed: pause.NewSignal()}
-}
+func (ad *admission) isMember() bool { return ad.replica.Rights().Member(ad.self) }
 
 // joinLoop makes handshakes with members for as long as this host is none. They learn its name, and take its invitation if it has one.
 func (ad *admission) joinLoop(ctx context.Context) {
@@ -68,14 +74,15 @@ func (ad *admission) joinLoop(ctx context.Context) {
 	var refusal string // the message of the alarm
 	for delay := joinRetry / 3; pause.For(ctx, delay); delay = joinRetry {
 		raised := refusal != ""
-		if !ad.n.replica.Rights().Member(ad.n.self) && !ad.n.Paused() && !time.Now().Before(next) {
+		due := !time.Now().Before(next)
+		if due && !ad.isMember() && !ad.gate.Paused() {
 			next, refusal = ad.join(ctx)
 		}
-		if ad.n.replica.Rights().Member(ad.n.self) { // by a handshake, or an admin has admitted it
+		if ad.isMember() { // by a handshake, or an admin has admitted it
 			next, refusal = time.Time{}, ""
 		}
 		if raised || refusal != "" {
-			ad.n.o.Alarm(alarmcode.Invitation, refusal)
+			ad.alarm(alarmcode.Invitation, refusal)
 		}
 	}
 }
@@ -83,8 +90,7 @@ func (ad *admission) joinLoop(ctx context.Context) {
 // join makes handshakes at the bootstrap addresses. It returns when to do so again, and why the invitation was not taken. The hosts
 // that an old invitation names may be gone, so it does not wait long for one before it asks the next.
 func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) {
-	targets := ad.n.gate.bootstrap()
-	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
+	targets := shuffled(ad.gate.Bootstrap())
 	type outcome struct {
 		addr string
 		err  error
@@ -108,11 +114,11 @@ func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) 
 		case o = <-outcomes:
 			open--
 		}
-		if ad.n.replica.Rights().Member(ad.n.self) {
-			ad.n.dialer.Wake()
+		if ad.isMember() {
+			ad.dialer.Wake()
 			break
 		}
-		ad.n.log.Debug("still no member", "addr", o.addr, "err", o.err)
+		ad.log.Debug("still no member", "addr", o.addr, "err", o.err)
 		if why, ok := errors.AsType[notTakenError](o.err); ok {
 			refusal = o.addr + ": " + why.Error()
 		}
@@ -130,11 +136,11 @@ func (ad *admission) join(ctx context.Context) (next time.Time, refusal string) 
 // invitations that it has not heard of. If that fails for long, it raises an alarm: the host is connected, and yet gets no values.
 func (ad *admission) proofLoop(ctx context.Context) {
 	var next, stuckSince time.Time
-	alarm := ""
+	report := ad.alarm.onChange(alarmcode.PeerUnknown)
 	for pause.For(ctx, offerEvery) {
-		peers, message := ad.n.allSessions(), ""
+		peers, message := ad.sessions.all(), ""
 		switch {
-		case len(peers) == 0 || len(ad.n.members()) > 0 || !ad.n.replica.Rights().Member(ad.n.self):
+		case len(peers) == 0 || len(ad.sessions.members()) > 0 || !ad.isMember():
 			stuckSince = time.Time{}
 		case time.Now().Before(next):
 			continue
@@ -144,30 +150,30 @@ func (ad *admission) proofLoop(ctx context.Context) {
 			err := ad.offerPolicy(ctx, p)
 			stuck := time.Since(stuckSince)
 			next = time.Now().Add(min(stuck/4, offerRetry))
+			missesOthers := stuck > unprovenAfter && len(ad.replica.Rights().Members()) > 1
 			if why, ok := errors.AsType[unprovenError](err); ok {
 				message = why.Error()
-			} else if stuck > unprovenAfter && len(ad.n.replica.Rights().Members()) > 1 && ad.n.gate.role(p) != member {
+			} else if missesOthers && ad.gate.role(p) != member {
 				message = p.String() + " is no member as far as this host knows, and no other host is reached"
 			}
 		}
-		if message != alarm {
-			alarm = message
-			ad.n.o.Alarm(alarmcode.PeerUnknown, message)
-		}
+		report(message)
 	}
 }
 
 // offerLoop shows the policy in force to members that keep refusing this host, and raises an alarm about those that still do.
 func (ad *admission) offerLoop(ctx context.Context) {
 	shown := map[peer.ID]time.Time{}
-	closed := map[peer.ID]bool{}  // peers that talk to nobody now: they are paused, or stop
-	alarms := map[string]string{} // by code
-	var untaken notTakenError     // why they do not take the invitation of this host, which takes itself for a member
+	closed := map[peer.ID]bool{} // peers that talk to nobody now: they are paused, or stop
+	var untaken notTakenError    // why they do not take the invitation of this host, which takes itself for a member
+	reportRefused, reportUntaken := ad.alarm.onChange(alarmcode.Refused), ad.alarm.onChange(alarmcode.Invitation)
 	for pause.For(ctx, offerEvery) {
 		var refuse []string
-		for _, p := range ad.n.gate.refusing() {
-			isGone := ad.n.gate.role(p) != member && slices.Contains(ad.absentPeers(), p)
-			if ad.n.gate.role(p) != member && !isGone || ad.n.session(p) != nil {
+		for _, p := range ad.gate.refusing() {
+			isMember := ad.gate.role(p) == member
+			isGone := !isMember && slices.Contains(ad.absentPeers(), p)
+			shouldAccept := isMember || isGone
+			if !shouldAccept || ad.sessions.of(p) != nil {
 				continue
 			}
 			if last, before := shown[p]; before {
@@ -182,32 +188,28 @@ func (ad *admission) offerLoop(ctx context.Context) {
 			err := ad.offerPolicy(ctx, p)
 			closed[p] = errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 			if err != nil {
-				ad.n.log.Debug("policy not shown", "peer", p, "err", err)
+				ad.log.Debug("policy not shown", "peer", p, "err", err)
 				if !errors.As(err, &untaken) && isGone {
-					ad.n.gate.resetHangUps(p) // it is off
+					ad.gate.resetHangUps(p) // it is off
 				}
 				continue
 			}
 			untaken = ""
 			// It may let this host in now, or has done so meanwhile.
-			ad.n.gate.setHangUps(p, func(count int) int { return min(count, hangUpsToLog-1) })
-			ad.n.dialer.Wake()
+			ad.gate.setHangUps(p, func(count int) int { return min(count, hangUpsToLog-1) })
+			ad.dialer.Wake()
 		}
 		slices.Sort(refuse)
-		now := map[string]string{}
+		var byPolicy, byInvitation string
 		switch {
 		case len(refuse) == 0:
 		case untaken != "":
-			now[alarmcode.Invitation] = "members refuse this host: " + untaken.Error()
-		case ad.n.replica.Rights().Member(ad.n.self): // a host that knows it was retired has another alarm
-			now[alarmcode.Refused] = "these members refuse this host, although its policy names them: " + strings.Join(refuse, ", ")
+			byInvitation = "members refuse this host: " + untaken.Error()
+		case ad.isMember(): // a host that knows it was retired has another alarm
+			byPolicy = "these members refuse this host, although its policy names them: " + strings.Join(refuse, ", ")
 		}
-		for _, code := range []string{alarmcode.Refused, alarmcode.Invitation} {
-			if now[code] != alarms[code] {
-				ad.n.o.Alarm(code, now[code])
-			}
-		}
-		alarms = now
+		reportRefused(byPolicy)
+		reportUntaken(byInvitation)
 	}
 }
 
@@ -216,24 +218,24 @@ func (ad *admission) offerLoop(ctx context.Context) {
 func (ad *admission) absentLoop(ctx context.Context) {
 	for pause.For(ctx, jittered(absentEvery)) {
 		absent := slices.DeleteFunc(ad.absentPeers(), func(p peer.ID) bool {
-			r, known := ad.n.book.Get(p)
+			r, known := ad.book.Get(p)
 			return !known || len(r.Addrs) == 0
 		})
-		if len(absent) == 0 || !ad.n.replica.Rights().Member(ad.n.self) {
+		if len(absent) == 0 || !ad.isMember() {
 			continue
 		}
 		p := absent[rand.IntN(len(absent))]
 		err := ad.offerPolicy(ctx, p)
 		if errors.As(err, new(notTakenError)) {
-			ad.n.gate.setHangUps(p, func(count int) int { return max(count, hangUpsToLog) })
+			ad.gate.setHangUps(p, func(count int) int { return max(count, hangUpsToLog) })
 		}
-		ad.n.log.Debug("looked for a host that was away for long", "peer", p, "err", err)
+		ad.log.Debug("looked for a host that was away for long", "peer", p, "err", err)
 	}
 }
 
 // absentPeers returns the hosts that may come back after they were away for too long.
 func (ad *admission) absentPeers() (peers []peer.ID) {
-	all := ad.guests().Absent()
+	all := guestsOf(ad.replica.Rights()).Absent()
 	for _, k := range all[:min(len(all), maxAbsent)] {
 		peers = append(peers, k.PeerID())
 	}
@@ -242,9 +244,9 @@ func (ad *admission) absentPeers() (peers []peer.ID) {
 
 // offerPolicy exchanges policies with a peer that refuses this host.
 func (ad *admission) offerPolicy(ctx context.Context, p peer.ID) error {
-	known, _ := ad.n.book.Get(p)
+	known, _ := ad.book.Get(p)
 	addrs := slices.Clip(known.Addrs)
-	for _, t := range ad.n.gate.bootstrap() {
+	for _, t := range ad.gate.Bootstrap() {
 		if t.ID == p || t.ID == "" {
 			addrs = append(addrs, t.Addr)
 		}
@@ -257,6 +259,36 @@ func (ad *admission) offerPolicy(ctx context.Context, p peer.ID) error {
 		err = ad.handshakeWith(ctx, p, a)
 		if err == nil {
 			return nil
+		}
+	}
+	return err
+}
+
+// handshakeWith says who this host is to a member that takes it for a stranger, and exchanges policies with it. If p is empty, any
+// peer at the address will do.
+func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
+	places, err := ad.dialer.Resolve(ctx, a)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
+	defer cancel()
+	err = fmt.Errorf("%s has no address", a)
+	for _, place := range places {
+		s, hangUp, dialErr := ad.handshaker.connect(ctx, place)
+		if dialErr != nil {
+			err = dialErr
+			continue
+		}
+		defer hangUp()
+		unwanted := p != "" && s.RemotePeer() != p
+		if unwanted || s.RemotePeer() == ad.self.PeerID() {
+			err = fmt.Errorf("%s answers there", s.RemotePeer())
+			continue
+		}
+		err = ad.handshaker.asStranger(ctx, s)
+		if !errors.Is(err, errUndecided) { // else another host behind the name may decide
+			return err
 		}
 	}
 	return err

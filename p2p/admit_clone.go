@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"net"
 	"os"
 	"slices"
@@ -13,10 +14,13 @@ import (
 
 	ma "github.com/multiformats/go-multiaddr"
 
+	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/atomicfile"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
+	"syncagent/p2p/internal/addrbook"
+	"syncagent/p2p/internal/dial"
 )
 
 // A copied host has the identity, the data and the known addresses of its original. Together with the original it would write into
@@ -32,88 +36,102 @@ const (
 	originalTries = 3               // at an address that takes connections: a busy original may not answer on the first one
 )
 
+// copyGuard keeps a copied host away from the network. Node.Run calls waitWhileCloned before it starts anything else. It has no lock.
+type copyGuard struct {
+	self      record.PublicKey
+	peersFile string // empty: nothing is recorded
+	book      *addrbook.Book
+	here      func() []ma.Multiaddr // the addresses that this host has now
+	dialer    *dial.Dialer
+	alarm     alarmFunc
+	log       *slog.Logger
+	resumed   pause.Signal // by an operator
+}
+
+func (cg *copyGuard) resume() { cg.resumed.Notify() }
+
 // waitWhileCloned blocks if another agent with this identity answers at this host's previous addresses, or did so before. Each Resume
 // asks there again, and ends the wait if nobody answers.
-func (ad *admission) waitWhileCloned(ctx context.Context) {
-	at := ad.seenOriginal()
+func (cg *copyGuard) waitWhileCloned(ctx context.Context) {
+	at := cg.seenOriginal()
 	if at == "" {
-		at = ad.lookForOriginal(ctx, silenceAlarm)
+		at = cg.lookForOriginal(ctx, silenceAlarm)
 	}
 	if at == "" {
 		return
 	}
 	for at != "" {
-		ad.noteOriginal(at)
-		ad.n.o.Alarm(alarmcode.Copied, "an agent with the same identity was seen at "+at+": this host is a copy, and stays disconnected")
-		if !ad.resumed.Wait(ctx) {
+		cg.noteOriginal(at)
+		cg.alarm(alarmcode.Copied, "an agent with the same identity was seen at "+at+": this host is a copy, and stays disconnected")
+		if !cg.resumed.Wait(ctx) {
 			return
 		}
-		at = ad.originalAt(ctx)
+		at = cg.originalAt(ctx)
 	}
 	if ctx.Err() == nil { // else the question was cut short
-		ad.noteOriginal("")
-		ad.n.o.Alarm(alarmcode.Copied, "")
+		cg.noteOriginal("")
+		cg.alarm(alarmcode.Copied, "")
 	}
 }
 
 // lookForOriginal is originalAt, with an alarm while that takes longer than expected. It does not give up early: an original that is
 // overloaded or suspended takes connections and says nothing, just as some other program at its former address.
-func (ad *admission) lookForOriginal(ctx context.Context, expected time.Duration) string {
+func (cg *copyGuard) lookForOriginal(ctx context.Context, expected time.Duration) string {
 	found := make(chan string, 1)
-	go func() { found <- ad.originalAt(ctx) }()
+	go func() { found <- cg.originalAt(ctx) }()
 	select {
 	case at := <-found:
 		return at
 	case <-time.After(expected):
 	}
-	ad.n.o.Alarm(alarmcode.Copied, "something at a former address of this host does not answer, and may be its original: this host waits for up to a minute")
-	defer ad.n.o.Alarm(alarmcode.Copied, "")
+	cg.alarm(alarmcode.Copied, "something at a former address of this host does not answer, and may be its original: this host waits for up to a minute")
+	defer cg.alarm(alarmcode.Copied, "")
 	return <-found
 }
 
 // copiedFile holds the key of a copy and the address of its original. A new identity makes it void.
-func (ad *admission) copiedFile() string { return ad.n.o.PeersFile + ".copied" }
+func (cg *copyGuard) copiedFile() string { return cg.peersFile + ".copied" }
 
 // seenOriginal returns the address at which an earlier run found the original, if it did.
-func (ad *admission) seenOriginal() string {
-	if ad.n.o.PeersFile == "" {
+func (cg *copyGuard) seenOriginal() string {
+	if cg.peersFile == "" {
 		return ""
 	}
-	text, err := os.ReadFile(ad.copiedFile())
+	text, err := os.ReadFile(cg.copiedFile())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		ad.n.log.Warn("cannot tell whether this host was found to be a copy", "err", err)
+		cg.log.Warn("cannot tell whether this host was found to be a copy", "err", err)
 	}
-	if at, ours := strings.CutPrefix(string(text), ad.n.self.String()+" "); ours {
+	if at, ours := strings.CutPrefix(string(text), cg.self.String()+" "); ours {
 		return strings.TrimSpace(at)
 	}
 	return ""
 }
 
 // noteOriginal records the address of the original for later runs. An empty address removes the record.
-func (ad *admission) noteOriginal(at string) {
+func (cg *copyGuard) noteOriginal(at string) {
 	var err error
 	switch {
-	case ad.n.o.PeersFile == "":
+	case cg.peersFile == "":
 	case at == "":
-		err = os.Remove(ad.copiedFile())
+		err = os.Remove(cg.copiedFile())
 	default:
-		err = atomicfile.Write(ad.copiedFile(), []byte(ad.n.self.String()+" "+at+"\n"), 0o600)
+		err = atomicfile.Write(cg.copiedFile(), []byte(cg.self.String()+" "+at+"\n"), 0o600)
 	}
 	if err != nil {
-		ad.n.log.Warn("cannot record whether this host is a copy", "err", err)
+		cg.log.Warn("cannot record whether this host is a copy", "err", err)
 	}
 }
 
 // originalAt returns an address of another agent with this identity. An address that leads back here does not answer: this agent
 // accepts nothing yet.
-func (ad *admission) originalAt(ctx context.Context) string {
-	last, _ := ad.n.book.Get(ad.n.self.PeerID())
-	here := ad.n.addrs.detected()
+func (cg *copyGuard) originalAt(ctx context.Context) string {
+	last, _ := cg.book.Get(cg.self.PeerID())
+	here := cg.here()
 	found := make([]bool, len(last.Addrs))
 	var all sync.WaitGroup
 	for i, a := range last.Addrs {
 		if peeraddr.Transport(a) == "tcp" && !slices.ContainsFunc(here, a.Equal) {
-			all.Go(func() { found[i] = ad.runsAt(ctx, a) })
+			all.Go(func() { found[i] = cg.runsAt(ctx, a) })
 		}
 	}
 	all.Wait()
@@ -124,13 +142,15 @@ func (ad *admission) originalAt(ctx context.Context) string {
 }
 
 // runsAt reports whether an agent with this identity answers at an address.
-func (ad *admission) runsAt(ctx context.Context, a ma.Multiaddr) bool {
+func (cg *copyGuard) runsAt(ctx context.Context, a ma.Multiaddr) bool {
 	for range originalTries {
-		id, _, err := ad.n.dialer.FindPeer(ctx, a)
-		dial, ok := errors.AsType[*net.OpError](err)
+		id, _, err := cg.dialer.FindPeer(ctx, a)
+		op, isOp := errors.AsType[*net.OpError](err)
 		_, noAddress := errors.AsType[*net.DNSError](err)
-		if id != "" || err == nil || noAddress || ok && dial.Op == "dial" { // in the last case nobody takes connections there
-			return id == ad.n.self.PeerID()
+		answered := id != "" || err == nil
+		nobodyListens := isOp && op.Op == "dial"
+		if answered || noAddress || nobodyListens {
+			return id == cg.self.PeerID()
 		}
 		if !pause.For(ctx, time.Second) {
 			break

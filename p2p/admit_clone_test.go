@@ -93,7 +93,7 @@ func TestBusyOriginalIsAskedAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !a.node.admission.runsAt(t.Context(), at) {
+	if !a.node.copyGuard.runsAt(t.Context(), at) {
 		t.Error("the agent behind the address was not found")
 	}
 }
@@ -112,8 +112,8 @@ func TestSilenceAtAFormerAddressIsReported(t *testing.T) {
 		_ = l.Close()
 	}}))
 	defer n.Close()
-	must(n.book.SignOwn(n.key, n.self.PeerID(), []ma.Multiaddr{must(manet.FromNetAddr(l.Addr()))}, func(ma.Multiaddr) bool { return true }))
-	if at := n.admission.lookForOriginal(ctx, 0); at != "" || len(alarms) != 2 || alarms[0] == "" || alarms[1] != "" {
+	must(n.book.SignOwn(n.me.key, n.me.id, []ma.Multiaddr{must(manet.FromNetAddr(l.Addr()))}, func(ma.Multiaddr) bool { return true }))
+	if at := n.copyGuard.lookForOriginal(ctx, 0); at != "" || len(alarms) != 2 || alarms[0] == "" || alarms[1] != "" {
 		t.Errorf("original at %q, alarms %q", at, alarms)
 	}
 }

@@ -1,7 +1,6 @@
 package p2p
 
 import (
-	"math/rand/v2"
 	"net"
 	"slices"
 
@@ -16,14 +15,15 @@ const joinMembers = 5
 // MemberAddrs returns addresses of some other members, with their peer IDs. Connected members come first, and among equals those that
 // the policy names: they last longer than invited ones.
 func (n *Node) MemberAddrs() (addrs []string) {
-	if !n.isRunning() {
+	if !n.life.hasBegun() {
 		return nil
 	}
-	rights, guests := n.replica.Rights(), n.admission.guests()
+	rights := n.replica.Rights()
+	guests := guestsOf(rights)
 	var ranks [4][]record.PublicKey
 	for _, k := range rights.Members() {
 		rank := 0
-		if n.memberSession(k) == nil {
+		if !n.sessions.hasMember(k) {
 			rank += 2
 		}
 		if guests.Invited(k) {
@@ -32,12 +32,13 @@ func (n *Node) MemberAddrs() (addrs []string) {
 		ranks[rank] = append(ranks[rank], k)
 	}
 	for _, keys := range ranks {
-		rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+		shuffled(keys)
 	}
 	members := 0
 	for _, k := range slices.Concat(ranks[:]...) {
 		r, known := n.book.Get(k.PeerID())
-		if !known || k == n.self || guests.Stopped(k) || members == joinMembers {
+		usable := known && k != n.me.public && !guests.Stopped(k)
+		if !usable || members == joinMembers {
 			continue
 		}
 		var reached net.IP
@@ -67,8 +68,8 @@ func (noGuests) Invited(record.PublicKey) bool { return false }
 func (noGuests) Stopped(record.PublicKey) bool { return false }
 func (noGuests) Absent() []record.PublicKey    { return nil }
 
-func (ad *admission) guests() guestList {
-	if list, ok := ad.n.replica.Rights().(guestList); ok {
+func guestsOf(rights record.Rights) guestList {
+	if list, ok := rights.(guestList); ok {
 		return list
 	}
 	return noGuests{}

@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/sec"
-	ma "github.com/multiformats/go-multiaddr"
 
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
@@ -57,9 +57,35 @@ func (e notTakenError) Error() string { return string(e) }
 // unprovenError says why this host does not take a peer for the member that it claims to be.
 type unprovenError struct{ error }
 
-// handshakeAsMember is what the member says and takes.
-func (ad *admission) handshakeAsMember(ctx context.Context, s sec.SecureConn) error {
-	if !ad.n.isRunning() || ad.n.Paused() {
+// handshaker speaks both sides of the handshake of strangers, on the goroutine of its caller: admission as the stranger, libp2p as the
+// member. It has no lock.
+type handshaker struct {
+	me      identity
+	tcp     nethost.TCP
+	life    *lifetime
+	gate    *gater
+	waiting *waitingHosts
+	replica Replica
+
+	refuserBase atomic.Pointer[time.Time]
+}
+
+// refuserClock returns the session.clockBase of the last member that refused this host's invitation, or nil.
+func (h *handshaker) refuserClock() *time.Time { return h.refuserBase.Load() }
+
+// connect opens a connection for asStranger, on which nothing waits longer than ctx lasts.
+func (h *handshaker) connect(ctx context.Context, place string) (s sec.SecureConn, hangUp func(), err error) {
+	s, err = h.tcp.Secured(ctx, h.me.key, place, nethost.ProtoStranger)
+	if err != nil {
+		return nil, nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = s.SetDeadline(time.Now()) }) // Close would race the deadline for the error
+	return s, func() { stop(); _ = s.Close() }, nil
+}
+
+// asMember is what the member says and takes.
+func (h *handshaker) asMember(ctx context.Context, s sec.SecureConn) error {
+	if !h.life.hasBegun() || h.gate.Paused() {
 		return errors.New("no strangers are met now")
 	}
 	key, err := record.PublicKeyOf(s.RemotePeer())
@@ -74,98 +100,68 @@ func (ad *admission) handshakeAsMember(ctx context.Context, s sec.SecureConn) er
 	if err != nil {
 		return err
 	}
-	ad.pending.Add(key, name, host)
+	h.waiting.add(key, name, host)
 	if _, err := s.Write([]byte{nameAndPolicy}); err != nil {
 		return err
 	}
-	block, err := ad.readPolicy(ctx, s)
-	if len(block) > 0 && ad.n.replica.Rights().Serial() > 0 { // without a policy, this host can neither admit nor refuse
-		if refusal := ad.n.replica.Admit(ctx, key, block); refusal != nil {
-			return errors.Join(err, ad.writePolicy(s, []byte(refusal.Error())), ad.writeTime(s))
+	block, err := h.readPolicy(ctx, s)
+	if len(block) > 0 && h.replica.Rights().Serial() > 0 { // without a policy, this host can neither admit nor refuse
+		if refusal := h.replica.Admit(ctx, key, block); refusal != nil {
+			return errors.Join(err, h.writePolicy(s, []byte(refusal.Error())), h.writeTime(s))
 		}
 	}
-	return errors.Join(err, ad.writePolicy(s, nil), ad.writeProof(ctx, s))
+	return errors.Join(err, h.writePolicy(s, nil), h.writeProof(ctx, s))
 }
 
 // writeTime sends agent time to a host that was refused. It has no other way to learn that its clock is wrong.
-func (ad *admission) writeTime(w io.Writer) error {
-	_, err := w.Write(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(nil, timeSize), uint64(ad.n.agentMilli())))
+func (h *handshaker) writeTime(w io.Writer) error {
+	_, err := w.Write(sized(binary.BigEndian.AppendUint64(nil, uint64(agentMilli(h.replica)))))
 	return err
 }
 
 // readTime notes the time of a member that has refused this host, if it sends one.
-func (ad *admission) readTime(r io.Reader) {
+func (h *handshaker) readTime(r io.Reader) {
 	if milli, err := codec.ReadPayload(r, timeSize); err == nil && len(milli) == timeSize {
-		ad.refuserBase.Store(new(peerTime(int64(binary.BigEndian.Uint64(milli))).Add(-uptime())))
+		h.refuserBase.Store(new(peerTime(int64(binary.BigEndian.Uint64(milli))).Add(-uptime())))
 	}
 }
 
 // writeProof sends the first block of this host to a member, if it has one.
-func (ad *admission) writeProof(ctx context.Context, s sec.SecureConn) error {
-	if ad.n.gate.role(s.RemotePeer()) != member {
+func (h *handshaker) writeProof(ctx context.Context, s sec.SecureConn) error {
+	if h.gate.role(s.RemotePeer()) != member {
 		return nil
 	}
-	block, err := ad.n.replica.FirstBlock(ctx)
+	block, err := h.replica.FirstBlock(ctx)
 	if err != nil || block == nil {
 		return err
 	}
-	_, err = s.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(block))), block...))
+	_, err = s.Write(sized(block))
 	return err
 }
 
 // readProof takes the first block of the peer, if it sends one.
-func (ad *admission) readProof(ctx context.Context, s sec.SecureConn) error {
+func (h *handshaker) readProof(ctx context.Context, s sec.SecureConn) error {
 	key, err := record.PublicKeyOf(s.RemotePeer())
-	if err != nil || ad.n.replica.Rights().Member(key) {
+	if err != nil || h.replica.Rights().Member(key) {
 		return err
 	}
 	block, err := codec.ReadPayload(s, maxMore)
 	if err != nil {
 		return nil //nolint:nilerr // the connection ends here if the peer has none
 	}
-	if err := ad.n.replica.Admit(ctx, key, block); err != nil {
+	if err := h.replica.Admit(ctx, key, block); err != nil {
 		return unprovenError{fmt.Errorf("%s came by an invitation, which this host does not accept from it: %w", key, err)}
 	}
 	return nil
 }
 
-// handshakeWith says who this host is to a member that takes it for a stranger, and exchanges policies with it. If p is empty, any peer at the
-// address will do.
-func (ad *admission) handshakeWith(ctx context.Context, p peer.ID, a ma.Multiaddr) error {
-	places, err := ad.n.dialer.Resolve(ctx, a)
+// asStranger is what the stranger says and takes.
+func (h *handshaker) asStranger(ctx context.Context, s sec.SecureConn) error {
+	block, err := h.replica.FirstBlock(ctx)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
-	defer cancel()
-	err = fmt.Errorf("%s has no address", a)
-	for _, place := range places {
-		s, dialErr := ad.n.o.tcp().Secured(ctx, ad.n.key, place, nethost.ProtoStranger)
-		if dialErr != nil {
-			err = dialErr
-			continue
-		}
-		defer s.Close()                                                          //nolint:errcheck // all was said
-		defer context.AfterFunc(ctx, func() { _ = s.SetDeadline(time.Now()) })() // Close would race the deadline for the error
-		if p != "" && s.RemotePeer() != p || s.RemotePeer() == ad.n.self.PeerID() {
-			err = fmt.Errorf("%s answers there", s.RemotePeer())
-			continue
-		}
-		err = ad.handshakeAsStranger(ctx, s)
-		if !errors.Is(err, errUndecided) { // else another host behind the name may decide
-			return err
-		}
-	}
-	return err
-}
-
-// handshakeAsStranger is what the stranger says and takes.
-func (ad *admission) handshakeAsStranger(ctx context.Context, s sec.SecureConn) error {
-	block, err := ad.n.replica.FirstBlock(ctx)
-	if err != nil {
-		return err
-	}
-	if _, err := s.Write(append([]byte{byte(len(ad.n.o.Name))}, ad.n.o.Name...)); err != nil {
+	if _, err := s.Write(append([]byte{byte(len(h.me.name))}, h.me.name...)); err != nil {
 		return err
 	}
 	answer := make([]byte, 1)
@@ -175,21 +171,21 @@ func (ad *admission) handshakeAsStranger(ctx context.Context, s sec.SecureConn) 
 	if answer[0] == onlyName {
 		return errOlderPeer
 	}
-	if err := ad.writePolicy(s, block); err != nil {
+	if err := h.writePolicy(s, block); err != nil {
 		return err
 	}
-	refusal, err := ad.readPolicy(ctx, s)
+	refusal, err := h.readPolicy(ctx, s)
 	if len(refusal) > 0 {
-		ad.readTime(s)
+		h.readTime(s)
 		return notTakenError(codec.Visible(refusal))
 	}
 	if err != nil {
 		return err
 	}
-	if err := ad.readProof(ctx, s); err != nil {
+	if err := h.readProof(ctx, s); err != nil {
 		return err
 	}
-	if block != nil && ad.n.replica.Rights().Serial() == 0 {
+	if block != nil && h.replica.Rights().Serial() == 0 {
 		return errUndecided
 	}
 	return nil
@@ -214,22 +210,31 @@ func readName(r io.Reader) (string, error) {
 	return string(name), nil
 }
 
-// writePolicy sends the policy in force and something more. The policy is left out if it does not name the peer: then the peer may
-// not know what is in it. The text names a host also after it was retired or revoked.
-func (ad *admission) writePolicy(s sec.SecureConn, more []byte) error {
-	var text []byte
-	to := s.RemotePeer()
-	if all := ad.n.replica.Policies(); len(all) > 0 && len(all[0]) <= codec.MaxPolicyText && (ad.n.gate.role(to) == member || bytes.Contains(all[0], []byte(to.String()))) {
-		text = all[0]
-	}
-	said := append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...)
+// writePolicy sends the policy in force and something more.
+func (h *handshaker) writePolicy(s sec.SecureConn, more []byte) error {
 	more = more[:min(len(more), maxMore)]
-	_, err := s.Write(append(binary.BigEndian.AppendUint32(said, uint32(len(more))), more...))
+	_, err := s.Write(append(sized(h.policyFor(s.RemotePeer())), sized(more)...))
 	return err
 }
 
+// policyFor returns the policy in force, or nil if it does not name the peer: then the peer may not know what is in it. The text
+// names a host also after it was retired or revoked.
+func (h *handshaker) policyFor(to peer.ID) []byte {
+	all := h.replica.Policies()
+	if len(all) == 0 || len(all[0]) > codec.MaxPolicyText {
+		return nil
+	}
+	if h.gate.role(to) == member || bytes.Contains(all[0], []byte(to.String())) {
+		return all[0]
+	}
+	return nil
+}
+
+// sized returns b behind its size, as codec.ReadPayload reads it.
+func sized(b []byte) []byte { return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...) }
+
 // readPolicy takes the peer's policy and returns what else it says.
-func (ad *admission) readPolicy(ctx context.Context, s sec.SecureConn) (more []byte, err error) {
+func (h *handshaker) readPolicy(ctx context.Context, s sec.SecureConn) (more []byte, err error) {
 	text, err := codec.ReadPayload(s, codec.MaxPolicyText)
 	if err == nil {
 		more, err = codec.ReadPayload(s, maxMore)
@@ -241,5 +246,5 @@ func (ad *admission) readPolicy(ctx context.Context, s sec.SecureConn) (more []b
 	if err != nil {
 		return nil, err
 	}
-	return more, ad.n.replica.OfferPolicy(ctx, from, text)
+	return more, h.replica.OfferPolicy(ctx, from, text)
 }

@@ -10,6 +10,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/nethost"
@@ -29,7 +30,7 @@ const (
 // Join shows the invitation of this host at the bootstrap addresses, until it is a member, all were asked, or ctx ends. It reports
 // whether a member has refused the invitation.
 func (n *Node) Join(ctx context.Context) (refused bool) {
-	for !n.gate.opened.Load() {
+	for !n.gate.isOpen() {
 		if !pause.For(ctx, openPoll) {
 			return false
 		}
@@ -58,7 +59,7 @@ func (m *meeting) schedule(answered bool, now time.Time) {
 // meetLoop looks for other parts of the network, and raises an alarm about one that refuses this host.
 func (ad *admission) meetLoop(ctx context.Context) {
 	meetings := map[string]*meeting{} // by address
-	alarm := ""
+	report := ad.alarm.onChange(alarmcode.Invitation)
 	for pause.For(ctx, meetFirst) {
 		present := map[string]*meeting{}
 		var looking sync.WaitGroup
@@ -79,21 +80,19 @@ func (ad *admission) meetLoop(ctx context.Context) {
 		for _, t := range targets {
 			refusal = cmp.Or(refusal, meetings[t.Text].refusal)
 		}
-		if refusal != alarm {
-			alarm = refusal
-			ad.n.o.Alarm(AlarmInvitation, refusal)
-		}
+		report(refusal)
 	}
 }
 
 // targetsToMeet returns the bootstrap addresses if this host is a member of a network that may have several parts.
 func (ad *admission) targetsToMeet() (targets []peeraddr.Target) {
-	rights := ad.n.replica.Rights()
+	rights := ad.replica.Rights()
 	policy, ok := rights.(interface{ InvitesPermanently() bool })
-	if !ok || !rights.Member(ad.n.self) || ad.n.Paused() || !policy.InvitesPermanently() {
+	mayHaveParts := ok && policy.InvitesPermanently()
+	if !mayHaveParts || !rights.Member(ad.self) || ad.gate.Paused() {
 		return nil
 	}
-	for _, t := range ad.n.gate.bootstrap() {
+	for _, t := range ad.gate.Bootstrap() {
 		if peeraddr.Transport(t.Addr) == "tcp" {
 			targets = append(targets, t)
 		}
@@ -105,9 +104,11 @@ func (ad *admission) targetsToMeet() (targets []peeraddr.Target) {
 func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) {
 	ctx, cancel := context.WithTimeout(ctx, nethost.StrangerTimeout)
 	defer cancel()
-	places, _ := ad.n.dialer.Resolve(ctx, t.Addr) // the dialer reports a name that is not found
+	places, _ := ad.dialer.Resolve(ctx, t.Addr) // the dialer reports a name that is not found
 	m.refusal = ""
-	if s := ad.n.session(t.Peer()); s != nil && s.role == member && len(places) == 1 {
+	s := ad.sessions.of(t.Peer())
+	connected := s != nil && s.role == member
+	if connected && len(places) == 1 {
 		m.schedule(true, time.Now())
 		return
 	}
@@ -127,7 +128,7 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 		if err == nil || refused || unproven {
 			answers++
 		}
-		ad.n.log.Debug("looked for another part of the network", "addr", places[i], "err", err)
+		ad.log.Debug("looked for another part of the network", "addr", places[i], "err", err)
 	}
 	m.schedule(answers > 0, time.Now())
 }
@@ -135,25 +136,25 @@ func (ad *admission) meetAt(ctx context.Context, t peeraddr.Target, m *meeting) 
 // meet makes the handshake of strangers with the host at one IP address and port, unless that is a connected member. Then it connects:
 // the dialer has no address of that host yet, and is content with any one host behind a name.
 func (ad *admission) meet(ctx context.Context, t peeraddr.Target, place string) error {
-	s, err := ad.n.o.tcp().Secured(ctx, ad.n.key, place, nethost.ProtoStranger)
+	s, hangUp, err := ad.handshaker.connect(ctx, place)
 	if err != nil {
 		return err
 	}
-	defer s.Close() //nolint:errcheck // all was said
-	defer context.AfterFunc(ctx, func() { _ = s.SetDeadline(time.Now()) })()
+	defer hangUp()
 	id := s.RemotePeer()
 	key, err := record.PublicKeyOf(id)
 	unwanted := t.ID != "" && id != t.ID
-	if err != nil || unwanted || key == ad.n.self || ad.n.Connected(key) {
+	alreadyMet := key == ad.self || ad.sessions.hasMember(key)
+	if err != nil || unwanted || alreadyMet {
 		return err
 	}
-	if err := ad.handshakeAsStranger(ctx, s); err != nil || !ad.n.replica.Rights().Member(key) {
+	if err := ad.handshaker.asStranger(ctx, s); err != nil || !ad.replica.Rights().Member(key) {
 		return err
 	}
 	at, err := peeraddr.ParseBootstrap(place)
 	if err != nil {
 		return err
 	}
-	ad.n.gate.resetHangUps(id)
-	return ad.n.dialer.Connect(ctx, id, []ma.Multiaddr{at.Addr})
+	ad.gate.resetHangUps(id)
+	return ad.dialer.Connect(ctx, id, []ma.Multiaddr{at.Addr})
 }

@@ -1,16 +1,99 @@
 package p2p
 
 import (
-	"syncagent/p2p/internal/pending"
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"syncagent/crdtstore/record"
+)
+
+const (
+	forgetWaiting = 2 * time.Minute // a host that waits tries at least once a minute
+	maxWaiting    = 100
 )
 
 // Waiting is a host that tries to connect and is no member.
-type Waiting = pending.Host
+type Waiting struct {
+	Key   record.PublicKey
+	Name  string // that it gives itself; empty: it is not known
+	Addr  string // IP address
+	Since time.Time
+}
+
+// waitingHosts lists the hosts that wait, so that an admin can admit them. Anyone can add to the list, so it is bounded and kept in
+// memory only. It is safe for concurrent use.
+type waitingHosts struct {
+	mu  sync.Mutex
+	all map[record.PublicKey]*waitingHost
+}
+
+type waitingHost struct {
+	Waiting
+	last time.Time
+}
+
+func newWaitingHosts() *waitingHosts { return &waitingHosts{all: map[record.PublicKey]*waitingHost{}} }
+
+// add notes that a host waits, or still waits, and returns since when. An empty name does not replace a known one.
+func (w *waitingHosts) add(key record.PublicKey, name, addr string) (since time.Time) {
+	now := time.Now()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.expire(now)
+	one := w.all[key]
+	if one == nil {
+		if len(w.all) >= maxWaiting {
+			w.makeRoom()
+		}
+		one = &waitingHost{Waiting: Waiting{Key: key, Since: now}}
+		w.all[key] = one
+	}
+	one.Name, one.Addr, one.last = cmp.Or(name, one.Name), addr, now
+	return one.Since
+}
+
+func (w *waitingHosts) expire(now time.Time) {
+	maps.DeleteFunc(w.all, func(_ record.PublicKey, one *waitingHost) bool { return now.Sub(one.last) > forgetWaiting })
+}
+
+// makeRoom forgets a host of the address that has the most, so that one address cannot push out the hosts of others.
+func (w *waitingHosts) makeRoom() {
+	count := map[string]int{}
+	for _, one := range w.all {
+		count[one.Addr]++
+	}
+	var victim *waitingHost
+	for _, one := range w.all {
+		if victim == nil || cmp.Or(count[one.Addr]-count[victim.Addr], victim.last.Compare(one.last)) > 0 {
+			victim = one
+		}
+	}
+	delete(w.all, victim.Key)
+}
+
+// list returns the hosts that wait, the earliest first. It forgets those that have become members.
+func (w *waitingHosts) list(isMember func(record.PublicKey) bool) (hosts []Waiting) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.expire(time.Now())
+	for key, one := range w.all {
+		if isMember(key) {
+			delete(w.all, key) // else it waits again once it is none, though it may be off
+			continue
+		}
+		hosts = append(hosts, one.Waiting)
+	}
+	slices.SortFunc(hosts, func(a, b Waiting) int { return cmp.Or(a.Since.Compare(b.Since), record.CompareKeys(a.Key, b.Key)) })
+	return hosts
+}
 
 // Waiting returns the hosts that tried to connect within the last minutes and are no members, the first one first.
 func (n *Node) Waiting() []Waiting {
-	if !n.isRunning() {
+	if !n.life.hasBegun() {
 		return nil
 	}
-	return n.admission.pending.List(n.replica.Rights().Member)
+	return n.waiting.list(n.replica.Rights().Member)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -19,6 +20,7 @@ import (
 	mss "github.com/multiformats/go-multistream"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/bubble"
 	"syncagent/internal/peeraddr"
 	"syncagent/p2p/internal/nethost"
 )
@@ -95,7 +97,7 @@ func TestG10_NamesOfStrangers(t *testing.T) {
 func TestMemberThatSaysLittleToStrangers(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		b := start(t, "web2", newFake(testKey(t), &fakePolicy{}), Options{})
-		eventually(t, b.node.isRunning, "it runs")
+		eventually(t, b.node.life.hasBegun, "it runs")
 		at, said := memberThatAnswers(t, "\x01")
 		if err := b.node.admission.handshakeWith(t.Context(), "", at); !errors.Is(err, errOlderPeer) {
 			t.Errorf("after the name: %v", err)
@@ -120,7 +122,7 @@ func TestSomeMembersLearnTheNameOfAHostThatWaits(t *testing.T) {
 		var members []*agent
 		for _, key := range keys {
 			m := start(t, "member", newFake(key, policy), Options{})
-			eventually(t, m.node.isRunning, "it runs")
+			eventually(t, m.node.life.hasBegun, "it runs")
 			members, addrs = append(members, m), append(addrs, m.node.Addrs()...)
 		}
 		start(t, "web2", newFake(testKey(t), nil), Options{Bootstrap: addrs})
@@ -196,4 +198,26 @@ func secureConn(t *testing.T, key ed25519.PrivateKey, to ma.Multiaddr) net.Conn 
 	}
 	t.Cleanup(func() { _ = s.Close() })
 	return s
+}
+
+// TestWaitingHostsAreBounded: notes end after some minutes, and many from one address push out none of others.
+func TestWaitingHostsAreBounded(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWaitingHosts()
+		key := func(i int) record.PublicKey { return record.PublicKey{byte(i), byte(i >> 8), 1} }
+		w.add(key(0), "honest", "10.0.0.1")
+		w.add(key(0), "", "10.0.0.1")
+		for i := range 10 * maxWaiting {
+			w.add(key(i+1), fmt.Sprint(i), "10.0.0.2")
+			time.Sleep(time.Millisecond)
+		}
+		if len(w.all) != maxWaiting || w.all[key(0)] == nil || w.all[key(0)].Name != "honest" {
+			t.Errorf("%d notes, honest one: %v", len(w.all), w.all[key(0)])
+		}
+		time.Sleep(forgetWaiting + time.Second)
+		w.add(key(1), "x", "")
+		if len(w.all) != 1 {
+			t.Errorf("%d notes after their time", len(w.all))
+		}
+	})
 }

@@ -178,7 +178,7 @@ func TestPausedHostIsNotReported(t *testing.T) {
 	refuses := start(t, "refuses", newFake(kc, &fakePolicy{Number: 5, Keys: []record.PublicKey{c}}), Options{})
 	alarms := make(chan string, 100)
 	host := start(t, "host", newFake(ka, policy), Options{Bootstrap: paused.node.Addrs(), Alarm: func(_, message string) { alarms <- message }})
-	eventually(t, func() bool { return host.node.session(b.PeerID()) != nil }, "they are connected")
+	eventually(t, func() bool { return host.node.sessions.of(b.PeerID()) != nil }, "they are connected")
 	paused.node.Pause()
 	eventually(t, func() bool { return host.node.gate.refusals(b.PeerID()).count >= hangUpsToLog }, "the paused host hangs up")
 	if err := host.node.SetBootstrap(append(paused.node.Addrs(), refuses.node.Addrs()...)); err != nil {
@@ -220,7 +220,8 @@ func TestRetiredHostDoesNotBlameTheMembers(t *testing.T) {
 func TestAdmissionEndsTheAlarmOfAnInvitation(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		keys, both := testMembers(t, 2)
-		member := start(t, "member", newFake(keys[0], &fakePolicy{Keys: both.Keys[:1]}), Options{})
+		both.Number = 2
+		member := start(t, "member", newFake(keys[0], &fakePolicy{Number: 1, Keys: both.Keys[:1]}), Options{})
 		ended := newFake(keys[1], &fakePolicy{})
 		ended.first = []byte("ended")
 		var raised atomic.Bool
@@ -230,7 +231,7 @@ func TestAdmissionEndsTheAlarmOfAnInvitation(t *testing.T) {
 			}
 		}})
 		eventually(t, raised.Load, "the host says that its invitation is not taken")
-		if host.node.admission.refuserBase.Load() == nil || host.node.RefuserSkew().Abs() > time.Hour {
+		if host.node.handshaker.refuserClock() == nil || host.node.RefuserSkew().Abs() > time.Hour {
 			t.Errorf("it has not learned the time of the member: skew %s", host.node.RefuserSkew())
 		}
 		member.setPolicy(both)

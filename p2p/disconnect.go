@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -17,9 +18,12 @@ import (
 // host, which would never learn the reason otherwise.
 const reasonTimeout = 5 * time.Second
 
-func (n *Node) closePeer(p peer.ID) {
-	if err := n.host.Network().ClosePeer(p); err != nil {
-		n.log.Debug("connection not closed cleanly", "peer", p, "err", err)
+// peerCloser returns what closes all connections to a peer.
+func peerCloser(nw network.Network, log *slog.Logger) func(peer.ID) {
+	return func(p peer.ID) {
+		if err := nw.ClosePeer(p); err != nil {
+			log.Debug("connection not closed cleanly", "peer", p, "err", err)
+		}
 	}
 }
 
@@ -44,7 +48,7 @@ func (n *Node) closeOlder(ctx context.Context, c network.Conn) {
 // closeSilent closes the connections of peers that stay silent though they were pinged, or could not be: a dead connection may
 // accept what is written for long, or block a stream that is being opened.
 func (n *Node) closeSilent() {
-	for _, s := range n.members() {
+	for _, s := range n.sessions.members() {
 		if silent := s.silentFor(); s.line.Dead(silent, limits.Silent+s.answersWithin()) {
 			n.log.Info("peer is silent, connection closed", "peer", s.id, "for", silent.Round(time.Second))
 			s.touch() // once
@@ -63,14 +67,15 @@ func (s *session) answersWithin() time.Duration {
 	return limits.Dead + 4*s.rtt
 }
 
-// beginRemoval reports whether the membership of a peer has ended and removeMember is to follow. If so it is counted among
-// the handlers. The caller holds n.mu.
+// beginRemoval reports whether the membership of a peer has ended and removeMember is to follow. If so it has entered the
+// lifetime. The caller holds n.mu.
 func (n *Node) beginRemoval(s *session) bool {
-	if n.closed || n.removing[s.id] || s.role != member || n.gate.role(s.id) != stranger || n.replica.Rights().Member(s.key) {
+	shutOut := s.role == member && n.gate.role(s.id) == stranger
+	removed := shutOut && !n.replica.Rights().Member(s.key) // else it is only banned, or this host is paused
+	if !removed || n.removing[s.id] || !n.life.enter() {
 		return false
 	}
 	n.removing[s.id] = true
-	n.handlers.Add(1)
 	return true
 }
 
@@ -91,7 +96,7 @@ func (n *Node) removeMember(ctx context.Context, s *session) {
 
 // sendReason exchanges policies and waits until the peer has read ours: it ends the stream when it has read to the end.
 func (n *Node) sendReason(ctx context.Context, s *session) (err error) {
-	f, done, err := n.openStream(ctx, s, protoPolicy)
+	f, done, err := n.streams.open(ctx, s, protoPolicy)
 	if err != nil {
 		return err
 	}
@@ -125,9 +130,9 @@ func (n *Node) reconcile(ctx context.Context) {
 	defer n.reconciling.Unlock()
 	var changed, removed []*session
 	n.mu.Lock()
-	for id, s := range n.sessions {
-		if n.gate.role(id) != s.role {
-			delete(n.sessions, id) // a second connection may come up while we close the first
+	for _, s := range n.sessions.all() {
+		if n.gate.role(s.id) != s.role {
+			n.sessions.remove(s.id) // a second connection may come up while we close the first
 			if n.beginRemoval(s) {
 				removed = append(removed, s)
 			} else {
@@ -146,11 +151,25 @@ func (n *Node) reconcile(ctx context.Context) {
 		n.log.Info("peer is no member any more, connection is closed", "peer", s.id)
 		n.resetStreams(s.id)
 		go func() {
-			defer n.handlers.Done()
+			defer n.life.leave()
 			n.removeMember(ctx, s)
 		}()
 	}
 	for _, id := range n.host.Network().Peers() {
 		n.connected(ctx, id)
+	}
+}
+
+// followPolicy applies a change of the policy, the bootstrap list or the pause to the connections.
+func (n *Node) followPolicy(ctx context.Context) {
+	for n.rolesChanged.Wait(ctx) {
+		n.reconcile(ctx)
+		for _, s := range n.sessions.all() {
+			if _, known := s.peerTexts(); !known {
+				s.policySignal.Notify()
+			}
+			s.hintSignal.Notify() // a hint has the serial of our policy, and the digest of the texts
+		}
+		n.dialer.Wake()
 	}
 }

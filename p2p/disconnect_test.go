@@ -20,7 +20,7 @@ func TestSilentPeerIsClosed(t *testing.T) {
 		var log lines
 		b := start(t, "b", newFake(kb, policy), Options{Bootstrap: a.node.Addrs(), Log: log.logger()})
 		greeted := func(x, y *agent) bool {
-			s := x.node.session(y.self.PeerID())
+			s := x.node.sessions.of(y.self.PeerID())
 			if s == nil {
 				return false
 			}
@@ -61,7 +61,7 @@ func TestMemberRemovedWhileConnected(t *testing.T) {
 
 // exchanging reports whether a policy is on its way, or will be soon.
 func exchanging(h *agent) bool {
-	for _, s := range h.node.members() {
+	for _, s := range h.node.sessions.members() {
 		if len(s.policySignal) > 0 {
 			return true
 		}

@@ -17,19 +17,20 @@ const (
 	roundPause    = 3 * time.Second // until the heads are compared again
 )
 
-func (n *Node) shownNote() codec.ShownNote {
-	shown, settled := n.replica.View()
-	return codec.ShownNote{Settled: settled, Blocks: n.replica.BlockDigest(), Policy: n.replica.Rights().Hash(), Shown: shown}
+func shownNote(r Replica) codec.ShownNote {
+	shown, settled := r.View()
+	return codec.ShownNote{Settled: settled, Blocks: r.BlockDigest(), Policy: r.Rights().Hash(), Shown: shown}
 }
 
 // compareShown compares a peer's digest of its values with ours. If the two cannot be compared, nothing changes.
 func (n *Node) compareShown(s *session, payload []byte) error {
 	theirs, err := codec.ParseShownNote(payload)
-	ours, rights := n.shownNote(), n.replica.Rights()
-	if err != nil || !ours.Settled || !theirs.Settled || ours.Blocks != theirs.Blocks {
+	ours, rights := shownNote(n.replica), n.replica.Rights()
+	sameBlocks := ours.Settled && theirs.Settled && ours.Blocks == theirs.Blocks
+	if err != nil || !sameBlocks {
 		return err
 	}
-	differs := ours.Policy == theirs.Policy && ours.Shown != theirs.Shown && rights.SameReads(n.self, s.key)
+	differs := ours.Policy == theirs.Policy && ours.Shown != theirs.Shown && rights.SameReads(n.me.public, s.key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -46,7 +47,7 @@ func (n *Node) compareShown(s *session, payload []byte) error {
 func (n *Node) divergence() string {
 	rights := n.replica.Rights()
 	var found []string
-	for _, s := range n.members() {
+	for _, s := range n.sessions.members() {
 		s.mu.Lock()
 		blocks := s.sameRounds >= sameRounds
 		shown := s.shownDiverged

@@ -60,7 +60,7 @@ func TestDivergenceIsReported(t *testing.T) {
 			change()
 		}
 		hurry := func(h, to *agent) { // not to wait for the next round
-			if s := h.node.session(to.self.PeerID()); s != nil {
+			if s := h.node.sessions.of(to.self.PeerID()); s != nil {
 				s.mu.Lock()
 				s.sendShown, s.syncRetry.after = true, time.Time{}
 				if !s.differsSince.IsZero() {
@@ -93,8 +93,8 @@ func TestValuesOfOtherRightsAreNotCompared(t *testing.T) {
 	hs := cluster(t, 2)
 	a, b := hs[0], hs[1]
 	eventually(t, equal(a, b), "equal")
-	s := a.node.session(b.self.PeerID())
-	same := a.node.shownNote()
+	s := a.node.sessions.of(b.self.PeerID())
+	same := shownNote(a)
 	differs := func(change func(*codec.ShownNote)) bool {
 		v := same
 		change(&v)
@@ -118,7 +118,7 @@ func TestValuesOfOtherRightsAreNotCompared(t *testing.T) {
 		t.Error("a difference is not noted")
 	}
 	a.setPolicy(&fakePolicy{Number: 2, Keys: a.policy.Keys, Private: map[string][]record.PublicKey{"/x": {a.self}}})
-	same = a.node.shownNote()
+	same = shownNote(a)
 	if differs(other) {
 		t.Error("other rights: taken for a difference")
 	}

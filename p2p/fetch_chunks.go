@@ -22,7 +22,7 @@ const chunkPeers = 4 // asked at the same time
 func (fe *fetcher) chunkLoop(ctx context.Context, s *session) {
 	for s.chunkSignal.Wait(ctx) {
 		if err := fe.askForChunks(ctx, s); err != nil && ctx.Err() == nil {
-			fe.n.log.Debug("chunks not fetched", "peer", s.id, "err", err)
+			fe.log.Debug("chunks not fetched", "peer", s.id, "err", err)
 		}
 	}
 }
@@ -39,7 +39,7 @@ func (fe *fetcher) askForChunks(ctx context.Context, s *session) error {
 
 // beginChunks waits until fewer than chunkPeers are asked, and none of them is slow. It returns nil if ctx ends first.
 func (fe *fetcher) beginChunks(ctx context.Context, s *session) *flow.Transfer {
-	for fe.chunks.Wait(ctx, fe.n.querier.race) && ctx.Err() == nil {
+	for fe.chunks.Wait(ctx, fe.race) && ctx.Err() == nil {
 		brief, cancel := context.WithTimeout(ctx, flow.CheckEvery) // those that are asked may turn slow, and have to be passed
 		err := fe.chunkPeers.Enter(brief)
 		cancel()
@@ -52,12 +52,12 @@ func (fe *fetcher) beginChunks(ctx context.Context, s *session) *flow.Transfer {
 
 // fetchChunks asks one peer for chunks as long as it may have some that are wanted.
 func (fe *fetcher) fetchChunks(ctx context.Context, s *session, t *flow.Transfer) (err error) {
-	asked := fe.n.replica.ChunkWants(s.key, limits.Chunks) // and not yet answered, in order
+	asked := fe.replica.ChunkWants(s.key, limits.Chunks) // and not yet answered, in order
 	if len(asked) == 0 {
 		return nil
 	}
-	defer func() { fe.n.replica.GiveBack(asked) }()
-	f, done, err := fe.n.openStream(ctx, s, protoEntry)
+	defer func() { fe.replica.GiveBack(asked) }()
+	f, done, err := fe.open(ctx, s, protoEntry)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (fe *fetcher) fetchChunks(ctx context.Context, s *session, t *flow.Transfer
 		asked = asked[1:]
 		writers.Go(func() error { return fe.takeChunk(ctx, s, want, a) })
 		if len(asked) <= limits.Chunks/2 && !t.Crowded() {
-			unsent = fe.n.replica.ChunkWants(s.key, limits.Chunks-len(asked))
+			unsent = fe.replica.ChunkWants(s.key, limits.Chunks-len(asked))
 			unsent = slices.DeleteFunc(unsent, func(w record.ChunkWant) bool { return sent[w] })
 			asked = append(asked, unsent...)
 		}
@@ -100,7 +100,7 @@ func (fe *fetcher) fetchChunks(ctx context.Context, s *session, t *flow.Transfer
 
 // takeChunk hands an answer to the replica. If the peer does not have the chunk, the others are asked at once.
 func (fe *fetcher) takeChunk(ctx context.Context, s *session, want record.ChunkWant, a record.Answer) error {
-	err := fe.n.replica.TakeChunk(ctx, s.key, want, a)
+	err := fe.replica.TakeChunk(ctx, s.key, want, a)
 	if errors.Is(err, record.ErrFormat) {
 		return codec.Invalidf("chunk: %v", err)
 	}
@@ -108,10 +108,10 @@ func (fe *fetcher) takeChunk(ctx context.Context, s *session, want record.ChunkW
 		return err
 	}
 	if a.Status == record.Here {
-		fe.n.stats.chunks.Inc()
+		fe.stats.chunks.Inc()
 		return nil
 	}
-	for _, other := range fe.n.members() { // the replica asks this one again only after a while
+	for _, other := range fe.sessions.members() { // the replica asks this one again only after a while
 		if other != s {
 			other.chunkSignal.Notify()
 		}
@@ -126,8 +126,8 @@ func (fe *fetcher) serveChunks(ctx context.Context, s *session, f *codec.Conn, p
 		return err
 	}
 	for _, w := range wants {
-		a := fe.n.replica.ServeChunk(s.key, w)
-		fe.n.throttle(ctx, s, len(a.Entry))
+		a := fe.replica.ServeChunk(s.key, w)
+		fe.meter.throttle(ctx, s, len(a.Entry))
 		if err := f.Write(codec.FrameChunk, []byte{byte(a.Status)}, a.Entry); err != nil {
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
@@ -51,8 +50,8 @@ func TestFetchOfChunksGoesOn(t *testing.T) {
 func TestChunkThatAPeerLacksIsAskedOfOthers(t *testing.T) {
 	asked, other := &session{id: "asked", role: member, chunkSignal: pause.NewSignal()},
 		&session{id: "other", role: member, chunkSignal: pause.NewSignal()}
-	n := &Node{replica: newFake(testKey(t), nil), sessions: map[peer.ID]*session{asked.id: asked, other.id: other}}
-	if err := newFetcher(n).takeChunk(t.Context(), asked, record.ChunkWant{}, record.Answer{Status: record.NotHere}); err != nil {
+	fe := &fetcher{replica: newFake(testKey(t), nil), sessions: tableOf(asked, other)}
+	if err := fe.takeChunk(t.Context(), asked, record.ChunkWant{}, record.Answer{Status: record.NotHere}); err != nil {
 		t.Fatal(err)
 	}
 	if len(other.chunkSignal) != 1 || len(asked.chunkSignal) != 0 {

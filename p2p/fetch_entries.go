@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -28,19 +29,27 @@ const (
 
 // fetcher asks peers for the entries and chunks that the replica wants, and answers their requests.
 //
-// Its goroutines are run, seekEntries, seekChunks, and one entryLoop and one chunkLoop for each member. Only the lanes have locks: the
-// replica knows what was asked of whom. It offers a want again after some seconds, so nothing is asked for while a slow transfer may be
-// bringing it.
+// Its goroutines are run, and one entryLoop and one chunkLoop for each member. Only the lanes have locks: the replica knows what was
+// asked of whom. It offers a want again after some seconds, so nothing is asked for while a slow transfer may be bringing it.
 type fetcher struct {
-	n               *Node
+	sessions *sessionTable
+	open     opener
+	race     flow.Race
+	syncs    *flow.Lane // of the syncer
+	meter    *meter
+	replica  Replica
+	stats    *counters
+	log      *slog.Logger
+
 	wake            pause.Signal     // the replica wants entries or chunks
 	chunkPeers      limits.Semaphore // held for each peer that is asked for chunks, until it is passed
 	entries, chunks flow.Lane
 }
 
-func newFetcher(n *Node) *fetcher {
-	return &fetcher{n: n, wake: pause.NewSignal(), chunkPeers: make(limits.Semaphore, chunkPeers)}
-}
+func (fe *fetcher) noteWants() { fe.wake.Notify() }
+
+// lineIsFull reports whether a sync or a fetch fills the line of this host.
+func (fe *fetcher) lineIsFull() bool { return fe.syncs.Full() || fe.entries.Full() || fe.chunks.Full() }
 
 // run has the peers asked for entries: first those whose own blocks came by gossip just now, then all.
 func (fe *fetcher) run(ctx context.Context) {
@@ -51,24 +60,24 @@ func (fe *fetcher) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			if _, settled := fe.n.replica.View(); settled {
+			if _, settled := fe.replica.View(); settled {
 				continue
 			}
 		case <-fe.wake:
-			for _, s := range fe.n.broadcaster.publishers() {
+			for _, s := range fe.sessions.publishers() {
 				s.chunkSignal.Notify() // chunks never come unasked
 			}
 			if !pause.For(ctx, gossipGrace) {
 				return
 			}
-			for _, s := range fe.n.broadcaster.publishers() {
+			for _, s := range fe.sessions.publishers() {
 				s.fetchSignal.Notify()
 			}
 			if !pause.For(ctx, originHeadway) {
 				return
 			}
 		}
-		for _, s := range fe.n.members() {
+		for _, s := range fe.sessions.members() {
 			s.fetchSignal.Notify()
 			s.chunkSignal.Notify()
 		}
@@ -93,7 +102,7 @@ func (fe *fetcher) entryLoop(ctx context.Context, s *session) {
 			return
 		}
 		if err != nil {
-			fe.n.log.Debug("entries not fetched", "peer", s.id, "err", err)
+			fe.log.Debug("entries not fetched", "peer", s.id, "err", err)
 		}
 		s.mu.Lock()
 		if found && err == nil {
@@ -107,11 +116,11 @@ func (fe *fetcher) entryLoop(ctx context.Context, s *session) {
 
 // nextWants waits until no slow transfer is under way, and returns the entries to ask a peer for. A sync brings entries, too.
 func (fe *fetcher) nextWants(ctx context.Context, s *session) []record.Want {
-	fe.n.syncer.lane.WaitForYoung(ctx)
-	if !fe.n.syncer.lane.Wait(ctx, fe.n.querier.race) || !fe.entries.Wait(ctx, fe.n.querier.race) {
+	fe.syncs.WaitForYoung(ctx)
+	if !fe.syncs.Wait(ctx, fe.race) || !fe.entries.Wait(ctx, fe.race) {
 		return nil
 	}
-	return fe.n.replica.Wants(s.key, wantsAtOnce)
+	return fe.replica.Wants(s.key, wantsAtOnce)
 }
 
 // askForEntries asks a peer for the entries that it may have, if there are any.
@@ -127,7 +136,7 @@ func (fe *fetcher) askForEntries(ctx context.Context, s *session) (found bool, e
 func (fe *fetcher) fetch(ctx context.Context, s *session, wants []record.Want) (found bool, err error) {
 	t := fe.entries.Begin(&s.neighbour().line, func() {})
 	defer t.End()
-	f, done, err := fe.n.openStream(ctx, s, protoEntry)
+	f, done, err := fe.open(ctx, s, protoEntry)
 	if err != nil {
 		return false, err
 	}
@@ -144,7 +153,7 @@ func (fe *fetcher) fetch(ctx context.Context, s *session, wants []record.Want) (
 		if t.Crowded() {
 			break
 		}
-		wants = fe.n.replica.Wants(s.key, wantsAtOnce)
+		wants = fe.replica.Wants(s.key, wantsAtOnce)
 	}
 	return found, nil
 }
@@ -169,7 +178,7 @@ func (fe *fetcher) readAnswers(ctx context.Context, s *session, t *flow.Transfer
 			}
 		}
 		fault.Point("fetch.answered")
-		err = fe.n.replica.Answered(ctx, s.key, wants[:len(answers)], answers)
+		err = fe.replica.Answered(ctx, s.key, wants[:len(answers)], answers)
 		if errors.Is(err, record.ErrFormat) {
 			return here, codec.Invalidf("answers: %v", err)
 		}
@@ -178,7 +187,7 @@ func (fe *fetcher) readAnswers(ctx context.Context, s *session, t *flow.Transfer
 		}
 		wants = wants[len(answers):]
 	}
-	fe.n.stats.entries.Add(float64(here))
+	fe.stats.entries.Add(float64(here))
 	return here, nil
 }
 
@@ -188,10 +197,10 @@ func (fe *fetcher) serveWants(ctx context.Context, s *session, f *codec.Conn, pa
 	if err != nil {
 		return err
 	}
-	send := fe.n.packedSender(ctx, s, f, codec.FrameAnswers)
+	send := fe.meter.packedSender(ctx, s, f, codec.FrameAnswers)
 	var buf []byte
 	for part := range slices.Chunk(wants, serveAtOnce) {
-		for _, a := range fe.n.replica.Serve(s.key, part) {
+		for _, a := range fe.replica.Serve(s.key, part) {
 			if len(buf) > 0 && len(buf)+len(a.Entry)+16 > codec.TargetSize {
 				if err := send(buf); err != nil {
 					return err

@@ -10,6 +10,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/flow"
 )
 
 func TestG7_EntryGoesOnlyToWhoMayRead(t *testing.T) {
@@ -96,14 +97,13 @@ func (r askedReplica) Wants(peer record.PublicKey, limit int) []record.Want {
 
 func TestNotificationDuringBackOffIsNotLost(t *testing.T) {
 	r := askedReplica{newFake(testKey(t), nil), make(chan struct{}, 1)}
-	n := &Node{replica: r}
-	n.syncer = newSyncer(n)
+	fe := &fetcher{replica: r, syncs: new(flow.Lane)}
 	s := &session{fetchSignal: pause.NewSignal()}
 	s.fetchRetry.after = time.Now().Add(50 * time.Millisecond)
 	s.fetchSignal.Notify()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	go newFetcher(n).entryLoop(ctx, s)
+	go fe.entryLoop(ctx, s)
 	select {
 	case <-r.asked:
 	case <-time.After(time.Minute):

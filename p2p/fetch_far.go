@@ -3,8 +3,8 @@ package p2p
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -13,6 +13,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/codec"
+	"syncagent/p2p/internal/dial"
 	"syncagent/p2p/limits"
 )
 
@@ -37,11 +38,16 @@ type holderFinder interface {
 	ChunkHolders(connected func(record.PublicKey) bool) record.Holders
 }
 
-// seeker gets either entries or chunks from members that are not connected, one member at a time. One goroutine uses it.
+// seeker gets either entries or chunks from members that are not connected, one member at a time. The goroutine of run owns it.
 type seeker struct {
-	n       *Node
-	holders func(connected func(record.PublicKey) bool) record.Holders
-	fetch   func(context.Context, *session) (found bool, err error)
+	holders     func(connected func(record.PublicKey) bool) record.Holders
+	fetch       func(context.Context, *session) (found bool, err error)
+	searchFor   func(context.Context, []record.PublicKey) (rest time.Duration)
+	routes      *routeTable
+	sessions    *sessionTable
+	dialer      *dial.Dialer
+	connections int // Options.Connections
+	log         *slog.Logger
 
 	releases   []func() // of the holders that are being dialled
 	vain       *rate.Limiter
@@ -49,33 +55,12 @@ type seeker struct {
 	nextSearch time.Time
 }
 
-// seekEntries runs the seeker of entries.
-func (fe *fetcher) seekEntries(ctx context.Context) {
-	if r, ok := fe.n.replica.(holderFinder); ok {
-		newSeeker(fe.n, r.EntryHolders, fe.askForEntries).run(ctx)
-	}
-}
-
-// seekChunks runs the seeker of chunks. It is another one, so that small values never wait behind large ones.
-func (fe *fetcher) seekChunks(ctx context.Context) {
-	if r, ok := fe.n.replica.(holderFinder); ok {
-		fetch := func(ctx context.Context, s *session) (bool, error) { return false, fe.askForChunks(ctx, s) }
-		newSeeker(fe.n, r.ChunkHolders, fetch).run(ctx)
-	}
-}
-
-func newSeeker(n *Node, holders func(func(record.PublicKey) bool) record.Holders, fetch func(context.Context, *session) (bool, error)) *seeker {
-	return &seeker{n: n, holders: holders, fetch: fetch,
-		vain: rate.NewLimiter(rate.Every(vainEvery), vainAtOnce), resting: map[record.PublicKey]time.Time{}}
-}
-
-func (sk *seeker) connected(k record.PublicKey) bool { return sk.n.memberSession(k) != nil }
-
 func (sk *seeker) run(ctx context.Context) {
+	sk.vain, sk.resting = rate.NewLimiter(rate.Every(vainEvery), vainAtOnce), map[record.PublicKey]time.Time{}
 	defer sk.dial(nil)
 	waited := false
 	for pause.For(ctx, fetchEvery) {
-		h := sk.holders(sk.connected)
+		h := sk.holders(sk.sessions.hasMember)
 		likely := slices.Concat(shuffled(h.Authors), shuffled(h.Readers))
 		mayConnect := sk.dial(likely)
 		waited = mayConnect && !waited // a direct connection gets one round to come up: it is faster, and serves later values too
@@ -89,10 +74,10 @@ func (sk *seeker) run(ctx context.Context) {
 func (sk *seeker) dial(holders []record.PublicKey) (mayConnect bool) {
 	last := sk.releases
 	sk.releases = nil
-	if len(holders) > 0 && len(sk.n.members()) < dialsUpTo*sk.n.o.Connections {
+	if len(holders) > 0 && len(sk.sessions.members()) < dialsUpTo*sk.connections {
 		for _, k := range holders[:min(len(holders), dialsAtOnce)] {
-			sk.releases = append(sk.releases, sk.n.dialer.Need(k.PeerID()))
-			mayConnect = mayConnect || sk.n.dialer.Failure(k.PeerID()) == ""
+			sk.releases = append(sk.releases, sk.dialer.Need(k.PeerID()))
+			mayConnect = mayConnect || sk.dialer.Failure(k.PeerID()) == ""
 		}
 	}
 	for _, release := range last {
@@ -108,7 +93,7 @@ func (sk *seeker) askThroughRelays(ctx context.Context, holders []record.PublicK
 	if len(unknown) == 0 || time.Now().Before(sk.nextSearch) {
 		return
 	}
-	rest := sk.n.querier.searchFor(ctx, unknown)
+	rest := sk.searchFor(ctx, unknown)
 	if len(sk.askKnown(ctx, unknown)) > 0 {
 		sk.nextSearch = time.Now().Add(rest)
 	}
@@ -117,10 +102,10 @@ func (sk *seeker) askThroughRelays(ctx context.Context, holders []record.PublicK
 // askKnown asks the holders to which a way is known, and returns the others.
 func (sk *seeker) askKnown(ctx context.Context, holders []record.PublicKey) (unknown []record.PublicKey) {
 	for _, k := range holders {
-		route := sk.n.querier.indirectSession(k)
+		route, _ := sk.routes.lookUp(k)
 		_, rests := sk.resting[k]
 		switch {
-		case ctx.Err() != nil || sk.connected(k):
+		case ctx.Err() != nil || sk.sessions.hasMember(k):
 		case route == nil:
 			unknown = append(unknown, k)
 		case !rests && sk.vain.Tokens() >= 1:
@@ -144,15 +129,10 @@ func (sk *seeker) ask(ctx context.Context, route *session) {
 	if err == nil {
 		return
 	}
-	sk.n.log.Debug("not fetched through a relay", "peer", s.id, "relay", s.over.id, "err", err)
+	sk.log.Debug("not fetched through a relay", "peer", s.id, "relay", s.over.id, "err", err)
 	rest := restFailed
 	if errors.Is(err, codec.ErrRefused) {
 		rest = restRefused
 	}
 	sk.resting[s.key] = time.Now().Add(rest)
-}
-
-func shuffled(keys []record.PublicKey) []record.PublicKey {
-	rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
-	return keys
 }

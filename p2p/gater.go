@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
+	"syncagent/p2p/limits"
 )
 
 const (
@@ -37,15 +39,27 @@ const (
 	member                // everything
 )
 
-// gater is the allow-list that every connection has to pass, in both directions.
+// gater is the allow-list that every connection has to pass, in both directions. It also counts the peers that refuse this host. It is
+// libp2p's ConnectionGater and the dialer's Gate.
+//
+// It has no goroutine, and takes no other lock while it holds mu.
 type gater struct {
-	n      *Node
+	me      identity
+	replica Replica
+	limits  *limits.Members
+	waiting *waitingHosts
+	lines   *logLimiter
+
 	opened atomic.Bool // the node has its replica, and with it the policy
 	paused atomic.Bool
 
 	mu      sync.Mutex
 	targets []peeraddr.Target // the bootstrap addresses, whose peers are pinned
 	hangUps map[peer.ID]hangUps
+}
+
+func newGater(me identity, replica Replica, used *limits.Members, waiting *waitingHosts, lines *logLimiter) *gater {
+	return &gater{me: me, replica: replica, limits: used, waiting: waiting, lines: lines, hangUps: map[peer.ID]hangUps{}}
 }
 
 // hangUps says how often a peer closed the connection in a row before it said hello.
@@ -55,16 +69,21 @@ type hangUps struct {
 	mute     time.Time // when its last connection ended that was mute
 }
 
+func (g *gater) open()                 { g.opened.Store(true) }
+func (g *gater) isOpen() bool          { return g.opened.Load() }
+func (g *gater) setPaused(paused bool) { g.paused.Store(paused) }
+func (g *gater) Paused() bool          { return g.paused.Load() }
+
 // admits reports whether anybody may connect now.
 func (g *gater) admits() bool { return g.opened.Load() && !g.paused.Load() }
 
 // role returns what the policy in force and the configuration let a peer do.
 func (g *gater) role(p peer.ID) role {
 	k, err := record.PublicKeyOf(p)
-	if err != nil || !g.admits() || g.n.limits.Banned(p) {
+	if err != nil || !g.admits() || g.limits.Banned(p) {
 		return stranger
 	}
-	if g.n.replica.Rights().Member(k) { // first: members are asked for with each message, and the list may be long
+	if g.replica.Rights().Member(k) { // first: members are asked for with each message, and the list may be long
 		return member
 	}
 	g.mu.Lock()
@@ -75,10 +94,20 @@ func (g *gater) role(p peer.ID) role {
 	return stranger
 }
 
+var errNoMember = errors.New("the peer is no member any more")
+
+// stillMember returns an error once the peer is no member: an answer may take longer than a membership.
+func (g *gater) stillMember(p peer.ID) error {
+	if g.role(p) != member {
+		return errNoMember
+	}
+	return nil
+}
+
 // refused notes a peer that is no member, and logs how it can be admitted.
 func (g *gater) refused(p peer.ID, addr ma.Multiaddr) {
 	// Without a policy nobody is a member: that says nothing about the peer.
-	if !g.admits() || g.n.replica.Rights().Serial() == 0 {
+	if !g.admits() || g.replica.Rights().Serial() == 0 {
 		return
 	}
 	key, err := record.PublicKeyOf(p)
@@ -86,22 +115,21 @@ func (g *gater) refused(p peer.ID, addr ma.Multiaddr) {
 		return
 	}
 	ip, _ := manet.ToIP(addr)
-	if since := g.n.admission.pending.Add(key, "", ip.String()); time.Since(since) < joinTime || !g.n.lines.allow(aboutAdmission, p) {
-		return
+	since := g.waiting.add(key, "", ip.String())
+	if time.Since(since) >= joinTime {
+		g.lines.warn(aboutAdmission, p, "host refused, it is no member", "addr", addr,
+			"hint", "to admit it: syncagent acl admit 'identity NAME "+p.String()+"'")
 	}
-	g.n.log.Warn("host refused, it is no member", "peer", p, "addr", addr,
-		"hint", "to admit it: syncagent acl admit 'identity NAME "+p.String()+"'")
 }
 
 // hungUp counts that a peer closed the connection before it said hello. If it keeps doing so, the line that admits this
 // agent there is logged.
 func (g *gater) hungUp(p peer.ID) {
 	count := g.setHangUps(p, func(count int) int { return count + 1 })
-	if count < hangUpsToLog || !g.n.lines.allow(aboutHangUp, p) {
-		return
+	if count >= hangUpsToLog {
+		g.lines.warn(aboutHangUp, p, "peer hangs up at once, perhaps this host is not admitted yet",
+			"hint", "on a host with the admin key: syncagent acl admit 'identity "+cmp.Or(g.me.name, "NAME")+" "+g.me.public.String()+"'")
 	}
-	g.n.log.Warn("peer hangs up at once, perhaps this host is not admitted yet", "peer", p,
-		"hint", "on a host with the admin key: syncagent acl admit 'identity "+cmp.Or(g.n.o.Name, "NAME")+" "+g.n.self.String()+"'")
 }
 
 // setHangUps changes the count of hungUp and returns it. From hangUpsToLog on the peer counts as one that refuses this host.
@@ -161,9 +189,7 @@ func (g *gater) refusals(p peer.ID) hangUps {
 
 // logOtherNetwork logs that a peer belongs to another network.
 func (g *gater) logOtherNetwork(p peer.ID, network record.NetworkID) {
-	if g.n.lines.allow(aboutAdmission, p) {
-		g.n.log.Warn("peer belongs to another network", "peer", p, "network", network)
-	}
+	g.lines.warn(aboutAdmission, p, "peer belongs to another network", "network", network)
 }
 
 // setBootstrap replaces the bootstrap addresses. At those that stay, the peers that were found stay pinned.
@@ -178,15 +204,15 @@ func (g *gater) setBootstrap(targets []peeraddr.Target) {
 	g.targets = targets
 }
 
-// bootstrap returns a copy of the bootstrap addresses.
-func (g *gater) bootstrap() []peeraddr.Target {
+// Bootstrap returns a copy of the bootstrap addresses.
+func (g *gater) Bootstrap() []peeraddr.Target {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Clone(g.targets)
 }
 
-// pin notes who answered at a bootstrap address without a peer ID, unless the address was removed meanwhile.
-func (g *gater) pin(addr string, id peer.ID) {
+// Pin notes who answered at a bootstrap address without a peer ID, unless the address was removed meanwhile.
+func (g *gater) Pin(addr string, id peer.ID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for i, t := range g.targets {
@@ -196,17 +222,11 @@ func (g *gater) pin(addr string, id peer.ID) {
 	}
 }
 
-// dialGate is the gater as a dial.Gate.
-type dialGate struct{ g *gater }
+func (g *gater) RefusingSince(p peer.ID) time.Time { return g.refusals(p).refusing }
 
-func (d dialGate) Paused() bool                      { return d.g.paused.Load() }
-func (d dialGate) Bootstrap() []peeraddr.Target      { return d.g.bootstrap() }
-func (d dialGate) Pin(addr string, id peer.ID)       { d.g.pin(addr, id) }
-func (d dialGate) RefusingSince(p peer.ID) time.Time { return d.g.refusals(p).refusing }
-
-func (d dialGate) IsMember(p peer.ID) bool {
+func (g *gater) IsMember(p peer.ID) bool {
 	k, err := record.PublicKeyOf(p)
-	return err == nil && d.g.n.replica.Rights().Member(k)
+	return err == nil && g.replica.Rights().Member(k)
 }
 
 func (g *gater) InterceptPeerDial(p peer.ID) bool { return g.role(p) != stranger }

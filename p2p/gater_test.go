@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"syncagent/crdtstore/record"
@@ -129,7 +128,7 @@ func TestRefusedHostIsToldHow(t *testing.T) {
 }
 
 func TestHangUpsAreCountedTogether(t *testing.T) {
-	g := &gater{n: &Node{lines: newLogLimiter(), log: testLogger(t, "a")}, hangUps: map[peer.ID]hangUps{}}
+	g := testGater(t, newFake(testKey(t), nil))
 	var all sync.WaitGroup
 	for range 4 {
 		all.Go(func() {
@@ -153,14 +152,14 @@ func TestRemovedBootstrapAddressPinsNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	n.replica = newFake(n.o.Key, &fakePolicy{Number: 1})
-	n.gate.opened.Store(true)
+	n.replica.Replica = newFake(testKey(t), &fakePolicy{Number: 1})
+	n.gate.open()
 	early, late := record.KeyOf(testKey(t)).PeerID(), record.KeyOf(testKey(t)).PeerID()
-	n.gate.pin(stays, early)
+	n.gate.Pin(stays, early)
 	if err := n.SetBootstrap([]string{stays}); err != nil {
 		t.Fatal(err)
 	}
-	n.gate.pin(goes, late)
+	n.gate.Pin(goes, late)
 	if n.gate.role(early) != bootstrap || n.gate.role(late) != stranger {
 		t.Errorf("roles: %d at the address that stays, %d at the removed one", n.gate.role(early), n.gate.role(late))
 	}

@@ -7,7 +7,6 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
-	"syncagent/p2p/internal/dedup"
 	"syncagent/p2p/limits"
 )
 
@@ -33,14 +32,14 @@ func TestRepeatedGossipIsNotListenedTo(t *testing.T) {
 	}
 	old := x.put([]byte("v"), "/old")
 	eventually(t, func() bool { send(old); return c.holds("/old") != 0 }, "c gets it")
-	passedOn := c.node.received.Load()
+	passedOn := c.node.stats.received.Load()
 	eventually(t, func() bool {
 		for range limits.Duplicates.AtOnce {
 			send(old)
 		}
 		return limited(t, a.node, "repeats") > 0
 	}, "a stops to listen")
-	if now := c.node.received.Load(); now > passedOn+4*int64(len(old.Block)) { // some were on their way
+	if now := c.node.stats.received.Load(); now > passedOn+4*int64(len(old.Block)) { // some were on their way
 		t.Errorf("%d bytes of repetitions were passed on", now-passedOn)
 	}
 	fresh := x.put([]byte("v"), "/new")
@@ -62,18 +61,18 @@ func TestDuplicate(t *testing.T) {
 	old := block(a.put([]byte("v"), "/old").Block)
 	pushed := a.put([]byte("v"), "/pushed")
 	push := codec.AppendParcel(nil, record.Parcel{Block: pushed.Block})
-	if _, err := a.node.broadcaster.readParcels(push); err != nil {
+	if _, err := a.node.broadcaster.seen.readParcels(push); err != nil {
 		t.Fatal(err)
 	}
 	own := a.put([]byte("v"), "/own")
 	a.node.Publish(own)
 	unknown := block(newFake(a.key, &fakePolicy{}).put([]byte("v"), "/unknown").Block)
 	forwarded := block(a.put([]byte("v"), "/forwarded").Block)
-	seen.Add(forwarded.Digest, "b")
+	seen.add(forwarded.Digest, "b")
 	first := block(a.put([]byte("v"), "/first").Block)
-	seen.Add(first.Digest, "b")
+	seen.add(first.Digest, "b")
 	both := block(a.put([]byte("v"), "/both").Block)
-	seen.Add(both.Digest, "b")
+	seen.add(both.Digest, "b")
 	for _, c := range []struct {
 		name             string
 		from             peer.ID
@@ -96,10 +95,26 @@ func TestDuplicate(t *testing.T) {
 			t.Errorf("%s: duplicate %v, blame %v", c.name, duplicate, blame)
 		}
 	}
-	for i := range dedup.MaxBlocks { // so many that those of the last seconds are not all remembered
-		seen.Add(record.DigestOf([]byte{byte(i), byte(i >> 8)}), "")
+	for i := range maxSeenBlocks { // so many that those of the last seconds are not all remembered
+		seen.add(record.DigestOf([]byte{byte(i), byte(i >> 8)}), "")
 	}
 	if duplicate, _ := a.node.broadcaster.duplicate(&codec.Gossip{Blocks: []*record.Block{old}}, "b"); duplicate {
 		t.Error("a block that may have come a moment ago is not forwarded")
+	}
+}
+
+func TestSeenBlocksAreBounded(t *testing.T) {
+	r := newSeenBlocks()
+	for i := range 19 {
+		r.add(record.Digest{byte(i)}, "a")
+	}
+	if got := r.notGossiped([]record.Digest{{1}, {200}}); len(got) != 1 || got[0] != (record.Digest{200}) {
+		t.Errorf("not gossiped %v", got)
+	}
+	for i := range 2 * maxSeenBlocks {
+		r.add(record.DigestOf([]byte{byte(i), byte(i >> 8)}), "a")
+	}
+	if len(r.by) != maxSeenBlocks || len(r.order) != maxSeenBlocks {
+		t.Errorf("%d blocks remembered, want %d", len(r.by), maxSeenBlocks)
 	}
 }

@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/crdtstore/record"
@@ -23,10 +23,10 @@ const (
 	seenFor      = 30 * time.Second
 )
 
-func (br *broadcaster) topicName() string { return "/syncagent/1/" + br.n.o.Network.String() }
+func (br *broadcaster) topicName() string { return "/syncagent/1/" + br.me.network.String() }
 
 // joinTopic starts gossipsub, until ctx ends. Messages are not signed: blocks are, by their origin.
-func (br *broadcaster) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
+func (br *broadcaster) joinTopic(ctx context.Context, h host.Host) (*pubsub.Topic, error) {
 	params := pubsub.DefaultGossipSubParams()
 	// Own messages go to all peers; the mesh is for those that are not connected to the origin. Each link of it costs a copy of
 	// each message. With less than two links per agent the mesh may fall apart.
@@ -35,7 +35,7 @@ func (br *broadcaster) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
 	params.IDontWantMessageThreshold = smallMessage
 	// Messages are held for so many seconds for peers that missed them, up to 20 MB a second. Later a sync brings them.
 	params.HistoryLength, params.HistoryGossip = 3, 2
-	ps, err := pubsub.NewGossipSub(ctx, br.n.host,
+	ps, err := pubsub.NewGossipSub(ctx, h,
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign),
 		pubsub.WithMessageIdFn(messageID),
 		pubsub.WithGossipSubParams(params),
@@ -69,14 +69,14 @@ func (br *broadcaster) joinTopic(ctx context.Context) (*pubsub.Topic, error) {
 
 // inspect is called for everything that a peer gossips, also for duplicates, which validate never sees.
 func (br *broadcaster) inspect(p peer.ID) error {
-	if s := br.n.session(p); s != nil {
+	if s := br.sessions.of(p); s != nil {
 		s.line.Completed()
 	}
 	return br.memberOnly(p)
 }
 
 func (br *broadcaster) memberOnly(p peer.ID) error {
-	if br.n.gate.role(p) != member {
+	if br.gate.role(p) != member {
 		return errors.New("not a member")
 	}
 	return nil
@@ -94,24 +94,24 @@ func messageID(m *pb.Message) string {
 
 // validate is the topic validator. It puts a valid message into the inbox of the peer that sent it, and decides whether it is forwarded.
 func (br *broadcaster) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
-	if from == br.n.host.ID() {
+	if from == br.me.id {
 		return pubsub.ValidationAccept
 	}
-	if br.n.gate.role(from) != member {
+	if br.gate.role(from) != member {
 		return pubsub.ValidationIgnore
 	}
-	br.n.received.Add(int64(len(m.Data)))
-	s := br.n.session(from)
+	br.stats.received.Add(int64(len(m.Data)))
+	s := br.sessions.of(from)
 	if s != nil {
 		s.touch()
-		if !br.n.limits.Of(from).AllowGossip(len(m.Data)) {
+		if !br.meter.of(from).AllowGossip(len(m.Data)) {
 			return pubsub.ValidationIgnore // a sync brings what it held
 		}
 	}
 	g, err := codec.ParseGossip(m.Data)
 	if err != nil { // no honest agent forwards this, so the sender is to blame
-		br.n.stats.garbage.Inc()
-		br.n.violation(from)
+		br.stats.garbage.Inc()
+		br.meter.violation(from)
 		return pubsub.ValidationReject
 	}
 	if !br.byMembers(g) {
@@ -119,21 +119,21 @@ func (br *broadcaster) validate(_ context.Context, from peer.ID, m *pubsub.Messa
 	}
 	if duplicate, blame := br.duplicate(g, from); duplicate {
 		if blame {
-			br.n.limits.Of(from).CountDuplicate()
+			br.meter.of(from).CountDuplicate()
 		}
 		return pubsub.ValidationIgnore
 	}
 	if !br.signed(g, from) {
-		br.n.stats.garbage.Inc()
-		br.n.limits.Of(from).CountDuplicate() // no violation, as it may have forwarded what its origin sent
+		br.stats.garbage.Inc()
+		br.meter.of(from).CountDuplicate() // no violation, as it may have forwarded what its origin sent
 		return pubsub.ValidationReject
 	}
-	if s != nil && s.inbox.Put(g, len(m.Data)) {
+	if s != nil && s.inbox.put(g, len(m.Data)) {
 		for _, b := range g.Blocks {
-			br.seen.Add(b.Digest, from)
+			br.seen.add(b.Digest, from)
 		}
 	} else {
-		br.n.stats.dropped.Inc()
+		br.stats.dropped.Inc()
 	}
 	// Only an origin may say so: otherwise a hostile member could stop the blocks of others by being first with them.
 	if bytes.HasPrefix(m.Data, []byte(codec.SentToAll)) && !g.ForwardedBy(from) {
@@ -146,7 +146,7 @@ func (br *broadcaster) validate(_ context.Context, from peer.ID, m *pubsub.Messa
 // own blocks are checked when they are stored, many together, which takes a third of the time.
 func (br *broadcaster) signed(g *codec.Gossip, from peer.ID) bool {
 	for i, b := range g.Blocks {
-		if b.Origin.PeerID() != from && g.Parcels[i].Verify(br.n.o.Network) != nil {
+		if b.Origin.PeerID() != from && g.Parcels[i].Verify(br.me.network) != nil {
 			return false
 		}
 	}
@@ -156,7 +156,7 @@ func (br *broadcaster) signed(g *codec.Gossip, from peer.ID) bool {
 // byMembers reports whether all blocks of a message are of members. Others come by sync, from members that hold them: an
 // agent that forwarded what a hostile member publishes by invented keys would be charged for opening so many chains.
 func (br *broadcaster) byMembers(g *codec.Gossip) bool {
-	rights := br.n.replica.Rights()
+	rights := br.replica.Rights()
 	for _, b := range g.Blocks {
 		if !rights.Member(b.Origin) {
 			return false
@@ -167,11 +167,11 @@ func (br *broadcaster) byMembers(g *codec.Gossip) bool {
 
 // gossipLoop hands one peer's gossiped blocks to the replica. All that came during a commit are handed over together.
 func (br *broadcaster) gossipLoop(ctx context.Context, s *session) {
-	for s.inbox.Ready.Wait(ctx) {
+	for s.inbox.ready.Wait(ctx) {
 		ask := s
 		var parcels []record.Parcel
 		forwarded := false
-		for _, g := range s.inbox.Take() {
+		for _, g := range s.inbox.take() {
 			ask = br.origin(s, g)
 			forwarded = forwarded || g.ForwardedBy(s.id)
 			parcels = append(parcels, g.Parcels...)
@@ -180,7 +180,7 @@ func (br *broadcaster) gossipLoop(ctx context.Context, s *session) {
 			continue
 		}
 		if err := br.ingestFresh(ctx, s, ask, forwarded, parcels); err != nil && ctx.Err() == nil {
-			br.n.log.Debug("gossiped blocks not taken", "peer", s.id, "err", err)
+			br.log.Debug("gossiped blocks not taken", "peer", s.id, "err", err)
 		}
 	}
 }
@@ -188,7 +188,7 @@ func (br *broadcaster) gossipLoop(ctx context.Context, s *session) {
 // origin returns the session to ask for missing blocks that a message names. It is the origin's if that is connected,
 // because a peer that forwards a message may not hold the block itself yet.
 func (br *broadcaster) origin(from *session, g *codec.Gossip) *session {
-	origin := br.n.memberSession(g.Blocks[0].Origin)
+	origin := br.sessions.member(g.Blocks[0].Origin)
 	if origin == nil {
 		return from
 	}
@@ -200,7 +200,7 @@ func (br *broadcaster) origin(from *session, g *codec.Gossip) *session {
 
 // takePush hands a fresh block and its entries, or entries alone, to the replica.
 func (br *broadcaster) takePush(ctx context.Context, s *session, payload []byte) error {
-	parcels, err := br.readParcels(payload)
+	parcels, err := br.seen.readParcels(payload)
 	if err != nil {
 		return err
 	}
@@ -210,47 +210,27 @@ func (br *broadcaster) takePush(ctx context.Context, s *session, payload []byte)
 	return br.ingestFresh(ctx, s, s, false, parcels)
 }
 
-// readParcels reads one frame of a sync or a push, and notes that its blocks have come.
-func (br *broadcaster) readParcels(payload []byte) ([]record.Parcel, error) {
-	parcels, err := codec.ParseParcels(payload)
-	for _, p := range parcels {
-		if p.Block != nil {
-			br.seen.Add(record.DigestOf(p.Block), "")
-		}
-	}
-	return parcels, err
-}
-
 // ingestFresh hands parcels that came by push or gossip to the replica. Missing blocks that they name are asked of ask, which
 // is likelier to have them than from. A peer that only forwarded blocks is not to blame for one that does not follow the one
 // before: messages are forwarded before that is checked.
 func (br *broadcaster) ingestFresh(ctx context.Context, from, ask *session, forwarded bool, parcels []record.Parcel) error {
-	if err := br.n.stillMember(from); err != nil {
+	if err := br.gate.stillMember(from.id); err != nil {
 		return err
 	}
-	got, err := br.n.replica.Ingest(ctx, from.key, parcels)
+	got, err := br.replica.Ingest(ctx, from.key, parcels)
 	if err != nil {
 		return err
 	}
-	br.n.noteIngested(from, got, "gossip")
+	br.syncer.noteIngested(from, got, "gossip")
 	if got.Invalid != nil {
-		br.n.stats.garbage.Inc()
-		br.n.log.Debug("invalid data from a peer", "peer", from.id, "relayed", forwarded, "err", got.Invalid)
+		br.stats.garbage.Inc()
+		br.log.Debug("invalid data from a peer", "peer", from.id, "relayed", forwarded, "err", got.Invalid)
 		if !forwarded {
-			br.n.violation(from.id)
+			br.meter.violation(from.id)
 		}
 	}
 	if len(got.Missing) > 0 {
-		br.n.syncer.noteGap(ask, got.Missing)
+		br.syncer.noteGap(ask, got.Missing)
 	}
 	return nil
-}
-
-// publishers returns the connected members whose own blocks came just now.
-func (br *broadcaster) publishers() []*session {
-	return slices.DeleteFunc(br.n.members(), func(s *session) bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return time.Since(s.lastFresh) >= recentGossip
-	})
 }

@@ -215,16 +215,16 @@ func TestMessageSentToAllIsTaken(t *testing.T) {
 
 // TestBusyAgentAsksForForwardingWhileAMemberIsNotConnected: that member may be reached through the others.
 func TestBusyAgentAsksForForwardingWhileAMemberIsNotConnected(t *testing.T) {
-	n := &Node{sessions: map[peer.ID]*session{"b": {role: member}, "pinned": {role: bootstrap}}}
+	br := &broadcaster{sessions: tableOf(&session{id: "b", role: member}, &session{id: "pinned", role: bootstrap})}
 	three := &fakePolicy{Keys: make([]record.PublicKey, 3)}
-	if !newBroadcaster(n).needsForwarding(three, 0) {
+	if !br.needsForwarding(three, 0) {
 		t.Error("no forwarding although a member is not connected")
 	}
-	n.sessions["c"] = &session{role: member}
-	if newBroadcaster(n).needsForwarding(three, 0) {
+	br.sessions.add(&session{id: "c", role: member})
+	if br.needsForwarding(three, 0) {
 		t.Error("a busy agent that is connected to all asks for forwarding")
 	}
-	if !newBroadcaster(n).needsForwarding(three, busyWithin) {
+	if !br.needsForwarding(three, busyWithin) {
 		t.Error("no forwarding for an agent that is not busy")
 	}
 }

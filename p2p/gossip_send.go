@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"math/rand/v2"
 	"strconv"
 	"time"
@@ -12,8 +13,6 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
-	"syncagent/p2p/internal/dedup"
-	"syncagent/p2p/internal/mailbox"
 )
 
 const (
@@ -68,27 +67,33 @@ func isBulk(queue []record.Outgoing) bool {
 // Its goroutines are run, and one pushLoop and one gossipLoop for each member; pubsub calls validate. Outbox and seen each have a
 // lock of their own, under which no other is taken.
 type broadcaster struct {
-	n      *Node
-	outbox *mailbox.Box[record.Outgoing] // own blocks that wait to be sent
-	seen   *dedup.Blocks
-}
-
-func newBroadcaster(n *Node) *broadcaster {
-	return &broadcaster{n: n, outbox: mailbox.New[record.Outgoing](maxOutbox, maxOutboxBytes), seen: dedup.New()}
+	me           identity
+	connections  int // Options.Connections
+	sessions     *sessionTable
+	open         opener
+	echoesWithin func(context.Context, *session, time.Duration) bool
+	syncer       *syncer // learns of new blocks, and of gaps
+	seen         *seenBlocks
+	gate         *gater
+	meter        *meter
+	replica      Replica
+	stats        *counters
+	log          *slog.Logger
+	outbox       *mailbox[record.Outgoing] // own blocks that wait to be sent
 }
 
 // needsForwarding reports whether members should forward an own message that follows the last block after so long. In a busy
 // network, an agent that is connected to all members does without: the copies would at least double the work of gossip. In a quiet one
 // they cost little, and bridge a connection that has just died.
 func (br *broadcaster) needsForwarding(rights record.Rights, sinceLast time.Duration) bool {
-	return sinceLast >= busyWithin || len(br.n.members()) < len(rights.Members())-1
+	return sinceLast >= busyWithin || len(br.sessions.members()) < len(rights.Members())-1
 }
 
 // pace returns how many own messages a second are sent under load. In a large network only some members are connected: as many
 // of the others are taken to publish.
 func (br *broadcaster) pace(rights record.Rights) rate.Limit {
-	others := len(br.publishers())
-	if connected := len(br.n.members()); connected >= br.n.o.Connections {
+	others := len(br.sessions.publishers())
+	if connected := len(br.sessions.members()); connected >= br.connections {
 		others = others * max(len(rights.Members()), connected) / connected
 	}
 	return rate.Limit(min(max(paceTotal/(1+others), paceLeast), paceMost))
@@ -96,35 +101,38 @@ func (br *broadcaster) pace(rights record.Rights) rate.Limit {
 
 // Publish sends an own block to the connected members. It never blocks: what does not fit into the queue is dropped, and a
 // sync brings it later.
-func (n *Node) Publish(o record.Outgoing) {
+func (n *Node) Publish(o record.Outgoing) { n.broadcaster.publish(o) }
+
+func (br *broadcaster) publish(o record.Outgoing) {
 	size := len(o.Block)
 	for _, e := range o.Entries {
 		size += len(e.Bytes)
 	}
-	n.broadcaster.seen.Add(record.DigestOf(o.Block), "")
-	if !n.broadcaster.outbox.Put(o, size) {
-		n.stats.dropped.Inc()
+	br.seen.add(record.DigestOf(o.Block), "")
+	if !br.outbox.put(o, size) {
+		br.stats.dropped.Inc()
 	}
 }
 
-// run sends what Publish queued: at once under light load, joined and paced under heavy load.
-func (br *broadcaster) run(ctx context.Context, topic *pubsub.Topic) {
+// run sends what Publish queued: at once under light load, joined and paced under heavy load. Before the first message under a new
+// policy it calls dropRemoved, which must close the streams of former members: gossip goes to all connected peers.
+func (br *broadcaster) run(ctx context.Context, topic *pubsub.Topic, dropRemoved func(context.Context)) {
 	sent := rate.NewLimiter(paceMost, paceBurst)
 	var serial uint64
-	for br.outbox.Ready.Wait(ctx) {
-		quiet := br.n.syncer.quietFor()
-		br.n.syncer.noteBlocks()
-		queue := br.outbox.Take()
-		rights := br.n.replica.Rights()
-		if rights.Serial() != serial { // gossip goes to all connected peers: those that lost their membership must go first
+	for br.outbox.ready.Wait(ctx) {
+		quiet := br.syncer.quietFor()
+		br.syncer.noteBlocks()
+		queue := br.outbox.take()
+		rights := br.replica.Rights()
+		if rights.Serial() != serial {
 			serial = rights.Serial()
-			br.n.reconcile(ctx)
+			dropRemoved(ctx)
 		}
 		if isBulk(queue) {
 			rights = offTopic{rights}
 		}
 		br.push(queue, rights)
-		if len(br.n.members()) == 0 {
+		if len(br.sessions.members()) == 0 {
 			continue // gossip would hold for seconds what nobody receives
 		}
 		sent.SetLimit(br.pace(rights))
@@ -137,7 +145,7 @@ func (br *broadcaster) run(ctx context.Context, topic *pubsub.Topic) {
 			}
 			quiet = 0
 			if err := topic.Publish(ctx, message); err != nil && !errors.Is(err, ctx.Err()) {
-				br.n.log.Debug("blocks not published", "err", err)
+				br.log.Debug("blocks not published", "err", err)
 			}
 		}
 	}
@@ -194,7 +202,7 @@ func (br *broadcaster) push(queue []record.Outgoing, rights record.Rights) {
 			continue
 		}
 		if sessions == nil {
-			sessions = br.n.members()
+			sessions = br.sessions.members()
 		}
 		frames := map[string][][]byte{} // by the entries that they hold: most members may read the same
 		for _, s := range sessions {
@@ -212,8 +220,8 @@ func (br *broadcaster) push(queue []record.Outgoing, rights record.Rights) {
 				frames[string(key)] = pushFrames(p, early)
 			}
 			for _, payload := range frames[string(key)] {
-				if !s.pushes.Put(payload, len(payload)) {
-					br.n.stats.dropped.Inc() // the peer will ask for them
+				if !s.pushes.put(payload, len(payload)) {
+					br.stats.dropped.Inc() // the peer will ask for them
 				}
 			}
 		}
@@ -237,13 +245,13 @@ func (br *broadcaster) pushLoop(ctx context.Context, s *session) {
 	defer func() { done(nil) }()
 	var fast bool
 	var measured time.Time
-	for s.pushes.Ready.Wait(ctx) {
-		payloads, bytes := s.pushes.Take(), 0
+	for s.pushes.ready.Wait(ctx) {
+		payloads, bytes := s.pushes.take(), 0
 		for _, payload := range payloads {
 			bytes += len(payload)
 		}
 		if bytes > bulkBytes && time.Since(measured) > fastFor {
-			fast, measured = br.n.querier.echoesWithin(ctx, s, fastEcho), time.Now()
+			fast, measured = br.echoesWithin(ctx, s, fastEcho), time.Now()
 		}
 		if bytes > bulkBytes && !fast {
 			continue // the peer will ask for them
@@ -254,7 +262,7 @@ func (br *broadcaster) pushLoop(ctx context.Context, s *session) {
 			}
 			done(nil) // there was no stream, or the peer closed it because it was idle
 			var err error
-			f, done, err = br.n.openStream(ctx, s, protoEntry)
+			f, done, err = br.open(ctx, s, protoEntry)
 			if err == nil {
 				err = f.AwaitHello() // nothing else is read on this stream
 			} else {
@@ -266,7 +274,7 @@ func (br *broadcaster) pushLoop(ctx context.Context, s *session) {
 			if err != nil {
 				done(err)
 				f, done = nil, func(error) {}
-				br.n.log.Debug("entries not pushed", "peer", s.id, "err", err)
+				br.log.Debug("entries not pushed", "peer", s.id, "err", err)
 				break // the peer will ask for the rest
 			}
 		}

@@ -16,44 +16,44 @@ func TestPublishNeverBlocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	r := newFake(n.o.Key, nil)
+	r := newFake(testKey(t), nil)
 	o := r.put(make([]byte, 100<<10), "/x")
 	for range 2 * maxOutbox { // nobody takes them: Run is not called
 		n.Publish(o)
 	}
-	if queue := n.broadcaster.outbox.Take(); len(queue) == 0 || len(queue)*len(o.Entries[0].Bytes) > maxOutboxBytes || len(queue) > maxOutbox {
+	if queue := n.broadcaster.outbox.take(); len(queue) == 0 || len(queue)*len(o.Entries[0].Bytes) > maxOutboxBytes || len(queue) > maxOutbox {
 		t.Errorf("%d blocks wait", len(queue))
 	}
 }
 
 func TestPaceWidensWithPublishers(t *testing.T) {
-	n := &Node{o: Options{Connections: defaultConnections}, sessions: map[peer.ID]*session{}}
+	br := &broadcaster{connections: defaultConnections, sessions: tableOf()}
 	connect := func(all int) {
 		for i := range all {
-			n.sessions[peer.ID(rune(i))] = &session{role: member}
+			br.sessions.add(&session{id: peer.ID(rune(i)), role: member})
 		}
 	}
 	publish := func(at time.Time) {
 		for i := range 19 {
-			n.sessions[peer.ID(rune(i))].lastFresh = at
+			br.sessions.of(peer.ID(rune(i))).lastFresh = at
 		}
 	}
 	all := &fakePolicy{Keys: make([]record.PublicKey, 2*defaultConnections)}
 	connect(30)
-	if got := newBroadcaster(n).pace(all); got != paceMost {
+	if got := br.pace(all); got != paceMost {
 		t.Errorf("alone: %v", got)
 	}
 	publish(time.Now().Add(time.Hour))
-	if got := newBroadcaster(n).pace(all); got != paceTotal/20 {
+	if got := br.pace(all); got != paceTotal/20 {
 		t.Errorf("one of 20: %v", got)
 	}
 	publish(time.Now().Add(-time.Hour))
-	if got := newBroadcaster(n).pace(all); got != paceMost {
+	if got := br.pace(all); got != paceMost {
 		t.Errorf("alone again: %v", got)
 	}
 	connect(defaultConnections)
 	publish(time.Now().Add(time.Hour))
-	if got := newBroadcaster(n).pace(all); got != paceTotal/39 {
+	if got := br.pace(all); got != paceTotal/39 {
 		t.Errorf("one of 20 in the connected half of a network: %v", got)
 	}
 }
@@ -97,8 +97,8 @@ func TestNothingIsPublishedToNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	n.replica = r
-	topic, err := n.broadcaster.joinTopic(t.Context())
+	n.replica.Replica = r
+	topic, err := n.broadcaster.joinTopic(t.Context(), n.host)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,10 +106,14 @@ func TestNothingIsPublishedToNobody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go n.broadcaster.run(t.Context(), topic)
+	go n.broadcaster.run(t.Context(), topic, n.reconcile)
 	for range 2 { // when the second was taken the first is done with
 		n.Publish(r.put([]byte("v"), "/alone"))
-		eventually(t, func() bool { return n.broadcaster.outbox.Len() == 0 }, "the publisher takes it")
+		eventually(t, func() bool {
+			n.broadcaster.outbox.mu.Lock()
+			defer n.broadcaster.outbox.mu.Unlock()
+			return len(n.broadcaster.outbox.items) == 0
+		}, "the publisher takes it")
 	}
 	if err := topic.Publish(t.Context(), []byte("by the test itself")); err != nil {
 		t.Fatal(err)

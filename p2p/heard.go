@@ -27,7 +27,7 @@ type hearing struct {
 // member had then. That is zero before the first sync. It moves with syncs, and after Hear.
 func (n *Node) Heard() map[record.PublicKey]time.Time {
 	heard := map[record.PublicKey]time.Time{}
-	for _, s := range n.members() {
+	for _, s := range n.sessions.members() {
 		s.mu.Lock()
 		if s.answered.After(s.heard) && n.syncer.holdsAllOf(s.answer) { // else a sync is due
 			s.heard = s.answered
@@ -40,7 +40,7 @@ func (n *Node) Heard() map[record.PublicKey]time.Time {
 
 // Hear asks a member what it holds now, if it is connected and has answered the last such question. It does not block.
 func (n *Node) Hear(member record.PublicKey) {
-	if s := n.memberSession(member); s != nil {
+	if s := n.sessions.member(member); s != nil {
 		s.hearSignal.Notify()
 	}
 }

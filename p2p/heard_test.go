@@ -11,7 +11,7 @@ func TestMemberIsHeardOnlyByAnAnswer(t *testing.T) {
 	t.Parallel()
 	virtual(t, func(t *testing.T) {
 		a, b := pair(t, nil)
-		heard := func() time.Time { return a.node.Heard()[b.node.self] }
+		heard := func() time.Time { return a.node.Heard()[b.self] }
 		time.Sleep(time.Second)
 		since := time.Now()
 		time.Sleep(time.Minute)
@@ -21,7 +21,7 @@ func TestMemberIsHeardOnlyByAnAnswer(t *testing.T) {
 		b.put([]byte("v"), "/x") // no gossip brings it
 		since = time.Now()
 		a.node.Hear(record.PublicKey{1}) // no member
-		a.node.Hear(b.node.self)
+		a.node.Hear(b.self)
 		for !heard().After(since.Add(-time.Millisecond)) {
 			if time.Since(since) > maxQuietWait {
 				t.Fatal("it is not heard")
@@ -32,7 +32,7 @@ func TestMemberIsHeardOnlyByAnAnswer(t *testing.T) {
 			t.Error("it counts as heard before its blocks are here")
 		}
 		since = time.Now()
-		a.node.Hear(b.node.self)
+		a.node.Hear(b.self)
 		time.Sleep(100 * time.Millisecond)
 		if heard().Before(since) {
 			t.Error("a member with the same blocks is not heard within a round trip")

@@ -304,14 +304,14 @@ func sneak(t *testing.T, from, to *agent, proto protocol.ID) *codec.Conn {
 // sneakStream is sneak for tests that end the stream themselves.
 func sneakStream(t *testing.T, from, to *agent, proto protocol.ID) (*codec.Conn, network.Stream) {
 	t.Helper()
-	eventually(t, func() bool { return from.node.session(to.self.PeerID()) != nil }, "%s knows that it is connected", from.name)
+	eventually(t, func() bool { return from.node.sessions.of(to.self.PeerID()) != nil }, "%s knows that it is connected", from.name)
 	s, err := from.node.host.NewStream(network.WithNoDial(t.Context(), "test"), to.self.PeerID(), proto)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Reset() })
 	f := codec.NewConn(s, nil)
-	if err := f.Write(codec.FrameHello, from.node.hello(false).Encode()); err != nil {
+	if err := f.Write(codec.FrameHello, from.node.streams.hello(false).Encode()); err != nil {
 		t.Fatal(err)
 	}
 	if kind, _, err := f.Read(time.Minute); err != nil || kind != codec.FrameHello {
@@ -325,7 +325,7 @@ func meet(t *testing.T, x host.Host, a *agent) {
 	t.Helper()
 	eventually(t, a.node.gate.admits, "%s runs", a.name)
 	eventually(t, func() bool {
-		return x.Connect(t.Context(), addrInfo(t, a.node.Addrs()[0])) == nil && a.node.session(x.ID()) != nil
+		return x.Connect(t.Context(), addrInfo(t, a.node.Addrs()[0])) == nil && a.node.sessions.of(x.ID()) != nil
 	}, "x connects")
 }
 

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
@@ -86,13 +85,13 @@ func overLine(t *testing.T) (a, b *agent, l *line) {
 func TestSlowTCPIsNotDead(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		a, b, l := overLine(t)
-		here, there := b.node.session(a.self.PeerID()), a.node.session(b.self.PeerID())
+		here, there := b.node.sessions.of(a.self.PeerID()), a.node.sessions.of(b.self.PeerID())
 		l.pause.Store(int64(time.Second / 3))
 		value := make([]byte, 40_000)
 		_, _ = rand.Read(value)
 		a.put(value, "/large")
-		eventually(t, func() bool { return equal(a, b)() || b.node.session(a.self.PeerID()) != here }, "the value comes")
-		if b.node.session(a.self.PeerID()) != here || a.node.session(b.self.PeerID()) != there {
+		eventually(t, func() bool { return equal(a, b)() || b.node.sessions.of(a.self.PeerID()) != here }, "the value comes")
+		if b.node.sessions.of(a.self.PeerID()) != here || a.node.sessions.of(b.self.PeerID()) != there {
 			t.Error("the connection was closed")
 		}
 		if failed := count(t, b.node.stats.syncs.WithLabelValues("failed")); failed > 0 {
@@ -138,7 +137,7 @@ func TestPathThatDropsLargePacketsIsLeftToQUIC(t *testing.T) {
 }
 
 func TestQUICIsDialledAfterAMuteConnection(t *testing.T) {
-	g := &gater{n: &Node{}, hangUps: map[peer.ID]hangUps{}}
+	g := testGater(t, newFake(testKey(t), nil))
 	byTCP, byQUIC := ma.StringCast("/ip4/127.0.0.1/tcp/1"), ma.StringCast("/ip4/127.0.0.1/udp/1/quic-v1")
 	bubble.Test(t, func(t *testing.T) {
 		g.hungUp("b")
@@ -159,8 +158,8 @@ func TestLookupHasItsOwnTime(t *testing.T) {
 	a := start(t, "a", newFake(keys[0], policy), Options{})
 	n := must(New(Options{Key: keys[1], Network: testNetwork}))
 	defer n.Close()
-	n.replica = newFake(keys[1], policy)
-	n.gate.opened.Store(true)
+	n.replica.Replica = newFake(keys[1], policy)
+	n.gate.open()
 	ignoreStreams(n.host)
 	n.dialer.Lookup = func(ctx context.Context, _, name string) ([]net.IP, error) {
 		if name == "never.test" {
@@ -229,8 +228,8 @@ func TestLongLineIsLeftToTCP(t *testing.T) {
 	a := start(t, "a", newFake(keys[0], policy), Options{})
 	b := must(New(Options{Key: keys[1], Network: testNetwork})) // it does not run, so it dials only for the test
 	defer b.Close()
-	b.replica = newFake(keys[1], policy)
-	b.gate.opened.Store(true)
+	b.replica.Replica = newFake(keys[1], policy)
+	b.gate.open()
 	ignoreStreams(b.host)
 	eventually(t, a.node.gate.admits, "a runs")
 	byTCP, byQUIC := peeraddr.ByTransport(a.node.addrs.own())

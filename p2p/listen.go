@@ -63,7 +63,7 @@ func (n *Node) listenAgain() {
 		}
 		return err == nil
 	})
-	n.o.Alarm(alarmcode.PartClosed, strings.Join(failed, "; "))
+	n.alarm(alarmcode.PartClosed, strings.Join(failed, "; "))
 }
 
 // open listens on one address.

@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"log/slog"
 	"maps"
 	"sync"
 	"time"
@@ -25,6 +26,7 @@ var (
 
 // logLimiter keeps what peers do from filling the log. It is safe for concurrent use.
 type logLimiter struct {
+	log  *slog.Logger
 	mu   sync.Mutex
 	last map[logLine]time.Time
 }
@@ -34,7 +36,16 @@ type logLine struct {
 	peer  peer.ID
 }
 
-func newLogLimiter() *logLimiter { return &logLimiter{last: map[logLine]time.Time{}} }
+func newLogLimiter(log *slog.Logger) *logLimiter {
+	return &logLimiter{log: log, last: map[logLine]time.Time{}}
+}
+
+// warn logs a warning about a peer, unless one on this subject was logged recently.
+func (l *logLimiter) warn(about logSubject, p peer.ID, message string, args ...any) {
+	if l.allow(about, p) {
+		l.log.Warn(message, append([]any{"peer", p}, args...)...)
+	}
+}
 
 // allow reports whether a line may be logged, and counts it if so.
 func (l *logLimiter) allow(about logSubject, p peer.ID) bool {

@@ -1,33 +1,34 @@
 package p2p
 
 import (
+	"sync/atomic"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"syncagent/p2p/limits"
 )
 
-// counters are the node's metrics.
+// counters are the node's metrics. They are safe for concurrent use.
 type counters struct {
-	garbage prometheus.Counter
-	dropped prometheus.Counter
-	entries prometheus.Counter
-	chunks  prometheus.Counter
-	limited *prometheus.CounterVec
-	syncs   *prometheus.CounterVec
-	blocks  *prometheus.CounterVec
+	received atomic.Int64 // bytes of frames and messages
+	garbage  prometheus.Counter
+	dropped  prometheus.Counter
+	entries  prometheus.Counter
+	chunks   prometheus.Counter
+	limited  *prometheus.CounterVec
+	syncs    *prometheus.CounterVec
+	blocks   *prometheus.CounterVec
 }
 
-// register makes the metrics and registers them, unless r is nil.
-func (n *Node) register(r prometheus.Registerer) {
-	register := promauto.With(r)
+func newCounters() *counters {
 	counter := func(name, help string) prometheus.Counter {
-		return register.NewCounter(prometheus.CounterOpts{Namespace: "syncagent", Name: name, Help: help})
+		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: "syncagent", Name: name, Help: help})
 	}
 	vec := func(name, help, label string) *prometheus.CounterVec {
-		return register.NewCounterVec(prometheus.CounterOpts{Namespace: "syncagent", Name: name, Help: help}, []string{label})
+		return prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "syncagent", Name: name, Help: help}, []string{label})
 	}
-	n.stats = counters{
+	c := &counters{
 		garbage: counter("peer_garbage_total", "Malformed messages and frames from peers."),
 		dropped: counter("publish_dropped_total", "Own blocks and pushes dropped because a queue was full; a sync delivers them later."),
 		entries: counter("entries_fetched_total", "Entries fetched from peers."),
@@ -37,10 +38,17 @@ func (n *Node) register(r prometheus.Registerer) {
 		blocks:  vec("blocks_received_total", "New blocks from peers.", "road"),
 	}
 	for _, name := range limits.Names() {
-		n.stats.limited.WithLabelValues(name) // shown from the start
+		c.limited.WithLabelValues(name) // shown from the start
 	}
+	return c
+}
+
+// register registers the metrics. Connected returns the number of connected members.
+func (c *counters) register(r prometheus.Registerer, connected func() float64) {
+	r.MustRegister(c.garbage, c.dropped, c.entries, c.chunks, c.syncs, c.limited, c.blocks)
+	register := promauto.With(r)
 	register.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "syncagent", Name: "peers_connected",
-		Help: "Members connected now."}, func() float64 { return float64(len(n.members())) })
+		Help: "Members connected now."}, connected)
 	register.NewCounterFunc(prometheus.CounterOpts{Namespace: "syncagent", Name: "peer_received_bytes_total",
-		Help: "Bytes of frames and gossip messages from peers."}, func() float64 { return float64(n.received.Load()) })
+		Help: "Bytes of frames and gossip messages from peers."}, func() float64 { return float64(c.received.Load()) })
 }

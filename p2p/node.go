@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -21,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
 	"syncagent/p2p/internal/addrbook"
@@ -94,42 +94,70 @@ const (
 	AlarmClosed   = "part-closed"  // an address of Listen is not on this host
 )
 
+// alarmFunc is Options.Alarm.
+type alarmFunc func(code, message string)
+
+// onChange returns what passes on the message of one alarm whenever it differs from the last. It is for one goroutine.
+func (alarm alarmFunc) onChange(code string) func(message string) {
+	last := ""
+	return func(message string) {
+		if message != last {
+			last = message
+			alarm(code, message)
+		}
+	}
+}
+
+// identity is who this host is, and what it says about itself. It never changes.
+type identity struct {
+	key           crypto.PrivKey // Options.Key, as libp2p takes it
+	public        record.PublicKey
+	id            peer.ID
+	network       record.NetworkID
+	name, version string // empty unless a hello can carry them
+}
+
 // Node is the network side of an agent. Its methods are safe for concurrent use.
 //
-// The Node itself keeps the connections: who may connect, the session of each peer, and its streams. Its parts do the work on them.
+// The Node itself keeps the connections: it starts and ends the session of each peer, and hands requests to its parts.
 type Node struct {
-	// Set by New.
-	o      Options
-	log    *slog.Logger
-	key    crypto.PrivKey // Options.Key, as libp2p takes it
-	self   record.PublicKey
-	host   host.Host
-	gate   *gater
-	book   *addrbook.Book
-	limits *limits.Members
-	lines  *logLimiter
-	stats  counters
+	me          identity
+	connections int
+	host        host.Host
+	replica     *lateReplica
+	closePeer   func(peer.ID)
+	alarm       alarmFunc
+	log         *slog.Logger
 
+	life     *lifetime
+	sessions *sessionTable
+	routes   *routeTable
+	waiting  *waitingHosts
+	book     *addrbook.Book
+	limits   *limits.Members
+	stats    *counters
+
+	gate        *gater
+	handshaker  *handshaker
 	dialer      *dial.Dialer
+	meter       *meter
 	addrs       *addrExchange
+	streams     *streams
+	copyGuard   *copyGuard
 	admission   *admission
 	policies    *policyExchange
+	querier     *querier
+	answerer    *answerer
 	syncer      *syncer
 	broadcaster *broadcaster
 	fetcher     *fetcher
-	querier     *querier
 
-	replica     Replica        // set by Run before anything else runs
-	absent      []ma.Multiaddr // addresses of Listen that the host lacks; owned by New, then by tickLoop
-	received    atomic.Int64   // bytes of frames and messages
-	reconciling sync.Mutex     // held during reconcile, and taken before mu
+	absent       []ma.Multiaddr // addresses of Listen that the host lacks; owned by New, then by tickLoop
+	rolesChanged pause.Signal   // the policy, its texts or the bootstrap addresses may have changed
+	reconciling  sync.Mutex     // held during reconcile, and taken before mu
 
-	mu       sync.Mutex // taken before the lock of a session or of the gater
-	sessions map[peer.ID]*session
+	mu       sync.Mutex       // held while a session begins or ends, and taken before the locks of the parts
 	removing map[peer.ID]bool // former members that are being sent the reason
-	running  bool
-	closed   bool
-	handlers sync.WaitGroup // streams and sessions
 }
 
 // SetLibraryLog sends the log lines of libp2p and pubsub to h. It has to be called before the first Node is made: the
@@ -139,6 +167,40 @@ func SetLibraryLog(h slog.Handler) { gologshim.SetDefaultHandler(h) }
 // New makes the node and listens on the addresses of the options. An address that another process listens on is an error, see
 // ErrPortInUse, and so is a host that has none of them. Nobody is admitted before Run.
 func New(o Options) (*Node, error) {
+	o.setDefaults()
+	key, err := crypto.UnmarshalEd25519PrivateKey(o.Key)
+	if err != nil || len(o.Key) != ed25519.PrivateKeySize { // libp2p also takes a longer form
+		return nil, errors.New("identity key is missing")
+	}
+	var listenOn []ma.Multiaddr
+	for _, s := range o.Listen {
+		a, err := peeraddr.ParseListen(s)
+		if err != nil {
+			return nil, err
+		}
+		listenOn = append(listenOn, a)
+	}
+	codec.Prepare()
+	self := record.KeyOf(o.Key)
+	n, err := assemble(o, identity{key: key, public: self, id: self.PeerID(), network: o.Network, name: o.Name, version: o.Version})
+	if err != nil {
+		return nil, err
+	}
+	err = n.SetBootstrap(o.Bootstrap)
+	if err == nil {
+		err = n.listen(listenOn)
+	}
+	if err != nil {
+		_ = n.host.Close()
+		return nil, err
+	}
+	if o.Registerer != nil {
+		n.stats.register(o.Registerer, func() float64 { return float64(len(n.sessions.members())) })
+	}
+	return n, nil
+}
+
+func (o *Options) setDefaults() {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
@@ -159,69 +221,12 @@ func New(o Options) (*Node, error) {
 	if o.Report == nil {
 		o.Report = func(record.PublicKey) []byte { return nil }
 	}
-	key, err := crypto.UnmarshalEd25519PrivateKey(o.Key)
-	if err != nil || len(o.Key) != ed25519.PrivateKeySize { // libp2p also takes a longer form
-		return nil, errors.New("identity key is missing")
-	}
 	if len(o.Name) > codec.MaxNameLen || !codec.Printable(o.Name) {
 		o.Name = ""
 	}
 	if len(o.Version) > codec.MaxVersionLen || !codec.Printable(o.Version) {
 		o.Version = ""
 	}
-	codec.Prepare()
-	n := &Node{
-		o: o, log: o.Log, key: key, self: record.KeyOf(o.Key), lines: newLogLimiter(),
-		sessions: map[peer.ID]*session{}, removing: map[peer.ID]bool{},
-	}
-	n.admission, n.policies = newAdmission(n), newPolicyExchange(n)
-	n.syncer, n.broadcaster, n.fetcher = newSyncer(n), newBroadcaster(n), newFetcher(n)
-	n.limits = limits.New(o.PeerBytes, func(name string) { n.stats.limited.WithLabelValues(name).Inc() })
-	n.gate = &gater{n: n, hangUps: map[peer.ID]hangUps{}}
-	var listenOn []ma.Multiaddr
-	for _, s := range o.Listen {
-		a, err := peeraddr.ParseListen(s)
-		if err != nil {
-			return nil, err
-		}
-		listenOn = append(listenOn, a)
-	}
-	n.addrs, err = newAddrExchange(n, o.Announce)
-	if err != nil {
-		return nil, err
-	}
-	n.book, err = addrbook.Open(o.PeersFile)
-	if err != nil {
-		n.log.Warn("known peers not read, they will be learned again", "err", err)
-	}
-	var libp2pMetrics prometheus.Registerer
-	if o.Libp2pMetrics {
-		libp2pMetrics = o.Registerer
-	}
-	n.querier, err = newQuerier(n)
-	if err != nil {
-		return nil, err
-	}
-	knocker, quicOptions := o.quic()
-	n.host, err = nethost.New(key, n.gate, o.Version, libp2pMetrics, o.tcp(), quicOptions, n.admission.handshakeAsMember)
-	if err != nil {
-		return nil, err
-	}
-	n.dialer, err = dial.New(dial.Options{
-		Host: n.host, Key: key, TCP: o.tcp(), Knocker: knocker, Gate: dialGate{n.gate}, Book: n.book, Connections: o.Connections, Log: n.log,
-	})
-	if err == nil {
-		err = n.SetBootstrap(o.Bootstrap)
-	}
-	if err == nil {
-		err = n.listen(listenOn)
-	}
-	if err != nil {
-		_ = n.host.Close()
-		return nil, err
-	}
-	n.register(o.Registerer)
-	return n, nil
 }
 
 // quic returns the options of QUIC, and what knocks from its sockets. There is none if the caller may bring sockets of its own.
@@ -244,7 +249,7 @@ func (n *Node) SetBootstrap(addrs []string) error {
 			errs = append(errs, fmt.Errorf("bootstrap %w", err))
 			continue
 		}
-		if t.ID != n.self.PeerID() { // one list for all hosts names this one too
+		if t.ID != n.me.id { // one list for all hosts names this one too
 			targets = append(targets, t)
 		}
 	}
@@ -253,29 +258,24 @@ func (n *Node) SetBootstrap(addrs []string) error {
 	}
 	n.gate.setBootstrap(targets)
 	n.dialer.Wake()
-	n.policies.wake.Notify()
+	n.rolesChanged.Notify()
 	return nil
 }
 
 // Run serves and syncs until ctx ends, then closes everything within 2 seconds. It may be called once, and returns nil after
 // a clean stop.
 func (n *Node) Run(ctx context.Context, r Replica) error {
-	n.mu.Lock()
-	if n.running || n.closed {
-		n.mu.Unlock()
+	if !n.life.begin(func() { n.replica.Replica = r }) {
 		return errors.New("network node cannot run twice")
 	}
-	n.running, n.replica = true, r
-	n.mu.Unlock()
-
 	n.syncer.noteBlocks()
-	n.admission.waitWhileCloned(ctx)
+	n.copyGuard.waitWhileCloned(ctx)
 	if _, err := n.addrs.refresh(); err != nil {
 		return errors.Join(err, n.Close())
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends gossip that started only in part
-	t, err := n.broadcaster.joinTopic(ctx)
+	t, err := n.broadcaster.joinTopic(ctx, n.host)
 	if err != nil && ctx.Err() != nil {
 		return n.Close() // ctx ended before it had begun
 	}
@@ -290,41 +290,34 @@ func (n *Node) Run(ctx context.Context, r Replica) error {
 		ConnectedF:    func(_ network.Network, c network.Conn) { go n.closeOlder(ctx, c); n.connected(ctx, c.RemotePeer()) },
 		DisconnectedF: func(_ network.Network, c network.Conn) { n.disconnected(c.RemotePeer()) },
 	})
-	n.gate.opened.Store(true)
+	n.gate.open()
 
 	var loops sync.WaitGroup // none of them can fail: what goes wrong with a peer is tried again
 	defer loops.Wait()
 	for _, loop := range []func(context.Context){
-		n.dialer.Run, n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.policies.run, n.syncer.run, n.fetcher.run, n.fetcher.seekEntries, n.fetcher.seekChunks,
-		n.admission.proofLoop, n.admission.meetLoop, n.tickLoop, n.addrs.saveLoop,
+		n.dialer.Run, n.followPolicy, n.tickLoop, n.addrs.saveLoop, n.syncer.run, n.fetcher.run,
+		n.admission.joinLoop, n.admission.offerLoop, n.admission.absentLoop, n.admission.proofLoop, n.admission.meetLoop,
 	} {
 		loops.Go(func() { loop(ctx) })
 	}
-	loops.Go(func() { n.broadcaster.run(ctx, t) })
+	loops.Go(func() { n.broadcaster.run(ctx, t, n.reconcile) })
+	for _, sk := range n.newSeekers(r) {
+		loops.Go(func() { sk.run(ctx) })
+	}
 	<-ctx.Done()
 	return n.Close()
 }
 
-func (n *Node) isRunning() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.running
-}
-
 // Close stops listening and closes all connections. Run calls it; it is for nodes that never ran.
 func (n *Node) Close() error {
-	n.mu.Lock()
-	if n.closed {
-		n.mu.Unlock()
+	if !n.life.end() {
 		return nil
 	}
-	n.closed = true
-	n.mu.Unlock()
 	done := make(chan error, 1)
 	go func() {
 		_ = n.host.Network().Close() // first: what the host waits for may use connections
 		err := n.host.Close()
-		n.handlers.Wait()
+		n.life.wait()
 		n.addrs.saveBook() // on a full disk, too, an agent stops cleanly
 		done <- err
 	}()
@@ -337,25 +330,14 @@ func (n *Node) Close() error {
 	}
 }
 
-// enter counts a goroutine that Close waits for. It returns false after Close.
-func (n *Node) enter() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.closed {
-		return false
-	}
-	n.handlers.Add(1)
-	return true
-}
-
 // Self returns the identity of this agent.
-func (n *Node) Self() record.PublicKey { return n.self }
+func (n *Node) Self() record.PublicKey { return n.me.public }
 
 // Addrs returns the addresses of this agent, each with its peer ID.
 func (n *Node) Addrs() []string {
 	var out []string
 	for _, a := range n.addrs.own() {
-		out = append(out, a.String()+"/p2p/"+n.self.String())
+		out = append(out, a.String()+"/p2p/"+n.me.public.String())
 	}
 	return out
 }
@@ -365,7 +347,7 @@ func (n *Node) BootstrapIsSelf() bool { return n.dialer.BootstrapIsSelf() }
 
 // Pause closes all connections and refuses and makes no new ones until Resume.
 func (n *Node) Pause() {
-	n.gate.paused.Store(true)
+	n.gate.setPaused(true)
 	for _, p := range n.host.Network().Peers() {
 		n.closePeer(p)
 	}
@@ -374,21 +356,21 @@ func (n *Node) Pause() {
 
 // Resume ends Pause. It also lets a copied host connect, if its original no longer runs.
 func (n *Node) Resume() {
-	n.gate.paused.Store(false)
-	n.admission.resumed.Notify()
+	n.gate.setPaused(false)
+	n.copyGuard.resume()
 	n.dialer.Wake()
 	n.log.Info("peers resumed")
 }
 
 // Paused reports whether Pause is in force.
-func (n *Node) Paused() bool { return n.gate.paused.Load() }
+func (n *Node) Paused() bool { return n.gate.Paused() }
 
 // PolicyChanged notifies the node that another policy is in force or that there are new texts to send on. The node closes the
 // connections of peers that lost their membership, and notifies the others.
 func (n *Node) PolicyChanged() {
-	n.policies.changes.Add(1)
-	n.policies.wake.Notify()
+	n.policies.noteChange()
+	n.rolesChanged.Notify()
 }
 
 // WantsChanged notifies the node that the replica wants entries or chunks.
-func (n *Node) WantsChanged() { n.fetcher.wake.Notify() }
+func (n *Node) WantsChanged() { n.fetcher.noteWants() }

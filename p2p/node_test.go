@@ -77,7 +77,7 @@ func TestStopBeforeItHasBegunIsClean(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if err := n.Run(ctx, newFake(n.o.Key, nil)); err != nil {
+	if err := n.Run(ctx, newFake(testKey(t), nil)); err != nil {
 		t.Error(err)
 	}
 }

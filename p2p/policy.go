@@ -3,12 +3,14 @@ package p2p
 import (
 	"context"
 	"crypto/sha256"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
@@ -23,20 +25,30 @@ const (
 // policyExchange brings policy texts to all peers. In a large network a new policy would reach each host from all its neighbours at
 // once. So members first send each other a digest of their texts, and each fetches what it lacks from one neighbour at a time.
 //
-// Its goroutines are run, and one exchangeLoop for each session. It has no lock besides exchanging.
+// Its goroutines are one exchangeLoop for each session, and those of the streams that it serves. It has no lock besides exchanging.
 type policyExchange struct {
-	n          *Node
-	wake       pause.Signal     // roles or policies may have changed
+	self    record.PublicKey
+	open    opener
+	limits  *limits.Members
+	replica Replica
+	log     *slog.Logger
+	lines   *logLimiter
+
 	exchanging limits.Semaphore // held during an exchange with a member that has other texts
-	changes    atomic.Int64     // calls of Node.PolicyChanged
+	changes    atomic.Int64     // calls of noteChange
 	textsNow   atomic.Pointer[textsDigest]
 	// removedBy has the members that have shown the policy which removes this host, with its serial. They answer no question any more,
 	// so this is their only confirmation of a policy that was made here.
 	removedBy sync.Map
 }
 
-func newPolicyExchange(n *Node) *policyExchange {
-	return &policyExchange{n: n, wake: pause.NewSignal(), exchanging: make(limits.Semaphore, 1)}
+// noteChange notes that the replica may have other texts.
+func (px *policyExchange) noteChange() { px.changes.Add(1) }
+
+// confirmsRemoval reports whether a member has shown the policy with this serial, which removes this host.
+func (px *policyExchange) confirmsRemoval(member record.PublicKey, serial uint64) bool {
+	shown, _ := px.removedBy.Load(member)
+	return shown == serial
 }
 
 // textsDigest is a digest of the policy texts that the replica has.
@@ -52,7 +64,7 @@ func (px *policyExchange) texts() [32]byte {
 		return known.sum
 	}
 	all := sha256.New() // also of those that a list for an exchange has no room for
-	for _, text := range px.n.replica.Policies() {
+	for _, text := range px.replica.Policies() {
 		h := sha256.Sum256(text)
 		all.Write(h[:])
 	}
@@ -97,20 +109,6 @@ func (s *session) haves(ours [][]byte) []byte {
 	return codec.EncodeHaves(ours, s.takenTexts...)
 }
 
-// run applies a change of the policy, the bootstrap list or the pause to the connections.
-func (px *policyExchange) run(ctx context.Context) {
-	for px.wake.Wait(ctx) {
-		px.n.reconcile(ctx)
-		for _, s := range px.n.allSessions() {
-			if _, known := s.peerTexts(); !known {
-				s.policySignal.Notify()
-			}
-			s.hintSignal.Notify() // a hint has the serial of our policy, and the digest of the texts
-		}
-		px.n.dialer.Wake()
-	}
-}
-
 // exchangeLoop exchanges policies with a peer when it connects, and when it has other texts. If the peer sends no digest of its
 // texts, they are exchanged whenever ours change.
 func (px *policyExchange) exchangeLoop(ctx context.Context, s *session) {
@@ -123,7 +121,7 @@ func (px *policyExchange) exchangeLoop(ctx context.Context, s *session) {
 	}
 	for ctx.Err() == nil {
 		if err := px.exchangeIfDue(ctx, s, &last); err != nil && ctx.Err() == nil {
-			px.n.log.Debug("policies not exchanged", "peer", s.id, "err", err)
+			px.log.Debug("policies not exchanged", "peer", s.id, "err", err)
 			pause.For(ctx, policyRetry+rand.N(policyRetry))
 			continue
 		}
@@ -151,7 +149,8 @@ func (px *policyExchange) exchangeIfDue(ctx context.Context, s *session, last *l
 	}
 	theirs, _ := s.peerTexts()
 	ours := px.texts()
-	if theirs == ours || last.ours == ours && last.theirs == theirs && time.Since(last.ended) < policyEvery {
+	justTried := last.ours == ours && last.theirs == theirs && time.Since(last.ended) < policyEvery
+	if theirs == ours || justTried {
 		return nil
 	}
 	err := px.exchange(ctx, s)
@@ -163,7 +162,7 @@ func (px *policyExchange) exchangeIfDue(ctx context.Context, s *session, last *l
 
 // exchange fetches the texts that we lack and sends those that the peer lacks.
 func (px *policyExchange) exchange(ctx context.Context, s *session) (err error) {
-	f, done, err := px.n.openStream(ctx, s, protoPolicy)
+	f, done, err := px.open(ctx, s, protoPolicy)
 	if err != nil {
 		return err
 	}
@@ -172,7 +171,7 @@ func (px *policyExchange) exchange(ctx context.Context, s *session) (err error) 
 }
 
 func (px *policyExchange) exchangeOn(ctx context.Context, s *session, f *codec.Conn) error {
-	if err := f.Write(codec.FrameHave, s.haves(px.n.replica.Policies())); err != nil {
+	if err := f.Write(codec.FrameHave, s.haves(px.replica.Policies())); err != nil {
 		return err
 	}
 	theirs, err := px.readPolicies(ctx, s, f)
@@ -188,7 +187,7 @@ func (px *policyExchange) serve(ctx context.Context, s *session, f *codec.Conn) 
 	if err != nil {
 		return err
 	}
-	ours := px.n.replica.Policies()
+	ours := px.replica.Policies()
 	if err := px.sendPolicies(f, theirs); err != nil {
 		return err
 	}
@@ -217,15 +216,15 @@ func (px *policyExchange) readPolicies(ctx context.Context, s *session, f *codec
 			if delay > 0 {
 				continue
 			}
-			delay = px.n.limits.Of(s.id).ReservePolicy()
+			delay = px.limits.Of(s.id).ReservePolicy()
 			if delay > 0 {
 				pause.For(ctx, delay)
 			}
-			err := px.n.replica.OfferPolicy(ctx, s.key, payload)
+			err := px.replica.OfferPolicy(ctx, s.key, payload)
 			if err == nil {
 				s.noteTaken(payload)
-			} else if ctx.Err() == nil && px.n.lines.allow(aboutPolicy, s.id) {
-				px.n.log.Warn("policy from a peer not taken", "peer", s.id, "err", err)
+			} else if ctx.Err() == nil {
+				px.lines.warn(aboutPolicy, s.id, "policy from a peer not taken", "err", err)
 			}
 		}
 	}
@@ -234,23 +233,23 @@ func (px *policyExchange) readPolicies(ctx context.Context, s *session, f *codec
 
 // noteRemoval notes that a member has the policy in force, if this host is no member by it. Theirs are the texts that the member has.
 func (px *policyExchange) noteRemoval(s *session, theirs [][32]byte) {
-	rights := px.n.replica.Rights()
-	if rights.Member(px.n.self) || !rights.Member(s.key) {
+	rights := px.replica.Rights()
+	if rights.Member(px.self) || !rights.Member(s.key) {
 		return
 	}
-	if ours := px.n.replica.Policies(); len(ours) > 0 && slices.Contains(theirs, sha256.Sum256(ours[0])) {
+	if ours := px.replica.Policies(); len(ours) > 0 && slices.Contains(theirs, sha256.Sum256(ours[0])) {
 		px.removedBy.Store(s.key, rights.Serial())
 	}
 }
 
 func (px *policyExchange) sendPolicies(f *codec.Conn, theirs [][32]byte) error {
-	for _, text := range px.n.replica.Policies() {
+	for _, text := range px.replica.Policies() {
 		if slices.Contains(theirs, sha256.Sum256(text)) {
 			continue
 		}
 		payload := codec.Compress(text)
 		if len(text) > codec.MaxPolicyText || len(payload) > codec.MaxFrame {
-			px.n.log.Warn("policy is too large to be sent", "bytes", len(text))
+			px.log.Warn("policy is too large to be sent", "bytes", len(text))
 			continue
 		}
 		if err := f.Write(codec.FramePolicy, payload); err != nil {

@@ -27,15 +27,15 @@ func TestPolicyReachesWhoHasNone(t *testing.T) {
 func TestRoleIsReconciled(t *testing.T) {
 	a, b := pair(t, nil)
 	b.node.mu.Lock()
-	was := b.node.sessions[a.self.PeerID()]
+	was := b.node.sessions.of(a.self.PeerID())
 	was.cancel()
 	s := newSession(was.key, bootstrap)
 	s.cancel = func() {}
-	b.node.sessions[was.id] = s
+	b.node.sessions.add(s)
 	b.node.mu.Unlock()
 	a.publish([]byte("v"), "/x")
 	eventually(t, func() bool {
-		now := b.node.session(a.self.PeerID())
+		now := b.node.sessions.of(a.self.PeerID())
 		return now != nil && now != s && now.role == member && equal(a, b)()
 	}, "a new session as a member")
 }
@@ -46,9 +46,9 @@ func TestOldestTextCounts(t *testing.T) {
 	for i := range codec.MaxHaves + 1 {
 		r.texts = append(r.texts, fmt.Append(nil, i))
 	}
-	all := newPolicyExchange(&Node{replica: r}).texts()
+	all := (&policyExchange{replica: r}).texts()
 	r.texts = r.texts[:codec.MaxHaves]
-	if newPolicyExchange(&Node{replica: r}).texts() == all {
+	if (&policyExchange{replica: r}).texts() == all {
 		t.Error("a member without the oldest text has the same digest")
 	}
 }

@@ -4,14 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	"golang.org/x/sync/singleflight"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
@@ -25,49 +25,56 @@ var (
 )
 
 // unreachableError returns the error of a member that cannot be reached, with that of the last attempt to dial it.
-func (n *Node) unreachableError(member record.PublicKey) error {
-	cause := n.dialer.Failure(member.PeerID())
+func (q *querier) unreachableError(member record.PublicKey) error {
+	cause := q.dialFailure(member.PeerID())
 	if cause == "" {
 		return ErrNotConnected
 	}
 	return fmt.Errorf("%w: %s", ErrNotConnected, cause)
 }
 
-// querier asks members about their state, and answers their questions: progress, reports and comparisons. It reaches members that are
-// not connected through relays (query_relay.go). It replicates nothing.
+// querier asks members about their state, and finds relays to those that are not connected (query_search.go). It also is such a relay
+// for others. It replicates nothing.
 //
-// Questions run on the goroutine of the caller, and answers on the goroutine of their stream; only a search has goroutines of its own. It takes
-// no other lock while it holds mu.
+// Questions run on the goroutine of the caller; only a search has goroutines of its own. It has no lock: routes has its own.
 type querier struct {
-	n         *Node
-	secure    *noise.Transport   // secures questions that go through relays
-	searches  singleflight.Group // one search at a time
-	comparing chan struct{}      // holds a token while one goroutine reads all entries for a comparison
-
-	mu       sync.Mutex
-	indirect map[record.PublicKey]*session         // members that are reached through relays, each with a session for questions
-	failed   map[record.PublicKey]record.PublicKey // the relay through which a member could last not be reached
-	searched time.Time                             // when the last search ended
+	self        record.PublicKey
+	sessions    *sessionTable
+	routes      *routeTable
+	open        opener
+	dialFailure func(peer.ID) string
+	life        *lifetime
+	meter       *meter
+	replica     Replica
+	searches    singleflight.Group // one search at a time
 }
 
-func newQuerier(n *Node) (*querier, error) {
-	secure, err := noise.New(protoRelay, n.key, nil)
-	return &querier{n: n, secure: secure, comparing: make(chan struct{}, 1),
-		indirect: map[record.PublicKey]*session{}, failed: map[record.PublicKey]record.PublicKey{}}, err
+// answerer answers the questions of members from what the agent says, each on the goroutine of its stream. Its functions are those of
+// Options.
+type answerer struct {
+	progress  func(record.PublicKey, []progress.PathVersion, progress.Stage) progress.Progress
+	holds     func(record.PublicKey, progress.HoldsQuestion) progress.HoldsAnswer
+	listing   func(record.PublicKey, func(progress.PathVersion) error) (withheld int64, err error)
+	report    func(record.PublicKey) []byte
+	answer    func(record.PublicKey, []byte) []byte
+	network   record.NetworkID
+	meter     *meter
+	replica   Replica
+	comparing chan struct{} // holds a token while one goroutine reads all entries for a comparison
 }
 
 // ask sends one frame as soon as the peer may be asked another question, and returns the payload of the answer, which has the same
 // type.
 func (q *querier) ask(ctx context.Context, s *session, proto protocol.ID, question byte, payload []byte) (answer []byte, err error) {
-	underWay := q.n.limits.Of(s.id).Questions
+	underWay := q.meter.of(s.id).Questions
 	if proto == protoRelay {
-		underWay = q.n.limits.Of(s.id).Relayed
+		underWay = q.meter.of(s.id).Relayed
 	}
 	if underWay.Enter(ctx) != nil {
 		return nil, errNoAnswer
 	}
 	defer underWay.Leave()
-	f, done, err := q.n.openStream(ctx, s, proto)
+	f, done, err := q.open(ctx, s, proto)
 	if err != nil {
 		return nil, err
 	}

@@ -42,23 +42,23 @@ type Comparison struct {
 	More                   bool         // there are more
 }
 
-func (q *querier) bucketOf(path string) (i int, k record.Tag) {
-	k = q.n.o.Network.PathKey(path)
+func (an *answerer) bucketOf(path string) (i int, k record.Tag) {
+	k = an.network.PathKey(path)
 	return int(binary.BigEndian.Uint16(k[:]) >> 4), k
 }
 
 // sumUp calls alive after every keepAliveEvery entries, and ends with its error.
-func (q *querier) sumUp(reader record.PublicKey, alive func() error) (b *codec.Summary, withheld int64, err error) {
-	b = &codec.Summary{Note: q.n.shownNote()}
+func (an *answerer) sumUp(reader record.PublicKey, alive func() error) (b *codec.Summary, withheld int64, err error) {
+	b = &codec.Summary{Note: shownNote(an.replica)}
 	seen := 0
-	withheld, err = q.n.o.Listing(reader, func(e progress.PathVersion) error {
+	withheld, err = an.listing(reader, func(e progress.PathVersion) error {
 		seen++
 		if seen%keepAliveEvery == 0 {
 			if err := alive(); err != nil {
 				return err
 			}
 		}
-		i, k := q.bucketOf(e.Path)
+		i, k := an.bucketOf(e.Path)
 		h := sha256.Sum256(e.Version.Append(k[:]))
 		b.Of[i].Count++
 		for j := range b.Of[i].Sum {
@@ -70,28 +70,28 @@ func (q *querier) sumUp(reader record.PublicKey, alive func() error) (b *codec.S
 }
 
 // serveCompare answers one step of a comparison: the buckets, or what some of them hold.
-func (q *querier) serveCompare(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
+func (an *answerer) serveCompare(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
 	seen := 0
-	err := q.n.limits.Of(s.id).Comparisons.Do(ctx, func() (err error) {
-		seen, err = q.answerCompare(s, f, payload)
+	err := an.meter.of(s.id).Comparisons.Do(ctx, func() (err error) {
+		seen, err = an.answerCompare(s, f, payload)
 		return err
 	})
-	q.n.throttle(ctx, s, seen*comparedBytes) // it has its answer; the next one waits
+	an.meter.throttle(ctx, s, seen*comparedBytes) // it has its answer; the next one waits
 	return err
 }
 
 // answerCompare returns how many entries it went over. One comparison at a time does so; another one may while this one waits
 // for its reader.
-func (q *querier) answerCompare(s *session, f *codec.Conn, payload []byte) (seen int, err error) {
-	q.comparing <- struct{}{}
-	defer func() { <-q.comparing }()
+func (an *answerer) answerCompare(s *session, f *codec.Conn, payload []byte) (seen int, err error) {
+	an.comparing <- struct{}{}
+	defer func() { <-an.comparing }()
 	write := func(kind byte, payload []byte) error {
-		<-q.comparing
-		defer func() { q.comparing <- struct{}{} }()
+		<-an.comparing
+		defer func() { an.comparing <- struct{}{} }()
 		return f.Write(kind, payload)
 	}
 	if len(payload) == 0 {
-		b, withheld, err := q.sumUp(s.key, func() error { return write(codec.FrameListed, codec.Compress(nil)) })
+		b, withheld, err := an.sumUp(s.key, func() error { return write(codec.FrameListed, codec.Compress(nil)) })
 		if err != nil {
 			return 0, err
 		}
@@ -110,9 +110,9 @@ func (q *querier) answerCompare(s *session, f *codec.Conn, payload []byte) (seen
 		part = part[:0]
 		return err
 	}
-	withheld, err := q.n.o.Listing(s.key, func(e progress.PathVersion) error {
+	withheld, err := an.listing(s.key, func(e progress.PathVersion) error {
 		seen++
-		if i, _ := q.bucketOf(e.Path); payload[i/8]&(1<<(i%8)) != 0 {
+		if i, _ := an.bucketOf(e.Path); payload[i/8]&(1<<(i%8)) != 0 {
 			part = codec.AppendPathVersion(part, e)
 		}
 		if len(part) < listedTarget && seen%keepAliveEvery != 0 {
@@ -138,14 +138,14 @@ func (n *Node) Compare(ctx context.Context, peer record.PublicKey, read func(the
 	if err != nil {
 		return c, err
 	}
-	ours, withheld, err := n.querier.sumUp(peer, func() error {
+	ours, withheld, err := n.answerer.sumUp(peer, func() error {
 		read(false, keepAliveEvery)
 		return ctx.Err()
 	})
 	if err != nil {
 		return c, err
 	}
-	f, done, err := n.openStream(ctx, s, protoSync)
+	f, done, err := n.streams.open(ctx, s, protoSync)
 	if err != nil {
 		return c, err
 	}
@@ -185,19 +185,19 @@ func (n *Node) Compare(ctx context.Context, peer record.PublicKey, read func(the
 		}
 	}
 	if listed > 0 {
-		c.Paths, err = n.querier.listDifferences(f, peer, choice, read)
+		c.Paths, err = n.answerer.listDifferences(f, peer, choice, read)
 	}
 	return c, err
 }
 
 // listDifferences compares the chosen buckets path by path.
-func (q *querier) listDifferences(f *codec.Conn, peer record.PublicKey, choice []byte, read func(there bool, entries int)) (found []Difference, err error) {
-	chosen := func(path string) bool { i, _ := q.bucketOf(path); return choice[i/8]&(1<<(i%8)) != 0 }
+func (an *answerer) listDifferences(f *codec.Conn, peer record.PublicKey, choice []byte, read func(there bool, entries int)) (found []Difference, err error) {
+	chosen := func(path string) bool { i, _ := an.bucketOf(path); return choice[i/8]&(1<<(i%8)) != 0 }
 	if err := f.Write(codec.FrameCompare, choice); err != nil {
 		return nil, err
 	}
 	here := map[string]record.Version{}
-	if _, err := q.n.o.Listing(peer, func(e progress.PathVersion) error {
+	if _, err := an.listing(peer, func(e progress.PathVersion) error {
 		read(false, 1)
 		if chosen(e.Path) {
 			here[e.Path] = e.Version

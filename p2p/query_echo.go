@@ -18,9 +18,9 @@ var ErrLineBusy = errors.New("its line is slow, and busy with other data")
 // Echo exchanges several full packets with a connected member, in both directions. A connection alone proves less: its handshake also
 // passes a path that drops large packets. An agent of an earlier release confirms the packets with a small one.
 func (n *Node) Echo(ctx context.Context, member record.PublicKey) error {
-	s := n.memberSession(member)
+	s := n.sessions.member(member)
 	if s == nil {
-		return n.unreachableError(member)
+		return n.querier.unreachableError(member)
 	}
 	_, err := n.querier.ask(ctx, s, protoSync, codec.FrameEcho, codec.Padding())
 	switch {
@@ -43,7 +43,7 @@ func (q *querier) echoesWithin(ctx context.Context, s *session, limit time.Durat
 
 // race is a flow.Race with a random member.
 func (q *querier) race(ctx context.Context, busy []*flow.Line) (rate float64) {
-	others := slices.DeleteFunc(q.n.members(), func(s *session) bool { return slices.Contains(busy, &s.line) })
+	others := slices.DeleteFunc(q.sessions.members(), func(s *session) bool { return slices.Contains(busy, &s.line) })
 	if len(others) == 0 {
 		return flow.NoRival
 	}
@@ -60,7 +60,7 @@ func (q *querier) race(ctx context.Context, busy []*flow.Line) (rate float64) {
 }
 
 // serveEcho answers Echo and race.
-func (q *querier) serveEcho(ctx context.Context, s *session, f *codec.Conn) error {
-	q.n.throttle(ctx, s, codec.EchoSize)
+func (an *answerer) serveEcho(ctx context.Context, s *session, f *codec.Conn) error {
+	an.meter.throttle(ctx, s, codec.EchoSize)
 	return f.Write(codec.FrameEcho, codec.Padding())
 }

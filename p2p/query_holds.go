@@ -30,20 +30,20 @@ func (n *Node) Holds(ctx context.Context, member record.PublicKey, question prog
 		return progress.HoldsAnswer{}, err
 	}
 	answer, err := codec.ParseHeld(payload, len(question.Of))
-	n.penalize(s, err)
+	n.meter.penalize(s, err)
 	return answer, err
 }
 
 // serveHolds answers Holds.
-func (q *querier) serveHolds(f *codec.Conn, asker *session, payload []byte) error {
-	if q.n.o.Holds == nil {
+func (an *answerer) serveHolds(f *codec.Conn, asker *session, payload []byte) error {
+	if an.holds == nil {
 		return nil // the asker takes this agent for an earlier release
 	}
 	question, err := codec.ParseHolds(payload)
 	if err != nil {
 		return err
 	}
-	return f.Write(codec.FrameHolds, codec.EncodeHeld(q.n.o.Holds(asker.key, question)))
+	return f.Write(codec.FrameHolds, codec.EncodeHeld(an.holds(asker.key, question)))
 }
 
 // HasEntries finds out which entries a member of an earlier release has, by asking for them: every release either sends an entry that it
@@ -53,7 +53,7 @@ func (n *Node) HasEntries(ctx context.Context, member record.PublicKey, of []rec
 	if err != nil {
 		return nil, err
 	}
-	f, done, err := n.openStream(ctx, s, protoEntry)
+	f, done, err := n.streams.open(ctx, s, protoEntry)
 	if err != nil {
 		return nil, err
 	}

@@ -10,10 +10,7 @@ import (
 	"syncagent/p2p/internal/codec"
 )
 
-const (
-	progressHold = 500 * time.Millisecond // a question is held open, then it is asked again: other questions may wait
-
-)
+const progressHold = 500 * time.Millisecond // a question is held open, then it is asked again: other questions may wait
 
 // Follow asks a peer how far it is with at most 256 versions, again and again, until all have reached want, one is stuck, or ctx
 // ends. It returns the last answer, or an error if there was none. A peer that cannot be reached is dialled. With StageNone the
@@ -54,19 +51,19 @@ func (q *querier) askProgress(ctx context.Context, s *session, question []byte, 
 		return progress.Progress{}, err
 	}
 	p, err = codec.ParseProgress(answer, count)
-	q.n.penalize(s, err)
+	q.meter.penalize(s, err)
 	return p, err
 }
 
 // serveProgress answers a question once the answer is decided, or after progressHold.
-func (q *querier) serveProgress(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
+func (an *answerer) serveProgress(ctx context.Context, s *session, f *codec.Conn, payload []byte) error {
 	want, of, err := codec.ParseQuestion(payload)
 	if err != nil {
 		return err
 	}
 	began := time.Now()
 	for {
-		p := q.n.o.Progress(s.key, of, want)
+		p := an.progress(s.key, of, want)
 		passed := time.Since(began)
 		if p.Decided(want) || passed >= progressHold || !pause.For(ctx, progress.NextLook(passed, len(of))) {
 			return f.Write(codec.FrameProgress, codec.EncodeProgress(p))

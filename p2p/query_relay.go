@@ -35,7 +35,7 @@ func (q *querier) serveRelay(ctx context.Context, s *session, f *codec.Conn, pay
 	if err != nil || len(keys) != 1 {
 		return codec.Invalidf("want one member to reach, got %d bytes", len(payload))
 	}
-	to := q.n.memberSession(keys[0])
+	to := q.sessions.member(keys[0])
 	if to == nil {
 		return f.Write(codec.FrameRefuse, []byte("not connected"))
 	}
@@ -43,8 +43,8 @@ func (q *querier) serveRelay(ctx context.Context, s *session, f *codec.Conn, pay
 	defer cancel()
 	idle := time.AfterFunc(limits.Idle, cancel)
 	defer idle.Stop()
-	return q.n.limits.Of(to.id).Relayed.Do(ctx, func() error {
-		out, done, err := q.n.openStream(ctx, to, protoRelay)
+	return q.meter.of(to.id).Relayed.Do(ctx, func() error {
+		out, done, err := q.open(ctx, to, protoRelay)
 		if err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ func (q *querier) serveRelay(ctx context.Context, s *session, f *codec.Conn, pay
 		join := func(to, from net.Conn) {
 			_, err := io.Copy(to, countingReader{from, func(bytes int) {
 				idle.Reset(limits.Idle)
-				q.n.throttle(ctx, s, bytes)
+				q.meter.throttle(ctx, s, bytes)
 			}})
 			ended <- err
 		}
@@ -89,11 +89,11 @@ func (c countingReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// serveRelayed answers the requests of a member that come over another one.
-func (q *querier) serveRelayed(ctx context.Context, f *codec.Conn) error {
+// acceptRelayed serves the requests of a member that come over another one.
+func (ss *streams) acceptRelayed(ctx context.Context, f *codec.Conn, serve server) error {
 	secured, cancel := context.WithTimeout(ctx, limits.Hello)
 	defer cancel()
-	c, err := q.secure.SecureInbound(secured, f.Raw(), "")
+	c, err := ss.secure.SecureInbound(secured, f.Raw(), "")
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (q *querier) serveRelayed(ctx context.Context, f *codec.Conn) error {
 	s := newSession(key, member)
 	s.relayed = true
 	s.line.SetPatience(limits.Idle)
-	return ofAnotherPeer(q.n.accept(ctx, s, c, protoRelay, member, q.n.serveMember))
+	return ofAnotherPeer(ss.accept(ctx, s, c, protoRelay, member, serve))
 }
 
 // ofAnotherPeer returns err so that it does not count as a violation by the peer whose stream it ends.
@@ -117,15 +117,15 @@ func ofAnotherPeer(err error) error {
 
 // openRelayed opens a stream to a member that this agent is not connected to. It takes until opening ends at most, and the stream
 // lasts until ctx ends.
-func (q *querier) openRelayed(ctx, opening context.Context, s *session) (stream, error) {
-	over := q.n.limits.Of(s.over.id).Relayed
+func (ss *streams) openRelayed(ctx, opening context.Context, s *session) (stream, error) {
+	over := ss.meter.of(s.over.id).Relayed
 	if err := over.Enter(opening); err != nil {
 		return nil, err
 	}
-	f, done, err := q.n.openStream(ctx, s.over, protoRelay)
+	f, done, err := ss.open(ctx, s.over, protoRelay)
 	if err != nil {
 		over.Leave()
-		q.forgetRoute(s)
+		ss.routes.forget(s)
 		return nil, err
 	}
 	once := sync.OnceFunc(over.Leave)
@@ -133,13 +133,13 @@ func (q *querier) openRelayed(ctx, opening context.Context, s *session) (stream,
 	err = f.Write(codec.FrameRelay, s.key[:])
 	if err == nil {
 		var c sec.SecureConn
-		c, err = q.secure.SecureOutbound(opening, f.Raw(), s.id)
+		c, err = ss.secure.SecureOutbound(opening, f.Raw(), s.id)
 		if err == nil {
 			return &relayedStream{c, end}, nil
 		}
 	}
 	end(err)
-	q.forgetRoute(s)
+	ss.routes.forget(s)
 	return nil, err
 }
 

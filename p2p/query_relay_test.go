@@ -119,10 +119,10 @@ func TestAskerIsNotBannedForTheMemberThatItAsks(t *testing.T) {
 		_, _ = io.Copy(io.Discard, s)
 	})
 	joinRaw(t, relay, x)
-	s := asker.node.members()[0]
+	s := asker.node.sessions.members()[0]
 	banned := func(p peer.ID) bool { return relay.node.limits.Of(p).Banned() }
 	eventually(t, func() bool {
-		if f, done, err := asker.node.openStream(t.Context(), s, protoRelay); err == nil {
+		if f, done, err := asker.node.streams.open(t.Context(), s, protoRelay); err == nil {
 			_ = f.Write(codec.FrameRelay, broken[:])
 			_, _, err = f.Read(time.Minute) // until the relay gives up
 			done(err)

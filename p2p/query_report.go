@@ -31,13 +31,13 @@ func (n *Node) Ask(ctx context.Context, member record.PublicKey, question []byte
 }
 
 // serveReport answers Report and Ask.
-func (q *querier) serveReport(ctx context.Context, s *session, f *codec.Conn, question []byte) error {
+func (an *answerer) serveReport(ctx context.Context, s *session, f *codec.Conn, question []byte) error {
 	var report []byte
-	if len(question) > 0 && q.n.o.Answer != nil {
-		report = q.n.o.Answer(s.key, question)
+	if len(question) > 0 && an.answer != nil {
+		report = an.answer(s.key, question)
 	} else {
-		report = q.n.o.Report(s.key)
+		report = an.report(s.key)
 	}
-	q.n.throttle(ctx, s, len(report))
+	an.meter.throttle(ctx, s, len(report))
 	return f.Write(codec.FrameReport, report)
 }

@@ -30,64 +30,54 @@ const (
 
 // reach returns the session of a member. If this agent is not connected to it, that is one for questions only.
 func (q *querier) reach(ctx context.Context, member record.PublicKey) (*session, error) {
-	known := func() (s *session, old bool) {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		return q.indirect[member], time.Since(q.searched) > searchAgain
-	}
-	if s := q.n.memberSession(member); s != nil {
+	if s := q.sessions.member(member); s != nil {
 		return s, nil
 	}
-	s, old := known()
-	if s == nil && old && q.n.isRunning() && q.n.replica.Rights().Member(member) {
+	s, outdated := q.routes.lookUp(member)
+	needsSearch := s == nil && outdated
+	if needsSearch && q.life.hasBegun() && q.replica.Rights().Member(member) {
 		select {
 		case <-q.searches.DoChan("", func() (any, error) { q.searchAll(); return nil, nil }):
 		case <-ctx.Done():
 			return nil, errNoAnswer
 		}
-		s, _ = known()
+		s, _ = q.routes.lookUp(member)
 	}
 	if s == nil {
-		return nil, q.n.unreachableError(member)
+		return nil, q.unreachableError(member)
 	}
 	return s, nil
 }
 
 // searchAll looks for ways to all members that are not connected.
 func (q *querier) searchAll() {
-	if !q.n.enter() {
+	if !q.life.enter() {
 		return
 	}
-	defer q.n.handlers.Done()
-	found, _ := q.search(context.Background(), q.n.replica.Rights().Members(), searchWait)
-	q.mu.Lock()
-	q.indirect, q.searched = found, time.Now()
-	q.mu.Unlock()
+	defer q.life.leave()
+	found, _ := q.search(context.Background(), q.replica.Rights().Members(), searchWait)
+	q.routes.replace(found)
 }
 
 // searchFor looks for ways to these members, and returns how long to rest if it has to be repeated.
 func (q *querier) searchFor(ctx context.Context, goals []record.PublicKey) (rest time.Duration) {
 	found, rest := q.search(ctx, goals, patientWait)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	maps.Copy(q.indirect, found)
+	q.routes.add(found)
 	return searchAgain + rest
 }
 
 // search asks the members that can be reached, the nearest first, which of the others they are connected to. It ends when it has
 // found the goals. Each member has so long to answer.
 func (q *querier) search(ctx context.Context, goals []record.PublicKey, wait time.Duration) (found map[record.PublicKey]*session, rest time.Duration) {
-	q.mu.Lock()
-	sr := &search{goals: goals, failed: maps.Clone(q.failed), missing: map[record.PublicKey]bool{}, found: map[record.PublicKey]*session{}}
-	q.mu.Unlock()
-	for _, k := range q.n.replica.Rights().Members() {
-		if k != q.n.self && q.n.memberSession(k) == nil {
+	sr := &search{goals: goals, failed: q.routes.failures(), missing: map[record.PublicKey]bool{}, found: map[record.PublicKey]*session{}}
+	for _, k := range q.replica.Rights().Members() {
+		if k != q.self && !q.sessions.hasMember(k) {
 			sr.missing[k] = true
 		}
 	}
 	ctx, done := context.WithCancel(ctx)
 	defer done()
-	for relays, hops := q.n.members(), 0; hops < maxRelays && len(relays) > 0; hops++ {
+	for relays, hops := q.sessions.members(), 0; hops < maxRelays && len(relays) > 0; hops++ {
 		var all errgroup.Group
 		all.SetLimit(searchers)
 		for _, relay := range relays {
@@ -111,7 +101,7 @@ func (q *querier) search(ctx context.Context, goals []record.PublicKey, wait tim
 // search is the state of one search, which goes one relay further in each round.
 type search struct {
 	goals  []record.PublicKey
-	failed map[record.PublicKey]record.PublicKey // see querier.failed
+	failed map[record.PublicKey]record.PublicKey // see routeTable.failed
 
 	mu      sync.Mutex
 	missing map[record.PublicKey]bool // members to which no good way is known
@@ -160,23 +150,6 @@ func (sr *search) endRound() (next []*session) {
 	return next
 }
 
-// indirectSession returns the session of a member that the last search found behind a relay, or nil.
-func (q *querier) indirectSession(member record.PublicKey) *session {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.indirect[member]
-}
-
-// forgetRoute forgets how a member was reached that cannot be reached any more, so that the next question looks for another way.
-func (q *querier) forgetRoute(s *session) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if known := q.indirect[s.key]; known != nil && known.over == s.over {
-		delete(q.indirect, s.key)
-		q.searched, q.failed[s.key] = time.Time{}, s.over.key
-	}
-}
-
 // askNear returns those of the members that another one is connected to.
 func (q *querier) askNear(ctx context.Context, s *session, of []record.PublicKey, wait time.Duration) ([]record.PublicKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
@@ -186,7 +159,7 @@ func (q *querier) askNear(ctx context.Context, s *session, of []record.PublicKey
 		return nil, err
 	}
 	near, err := codec.ParseKeys(answer)
-	q.n.penalize(s, err)
+	q.meter.penalize(s, err)
 	return near, err
 }
 
@@ -195,5 +168,56 @@ func (q *querier) serveNear(f *codec.Conn, payload []byte) error {
 	if err != nil {
 		return err
 	}
-	return f.Write(codec.FrameNear, codec.EncodeKeys(slices.DeleteFunc(of, func(k record.PublicKey) bool { return q.n.memberSession(k) == nil })))
+	near := slices.DeleteFunc(of, func(k record.PublicKey) bool { return !q.sessions.hasMember(k) })
+	return f.Write(codec.FrameNear, codec.EncodeKeys(near))
+}
+
+// routeTable holds the ways to members that are not connected. Searches fill it, and a stream that cannot be opened removes its way.
+// It is safe for concurrent use, and takes no other lock while it holds mu.
+type routeTable struct {
+	mu       sync.Mutex
+	indirect map[record.PublicKey]*session         // members that are reached through relays, each with a session for questions
+	failed   map[record.PublicKey]record.PublicKey // the relay through which a member could last not be reached
+	searched time.Time                             // when the last search for all members ended
+}
+
+func newRouteTable() *routeTable {
+	return &routeTable{indirect: map[record.PublicKey]*session{}, failed: map[record.PublicKey]record.PublicKey{}}
+}
+
+// lookUp returns the session of a member that was found behind a relay, or nil, and whether a new search may find more.
+func (t *routeTable) lookUp(member record.PublicKey) (s *session, outdated bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.indirect[member], time.Since(t.searched) > searchAgain
+}
+
+// replace takes the result of a search for all members.
+func (t *routeTable) replace(found map[record.PublicKey]*session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.indirect, t.searched = found, time.Now()
+}
+
+// add takes the result of a search for some members.
+func (t *routeTable) add(found map[record.PublicKey]*session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.Copy(t.indirect, found)
+}
+
+func (t *routeTable) failures() map[record.PublicKey]record.PublicKey {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.failed)
+}
+
+// forget forgets how a member was reached that cannot be reached any more, so that the next question looks for another way.
+func (t *routeTable) forget(s *session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if known := t.indirect[s.key]; known != nil && known.over == s.over {
+		delete(t.indirect, s.key)
+		t.searched, t.failed[s.key] = time.Time{}, s.over.key
+	}
 }

@@ -7,14 +7,14 @@ var started = time.Now()
 // uptime is a clock that no change of the wall clock moves.
 func uptime() time.Duration { return time.Since(started) }
 
-func (n *Node) agentMilli() int64 { return max(n.replica.AgentTime().UnixMilli(), 0) }
+func agentMilli(r Replica) int64 { return max(r.AgentTime().UnixMilli(), 0) }
 
 // peerTime bounds a time that a peer has sent.
 func peerTime(milli int64) time.Time { return time.UnixMilli(min(max(milli, 0), 1<<48)) }
 
 // noteTime notes a peer's agent time, which it sent half a round trip ago. On a slow line it may have been queued for minutes,
 // so there an earlier reading is better.
-func (n *Node) noteTime(s *session, milli int64) {
+func (s *session) noteTime(milli int64) {
 	theirs := peerTime(milli)
 	queued := s.line.Slow()
 	s.mu.Lock()
@@ -35,7 +35,7 @@ func (n *Node) skew(s *session) time.Duration {
 
 // RefuserSkew returns the agent time of the last member that refused this host's invitation minus ours, or zero if that is unknown.
 func (n *Node) RefuserSkew() time.Duration {
-	base := n.admission.refuserBase.Load()
+	base := n.handshaker.refuserClock()
 	if base == nil {
 		return 0
 	}

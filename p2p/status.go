@@ -35,25 +35,25 @@ type PeerStatus struct {
 
 // Peers returns all other members and all connected peers, ordered by alias.
 func (n *Node) Peers() []PeerStatus {
-	if !n.isRunning() {
+	if !n.life.hasBegun() {
 		return nil
 	}
 	sessions := map[record.PublicKey]*session{}
-	for _, s := range n.allSessions() {
+	for _, s := range n.sessions.all() {
 		sessions[s.key] = s
 	}
 	rights := n.replica.Rights()
-	digest, vector := n.replica.BlockDigest(), sync.OnceValue(func() []record.Position { return n.replica.Vector(n.self) })
+	digest, vector := n.replica.BlockDigest(), sync.OnceValue(func() []record.Position { return n.replica.Vector(n.me.public) })
 	var out []PeerStatus
 	for _, k := range rights.Members() {
-		if k == n.self || sessions[k] != nil {
+		if k == n.me.public || sessions[k] != nil {
 			continue
 		}
 		p := PeerStatus{Peer: k, Alias: rights.Alias(k), Member: true, DialError: n.dialer.Failure(k.PeerID())}
 		if r, ok := n.book.Get(k.PeerID()); ok && len(r.Addrs) > 0 {
 			p.Addr = r.Addrs[0].String()
 		}
-		if s := n.querier.indirectSession(k); s != nil { // it was asked something over others
+		if s, _ := n.routes.lookUp(k); s != nil { // it was asked something over others
 			s.mu.Lock()
 			if s.hello != nil {
 				p.Name, p.Version = s.hello.Name, s.hello.Version
@@ -83,7 +83,7 @@ func (n *Node) Peers() []PeerStatus {
 	for i := range out {
 		r, _ := n.book.Get(out[i].Peer.PeerID())
 		out[i].FollowsHandovers = r.FollowsHandovers
-		if serial, _ := n.policies.removedBy.Load(out[i].Peer); serial == rights.Serial() {
+		if n.policies.confirmsRemoval(out[i].Peer, rights.Serial()) {
 			out[i].Serial = rights.Serial()
 		}
 	}
@@ -101,7 +101,7 @@ func (n *Node) sameBlocks(s *session, ours, theirs [32]byte) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return lag(n.replica.Vector(n.self), s.vector) == 0
+	return lag(n.replica.Vector(n.me.public), s.vector) == 0
 }
 
 // lag returns the number of blocks that theirs covers and ours does not.
@@ -124,4 +124,4 @@ func lag(ours, theirs []record.Position) int {
 }
 
 // Connected reports whether this agent has a connection to a member.
-func (n *Node) Connected(k record.PublicKey) bool { return n.memberSession(k) != nil }
+func (n *Node) Connected(k record.PublicKey) bool { return n.sessions.hasMember(k) }

@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"log/slog"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	"github.com/multiformats/go-multistream"
 
 	"syncagent/crdtstore/record"
@@ -17,47 +18,42 @@ import (
 	"syncagent/p2p/limits"
 )
 
-var errNoMember = errors.New("the peer is no member any more")
+// opener is streams.open, for the parts that ask something of a peer.
+type opener func(ctx context.Context, s *session, proto protocol.ID) (f *codec.Conn, done func(error), err error)
 
-// handle serves a protocol to peers of at least this role: hello first, then serve.
-func (n *Node) handle(ctx context.Context, proto protocol.ID, least role, serve func(context.Context, *session, *codec.Conn) error) {
-	n.host.SetStreamHandler(proto, func(st network.Stream) {
-		p := st.Conn().RemotePeer()
-		n.connected(ctx, p) // the notification may come later
-		s := n.session(p)
-		if s == nil || !n.enter() {
-			_ = st.Reset()
-			return
-		}
-		defer n.handlers.Done()
-		stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-		defer stop()
-		err := n.accept(ctx, s, s.line.Patient(st), proto, least, serve)
-		if err == nil || errors.Is(err, io.EOF) {
-			_ = st.Close()
-			return
-		}
-		_ = st.Reset()
-		n.log.Debug("stream ended", "peer", p, "protocol", proto, "err", err)
-	})
+// server answers the requests on a stream that a peer has opened.
+type server func(ctx context.Context, s *session, f *codec.Conn) error
+
+// streams opens and accepts streams, directly or through relays (query_relay.go). Each begins with a hello from both sides, and
+// the meter sees its frames. It runs on the goroutines of its callers, and has no lock.
+type streams struct {
+	me      identity
+	net     network.Network
+	secure  *noise.Transport // for streams through relays
+	routes  *routeTable
+	gate    *gater
+	meter   *meter
+	addrs   *addrExchange
+	replica Replica
+	log     *slog.Logger
 }
 
 // accept serves a stream that the peer opened, directly or over others. If the error is the peer's fault, it counts a violation.
-func (n *Node) accept(ctx context.Context, s *session, st codec.Stream, proto protocol.ID, least role, serve func(context.Context, *session, *codec.Conn) error) (err error) {
-	used := n.limits.Of(s.id)
+func (ss *streams) accept(ctx context.Context, s *session, st codec.Stream, proto protocol.ID, least role, serve server) (err error) {
+	used := ss.meter.of(s.id)
 	if !used.OpenStream() {
 		return errors.New("the peer has too many streams")
 	}
 	defer used.CloseStream()
-	defer func() { n.penalize(s, err) }()
-	f := codec.NewConn(st, n.takeFrame(ctx, s))
-	if n.gate.role(s.id) < least {
+	defer func() { ss.meter.penalize(s, err) }()
+	f := codec.NewConn(st, ss.meter.takeFrame(ctx, s))
+	if ss.gate.role(s.id) < least {
 		return f.Write(codec.FrameRefuse, []byte("not a member"))
 	}
-	if err := n.readHello(s, f); err != nil {
+	if err := ss.readHello(s, f); err != nil {
 		return err
 	}
-	if err := f.Write(codec.FrameHello, n.hello(proto != protoEntry).Encode()); err != nil {
+	if err := f.Write(codec.FrameHello, ss.hello(proto != protoEntry).Encode()); err != nil {
 		return err
 	}
 	return serve(ctx, s, f)
@@ -70,18 +66,18 @@ type stream interface {
 	Reset() error
 }
 
-// openStream opens a stream to a peer and says hello. The peer's hello is read only before the first
+// open opens a stream to a peer and says hello. The peer's hello is read only before the first
 // frame that is read: a request does not wait for it, which saves a round trip. Call done when the stream is no longer
 // needed, with the error if the peer's answer was not read to its end: the peer is then told to stop, as otherwise it waits
 // until it may send on, and has no time for the next request. If the error is the peer's fault, done counts a violation.
-func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f *codec.Conn, done func(error), err error) {
+func (ss *streams) open(ctx context.Context, s *session, proto protocol.ID) (f *codec.Conn, done func(error), err error) {
 	openCtx, cancel := context.WithTimeout(ctx, time.Duration(s.hops())*limits.Hello)
 	defer cancel()
 	var st stream
 	if s.over != nil {
-		st, err = n.querier.openRelayed(ctx, openCtx, s)
+		st, err = ss.openRelayed(ctx, openCtx, s)
 	} else {
-		st, err = n.newStream(openCtx, s.id, proto)
+		st, err = ss.newStream(openCtx, s.id, proto)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("open stream %s: %w", proto, err)
@@ -91,18 +87,18 @@ func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f
 		stop()
 		if err != nil {
 			_ = st.Reset()
-			n.penalize(s, err)
+			ss.meter.penalize(s, err)
 		}
 		_ = st.Close() // what was written is still sent
 	}
-	f = codec.NewConn(s.line.Patient(st), n.takeFrame(ctx, s))
-	err = f.Write(codec.FrameHello, n.hello(proto != protoEntry).Encode())
+	f = codec.NewConn(s.line.Patient(st), ss.meter.takeFrame(ctx, s))
+	err = f.Write(codec.FrameHello, ss.hello(proto != protoEntry).Encode())
 	if err != nil {
 		done(err)
 		return nil, nil, fmt.Errorf("say hello on %s: %w", proto, err)
 	}
 	f.PendingHello = func() error {
-		if err := n.readHello(s, f); err != nil {
+		if err := ss.readHello(s, f); err != nil {
 			return fmt.Errorf("wait for hello on %s: %w", proto, err)
 		}
 		return nil
@@ -112,8 +108,8 @@ func (n *Node) openStream(ctx context.Context, s *session, proto protocol.ID) (f
 
 // newStream opens a stream whose protocol is named by the first write. The library's own NewStream does the same only after
 // it has learned which protocols the peer has: a wasted round trip, as all agents have the same.
-func (n *Node) newStream(ctx context.Context, to peer.ID, proto protocol.ID) (stream, error) {
-	st, err := n.host.Network().NewStream(network.WithNoDial(ctx, "sessions only"), to)
+func (ss *streams) newStream(ctx context.Context, to peer.ID, proto protocol.ID) (stream, error) {
+	st, err := ss.net.NewStream(network.WithNoDial(ctx, "sessions only"), to)
 	if err != nil {
 		return nil, err
 	}
@@ -140,18 +136,17 @@ func (s *lazyStream) Close() error {
 	return s.named.Close()
 }
 
-func (n *Node) hello(withRecord bool) *codec.Hello {
-	h := &codec.Hello{Network: n.o.Network, Format: record.LastFormat, Milli: n.agentMilli(),
-		Incarnation: n.replica.Incarnation(), Version: n.o.Version, Name: n.o.Name}
+func (ss *streams) hello(withRecord bool) *codec.Hello {
+	h := &codec.Hello{Network: ss.me.network, Format: record.LastFormat, Milli: agentMilli(ss.replica),
+		Incarnation: ss.replica.Incarnation(), Version: ss.me.version, Name: ss.me.name}
 	if withRecord {
-		r, _ := n.book.Get(n.self.PeerID())
-		h.Record = r.Signed
+		h.Record = ss.addrs.ownRecord()
 	}
 	return h
 }
 
 // readHello waits for the peer's hello and notes what it says.
-func (n *Node) readHello(s *session, f *codec.Conn) error {
+func (ss *streams) readHello(s *session, f *codec.Conn) error {
 	for range 8 { // unknown frames may come before it, but not without end
 		kind, payload, err := f.Read(limits.Hello)
 		switch {
@@ -166,23 +161,23 @@ func (n *Node) readHello(s *session, f *codec.Conn) error {
 		if err != nil {
 			return err
 		}
-		if h.Network != n.o.Network {
+		if h.Network != ss.me.network {
 			_ = f.Write(codec.FrameRefuse, []byte("another network"))
-			n.gate.logOtherNetwork(s.id, h.Network)
+			ss.gate.logOtherNetwork(s.id, h.Network)
 			return fmt.Errorf("peer belongs to network %s", h.Network)
 		}
-		n.noteHello(s, h)
+		ss.noteHello(s, h)
 		return nil
 	}
 	return codec.Invalidf("no hello")
 }
 
-func (n *Node) noteHello(s *session, h *codec.Hello) {
-	n.noteTime(s, h.Milli)
-	if s.role == member && n.gate.refusals(s.id).count > 0 { // the log did not say so when it connected
-		n.log.Info("peer connected", "peer", s.id, "member", true)
+func (ss *streams) noteHello(s *session, h *codec.Hello) {
+	s.noteTime(h.Milli)
+	if s.role == member && ss.gate.refusals(s.id).count > 0 { // the log did not say so when it connected
+		ss.log.Info("peer connected", "peer", s.id, "member", true)
 	}
-	n.gate.resetHangUps(s.id)
+	ss.gate.resetHangUps(s.id)
 	signed := h.Record
 	h.Record = nil
 	s.mu.Lock()
@@ -191,8 +186,8 @@ func (n *Node) noteHello(s *session, h *codec.Hello) {
 	if s.role != member {
 		return
 	}
-	n.replica.Met(s.key, h.Format)
+	ss.replica.Met(s.key, h.Format)
 	if len(signed) > 0 {
-		n.addrs.noteOwnRecord(s, signed)
+		ss.addrs.noteOwnRecord(s, signed)
 	}
 }

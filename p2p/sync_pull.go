@@ -42,12 +42,12 @@ type synced struct {
 
 // sync runs one sync as the asking side. It fetches the blocks of a gap, or everything that the peer has and we lack.
 func (sy *syncer) sync(ctx context.Context, s *session, t *flow.Transfer, gaps []record.Digest) (r synced, err error) {
-	r = synced{transfer: t, missing: sy.n.broadcaster.seen.NotGossiped(gaps), lastNew: uptime(), began: uptime()}
-	began := sy.n.replica.AgentTime()
+	r = synced{transfer: t, missing: sy.seen.notGossiped(gaps), lastNew: uptime(), began: uptime()}
+	began := sy.replica.AgentTime()
 	if gaps != nil && len(r.missing) == 0 {
 		return r, nil
 	}
-	f, done, err := sy.n.openStream(ctx, s, protoSync)
+	f, done, err := sy.open(ctx, s, protoSync)
 	if err != nil {
 		return r, err
 	}
@@ -65,7 +65,7 @@ func (sy *syncer) sync(ctx context.Context, s *session, t *flow.Transfer, gaps [
 		}
 		r.missing = nil // more than a gap is missing: in ascending height nothing has to be parked
 	}
-	for _, part := range codec.EncodeVector(sy.n.replica.Vector(s.key)) {
+	for _, part := range codec.EncodeVector(sy.replica.Vector(s.key)) {
 		if err := f.Write(codec.FrameVector, part); err != nil {
 			return r, err
 		}
@@ -83,9 +83,9 @@ func (sy *syncer) sync(ctx context.Context, s *session, t *flow.Transfer, gaps [
 		return r, errDelayed // a failure like others: it is retried, and explains why the digests differ
 	}
 	if len(r.missing) == 0 {
-		sy.n.replica.CaughtUp(began)
+		sy.replica.CaughtUp(began)
 	}
-	if r.blocks > 0 || r.note.Digest == sy.n.replica.BlockDigest() || s.knowsFormat1Only() {
+	if r.blocks > 0 || r.note.Digest == sy.replica.BlockDigest() || s.knowsFormat1Only() {
 		return r, nil
 	}
 	return r, sy.compareHeads(ctx, s, f, &r)
@@ -118,13 +118,14 @@ func (sy *syncer) askMissing(ctx context.Context, s *session, f *codec.Conn, r *
 // compareHeads finds blocks that no vector shows, which are forks. If neither side lacks anything and the digests still
 // differ, one of the two stores is damaged.
 func (sy *syncer) compareHeads(ctx context.Context, s *session, f *codec.Conn, r *synced) error {
-	ours := sy.n.replica.Heads()
+	ours := sy.replica.Heads()
 	for from := 0; from < max(len(ours), 1) && r.blocks == 0 && r.unknown == 0; from += codec.HeadsPerQuestion { // until a difference is explained
 		if err := sy.askHeads(ctx, s, f, r, ours[from:min(from+codec.HeadsPerQuestion, len(ours))]); err != nil {
 			return err
 		}
 	}
-	same := r.blocks == 0 && r.unknown == 0 && r.note.Digest != sy.n.replica.BlockDigest() && slices.Equal(ours, sy.n.replica.Heads())
+	lacksNothing := r.blocks == 0 && r.unknown == 0
+	same := lacksNothing && r.note.Digest != sy.replica.BlockDigest() && slices.Equal(ours, sy.replica.Heads())
 	s.mu.Lock()
 	if same {
 		s.sameRounds++
@@ -145,7 +146,7 @@ func (sy *syncer) askHeads(ctx context.Context, s *session, f *codec.Conn, r *sy
 	if err != nil {
 		return err
 	}
-	r.missing, err = sy.n.replica.Unknown(r.heads)
+	r.missing, err = sy.replica.Unknown(r.heads)
 	if err != nil {
 		return err
 	}
@@ -185,12 +186,13 @@ func (sy *syncer) noteStored(ctx context.Context, s *session, stored delivery, r
 	if err != nil {
 		return fmt.Errorf("store blocks: %w", err)
 	}
-	sy.n.noteIngested(s, got, "sync")
+	sy.noteIngested(s, got, "sync")
 	r.early += got.Early
 	if got.New > 0 {
 		r.early = 0
 	}
-	if got.New > 0 || got.Entries > 0 || got.Early > 0 && r.early <= record.MaxSlots {
+	awaitsBlock := got.Early > 0 && r.early <= record.MaxSlots
+	if got.New > 0 || got.Entries > 0 || awaitsBlock {
 		r.lastNew = uptime()
 	} else if uptime()-r.lastNew > limits.Fruitless {
 		return errors.New("peer sends nothing new")
@@ -199,11 +201,13 @@ func (sy *syncer) noteStored(ctx context.Context, s *session, stored delivery, r
 	r.delayed += got.Delayed
 	r.missing = append(r.missing, got.Missing[:min(len(got.Missing), codec.MaxDigests-len(r.missing))]...) // more are not asked for
 	if got.Invalid != nil {
-		sy.n.violation(s.id)
-		sy.n.o.Alarm(alarmcode.InvalidData, fmt.Sprintf("%s sent invalid data: %v", s.id, got.Invalid))
+		sy.meter.violation(s.id)
+		sy.alarm(alarmcode.InvalidData, fmt.Sprintf("%s sent invalid data: %v", s.id, got.Invalid))
 		return fmt.Errorf("invalid data: %w", got.Invalid)
 	}
-	if after := uptime() - r.began; r.blocks > 0 && after > syncSlice && r.transfer.Interruptible(got.New > 0) && sy.shouldYield(s, after) {
+	after := uptime() - r.began
+	hadItsSlice := r.blocks > 0 && after > syncSlice
+	if hadItsSlice && r.transfer.Interruptible(got.New > 0) && sy.shouldYield(s, after) {
 		return errSliceOver
 	}
 	return nil
@@ -234,15 +238,15 @@ func (sy *syncer) readAnswer(ctx context.Context, s *session, f *codec.Conn, r *
 			s.vector = vector
 			s.mu.Unlock()
 		case codec.FrameParcels:
-			parcels, err := sy.n.broadcaster.readParcels(payload)
+			parcels, err := sy.seen.readParcels(payload)
 			if err != nil {
 				return err
 			}
-			if err := sy.n.stillMember(s); err != nil {
+			if err := sy.gate.stillMember(s.id); err != nil {
 				return err
 			}
 			fault.Point("sync.received")
-			stored, err := sy.n.replica.Deliver(ctx, s.key, parcels)
+			stored, err := sy.replica.Deliver(ctx, s.key, parcels)
 			if err != nil {
 				return fmt.Errorf("store blocks: %w", err)
 			}

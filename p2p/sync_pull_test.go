@@ -240,7 +240,7 @@ func TestInterruptedSyncGoesOnWhereItWas(t *testing.T) {
 
 // TestPeerThatSendsNothingNewIsGivenUp: a peer that sends blocks without end, and none that is new, does not hold up others.
 func TestPeerThatSendsNothingNewIsGivenUp(t *testing.T) {
-	sy, r := newSyncer(&Node{}), synced{lastNew: uptime()}
+	sy, r := new(syncer), synced{lastNew: uptime()}
 	old := func(context.Context) (record.Ingested, error) { return record.Ingested{}, nil }
 	if err := sy.noteStored(t.Context(), &session{}, old, &r); err != nil {
 		t.Fatal(err)
@@ -353,7 +353,7 @@ func TestBlocksAreCheckedWhileOthersAreTaken(t *testing.T) {
 }
 
 func TestMissingBlocksOfASyncAreBounded(t *testing.T) {
-	sy, r := newSyncer(&Node{}), synced{lastNew: uptime()}
+	sy, r := new(syncer), synced{lastNew: uptime()}
 	endless := func(context.Context) (record.Ingested, error) { // blocks that name ever others
 		return record.Ingested{Missing: make([]record.Digest, codec.MaxDigests-1)}, nil
 	}
@@ -379,11 +379,11 @@ func TestPutOffBlocksComeLater(t *testing.T) {
 	a := start(t, "a", ra, Options{})
 	b := start(t, "b", rb, Options{Bootstrap: a.node.Addrs(), Alarm: func(code, _ string) { alarms <- code }})
 	eventually(t, func() bool {
-		if s := b.node.session(a.self.PeerID()); s != nil { // not to wait for the back-off
+		if s := b.node.sessions.of(a.self.PeerID()); s != nil { // not to wait for the back-off
 			s.mu.Lock()
 			s.syncRetry.after = time.Time{}
 			s.mu.Unlock()
-			b.node.syncer.wake.Notify()
+			b.node.syncer.lookAgain()
 		}
 		return equal(a, b)()
 	}, "it comes in the end")
@@ -404,7 +404,7 @@ func TestHeadsComeOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := newSyncer(&Node{}).readAnswer(t.Context(), &session{}, f, &synced{transfer: new(flow.Lane).Begin(new(flow.Line), func() {})}, nil); !errors.Is(err, codec.ErrInvalid) {
+		if err := new(syncer).readAnswer(t.Context(), &session{}, f, &synced{transfer: new(flow.Lane).Begin(new(flow.Line), func() {})}, nil); !errors.Is(err, codec.ErrInvalid) {
 			t.Errorf("after heads of %d bytes twice: %v", len(heads), err)
 		}
 	}

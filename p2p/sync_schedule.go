@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -42,17 +43,28 @@ var errSliceOver = errors.New("another peer is next")
 // Its goroutines are run, one for each sync, and a reader for each answer; requests are served on the goroutines of their streams. Only
 // lane has a lock. The state for each peer is a syncState, under the lock of the session.
 type syncer struct {
-	n       *Node
+	sessions *sessionTable
+	open     opener
+	race     flow.Race
+	lane     *flow.Lane // the syncs that hold up the next one; the fetcher waits for them, too
+	seen     *seenBlocks
+	gate     *gater
+	meter    *meter
+	replica  Replica
+	stats    *counters
+	alarm    alarmFunc
+	log      *slog.Logger
+
 	wake    pause.Signal                        // a session may need a sync
-	lane    flow.Lane                           // the syncs that hold up the next one
 	changed atomic.Int64                        // uptime when the replica got its last block
 	latest  atomic.Pointer[[32]byte]            // its digest then
 	past    *lru.Cache[[32]byte, time.Duration] // the digests before, each with the uptime until which it was ours
 }
 
-func newSyncer(n *Node) *syncer {
+// newPastDigests returns an empty syncer.past.
+func newPastDigests() *lru.Cache[[32]byte, time.Duration] {
 	past, _ := lru.New[[32]byte, time.Duration](pastDigests) // it fails only for a size below 1
-	return &syncer{n: n, wake: pause.NewSignal(), past: past}
+	return past
 }
 
 // syncState says which sync with a peer is due. A digest that differs requests a sync, and blocks that name missing ones
@@ -71,7 +83,7 @@ type syncState struct {
 
 // digestNote returns what we hold.
 func (sy *syncer) digestNote(ask bool) codec.DigestNote {
-	return codec.DigestNote{Ask: ask, Serial: sy.n.replica.Rights().Serial(), Digest: sy.n.replica.BlockDigest()}
+	return codec.DigestNote{Ask: ask, Serial: sy.replica.Rights().Serial(), Digest: sy.replica.BlockDigest()}
 }
 
 // noteDigest takes what a peer says it holds, and requests a sync if that differs from ours.
@@ -81,7 +93,7 @@ func (sy *syncer) noteDigest(s *session, payload []byte) (codec.DigestNote, erro
 		return d, err
 	}
 	lacksNothing := sy.holdsAllOf(d.Digest)
-	serial := sy.n.replica.Rights().Serial()
+	serial := sy.replica.Rights().Serial()
 	s.mu.Lock()
 	first := !s.hasDigest
 	s.digest, s.serial, s.hasDigest = d.Digest, d.Serial, true
@@ -92,7 +104,7 @@ func (sy *syncer) noteDigest(s *session, payload []byte) (codec.DigestNote, erro
 	}
 	s.mu.Unlock()
 	if lacksNothing {
-		sy.n.replica.CaughtUp(sy.n.replica.AgentTime())
+		sy.replica.CaughtUp(sy.replica.AgentTime())
 	} else {
 		sy.wake.Notify()
 	}
@@ -109,6 +121,9 @@ func (s *syncState) requestSync(urgent bool) {
 	}
 	s.urgent = s.urgent || urgent
 }
+
+// lookAgain says that a session may need a sync.
+func (sy *syncer) lookAgain() { sy.wake.Notify() }
 
 // noteGap has a peer asked for missing blocks that its blocks name.
 func (sy *syncer) noteGap(s *session, missing []record.Digest) {
@@ -137,7 +152,7 @@ func (sy *syncer) run(ctx context.Context) {
 		running.Go(func() {
 			defer sy.wake.Notify()
 			defer t.End()
-			began := sy.n.replica.AgentTime()
+			began := sy.replica.AgentTime()
 			r, err := sy.sync(ctx, s, t, gaps)
 			if err == nil && gaps == nil {
 				s.noteHeard(began)
@@ -159,8 +174,8 @@ func (sy *syncer) await(ctx context.Context, released <-chan struct{}) {
 		case <-released:
 			return
 		case <-tick.C:
-			if other, _ := sy.waitsLongest(time.Now(), sy.n.members()); other != nil {
-				sy.lane.Check(ctx, sy.n.querier.race)
+			if other, _ := sy.waitsLongest(time.Now(), sy.sessions.members()); other != nil {
+				sy.lane.Check(ctx, sy.race)
 			}
 		}
 	}
@@ -168,7 +183,7 @@ func (sy *syncer) await(ctx context.Context, released <-chan struct{}) {
 
 // nextSync returns the next session to sync with and the blocks to ask it for, or how long to wait before looking again.
 func (sy *syncer) nextSync(now time.Time) (pick *session, gaps []record.Digest, next time.Duration) {
-	pick, next = sy.waitsLongest(now, sy.n.members())
+	pick, next = sy.waitsLongest(now, sy.sessions.members())
 	if pick == nil {
 		return nil, nil, next
 	}
@@ -206,7 +221,7 @@ func (sy *syncer) waitsLongest(now time.Time, among []*session) (pick *session, 
 // shouldYield reports whether a sync that has run for so long should end in favour of another peer. One with the same digest can
 // wait longer: it would send the same blocks, and on a long line each change of the peer costs seconds.
 func (sy *syncer) shouldYield(s *session, after time.Duration) bool {
-	others := sy.n.members()
+	others := sy.sessions.members()
 	if digest, known := s.peerDigest(); known && after < sameSlice {
 		others = slices.DeleteFunc(others, func(other *session) bool {
 			theirs, _ := other.peerDigest()
@@ -279,11 +294,11 @@ func (sy *syncer) noteSync(s *session, r synced, err error) {
 	if err != nil {
 		s.syncRetry.failed(syncRetryMin, syncRetryMax)
 		s.requestSync(true)
-		sy.n.stats.syncs.WithLabelValues("failed").Inc()
-		sy.n.log.Debug("sync failed", "peer", s.id, "blocks", r.blocks, "err", err)
+		sy.stats.syncs.WithLabelValues("failed").Inc()
+		sy.log.Debug("sync failed", "peer", s.id, "blocks", r.blocks, "err", err)
 		return
 	}
-	sy.n.stats.syncs.WithLabelValues("done").Inc()
+	sy.stats.syncs.WithLabelValues("done").Inc()
 	s.syncRetry, s.lastSync = retry{}, now
 	s.fetchSignal.Notify()
 	s.chunkSignal.Notify()
@@ -293,8 +308,8 @@ func (sy *syncer) noteSync(s *session, r synced, err error) {
 	}
 	if r.blocks > 0 {
 		s.fetchRetry = retry{}
-		sy.n.log.Debug("synced", "peer", s.id, "blocks", r.blocks)
-		if s.digest != sy.n.replica.BlockDigest() {
+		sy.log.Debug("synced", "peer", s.id, "blocks", r.blocks)
+		if s.digest != sy.replica.BlockDigest() {
 			s.requestSync(false) // once more: if it then brings nothing new, the heads are compared
 		}
 	}
@@ -303,10 +318,18 @@ func (sy *syncer) noteSync(s *session, r synced, err error) {
 // noteBlocks notes that the replica has got a block.
 func (sy *syncer) noteBlocks() {
 	sy.changed.Store(int64(uptime()))
-	digest := sy.n.replica.BlockDigest()
+	digest := sy.replica.BlockDigest()
 	if before := sy.latest.Swap(&digest); before != nil {
 		sy.past.Add(*before, uptime())
 	}
+}
+
+// noteIngested takes what the replica made of the blocks that a peer delivered by a road.
+func (sy *syncer) noteIngested(s *session, got record.Ingested, road string) {
+	if got.New > 0 {
+		sy.noteBlocks()
+	}
+	sy.meter.countIngested(s, got, road)
 }
 
 // quietFor returns how long the replica has got no block.
@@ -315,7 +338,7 @@ func (sy *syncer) quietFor() time.Duration { return uptime() - time.Duration(sy.
 // holdsAllOf reports whether we hold all that a peer with this digest has: it is ours, or was a moment ago. While writes go on, some are
 // always on their way, so the digests of two members differ. A sync would find nothing then, and costs bytes for each chain.
 func (sy *syncer) holdsAllOf(digest [32]byte) bool {
-	if digest == sy.n.replica.BlockDigest() {
+	if digest == sy.replica.BlockDigest() {
 		return true
 	}
 	until, had := sy.past.Peek(digest)
@@ -324,7 +347,7 @@ func (sy *syncer) holdsAllOf(digest [32]byte) bool {
 
 // hintSome sends our digest to hintPeers random members.
 func (sy *syncer) hintSome() {
-	all := sy.n.members()
+	all := sy.sessions.members()
 	for _, s := range all[:min(len(all), hintPeers)] {
 		s.hintSignal.Notify()
 	}

@@ -22,9 +22,9 @@ func TestIdlePairIsCheap(t *testing.T) {
 		a, b := pair(t, nil)
 		a.publish([]byte("v"), "/x")
 		eventually(t, func() bool { return a.node.Peers()[0].Equal && b.node.Peers()[0].Equal }, "equal")
-		began := a.node.received.Load() + b.node.received.Load()
+		began := a.node.stats.received.Load() + b.node.stats.received.Load()
 		time.Sleep(12 * time.Second)
-		perSecond := (a.node.received.Load() + b.node.received.Load() - began) / 12
+		perSecond := (a.node.stats.received.Load() + b.node.stats.received.Load() - began) / 12
 		t.Logf("%d bytes/s", perSecond)
 		if perSecond > 100 {
 			t.Errorf("idle traffic %d bytes/s, want under 100", perSecond)
@@ -59,7 +59,7 @@ func TestEqualDigestsAreAllThatIsSaid(t *testing.T) {
 	var s *session
 	told := func(want uint64) func() bool {
 		return func() bool {
-			s = a.node.session(x.host.ID())
+			s = a.node.sessions.of(x.host.ID())
 			if s == nil {
 				return false
 			}
@@ -139,13 +139,13 @@ func TestG11_SlowMemberHoldsUpNobody(t *testing.T) {
 
 // TestWriteCostsTheSameInALargeNetwork: however many members there are, a change is hinted to some of them.
 func TestWriteCostsTheSameInALargeNetwork(t *testing.T) {
-	n := &Node{sessions: map[peer.ID]*session{}}
+	sy := &syncer{sessions: tableOf()}
 	for i := range 300 {
-		n.sessions[peer.ID(rune(i))] = &session{role: member, hintSignal: pause.NewSignal()}
+		sy.sessions.add(&session{id: peer.ID(rune(i)), role: member, hintSignal: pause.NewSignal()})
 	}
-	newSyncer(n).hintSome()
+	sy.hintSome()
 	notified := 0
-	for _, s := range n.sessions {
+	for _, s := range sy.sessions.all() {
 		notified += len(s.hintSignal)
 	}
 	if notified != hintPeers {
@@ -157,33 +157,28 @@ func TestWriteCostsTheSameInALargeNetwork(t *testing.T) {
 // however long the digest was ours, and only for a while.
 func TestDigestOfAMomentAgoNeedsNoSync(t *testing.T) {
 	r := newFake(testKey(t), nil)
-	n, err := New(Options{Key: r.key})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
-	n.replica = r
+	sy := &syncer{replica: r, past: newPastDigests()}
 	bubble.Test(t, func(t *testing.T) {
-		n.syncer.noteBlocks()
+		sy.noteBlocks()
 		before := r.BlockDigest()
 		time.Sleep(time.Hour)
 		r.put([]byte("v"), "/x")
-		n.syncer.noteBlocks()
-		if !n.syncer.holdsAllOf(before) || n.syncer.holdsAllOf([32]byte{1}) {
+		sy.noteBlocks()
+		if !sy.holdsAllOf(before) || sy.holdsAllOf([32]byte{1}) {
 			t.Error("the digest before the last block needs a sync, or an unknown one does not")
 		}
 		time.Sleep(pastDigestTTL)
-		if n.syncer.holdsAllOf(before) || !n.syncer.holdsAllOf(r.BlockDigest()) {
+		if sy.holdsAllOf(before) || !sy.holdsAllOf(r.BlockDigest()) {
 			t.Error("a peer that stays behind needs no sync, or an equal one does")
 		}
 	})
 }
 
 func TestSyncYieldsLaterToAPeerWithTheSameBlocks(t *testing.T) {
-	busy := &session{role: member, peerState: peerState{hasDigest: true, digest: [32]byte{1}, syncState: syncState{syncing: true}}}
-	other := &session{role: member, peerState: peerState{hasDigest: true, digest: [32]byte{1}}}
+	busy := &session{id: "busy", role: member, peerState: peerState{hasDigest: true, digest: [32]byte{1}, syncState: syncState{syncing: true}}}
+	other := &session{id: "other", role: member, peerState: peerState{hasDigest: true, digest: [32]byte{1}}}
 	other.requestSync(true)
-	sy := newSyncer(&Node{replica: newFake(testKey(t), nil), sessions: map[peer.ID]*session{"busy": busy, "other": other}})
+	sy := &syncer{replica: newFake(testKey(t), nil), sessions: tableOf(busy, other), past: newPastDigests()}
 	if sy.shouldYield(busy, syncSlice) || !sy.shouldYield(busy, sameSlice) {
 		t.Error("a peer with the same blocks does not wait for sameSlice")
 	}

@@ -10,12 +10,12 @@ import (
 // servePull sends our vector and the blocks that the peer lacks, in ascending height.
 func (sy *syncer) servePull(ctx context.Context, s *session, f *codec.Conn, have []record.Position) error {
 	note := sy.digestNote(false)
-	for _, part := range codec.EncodeVector(sy.n.replica.Vector(s.key)) {
+	for _, part := range codec.EncodeVector(sy.replica.Vector(s.key)) {
 		if err := f.Write(codec.FrameVector, part); err != nil {
 			return err
 		}
 	}
-	err := sy.sendParcels(ctx, s, f, func(send func(record.Parcel) error) error { return sy.n.replica.Missing(ctx, have, s.key, send) })
+	err := sy.sendParcels(ctx, s, f, func(send func(record.Parcel) error) error { return sy.replica.Missing(ctx, have, s.key, send) })
 	if err != nil {
 		return err
 	}
@@ -24,7 +24,7 @@ func (sy *syncer) servePull(ctx context.Context, s *session, f *codec.Conn, have
 
 // sendParcels sends the parcels that the function all yields.
 func (sy *syncer) sendParcels(ctx context.Context, s *session, f *codec.Conn, all func(send func(record.Parcel) error) error) error {
-	w := codec.ParcelWriter{Early: s.entriesEarly.Load(), Send: sy.n.packedSender(ctx, s, f, codec.FrameParcels)}
+	w := codec.ParcelWriter{Early: s.entriesEarly.Load(), Send: sy.meter.packedSender(ctx, s, f, codec.FrameParcels)}
 	if err := all(w.Add); err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (sy *syncer) serveAsk(ctx context.Context, s *session, f *codec.Conn, paylo
 	if err != nil {
 		return err
 	}
-	err = sy.sendParcels(ctx, s, f, func(send func(record.Parcel) error) error { return sy.n.replica.Ancestors(ctx, of, s.key, send) })
+	err = sy.sendParcels(ctx, s, f, func(send func(record.Parcel) error) error { return sy.replica.Ancestors(ctx, of, s.key, send) })
 	if err != nil {
 		return err
 	}
@@ -50,11 +50,11 @@ func (sy *syncer) serveHeads(s *session, f *codec.Conn, payload []byte) error {
 	if err != nil {
 		return err
 	}
-	unknown, err := sy.n.replica.Unknown(theirs)
+	unknown, err := sy.replica.Unknown(theirs)
 	if err != nil {
 		return err
 	}
-	before, heads, after := sy.digestNote(false), sy.n.replica.Heads(), sy.digestNote(false)
+	before, heads, after := sy.digestNote(false), sy.replica.Heads(), sy.digestNote(false)
 	count := uint32(len(unknown))
 	if before != after || s.knowsFormat1Only() {
 		count = ^uint32(0) // blocks came meanwhile, or the peer has other heads of the same blocks: the answer proves nothing

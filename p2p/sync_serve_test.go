@@ -107,7 +107,7 @@ func TestNoBlocksForWhoIsNoMemberAnyMore(t *testing.T) {
 	ra := newFake(ka, &fakePolicy{Number: 1, Keys: []record.PublicKey{record.KeyOf(ka), record.KeyOf(kx)}})
 	a := start(t, "a", ra, Options{})
 	s := &session{id: record.KeyOf(kx).PeerID(), key: record.KeyOf(kx)}
-	eventually(t, func() bool { return a.node.stillMember(s) == nil }, "x is a member")
+	eventually(t, func() bool { return a.node.gate.stillMember(s.id) == nil }, "x is a member")
 	var b bytes.Buffer
 	sends := func() error {
 		return a.node.syncer.sendParcels(t.Context(), s, codec.NewConn(pipe{&b, &b}, nil), func(send func(record.Parcel) error) error {
@@ -207,7 +207,7 @@ func TestSlowReaderCostsLittleAndDelaysNobody(t *testing.T) {
 	if n := sent(); n > window {
 		t.Errorf("%d bytes were read for x, which cannot have taken more than %d", n, window)
 	}
-	if a.node.session(x.ID()) == nil {
+	if a.node.sessions.of(x.ID()) == nil {
 		t.Error("x is not connected any more")
 	}
 }

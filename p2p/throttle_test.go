@@ -163,7 +163,7 @@ func TestG10_VectorsThatNoPullUses(t *testing.T) {
 	if refused != 2 {
 		t.Errorf("%d of 3 streams are refused, want all but the first", refused)
 	}
-	if held := a.node.session(x.self.PeerID()).remembered.Load(); held > codec.MaxVectorFrames*codec.PositionsPerFrame {
+	if held := a.node.sessions.of(x.self.PeerID()).remembered.Load(); held > codec.MaxVectorFrames*codec.PositionsPerFrame {
 		t.Errorf("%d positions are remembered", held)
 	}
 }
@@ -179,7 +179,7 @@ func TestUnpackedBytesAreCharged(t *testing.T) {
 	cancel() // so that the test does not wait for the limit
 	zeros := make([]byte, 1<<20)
 	for i, kind := range []byte{codec.FrameVector, codec.FrameParcels, codec.FrameAnswers, codec.FramePush, codec.FramePolicy} {
-		take := n.takeFrame(ctx, newSession(record.KeyOf(testKey(t)), member))
+		take := n.meter.takeFrame(ctx, newSession(record.KeyOf(testKey(t)), member))
 		if raw, err := take(kind, codec.Compress(zeros)); err != nil || len(raw) != len(zeros) || limited(t, n, "bytes") != i+1 {
 			t.Errorf("frame %d: %d bytes, %v, limited %d times", kind, len(raw), err, limited(t, n, "bytes"))
 		}

@@ -19,16 +19,13 @@ func (n *Node) tickLoop(ctx context.Context) {
 	sent := n.replica.BlockDigest()
 	nextShown := time.Now().Add(jittered(syncEvery))
 	nextLook := time.Now()
-	diverged := "" // the message of the alarm
+	reportDiverged := n.alarm.onChange(alarmcode.Diverged)
 	for pause.For(ctx, hintEvery) {
 		n.reconcile(ctx)
 		n.sampleLines()
 		n.closeSilent()
 		n.addrs.noteConnected()
-		if message := n.divergence(); message != diverged {
-			diverged = message
-			n.o.Alarm(alarmcode.Diverged, message)
-		}
+		reportDiverged(n.divergence())
 		now := time.Now()
 		if d := n.replica.BlockDigest(); d != sent {
 			sent = d
@@ -36,7 +33,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 		}
 		if now.After(nextShown) {
 			nextShown = now.Add(jittered(syncEvery))
-			for i, s := range n.members() { // in random order
+			for i, s := range n.sessions.members() { // in random order
 				s.mu.Lock()
 				s.sendShown, s.askDigest = true, s.askDigest || i == 0
 				s.mu.Unlock()
@@ -48,18 +45,17 @@ func (n *Node) tickLoop(ctx context.Context) {
 			n.listenAgain()
 			n.addrs.announce()
 			absent := n.admission.absentPeers()
-			n.book.Forget(func(id peer.ID) bool {
-				return id == n.self.PeerID() || n.gate.role(id) != stranger || n.Paused() || slices.Contains(absent, id)
+			n.addrs.tidy(func(id peer.ID) bool {
+				return n.gate.role(id) != stranger || n.Paused() || slices.Contains(absent, id)
 			})
-			n.addrs.unsaved.Notify()
 		}
 	}
 }
 
 // sampleLines counts the bytes that have come from each peer, and tells a peer whose frame is still arriving.
 func (n *Node) sampleLines() {
-	full := n.syncer.lane.Full() || n.fetcher.entries.Full() || n.fetcher.chunks.Full()
-	for _, s := range n.allSessions() {
+	full := n.fetcher.lineIsFull()
+	for _, s := range n.sessions.all() {
 		var received uint64
 		for _, c := range n.host.Network().ConnsToPeer(s.id) {
 			received += nethost.Received(c)

@@ -133,14 +133,14 @@ var bugs = []bug{
 
 	// The network.
 	{"admit-strangers", by("p2p", "TestStrangerIsRefused"), []edit{{`if g.role(p) != stranger`, `SAME || BUG`}}},
-	{"anybody-on-topic", by("p2p", "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly"), []edit{{`br.n.gate.role(p) != member`, notBug}}},
-	{"keep-connections", by("p2p", "TestRemovedMemberHearsNoGossip"), []edit{{`n.gate.role(id) != s.role`, notBug}}},
+	{"anybody-on-topic", by("p2p", "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly"), []edit{{`br.gate.role(p) != member`, notBug}}},
+	{"keep-connections", by("p2p", "TestRemovedMemberHearsNoGossip"), []edit{{`n.gate.role(s.id) != s.role`, notBug}}},
 	{"diverge-silently", by("p2p", "TestDivergenceIsReported"), []edit{{`blocks := s.sameRounds >= sameRounds`, `SAME && !BUG`}}},
 	{"no-redial", by("p2p", "TestRedialAfterRestart"), []edit{
 		{`st.began, st.last, st.next = time.Time{}, now, now.Add(delay)`, `SAME; if BUG { st.next = now.Add(24 * time.Hour) }`},
 	}},
 	{"no-sync", by("p2p", "TestConvergeBySync"), []edit{
-		{"n.sessions[p] = s\n\tif role == member", `SAME && !BUG`},
+		{"// for what was wanted before it came\n\tif role == member", `SAME && !BUG`},
 		{`lacksNothing := sy.holdsAllOf(d.Digest)`, `if BUG { return d, nil }; SAME`},
 	}},
 

@@ -139,24 +139,24 @@ var guards = []guard{
 
 	// Who connects.
 	{"strangers are closed", `if g.role(p) != stranger {`, `if true {`, "TestStrangerIsRefused", ""},
-	{"members only on streams", `if n.gate.role(s.id) < least {`, `if false {`,
+	{"members only on streams", `if ss.gate.role(s.id) < least {`, `if false {`,
 		"TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly", ""},
 	{"members' blocks only on the topic", `if !rights.Member(b.Origin) {`, `if !rights.Member(b.Origin) && false {`, "TestTopicCarriesBlocksOfMembersOnly", "a stranger's block came by the topic"},
 	{"one answer at a time", `	if err := s.Enter(ctx); err != nil {
 		return err
 	}
 	defer s.Leave()`, ``, "TestPeerIsServedOneAtATime", "requests of one peer were answered at a time"},
-	{"members only on the topic", `if br.n.gate.role(p) != member {`, `if false {`, "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly", "reached a peer that is no member"},
-	{"one network", `if h.Network != n.o.Network {`, `if false {`,
+	{"members only on the topic", `if br.gate.role(p) != member {`, `if false {`, "TestBootstrapPeerThatIsNoMemberGetsPoliciesOnly", "reached a peer that is no member"},
+	{"one network", `if h.Network != ss.me.network {`, `if false {`,
 		"TestOtherNetworkIsRefused", ""},
-	{"removed members hear no gossip", `			br.n.reconcile(ctx)`, ``, "TestRemovedMemberHearsNoGossip", "no member any more"},
-	{"nothing is published to nobody", `if len(br.n.members()) == 0 {`, `if false {`, "TestNothingIsPublishedToNobody", "it published"},
-	{"a comparison waits for its reader alone", `		<-q.comparing
-		defer func() { q.comparing <- struct{}{} }()
+	{"removed members hear no gossip", `			dropRemoved(ctx)`, ``, "TestRemovedMemberHearsNoGossip", "no member any more"},
+	{"nothing is published to nobody", `if len(br.sessions.members()) == 0 {`, `if false {`, "TestNothingIsPublishedToNobody", "it published"},
+	{"a comparison waits for its reader alone", `		<-an.comparing
+		defer func() { an.comparing <- struct{}{} }()
 `, ``, "TestG10_ComparisonThatIsNotRead", ""},
 	{"who sends nothing new is given up", `} else if uptime()-r.lastNew > limits.Fruitless {`, `} else if false {`,
 		"TestPeerThatSendsNothingNewIsGivenUp", ""},
-	{"removed members are closed", `if n.gate.role(id) != s.role {`, `if n.gate.role(id) != s.role && false {`,
+	{"removed members are closed", `if n.gate.role(s.id) != s.role {`, `if n.gate.role(s.id) != s.role && false {`,
 		"TestRemovedMemberThatDoesNotListen", ""},
 	{"removed members are told", `if err := n.policies.exchangeOn(ctx, s, f); err != nil {`, `if err := ctx.Err(); err != nil {`,
 		"TestMemberRemovedWhileConnected", "told"},

@@ -1,0 +1,103 @@
+package p2p
+
+import (
+	"context"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/security/noise"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
+	"syncagent/p2p/internal/addrbook"
+	"syncagent/p2p/internal/dial"
+	"syncagent/p2p/internal/flow"
+	"syncagent/p2p/internal/nethost"
+	"syncagent/p2p/limits"
+)
+
+// assemble makes a node and its parts, and hands each part what it needs. A part knows only parts that are made before it.
+func assemble(o Options, me identity) (*Node, error) {
+	announced, err := parseAnnounce(o.Announce)
+	if err != nil {
+		return nil, err
+	}
+	secure, err := noise.New(protoRelay, me.key, nil)
+	if err != nil {
+		return nil, err
+	}
+	book, err := addrbook.Open(o.PeersFile)
+	if err != nil {
+		o.Log.Warn("known peers not read, they will be learned again", "err", err)
+	}
+	log, lines, stats, replica := o.Log, newLogLimiter(o.Log), newCounters(), &lateReplica{}
+	life, sessions, routes, waiting := &lifetime{}, newSessionTable(), newRouteTable(), newWaitingHosts()
+	n := &Node{
+		me: me, connections: o.Connections, replica: replica, alarm: o.Alarm, log: log,
+		life: life, sessions: sessions, routes: routes, waiting: waiting, book: book, stats: stats,
+		limits:       limits.New(o.PeerBytes, func(name string) { stats.limited.WithLabelValues(name).Inc() }),
+		rolesChanged: pause.NewSignal(), removing: map[peer.ID]bool{},
+	}
+
+	// The connections.
+	n.gate = newGater(me, replica, n.limits, waiting, lines)
+	n.handshaker = &handshaker{me: me, tcp: o.tcp(), life: life, gate: n.gate, waiting: waiting, replica: replica}
+	var libp2pMetrics prometheus.Registerer
+	if o.Libp2pMetrics {
+		libp2pMetrics = o.Registerer
+	}
+	knocker, quicOptions := o.quic()
+	n.host, err = nethost.New(me.key, n.gate, me.version, libp2pMetrics, o.tcp(), quicOptions, n.handshaker.asMember)
+	if err != nil {
+		return nil, err
+	}
+	n.dialer, err = dial.New(dial.Options{
+		Host: n.host, Key: me.key, TCP: o.tcp(), Knocker: knocker, Gate: n.gate, Book: book, Connections: o.Connections, Log: log,
+	})
+	if err != nil {
+		_ = n.host.Close()
+		return nil, err
+	}
+	n.closePeer = peerCloser(n.host.Network(), log)
+	n.meter = &meter{limits: n.limits, gate: n.gate, stats: stats, log: log, lines: lines, closePeer: n.closePeer}
+	n.addrs = &addrExchange{me: me, configured: announced, net: n.host.Network(), book: book, sessions: sessions,
+		replica: replica, wakeDialer: n.dialer.Wake, log: log, unsaved: pause.NewSignal()}
+	n.streams = &streams{me: me, net: n.host.Network(), secure: secure, routes: routes, gate: n.gate, meter: n.meter,
+		addrs: n.addrs, replica: replica, log: log}
+	n.copyGuard = &copyGuard{self: me.public, peersFile: o.PeersFile, book: book, here: n.addrs.detected, dialer: n.dialer,
+		alarm: o.Alarm, log: log, resumed: pause.NewSignal()}
+	n.admission = &admission{self: me.public, handshaker: n.handshaker, gate: n.gate, sessions: sessions, dialer: n.dialer,
+		book: book, replica: replica, alarm: o.Alarm, log: log}
+
+	// The work on them.
+	open, seen, syncs := n.streams.open, newSeenBlocks(), new(flow.Lane)
+	n.policies = &policyExchange{self: me.public, open: open, limits: n.limits, replica: replica, log: log, lines: lines,
+		exchanging: make(limits.Semaphore, 1)}
+	n.querier = &querier{self: me.public, sessions: sessions, routes: routes, open: open, dialFailure: n.dialer.Failure,
+		life: life, meter: n.meter, replica: replica}
+	n.answerer = &answerer{progress: o.Progress, holds: o.Holds, listing: o.Listing, report: o.Report, answer: o.Answer,
+		network: me.network, meter: n.meter, replica: replica, comparing: make(chan struct{}, 1)}
+	n.syncer = &syncer{sessions: sessions, open: open, race: n.querier.race, lane: syncs, seen: seen, gate: n.gate,
+		meter: n.meter, replica: replica, stats: stats, alarm: o.Alarm, log: log, wake: pause.NewSignal(), past: newPastDigests()}
+	n.broadcaster = &broadcaster{me: me, connections: o.Connections, sessions: sessions, open: open,
+		echoesWithin: n.querier.echoesWithin, syncer: n.syncer, seen: seen, gate: n.gate, meter: n.meter, replica: replica,
+		stats: stats, log: log, outbox: newMailbox[record.Outgoing](maxOutbox, maxOutboxBytes)}
+	n.fetcher = &fetcher{sessions: sessions, open: open, race: n.querier.race, syncs: syncs, meter: n.meter, replica: replica,
+		stats: stats, log: log, wake: pause.NewSignal(), chunkPeers: make(limits.Semaphore, chunkPeers)}
+	return n, nil
+}
+
+// newSeekers returns the seekers for a replica that knows whom to ask. There are two, so that small values never wait behind
+// large ones.
+func (n *Node) newSeekers(r Replica) []*seeker {
+	finder, ok := r.(holderFinder)
+	if !ok {
+		return nil
+	}
+	entries := seeker{holders: finder.EntryHolders, fetch: n.fetcher.askForEntries, searchFor: n.querier.searchFor,
+		routes: n.routes, sessions: n.sessions, dialer: n.dialer, connections: n.connections, log: n.log}
+	chunks, askForChunks := entries, n.fetcher.askForChunks
+	chunks.holders = finder.ChunkHolders
+	chunks.fetch = func(ctx context.Context, s *session) (bool, error) { return false, askForChunks(ctx, s) }
+	return []*seeker{&entries, &chunks}
+}

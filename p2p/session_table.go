@@ -1,0 +1,78 @@
+package p2p
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"syncagent/crdtstore/record"
+)
+
+// sessionTable holds the sessions of the connected peers. Only Node adds and removes them, under Node.mu; the parts look them up. It
+// is safe for concurrent use, and takes no other lock while it holds mu.
+type sessionTable struct {
+	mu   sync.Mutex
+	byID map[peer.ID]*session
+}
+
+func newSessionTable() *sessionTable { return &sessionTable{byID: map[peer.ID]*session{}} }
+
+func (t *sessionTable) add(s *session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.byID[s.id] = s
+}
+
+func (t *sessionTable) remove(p peer.ID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.byID, p)
+}
+
+// of returns the session of a peer, or nil.
+func (t *sessionTable) of(p peer.ID) *session {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.byID[p]
+}
+
+// member returns the session of a member that this agent is connected to, or nil.
+func (t *sessionTable) member(k record.PublicKey) *session {
+	if s := t.of(k.PeerID()); s != nil && s.role == member {
+		return s
+	}
+	return nil
+}
+
+func (t *sessionTable) hasMember(k record.PublicKey) bool { return t.member(k) != nil }
+
+// all returns the sessions of members and bootstrap peers.
+func (t *sessionTable) all() []*session {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.AppendSeq(make([]*session, 0, len(t.byID)), maps.Values(t.byID))
+}
+
+// members returns the sessions of members in random order.
+func (t *sessionTable) members() []*session {
+	return shuffled(slices.DeleteFunc(t.all(), func(s *session) bool { return s.role != member }))
+}
+
+// publishers returns the connected members whose own blocks came just now.
+func (t *sessionTable) publishers() []*session {
+	return slices.DeleteFunc(t.members(), func(s *session) bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return time.Since(s.lastFresh) >= recentGossip
+	})
+}
+
+// shuffled puts the elements in random order, in place.
+func shuffled[T any](all []T) []T {
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
