@@ -10,7 +10,6 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/crdtstore/record"
 )
 
 type watchOptions struct {
@@ -28,8 +27,8 @@ func Watch(env *cli.Env) *cobra.Command {
 		Long: `Print the current values at and below the prefixes, then "synced", then every change when it
 becomes visible on this agent, until interrupted.
 
-A time selects its version with --at. Changes and new values have milliseconds, because another
-version may follow within the second.
+A time selects its version with --at. In a pipe or file it has milliseconds only if the path changes
+again within the second, so a line waits until its second is over. With -o json no line waits.
 
 With -o json, each line has a cursor. watch --since CURSOR resumes after that line without
 missing a change. If the cursor is too old or from another agent, it prints "reset" and starts
@@ -58,12 +57,16 @@ func runWatch(ctx context.Context, env *cli.Env, prefixes []string, o watchOptio
 	}
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
-	times := eventTimes{listing: o.since == "", began: time.Now()}
+	piped := newPipedLines(env.Stdout)
+	defer piped.flush()
 	show := func(e *apiv1.Event) error {
-		if env.JSON() {
+		switch {
+		case env.JSON():
 			cli.PrintJSON(env.Stdout, api.NewEventJSON(e))
-		} else {
-			fmt.Fprintln(env.Stdout, times.of(e, time.Now()), eventText(e))
+		case env.Stdout.IsTerminal(): // another version may follow within the second
+			fmt.Fprintln(env.Stdout, eventTime(e, cli.ExactTimeOf), eventText(e))
+		default:
+			return piped.add(e)
 		}
 		return env.Stdout.Err()
 	}
@@ -78,6 +81,7 @@ func runWatch(ctx context.Context, env *cli.Env, prefixes []string, o watchOptio
 		}
 		return nil
 	})
+	piped.flush() // from here on nothing else writes
 	if e := api.ErrorOf(err); ctx.Err() == nil && env.Stdout.Err() == nil && (e == nil || e.Code == api.CodeUnreachable) {
 		// An agent closes the connections of callers that have lost their rights. The next call says so.
 		_, again := cli.Ask(ctx, env, env.Agent().Agent.ID, &apiv1.IDRequest{})
@@ -95,29 +99,12 @@ func runWatch(ctx context.Context, env *cli.Env, prefixes []string, o watchOptio
 		WithHint("run it again with --since and the last cursor, so that no change is missed")
 }
 
-// eventTimes formats the times of a watch. A whole second selects the last version in it, and a line cannot wait to see whether
-// another one follows. So only the current values of seconds that are over do without milliseconds.
-type eventTimes struct {
-	listing bool      // the events are the current values, not changes
-	began   time.Time // of the listing
-}
-
-// of returns the time of an event's write, or now if it has none. It has to see all events in their order.
-func (t *eventTimes) of(e *apiv1.Event, now time.Time) string {
-	hlc := e.GetEntry().GetHlc()
-	written, err := record.ParseHLC(hlc)
-	switch {
-	case e.GetType() == apiv1.EventType_EVENT_TYPE_RESET:
-		t.listing, t.began = true, now
-	case e.GetType() == apiv1.EventType_EVENT_TYPE_SYNCED:
-		t.listing = false
-	case err != nil:
-	case t.listing && t.began.Sub(written.Time()) > time.Second:
-		return cli.TimeOf(hlc)
-	default:
-		return cli.ExactTimeOf(hlc)
+// eventTime returns the time of an event's write in some format, or the present time if it has none.
+func eventTime(e *apiv1.Event, format func(hlc string) string) string {
+	if hlc := e.GetEntry().GetHlc(); hlc != "" {
+		return format(hlc)
 	}
-	return now.UTC().Format(time.RFC3339)
+	return time.Now().UTC().Format(time.RFC3339)
 }
 
 // eventText returns the line of an event without its time.
