@@ -25,7 +25,7 @@ func (l *Loop) load() error {
 	if err != nil {
 		return err
 	}
-	set, surplus, err := policies.Load(l.Network, l.Pins, l.Floor, storedPolicies(v))
+	set, surplus, err := policies.Load(l.Network, l.Pins, l.Floor, schema.StoredPolicies(v))
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"errors"
 	"fmt"
 
 	"syncagent/acl"
@@ -54,7 +53,7 @@ func (l *Loop) refusePolicy(set policies.Set, reason error) error {
 // update the rows.
 func (t *Turn) takePolicy(p *acl.Signed) error {
 	l := t.loop
-	set, change, err := l.policies.Add(p, storedPolicies(t.view))
+	set, change, err := l.policies.Add(p, schema.StoredPolicies(t.view))
 	if err != nil {
 		return err
 	}
@@ -133,17 +132,6 @@ func (l *Loop) enforce(p *acl.Policy) {
 		l.Alarm(alarmcode.OldVersion, fmt.Sprintf("the policy requires format %d; this agent supports up to %d, and writes nothing", f, record.LastFormat))
 	case before > record.LastFormat:
 		l.Alarm(alarmcode.OldVersion, "")
-	}
-}
-
-// storedPolicies reads the rows of the texts.
-func storedPolicies(v disk.View) policies.Stored {
-	return func(each func([]byte) error) error {
-		err := v.Scan([]byte{'p'}, nil, true, func(_, text []byte) (bool, error) { return true, each(text) })
-		if errors.Is(err, policies.ErrUnreadable) {
-			return fmt.Errorf("%w: %w", disk.ErrCorrupt, err)
-		}
-		return err
 	}
 }
 

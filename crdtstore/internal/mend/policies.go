@@ -6,6 +6,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/disk"
+	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
 )
 
@@ -55,6 +56,12 @@ func (m *mender) takePolicies(v disk.View) error {
 		m.report.Policies++
 		return m.delete(key)
 	})
+}
+
+// policy returns the policy of the texts that are left, without the hosts that came by invitations.
+func (m *mender) policy(v disk.View) (*acl.Policy, error) {
+	set, _, err := policies.Load(m.Network, m.Pins, nil, schema.StoredPolicies(v))
+	return acl.Compile(m.Network, set.InForce(), set.Texts()), err
 }
 
 // policiesIn returns the policies in a piece of rubble that an admin signed. A text may begin with a comment, so only the

@@ -76,23 +76,26 @@ func (m *mender) addSlotsOf(v disk.View, w *record.Write, id record.ID, own bool
 
 // dropSlots drops the slots that nothing vouches for, and notes those that have lost their entry.
 func (m *mender) dropSlots(v disk.View) error {
+	policy, err := m.policy(v)
+	if err != nil {
+		return err
+	}
 	var path record.Tag
-	// A slot is hidden if the path shows a higher one, or if the next higher one has its entry. One further up may not count, and the
-	// one between may be a delete that has lost its entry.
-	belowShown, belowHeld := false, false
+	hidden := false // by a higher slot of the path that stays and counts
 	return v.Scan([]byte{'s'}, nil, true, func(key, value []byte) (bool, error) {
 		s, err := schema.SlotOf(key, value)
 		if err != nil {
 			return true, m.delete(key)
 		}
 		if s.PathKey() != path {
-			path, belowShown, belowHeld = s.PathKey(), false, false
+			path, hidden = s.PathKey(), false
 		}
-		if !m.stays(s, belowShown || belowHeld) {
+		if !m.stays(s, hidden) {
 			return true, m.delete(key)
 		}
 		shown := m.shown[slotOf(s.Version)]
-		belowShown, belowHeld = belowShown || shown, s.Has()
+		counts := s.Has() && policy.Allowed(s.Author, s.Tags, s.Version)
+		hidden = hidden || shown || counts
 		if m.writes[short(s.Version.Write)]&(inBlock|inReplaced) == 0 {
 			m.addOrphan(s)
 		}
