@@ -373,7 +373,7 @@ func (r *running) serveFront(ctx context.Context) error {
 		group.Go(func() error { return s.ServePlain(ctx, r.http) })
 	}
 	group.Go(func() error {
-		r.caughtUp.Run(ctx, func() []record.PublicKey { return r.store.Policy().Members() }, r.node.Peers)
+		r.caughtUp.Run(ctx, r.membersToHear, r.node.Peers)
 		return nil
 	})
 	group.Go(func() error { return r.mirrors.Run(ctx) })

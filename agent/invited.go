@@ -61,6 +61,17 @@ func (r *running) beginWith(ctx context.Context, text []byte) error {
 	return r.store.SetPolicy(ctx, text)
 }
 
+// membersToHear returns the members, for the wait until this host has caught up. An invited host that knows only itself is not alone
+// for that: it has just joined, or began without the others. The zero key then stands for them.
+func (r *running) membersToHear() []record.PublicKey {
+	p := r.store.Policy()
+	members := p.Members()
+	if len(members) == 1 && p.Invited(members[0]) && !r.node.BootstrapIsSelf() {
+		return append(members, record.PublicKey{})
+	}
+	return members
+}
+
 // invitationAdvice says what a host with an invitation and without a policy waits for.
 func (r *running) invitationAdvice() string {
 	t := r.invitation.Token

@@ -325,3 +325,37 @@ func (n *testNet) heartbeat(host *node) *record.Write {
 	alive := record.Heartbeat(host.self, host.options.Name, n.clock.wall, record.Runs)
 	return alive.Write(n.id)
 }
+
+func TestHostThatLeftKeepsItsPlace(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name      string
+		lines     []string
+		connected bool
+		free      bool
+	}{
+		{"gone", nil, false, true},
+		{"still connected", nil, true, false},
+		{"permanent", []string{"invitation /.sys/invite/permanent write"}, false, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			n := newTestNet(t, 1)
+			o, disk := n.options("a"), newMemKV()
+			o.kv, o.chunks, o.Connected = disk, disk.chunks, func(record.PublicKey) bool { return c.connected }
+			a, host, policy := n.run("a", o), n.startInvited("host", "invitation"), n.inviting(1, c.lines...)
+			a.apply(policy)
+			if err := a.admit(host); err != nil {
+				t.Fatal(err)
+			}
+			host.apply(policy)
+			if err := host.Leave(context.Background()); err != nil {
+				t.Fatal(err)
+			}
+			a.pull(host)
+			if err := a.admit(n.startInvited("next", "invitation")); (err == nil) != c.free {
+				t.Errorf("the next host: %v", err)
+			}
+		})
+	}
+}

@@ -2,12 +2,19 @@ package aclcmd
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
 )
 
 // Agents of all releases judge an invited host by the text alone as soon as the text has its name. A text that only puts it into a group
@@ -65,4 +72,24 @@ func (p *change) linesOf(id acl.Identity, next *acl.File) []string {
 		}
 	}
 	return lines
+}
+
+// checkOwnInvitation refuses to revoke a permanent invitation that is the only one of the agent's host. Most likely all hosts came by
+// it: the network would lose every member and every value, and no revocation can be undone.
+func checkOwnInvitation(ctx context.Context, env *cli.Env, now *cli.Policy, key record.PublicKey) error {
+	i, _ := now.File.Invitation(key)
+	if !i.Permanent {
+		return nil
+	}
+	r, err := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(time.Millisecond)})
+	if err != nil || len(r.GetHosts()) == 0 {
+		return err
+	}
+	own := r.GetHosts()[0]
+	if !slices.Equal(slices.Compact(own.GetInvitations()), []string{i.Name}) {
+		return nil
+	}
+	return api.Errorf(api.CodePrecondition, "this host came by %s: revoking that would remove it with all others that did, and void what they wrote", i.Name).
+		WithHint("to admit no more hosts: syncagent acl retire %s\n"+
+			"if it was stolen, first give your hosts a new invitation, or admit them by name: see docs/fleet.md", i.Name)
 }

@@ -40,6 +40,7 @@ everything it ever wrote becomes void on every agent: paths fall back to what ot
 wrote before. For a host that was only wiped, use ` + "`syncagent acl retire`" + `, which keeps what the
 host wrote. Versions that the policy kept before, as after ` + "`admit --replace`" + `, are voided too.
 Revoking an invitation also revokes its hosts, except those that you admitted or retired by name.
+The command refuses to revoke a permanent invitation that this host itself still depends on.
 
 The command first lists what would be lost. On a terminal it then asks for confirmation;
 in a script it revokes at once. Afterwards it names the members that lack the revocation. If there
@@ -95,6 +96,9 @@ func runRevoke(ctx context.Context, env *cli.Env, args []string, o revokeOptions
 		if p.admins.Has(key) && p.now.File.AliasOf(key) == "" {
 			return nil, cli.Usagef("%s is an admin key, which no policy can revoke", key).
 				WithHint("remove it from admins: `syncagent acl handover` with the keys that stay")
+		}
+		if err := checkOwnInvitation(ctx, env, p.now, key); err != nil {
+			return nil, err
 		}
 		p.reviewed = keeps
 		ofClient = p.now.File.AliasOf(key) != "" && !p.now.Member(key) && !isInvitation(p.now, key)

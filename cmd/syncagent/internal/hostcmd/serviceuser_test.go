@@ -126,3 +126,19 @@ func TestConfigCheckKnowsWhatADropInGrants(t *testing.T) {
 		}
 	}
 }
+
+func TestPrepareSharesOnlyTheConfigurationAndAnInvitation(t *testing.T) {
+	dir := packagedHost(t, "invitation_file: shadow\nbootstrap: [web1:7424]\n")
+	shadow := filepath.Join(dir, "shadow")
+	if err := errors.Join(os.WriteFile(shadow, []byte("root:secret"), 0o600), os.Chmod(systemd.Agent.Config, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if code, got := onHost(t.Context(), "config", "prepare"); code != cli.ExitOK || !strings.Contains(got, shadow) || strings.Contains(got, "root:secret") {
+		t.Errorf("exit code %d: %s", code, got)
+	}
+	for file, want := range map[string]os.FileMode{systemd.Agent.Config: 0o640, shadow: 0o600} {
+		if info, err := os.Stat(file); err != nil || info.Mode().Perm() != want {
+			t.Errorf("%s: %v, %v; want mode %o", file, info, err, want)
+		}
+	}
+}
