@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"syncagent/acl"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/wave"
 )
@@ -67,6 +68,7 @@ func choose(step string, hosts []Host, reached []string) (more []Host, err error
 	if counts {
 		return left[:max(0, min(n-len(reached), len(left)))], nil
 	}
+	step = fullName(step, hosts)
 	for _, h := range left {
 		if named(h, step) {
 			more = append(more, h)
@@ -86,6 +88,24 @@ func choose(step string, hosts []Host, reached []string) (more []Host, err error
 	}
 	return nil, fmt.Errorf("step %q: no connected host of this name may read the prefix; hosts that can take part: %s", step,
 		cmp.Or(strings.Join(names, ", "), "none"))
+}
+
+// fullName returns the name of the invited host that a step calls by its plain name, if only one has it. Otherwise it returns the step.
+func fullName(step string, hosts []Host) string {
+	var found []string
+	for _, h := range hosts {
+		key, err := record.ParsePublicKey(h.ID)
+		if named(h, step) {
+			return step
+		}
+		if err == nil && h.Name == acl.GuestAlias(step, key) {
+			found = append(found, h.Name)
+		}
+	}
+	if len(found) != 1 {
+		return step
+	}
+	return found[0]
 }
 
 // named reports whether a step names a host: by its key, which is no name whatever names there are, or by a pattern.

@@ -1,8 +1,13 @@
 package rollout
 
 import (
+	"bytes"
+	"crypto/ed25519"
 	"strings"
 	"testing"
+
+	"syncagent/acl"
+	"syncagent/crdtstore/record"
 )
 
 func TestChoose(t *testing.T) {
@@ -88,5 +93,19 @@ func TestPathsOfARollout(t *testing.T) {
 		if _, err := ParsePlan([]byte(text)); err == nil {
 			t.Errorf("a plan %q is valid", text)
 		}
+	}
+}
+
+func TestStepTakesThePlainNameOfAnInvitedHost(t *testing.T) {
+	host := func(name string, seed byte) Host {
+		key := record.KeyOf(ed25519.NewKeyFromSeed(bytes.Repeat([]byte{seed}, ed25519.SeedSize)))
+		return Host{ID: key.String(), Name: acl.GuestAlias(name, key), Known: true, Able: true}
+	}
+	hosts := []Host{host("web1", 1), host("web2", 2), host("web2", 3)}
+	if more, err := choose("web1", hosts, nil); err != nil || len(more) != 1 || more[0] != hosts[0] {
+		t.Errorf("web1: %v, %v", more, err)
+	}
+	if more, err := choose("web2", hosts, nil); err == nil {
+		t.Errorf("a name that two hosts have: %v", more)
 	}
 }

@@ -186,6 +186,7 @@ var table = []row{
 	{of: "cert client", line: "cert client app --dir $D", promise: "the files have a new certificate", before: runs("cert ca --dir $D"),
 		atOnce: all(makes("app.crt", "app.key"), onlyOnce)},
 	{of: "config check", line: "config check --config $D/wrong.yaml", promise: "the file has no error", before: writes("wrong.yaml", "no_such_key: x"), refused: true},
+	{of: "config prepare", line: "config prepare --config $D/bare.yaml", promise: "the host has a network or an identity", before: writes("bare.yaml", "name: x"), refused: true},
 	{of: "config schema", line: "config schema", promise: "it prints the schema", atOnce: prints("data_dir")},
 	{of: "config show", line: "config show", promise: "it prints the settings", atOnce: prints("data_dir")},
 	{of: "reload", line: "reload", promise: "no value changes", effect: unchanged},
