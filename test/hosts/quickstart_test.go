@@ -30,9 +30,16 @@ func TestReadme(t *testing.T) {
 	network(t, 2, 0).read("README.md",
 		example{begins: "make demo", except: ".ci/run calls both"},
 		example{begins: "bin/syncagent playground", except: "test/e2e starts the playground"},
+		example{begins: "apt install", on: "web1 web2", before: "web1: " + fetched + "\nweb2: " + fetched + "; systemctl stop nginx"},
+		example{begins: "syncagent init --fleet", on: "web1"},
 		example{
-			begins: "web1$ apt install", before: "web1: " + fetched + "\nweb2: " + fetched + "; systemctl stop nginx",
-			then: "web2: systemctl is-active nginx",
+			begins: "install -m 0600", on: "web2 web1", before: handOut("fleet/syncagent.yaml", "web1", "web2"),
+			then: "web1: syncagent put /ready yes --wait 2",
+		},
+		example{begins: "web2$ syncagent mirror", then: "web2: systemctl is-active nginx"},
+		example{
+			begins: "web1$ syncagent init", before: "web1: " + lost + "\nweb2: syncagent services remove web; " + lost,
+			then: "web1: syncagent put /ready yes --wait web2",
 		},
 	)
 }
