@@ -25,6 +25,12 @@ func TestBackends(t *testing.T) {
 		example{begins: "address=", on: "web2 web3", then: "web1: syncagent ls /backends/web --count | grep -x 2"},
 		example{begins: "web1$ syncagent ls"},
 		example{begins: "mkdir -p /etc/syncagent/templates", on: "web1", then: serves + "web1: grep 'server web3 10.77.0.3:80' /etc/haproxy/haproxy.cfg"},
+		example{
+			begins: "cat > /usr/local/bin/check-haproxy", on: "web1",
+			then: `web1: syncagent put /backends/web/closed 10.77.0.2:81 --ttl 10m; syncagent status | grep 'port 81'
+				web1: ! grep closed /etc/haproxy/haproxy.cfg
+				web1: syncagent rm -f /backends/web/closed --wait web1 --for triggered`,
+		},
 		example{begins: "systemctl stop", on: "web3", then: "web1: ! grep web3 /etc/haproxy/haproxy.cfg\n" + serves},
 	)
 
