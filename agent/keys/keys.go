@@ -60,7 +60,7 @@ func LoadAll(file string) ([]ed25519.PrivateKey, error) {
 	case err != nil:
 		e := &api.Error{Code: api.CodeBadKeyFile, Err: err, Message: fmt.Sprintf("read key file: %v", err)}
 		if errors.Is(err, fs.ErrPermission) {
-			e.Hint = "run this as the owner of the key: root, or the user of the service"
+			e.Hint = "run this as the owner of the key: root, or the agent's user"
 		}
 		return nil, e
 	case len(text) == 0 && !info.Mode().IsRegular():

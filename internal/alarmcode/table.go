@@ -267,7 +267,7 @@ var (
 		ByCause: map[string]string{
 			cause.Replaced: "restore or mount the directory; to accept it as it is: syncagent mirror reset NAME",
 			cause.Link:     "set `dir` to the directory that the message names, then run syncagent reload",
-			cause.Unbound: "restart the service (systemctl restart syncagent), and do not reset the mirror; if deployments replace " +
+			cause.Unbound: "restart the agent (systemctl restart syncagent), and do not reset the mirror; if deployments replace " +
 				"the directory, name its parent in ReadWritePaths=",
 		},
 	})

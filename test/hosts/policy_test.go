@@ -6,7 +6,7 @@ import "testing"
 func TestPolicy(t *testing.T) {
 	network(t, 4, 3).read("docs/policy.md",
 		example{begins: "@hosts   peer", except: "the commands below replace one of these lines"},
-		example{begins: "syncagent acl admit web1", on: "web1", before: "web3: syncagent put /certs/early kept --wait all"},
+		example{begins: "syncagent acl admit web1", on: "web1", before: "web1: ln -s /etc/syncagent fleet\nweb3: syncagent put /certs/early kept --wait all"},
 		example{
 			begins: "syncagent acl show", on: "web1",
 			then: "web3: ! syncagent put /certs/late no\nweb3: ! syncagent get /ready\nweb3: syncagent get /certs/early | grep kept\nweb2: syncagent put /certs/late yes",

@@ -79,7 +79,7 @@ func (s Service) RefuseRoot(dataDir string) error {
 		return nil
 	}
 	return api.Errorf(api.CodePrecondition, "data_dir %s belongs to the user %s, who could not open the files of an agent that runs as root", dataDir, s.User).
-		WithHint("start the service: systemctl start syncagent; journalctl -fu syncagent shows its log\n"+
+		WithHint("start the agent: systemctl start syncagent; journalctl -fu syncagent shows its log\n"+
 			"to run the agent as root from now on: chown -R root: %s", shell.Quote(dataDir))
 }
 
