@@ -164,15 +164,7 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 			}
 			return synced, fmt.Errorf("watch %s: %w", s.m.o.Prefix, err)
 		case <-s.inbox.Wakes():
-			if s.stepper.Pinned || s.stepper.Unsure {
-				return synced, errStartAgain
-			}
-			s.m.o.Triggers.Changing(ctx)
-			s.take()
-			if !s.stepper.IsStopped() { // else a repair is a new state, and a value with a TTL must cause no retry
-				s.stepper.Retry = true
-				retry.startOver()
-			}
+			s.inbox.Wake() // for the look below
 		case <-s.m.wake:
 			// the next plan looks at what was confirmed, or has its turn
 		case <-s.local.Wake():
@@ -195,6 +187,21 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 			s.takeLocal()
 			s.markAll()
 			recheck.Reset(jitter(s.m.o.Recheck))
+		}
+		// Whatever has ended the wait, such as the files of a rollback, the pass must not try a change that the source has replaced.
+		select {
+		case <-s.inbox.Wakes():
+		default:
+			continue
+		}
+		if s.stepper.Pinned || s.stepper.Unsure {
+			return synced, errStartAgain
+		}
+		s.m.o.Triggers.Changing(ctx)
+		s.take()
+		if !s.stepper.IsStopped() { // else a repair is a new state, and a value with a TTL must cause no retry
+			s.stepper.Retry = true
+			retry.startOver()
 		}
 	}
 }
