@@ -15,6 +15,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/shell"
 )
 
 // Agents of all releases judge an invited host by the text alone as soon as the text has its name. A text that only puts it into a group
@@ -91,5 +92,5 @@ func checkOwnInvitation(ctx context.Context, env *cli.Env, now *cli.Policy, key 
 	}
 	return api.Errorf(api.CodePrecondition, "this host came by %s: revoking that would remove it with all others that did, and void what they wrote", i.Name).
 		WithHint("to admit no more hosts: syncagent acl retire %s\n"+
-			"if it was stolen, first give your hosts a new invitation, or admit them by name: see docs/fleet.md", i.Name)
+			"if it was stolen, first give your hosts a new invitation, or admit them by name: see docs/fleet.md", shell.Quote(i.Name))
 }
