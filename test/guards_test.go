@@ -112,7 +112,7 @@ var guards = []guard{
 		"TestG6_G10_AttacksByBlocks", "retired_key"},
 	{"texts with revocations are kept", `return !known || len(revoked) > before`, `return !known || len(revoked) > before && false`,
 		"TestG6_AttacksByPolicies", "twelve_policies"},
-	{"parent of a policy", `if in := t.loop.effective(t.loop.texts); !p.Follows(in) {`, `if in := t.loop.effective(t.loop.texts); !p.Follows(in) && false {`,
+	{"parent of a policy", `if in := t.loop.policies.InForce(); !p.Follows(in) {`, `if in := t.loop.policies.InForce(); !p.Follows(in) && false {`,
 		"TestApplyIsACompareAndSet", ""},
 
 	// What is asked for.
