@@ -185,8 +185,8 @@ func removeLeftovers(j *journal.Journal, paths []string) error {
 		if err := top.Remove(i.Path); err != nil {
 			return err
 		}
-		if now.Generation != "" && layout.First(path) == path && top.LinkTarget(path) != "" {
-			err = errors.Join(err, top.Remove(path)) // its link leads nowhere now
+		if to, _ := root.Readlink(layout.First(path)); to == layout.LiveLink+"/"+path { // it leads nowhere now
+			err = errors.Join(err, top.Remove(path))
 		}
 		o.Gone = append(o.Gone, journal.Gone{Path: path})
 	}

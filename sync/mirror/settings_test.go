@@ -192,6 +192,9 @@ func TestLeftoversWithATTLGoAndComeBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.expectShown("a=1")
+		if _, err := os.Lstat(b.path("token")); err == nil {
+			t.Errorf("%s: its name stays", swap)
+		}
 		if _, err := state.Restore(); err != nil || !maps.Equal(b.everything(), before) {
 			t.Errorf("%s: %v\n got %s\nwant %s", swap, err, show(b.everything()), show(before))
 		}

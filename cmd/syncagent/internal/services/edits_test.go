@@ -1,6 +1,7 @@
 package services_test
 
 import (
+	"crypto/ed25519"
 	"flag"
 	"fmt"
 	"maps"
@@ -12,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/agent/agenttest"
+	"syncagent/acl"
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
 	"syncagent/crdtstore/record"
@@ -130,17 +131,20 @@ func newFleet(t *testing.T) *fleet {
 	t.Cleanup(func() { os.RemoveAll(top) })
 	f := &fleet{t: t, rand: rand.New(rand.NewPCG(testseed.For(t), 0)), top: top, groups: []string{"@blue", "@blue"}}
 	f.file = map[string][]service{"@blue": {{name: "first"}, {name: "second", prefix: 2, dir: 2, rollback: true}}, "@green": {{name: "first", prefix: 1}}}
-	network, hosts, configs := agenttest.Genesis(), map[string]record.PublicKey{}, map[string]config.Config{}
+	admin, hosts, configs := newKey(t, top+"/admin.key"), map[string]record.PublicKey{}, map[string]config.Config{}
+	network := (&record.Genesis{Admins: []record.PublicKey{record.KeyOf(admin)}}).ID()
+	policy := fmt.Sprintf("syncagent-policy 1\nnetwork %s\nserial 1\nidentity spare %s\n", network, record.KeyOf(newKey(t, top+"/spare.key")))
+	policy += "group @blue spare\ngroup @green spare\n" // a group cannot be empty
 	first := testport.For(t)
 	for _, name := range []string{"a", "b"} {
 		must(t, os.MkdirAll(filepath.Join(top, name, "srv/1"), 0o700))
 		must(t, os.WriteFile(filepath.Join(top, name, "srv/1/common"), []byte("of another program\n"), 0o600))
-		must(t, os.Mkdir(filepath.Join(top, name, "etc"), 0o700))
-		made, key, err := network.NewHost(filepath.Join(top, name, "etc"), name)
-		must(t, err)
-		c := config.Default()
-		c.File, c.Name, c.Network, c.Admins, c.DataDir, c.Listen = made.File, name, made.Network, made.Admins, made.DataDir, made.Listen
-		c.API.Socket, c.API.HTTP = made.API.Socket, ""
+		etc, c := filepath.Join(top, name, "etc"), config.Default()
+		must(t, os.Mkdir(etc, 0o700))
+		c.File, c.Name, c.Network, c.Admins = etc+"/syncagent.yaml", name, network.String(), []string{record.KeyOf(admin).String()}
+		c.DataDir, c.API.Socket, c.API.HTTP, c.Listen = etc+"/data", etc+"/agent.sock", "", []string{"/ip4/127.0.0.1/tcp/0"}
+		key := record.KeyOf(newKey(t, c.IdentityFile()))
+		policy += fmt.Sprintf("identity %s %s\n%[1]s peer\n%[1]s / rw\ngroup @blue %[1]s\n", name, key)
 		if name == "a" {
 			c.Listen = []string{fmt.Sprint("/ip4/127.0.0.1/tcp/", first)}
 		} else {
@@ -148,14 +152,10 @@ func newFleet(t *testing.T) *fleet {
 		}
 		hosts[name], configs[name] = key, c
 	}
-	spare := fmt.Sprint("identity spare ", record.KeyOf(agenttest.Genesis().Admin)) // a group cannot be empty
-	policy := network.Policy(1, hosts, spare, "group @blue spare", "group @green spare", "group @blue a", "group @blue b")
-	admin, err := keys.Encode(network.Admin)
-	must(t, err)
 	for _, name := range []string{"a", "b"} {
 		c := configs[name]
-		must(t, os.WriteFile(c.PolicyFile(), policy, 0o600))
-		must(t, os.WriteFile(c.AdminKeyFile(), admin, 0o600))
+		must(t, os.WriteFile(c.PolicyFile(), acl.Sign([]byte(policy), network, admin), 0o600))
+		must(t, os.Link(top+"/admin.key", c.AdminKeyFile()))
 		f.hosts = append(f.hosts, newMachine(t, name, filepath.Join(top, name), c))
 		f.states = append(f.states, []state{{files: map[string]string{"1/common": "of another program\n"}}})
 	}
@@ -170,6 +170,15 @@ func newFleet(t *testing.T) *fleet {
 		}
 	}
 	return f
+}
+
+func newKey(t *testing.T, file string) ed25519.PrivateKey {
+	_, key, err := ed25519.GenerateKey(nil)
+	must(t, err)
+	text, err := keys.Encode(key)
+	must(t, err)
+	must(t, os.WriteFile(file, text, 0o600))
+	return key
 }
 
 func (f *fleet) do(args ...string) string {
@@ -224,6 +233,7 @@ func (f *fleet) text(file map[string][]service) (text string) {
 // apply publishes a file, and compares the hosts with its exit code. With crash, the second host loses power during its trial.
 func (f *fleet) apply(file map[string][]service, crash bool) {
 	f.t.Helper()
+	began := time.Now()
 	applied, crashed := make(chan struct{}), make(chan bool)
 	delay := time.Duration(f.rand.IntN(500)) * time.Millisecond
 	go func() { crashed <- crash && crashInTrial(f.hosts[1], delay, applied) }()
@@ -235,7 +245,7 @@ func (f *fleet) apply(file map[string][]service, crash bool) {
 		works[n] = !slices.ContainsFunc(file[f.groups[n]], func(s service) bool { return s.broken != "" && s.except != m.name })
 		good = good && works[n]
 	}
-	f.t.Logf("exit code %d, lost power: %t\n%s", code, lostPower, out)
+	f.t.Logf("exit code %d after %s, lost power: %t\n%s", code, time.Since(began).Round(time.Second), lostPower, out)
 	if code != 0 && code != 7 || code == 0 && !good || code == 7 && good && !lostPower {
 		f.t.Fatalf("that is the wrong exit code for\n%s", f.text(file))
 	}
@@ -382,6 +392,33 @@ func TestRandomEditsAreAllOrNothing(t *testing.T) {
 			m.powerOff()
 			m.boot()
 			f.awaitFollowers()
+		}
+	}
+}
+
+func TestRemovedTemplateLeavesNoValueWithATTL(t *testing.T) {
+	testslow.Mark(t)
+	f := newFleet(t)
+	apply := func(templates string) string {
+		file := filepath.Join(f.top, "services.yaml")
+		must(t, os.WriteFile(file, []byte(`"@blue": {templates: [`+templates+`]}`), 0o600))
+		return f.do("services", "apply", file, "--wait", "all")
+	}
+	var templates string
+	for _, value := range []string{"ttl0", "only0"} {
+		f.do("put", "/t/"+value, `{{ key "/p0/`+value+`" }}`, "--wait", "all")
+		templates += fmt.Sprintf("{name: %s, source: /t/%[1]s, from_store: true, destination: '%s/{self}/srv/%[1]s'},", value, f.top)
+	}
+	apply(templates)
+	plan := apply("")
+	for _, says := range []string{"template ttl0: these files have values with a TTL", "template only0: these files stay"} {
+		if !strings.Contains(plan, says) {
+			t.Errorf("the plan lacks %q:\n%s", says, plan)
+		}
+	}
+	for _, m := range f.hosts {
+		if left, _ := filepath.Glob(m.dir + "/srv/*[a-z]0"); len(left) != 1 || filepath.Base(left[0]) != "only0" {
+			t.Errorf("%s has %v", m.name, left)
 		}
 	}
 }

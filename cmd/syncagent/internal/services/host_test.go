@@ -66,7 +66,7 @@ func newHost(t *testing.T, invited string) *testHost {
 	LiveIn(h.dir)
 	unit.Files, grace, readTrial = h.dir, 0, h.verdict
 	must(t, os.WriteFile(h.dir+"/systemctl", []byte("#!/bin/sh\necho \"$@\" >>\"$0.log\"\n"), 0o700))
-	t.Setenv("PATH", h.dir)
+	t.Setenv("PATH", h.dir+":"+os.Getenv("PATH"))
 
 	h.cfg.File, h.cfg.Network, h.cfg.Admins = h.dir+"/syncagent.yaml", network.String(), []string{record.KeyOf(key("admin")).String()}
 	must(t, config.Write(h.cfg.File, h.cfg))

@@ -117,10 +117,24 @@ func (c *Content) addTemplate(ctx context.Context, env *cli.Env, d *Definition) 
 	}
 	used, _ := source.Values()
 	maps.DeleteFunc(used, func(_ string, v record.Version) bool { return v.IsZero() })
-	expiring, err := store.Lifetimes(ctx, used)
+	expiring, err := anyHasTTL(ctx, env, used)
 	if err != nil {
 		c.Unknown = api.ErrorOf(err).Message
 	}
 	c.Values += len(used)
-	c.addFile(d.To, len(expiring) > 0)
+	c.addFile(d.To, expiring)
+}
+
+// anyHasTTL reports whether one of the values of a template has a TTL, or has expired.
+func anyHasTTL(ctx context.Context, env *cli.Env, used map[string]record.Version) (bool, error) {
+	for path := range used {
+		r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 1})
+		if code := api.CodeOf(err); err != nil && code != api.CodeNotFound && code != api.CodeDenied {
+			return false, err
+		}
+		if slices.ContainsFunc(r.GetEntries(), func(e *apiv1.Entry) bool { return e.GetExpires() != nil }) {
+			return true, nil
+		}
+	}
+	return false, nil
 }

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
@@ -173,11 +172,11 @@ func (h *host) retire(ctx context.Context, d, heir *Definition) error {
 		takes := heir.Takes()
 		return state.RemoveLeftovers(func(path string, expires bool) bool { return expires && (!takes(path) || heir.Publishes()) })
 	case d.Kind == unit.Render:
-		expiring, err := mirrors.Source{Client: h.env.Agent()}.Lifetimes(ctx, template.RememberedIn(string(state)))
+		expiring, err := anyHasTTL(ctx, h.env, template.RememberedIn(string(state)))
 		if err != nil {
 			return err
 		}
-		return state.RemoveLeftovers(func(string, bool) bool { return len(expiring) > 0 })
+		return state.RemoveLeftovers(func(string, bool) bool { return expiring })
 	}
 	if err := state.RemoveLeftovers(func(_ string, expires bool) bool { return expires }); err != nil {
 		return err

@@ -6,14 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
-	"syscall"
 
 	"syncagent/cmd/syncagent/internal/systemd"
 	"syncagent/cmd/syncagent/internal/unit"
+	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/atomicfile"
 )
 
@@ -64,7 +64,7 @@ func (h *host) makeUnit(ctx context.Context, d *Definition, start bool) error {
 		if _, err := systemd.Ctl(ctx, "stop", d.Unit()); err != nil {
 			return err
 		}
-		if err := d.takeOverState(); err != nil {
+		if err := d.takeOverState(ctx); err != nil {
 			return hidden(fmt.Sprintf("the journal of %s cannot be taken over", d), err)
 		}
 	}
@@ -80,22 +80,29 @@ func (h *host) makeUnit(ctx context.Context, d *Definition, start bool) error {
 	return nil
 }
 
-// takeOverState moves the state that an earlier release has kept under the name of a stopped service to its destination.
-func (d *Definition) takeOverState() error {
-	to := string(stateOf(d.To))
-	_, known := os.Lstat(to)
-	_, earlier := os.Lstat(d.DefaultState())
-	if known == nil || errors.Is(earlier, fs.ErrNotExist) {
+// takeOverState moves the state that an earlier release has kept under the name of a stopped service to its destination. It has to copy:
+// systemd makes the follower's own directory a mount point.
+func (d *Definition) takeOverState(ctx context.Context) error {
+	from, to := d.DefaultState(), string(stateOf(d.To))
+	if len(userfile.Existing(to)) > 0 || len(userfile.Existing(from)) == 0 {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+	temp := to + ".new"
+	if err := errors.Join(os.RemoveAll(temp), os.MkdirAll(filepath.Dir(to), 0o700)); err != nil {
 		return err
 	}
-	err := os.Rename(d.DefaultState(), to)
-	if errors.Is(err, syscall.EXDEV) { // it stays on its mount
-		err = os.Symlink(d.DefaultState(), to)
+	for _, command := range [][]string{{"cp", "-a", from, temp}, {"sync", "-f", temp}} { // backups keep their owners and attributes
+		if out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w: %s", command[0], err, out)
+		}
 	}
-	return errors.Join(err, atomicfile.SyncDir(filepath.Dir(to)), atomicfile.SyncDir(StateDir))
+	if err := os.Rename(temp, to); err != nil {
+		return err
+	}
+	if err := atomicfile.SyncDir(filepath.Dir(to)); err != nil {
+		return err
+	}
+	return os.RemoveAll(from)
 }
 
 // removeUnits stops those of the services that exist, and removes their settings. Their files and journals stay.
