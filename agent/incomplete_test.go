@@ -147,7 +147,12 @@ func TestClientOfSeveralAgentsTakesNoPartialList(t *testing.T) {
 func TestCheckWriteJudgesByTheRightsOfTheAuthor(t *testing.T) {
 	t.Parallel()
 	u := newUnevenAgents(t)
-	for name, c := range map[string]*client.Client{"agent": u.narrow.client, "key": u.narrow.client.WithKey(u.wide.keys["writer"], "")} {
+	narrow, err := client.Dial(u.narrow.config.API.Socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer narrow.Close()
+	for name, c := range map[string]*client.Client{"agent": narrow, "key": narrow.WithKey(u.wide.keys["writer"], "")} {
 		if err := c.CheckWrite(t.Context(), []string{"/app/a", "/app/b"}); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -155,7 +160,7 @@ func TestCheckWriteJudgesByTheRightsOfTheAuthor(t *testing.T) {
 			t.Errorf("%s, beyond its rights: %v", name, err)
 		}
 	}
-	if err := u.narrow.client.WithKey(u.wide.keys["reader"], "").CheckWrite(t.Context(), []string{"/app/a"}); !errors.Is(err, client.ErrDenied) {
+	if err := narrow.WithKey(u.wide.keys["reader"], "").CheckWrite(t.Context(), []string{"/app/a"}); !errors.Is(err, client.ErrDenied) {
 		t.Errorf("a key that may only read: %v", err)
 	}
 }
