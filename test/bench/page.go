@@ -91,7 +91,7 @@ func gapsText(gaps []gap) string {
 func headline(figures string) string {
 	var out strings.Builder
 	for _, quote := range []struct{ row, sentence string }{
-		{reloadRow, "- **Reload:** a put with `--wait all --for triggered` is a file and a finished command on five hosts after %s.\n"},
+		{reloadRow, "- **Reload:** five hosts have written the file and run their command %s after a put with `--wait all --for triggered`.\n"},
 		{watchRow, "- **Latency:** a put is visible on another host after %s.\n"},
 		{putsRow, "- **Throughput:** three agents take %s durable puts a second from 64 callers.\n"},
 		{storeRow, "- **Memory:** an agent with 100,000 values needs %s at rest.\n"},

@@ -29,7 +29,7 @@ func (r results) tables(n sizes) string {
 	ms := func(name string) string { return r.show("ms", name) }
 	files, values := commas(n.files), commas(n.values)
 
-	table("From a change to a reloaded service", "work", "syncagent", "etcd", "Consul", "no network")
+	table("From a change to a reloaded application", "work", "syncagent", "etcd", "Consul", "no network")
 	row(fmt.Sprintf("one value of 2 KB to %d hosts, a put that somebody waits for", n.few), ms("awaited"), "", "", "")
 	row("the same as an import", ms("import"), "", "", "")
 	row("the same, a put that nobody waits for", ms("default"), "", "", "")
