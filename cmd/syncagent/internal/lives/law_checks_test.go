@@ -136,6 +136,20 @@ func makes(names ...string) check {
 	}
 }
 
+// makesOnce is makes for files that a second run must leave as they are.
+func makesOnce(names ...string) check {
+	return all(makes(names...), func(tr *trial, _ result) error {
+		for _, name := range names {
+			content := tr.files(name)[name]
+			if first, made := tr.notes[name]; made && first != content {
+				return fmt.Errorf("it has replaced %s", name)
+			}
+			tr.notes[name] = content
+		}
+		return nil
+	})
+}
+
 // prints checks that the output has all of some texts.
 func prints(texts ...string) check {
 	return func(tr *trial, r result) error {

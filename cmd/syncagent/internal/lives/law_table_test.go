@@ -30,6 +30,8 @@ var (
 	dropsClient = editsPolicy("$CLIENT $P rw", "$CLIENT $P read")
 )
 
+const initsFleet = "init --fleet $D/fleet --peer 127.0.0.1"
+
 // table says what exit code 0 promises. Each row has the prefix $P with the values of both rounds, and the directory $D. $THEN is a time
 // between the rounds, $OLD and $NEW are the versions of sec/b, and $BACKUP is the depot's backup. The rows run in this order.
 var table = []row{
@@ -177,6 +179,7 @@ var table = []row{
 	// Setting up.
 	{of: "init", line: "init --dir $D/new --name other --listen /ip4/127.0.0.1/tcp/7424", promise: "a new network has its files",
 		atOnce: makes("new/syncagent.yaml", "new/identity.key", "new/admin.key")},
+	{of: "init", line: initsFleet, promise: "a fleet has its files, and an earlier one keeps them", atOnce: makesOnce("fleet/syncagent.yaml", "fleet/admin.key")},
 	{of: "token", line: "token --admin-key $ADMIN", promise: "a host can join with it", atOnce: joinsWithOutput},
 	{of: "join", line: "join $TOKEN --dir $D/new --name other --listen /ip4/127.0.0.1/tcp/7424", promise: "a new host has its files", before: newToken,
 		atOnce: makes("new/syncagent.yaml", "new/identity.key")},
@@ -187,6 +190,8 @@ var table = []row{
 		atOnce: all(makes("app.crt", "app.key"), onlyOnce)},
 	{of: "config check", line: "config check --config $D/wrong.yaml", promise: "the file has no error", before: writes("wrong.yaml", "no_such_key: x"), refused: true},
 	{of: "config prepare", line: "config prepare --config $D/bare.yaml", promise: "the host has a network or an identity", before: writes("bare.yaml", "name: x"), refused: true},
+	{of: "config prepare", line: "config prepare --config $D/fleet/syncagent.yaml", promise: "an invited host has an identity, and keeps an earlier one",
+		before: runs(initsFleet), atOnce: makesOnce("fleet/identity.key")},
 	{of: "config schema", line: "config schema", promise: "it prints the schema", atOnce: prints("data_dir")},
 	{of: "config show", line: "config show", promise: "it prints the settings", atOnce: prints("data_dir")},
 	{of: "reload", line: "reload", promise: "no value changes", effect: unchanged},
