@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
+	"golang.org/x/sync/errgroup"
 )
 
 // These tests type the procedures of recovery and of the policy on each host of a network with narrow rights. web1 is the depot, web2 may
@@ -35,7 +38,7 @@ cn:grafana /certs read
 		`sed -i 's|^    listen: ""|    listen: 0.0.0.0:7426|; s|^    cert: ""|    cert: /etc/syncagent/server.crt|; ` +
 		`s|^    key: ""|    key: /etc/syncagent/server.key|; s|^    client_ca: ""|    client_ca: /etc/syncagent/ca.crt|' syncagent.yaml; systemctl restart syncagent`
 	overTLS   = " --server https://HERE:7426 --ca /etc/syncagent/ca.crt"
-	marksTime = "all: sleep 1; date -u +%FT%TZ >was\nweb1: sleep 1"
+	marksTime = "all: date -u +%FT%TZ >was\nweb1: sleep 1"
 	// A retired key keeps its name.
 	freesName  = "web1: syncagent acl show | sed \"s/\\bweb5\\b/gone$(date +%s)/\" >policy.txt; syncagent acl apply policy.txt -y" + withKey + "\n"
 	spareJoins = "web1: syncagent token" + withKey + "\nweb5: syncagent join TOKEN --name web5; systemctl enable --now syncagent\n"
@@ -49,17 +52,13 @@ var (
 	narrowValues = map[string]string{
 		"web1": "/certs/key k /conf/a a /conf/b b /db/password p", "web3": "/certs/key k", "web4": "/conf/a a /conf/b b",
 	}
-	policySerial = regexp.MustCompile(`serial (\d+)`)
+	policySerial = regexp.MustCompile(`(?m)^serial +\d+`)
 	namesDepot   = regexp.MustCompile(`\bweb1\b`)
 )
 
 // A procedure has lines of "HOST: SCRIPT". The host may also be "here", "all" or "lab", and "HOST soon" repeats the script until it
 // succeeds. HERE in a script is the name of the host on which the procedure is typed. Only the lines of typed may be refused.
-type procedure struct {
-	name, before, typed, after string
-
-	stranger bool // the caller may not see the policy, so a refusal must not name hosts
-}
+type procedure struct{ name, before, typed, after string }
 
 type narrowNetwork struct{ *reader }
 
@@ -85,7 +84,8 @@ func (n narrowNetwork) do(here, lines string) error {
 		}
 		who, soon := strings.CutSuffix(who, " soon")
 		if soon {
-			script = fmt.Sprintf("try() { %s; }; for i in $(seq 150); do try >tried 2>&1 && exit; sleep 0.3; done; cat tried; syncagent status; exit 1", script)
+			script = fmt.Sprintf("try() { %s; }; while [ $SECONDS -lt %.0f ]; do try >tried 2>&1 && exit; sleep 0.2; done; cat tried; syncagent status; exit 1",
+				script, patience.Seconds())
 		}
 		names := []string{strings.Replace(who, "here", here, 1)}
 		if who == "all" {
@@ -122,19 +122,36 @@ func (n narrowNetwork) try(name, script string) error {
 
 // allPresent waits until all hosts have the same policy, and show all values that they may read.
 func (n narrowNetwork) allPresent() error {
-	serial := ""
-	for _, name := range narrowHosts {
-		out, _ := n.host(name).run("syncagent status") // an agent that is starting has no newer policy
-		if found := policySerial.FindStringSubmatch(out); found != nil {
-			serial = max(serial, fmt.Sprintf("%9s", found[1]))
+	for end := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
+		err := n.compare()
+		if err == nil || time.Now().After(end) {
+			return err
 		}
 	}
-	lines := ""
-	for _, name := range narrowHosts {
-		lines += name + " soon: syncagent status | grep -w 'serial " + strings.TrimSpace(serial) + "' || return; set -- " + narrowValues[name] +
-			`; while [ $# -gt 0 ]; do [ "$(syncagent get $1)" = $2 ] || return; shift 2; done` + "\n"
+}
+
+// compare looks at all hosts once.
+func (n narrowNetwork) compare() error {
+	var looks errgroup.Group
+	serials := make([]string, len(narrowHosts))
+	for i, name := range narrowHosts {
+		looks.Go(func() error {
+			script := "syncagent acl show; set -- " + narrowValues[name] + `; while [ $# -gt 0 ]; do syncagent get $1 | grep -qx $2 || { echo $1 is wrong; exit 1; }; shift 2; done`
+			out, err := n.host(name).run(script)
+			serials[i] = policySerial.FindString(out)
+			if err != nil || serials[i] == "" {
+				return &failure{name, script, out}
+			}
+			return nil
+		})
 	}
-	return n.do("", lines)
+	if err := looks.Wait(); err != nil {
+		return err
+	}
+	if slices.Min(serials) != slices.Max(serials) {
+		return fmt.Errorf("the policies of the hosts differ: %q", serials)
+	}
+	return nil
 }
 
 // typeOnEach types procedures on each of the four hosts.
@@ -156,8 +173,8 @@ func (n narrowNetwork) typeOn(here string, p procedure) error {
 	err := n.do(here, p.typed)
 	n.t.Logf("%s, on %s: %v", p.name, here, err)
 	if refusal, ok := err.(*failure); ok && here != "web1" { //nolint:errorlint // do wraps nothing
-		if named := namesDepot.MatchString(refusal.out); named == p.stranger {
-			n.t.Errorf("%s: the refusal names the depot: %v, want %v: %v", p.name, named, !p.stranger, refusal)
+		if !namesDepot.MatchString(refusal.out) {
+			n.t.Errorf("%s: the refusal does not name the depot: %v", p.name, refusal)
 		}
 		here = "web1"
 		err = n.do(here, p.typed)
@@ -223,7 +240,7 @@ func TestRecoveryOfValuesWithNarrowRights(t *testing.T) {
 			typed: "here: systemctl start syncagent\nweb2 soon: syncagent put /conf/a a --wait all\nweb1 soon: syncagent put /db/password p\n" +
 				"here soon: syncagent backup repaired\nhere: rm -rf /var/lib/syncagent/store.damaged-*; systemctl restart syncagent",
 		},
-		procedure{name: "the backup of the night", typed: "here soon: syncagent restore-backup --dry-run /var/backups/syncagent-day?"},
+		procedure{name: "the backup of the night", typed: "here soon: syncagent restore-backup --dry-run $(ls -t /var/backups/syncagent-day? | head -n 1)"},
 	)
 }
 
@@ -231,6 +248,8 @@ func TestRecoveryOfHostsWithNarrowRights(t *testing.T) {
 	const (
 		everywhere = "lab: for i in 1 2 3 4 5; do cp /mnt/HERE/root/root/backup /mnt/web$i/root/safe/backup-HERE; done\n"
 		admitSpare = "here: syncagent acl admit 'identity web5 12D3KooW...' --group @certs" + withKey + "\nweb5 soon: syncagent get /certs/key\n"
+		voidsLost  = `author=$(sed -n 's/.*(written by \([^,)]*\).*/\1/p' said); syncagent acl revoke $author --since 3650d >written; ` +
+			"sed -i /hidden/d written; syncagent acl revoke $author --keep written -y" + withKey
 	)
 	n := newNarrowNetwork(t)
 	n.typeOnEach(
@@ -263,6 +282,9 @@ func TestRecoveryOfHostsWithNarrowRights(t *testing.T) {
 		web1 soon: syncagent get /conf/a
 		web1: syncagent export /db old/ --backup /safe/backup-web1; syncagent import old/ /db --delete`)
 
+	// Only the depot had the delete of /ready.
+	n.must("no host has a delete", "web1", "web1: syncagent backup backup 2>said && exit 1; "+voidsLost+"; syncagent backup backup")
+
 	// The only copy of a value goes with its author, and no host knows the path.
 	n.must("no host has a value", "web1", `web1: systemctl stop syncagent
 		web4: systemctl stop syncagent
@@ -270,7 +292,7 @@ func TestRecoveryOfHostsWithNarrowRights(t *testing.T) {
 		web1: systemctl start syncagent
 		web4: systemctl start syncagent
 		web1 soon: ! syncagent backup backup 2>said && grep 'written by web2' said && grep 'No host has a value' said
-		web1: syncagent acl revoke web2 --since 3650d >written; sed /hidden/d written >good; syncagent acl revoke web2 --keep good -y`+withKey+`
+		web1: `+voidsLost+`
 		web2: `+lost+"\nweb1: syncagent token"+withKey+`
 		web2: syncagent join TOKEN --name web2; systemctl enable --now syncagent
 		web1: syncagent acl admit 'identity web2 12D3KooW...' --group @deploy`+withKey+`
@@ -387,7 +409,7 @@ func TestKeysWithNarrowRights(t *testing.T) {
 			after: "web3: syncagent history /certs/key | grep by-HERE",
 		},
 		procedure{
-			name: "a program that reads from another host", stranger: true,
+			name:   "a program that reads from another host",
 			before: "all: cd /etc/syncagent; [ -e grafana.crt ] || syncagent cert client grafana",
 			typed:  "here: cd /etc/syncagent; syncagent get /certs/key --cert grafana.crt --key-file grafana.key" + overTLS,
 		},
