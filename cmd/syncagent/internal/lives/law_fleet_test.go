@@ -61,6 +61,8 @@ func (tr *trial) seeded() values {
 		return secondRound.with(values{"sec/signed": signedValue})
 	case strings.Contains(tr.line+tr.request, "$P") || tr.effect != nil || tr.before != nil:
 		return secondRound
+	case tr == tr.trials[0]: // whatever -law.only selects, a situation needs values to await or to compact
+		return secondRound
 	}
 	return nil
 }
