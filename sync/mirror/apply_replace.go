@@ -2,48 +2,108 @@ package mirror
 
 import (
 	"errors"
-	"time"
+	"io/fs"
+	"maps"
+	"slices"
 
+	"syncagent/crdtstore/fault"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/tree"
 )
+
+// mover renames and removes single files, and makes and removes directories, for changes and for their rollbacks.
+type mover struct {
+	o       *Options
+	j       *journal.Journal
+	dir     *workdir
+	settler *settler
+}
 
 // In ModeBoth somebody may edit a file after the plan was made and before it is carried out. So a file is not overwritten:
 // it is renamed, compared with what the plan rests on, and put back if it differs.
 
 // putInPlace renames a staged file to its path.
-func (s *session) putInPlace(f staged) error {
+func (mv *mover) putInPlace(f staged) error {
 	var err error
 	if f.item.OnDisk.Kind == plan.Directory {
-		err = s.tree.RemoveEmptyDirs(f.item.Path)
+		err = mv.dir.tree.RemoveEmptyDirs(f.item.Path)
 	}
 	switch {
 	case err != nil:
 		return err
-	case s.m.o.Mode != ModeBoth:
-		return s.tree.Move(f.temp, f.item.Path)
+	case mv.o.Mode != ModeBoth:
+		return mv.dir.tree.Move(f.temp, f.item.Path)
 	case f.item.OnDisk.Kind == plan.Directory:
 		err = tree.ErrChanged // what is there now was not seen yet
 	default:
-		err = s.tree.ReplaceObserved(f.item, f.temp)
+		err = mv.dir.tree.ReplaceObserved(f.item, f.temp)
 	}
 	if errors.Is(err, tree.ErrChanged) {
-		s.publisher.settling[f.item.Path] = time.Now() // an edit: look again
+		mv.settler.wait(f.item.Path, 0) // an edit: look again
 	}
 	return err
 }
 
 // removeFile removes a file that is not wanted any more.
-func (s *session) removeFile(i plan.Item) error {
+func (mv *mover) removeFile(i plan.Item) error {
 	if i.OnDisk.Kind == plan.Absent || i.OnDisk.Kind == plan.Directory {
 		return nil // it is gone already, and only its trial was missing
 	}
-	if s.m.o.Mode != ModeBoth {
-		return s.tree.Remove(i.Path)
+	if mv.o.Mode != ModeBoth {
+		return mv.dir.tree.Remove(i.Path)
 	}
-	err := s.tree.RemoveObserved(i)
+	err := mv.dir.tree.RemoveObserved(i)
 	if errors.Is(err, tree.ErrChanged) {
-		s.publisher.settling[i.Path] = time.Now()
+		mv.settler.wait(i.Path, 0)
 	}
 	return err
+}
+
+// makeDirsOf makes the directories above paths that are missing. Unmade says why some cannot be made.
+func (mv *mover) makeDirsOf(paths []string) (unmade map[string]error, err error) {
+	missing, unmade := layout.Set{}, map[string]error{}
+	for _, path := range paths {
+		for d := layout.Parent(path); d != "."; d = layout.Parent(d) {
+			if _, err := mv.dir.tree.Open(d); !errors.Is(err, fs.ErrNotExist) {
+				break
+			}
+			missing[d] = true
+		}
+	}
+	if len(missing) == 0 {
+		return nil, nil
+	}
+	dirs := slices.Sorted(maps.Keys(missing)) // parents first
+	// The journal names them before they exist, so that we know after a crash which directories are ours.
+	if err := mv.j.Append(journal.Record{Made: dirs}); err != nil {
+		return nil, err
+	}
+	fault.Point("mirror.directories-noted")
+	for _, d := range dirs {
+		err := mv.dir.tree.MakeDir(d)
+		if err != nil && unmade[layout.Parent(d)] != nil {
+			err = unmade[layout.Parent(d)]
+		}
+		if err != nil {
+			unmade[d] = err
+		}
+	}
+	return unmade, nil
+}
+
+// removeDirs removes those of the directories that are empty.
+func (mv *mover) removeDirs(idle layout.Set, o *journal.Outcome) {
+	dirs := slices.Sorted(maps.Keys(idle))
+	slices.Reverse(dirs) // children first
+	for _, d := range dirs {
+		gone, err := mv.dir.tree.RemoveDir(d)
+		if err != nil {
+			mv.o.Log.Warn("an empty directory cannot be removed", "dir", mv.o.Dir, "path", d, "error", err)
+		}
+		if gone {
+			o.Unmade = append(o.Unmade, d)
+		}
+	}
 }

@@ -9,93 +9,132 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/tree"
-	"syncagent/sync/trigger"
 )
 
-// allOrNothing reports whether a pass must stage every file before it makes any visible. Check, trial, probe and swap need this.
-func (m *Mirror) allOrNothing() bool { return m.o.canRefuse() || m.swaps() }
-
 // applyAllOrNothing carries out the plan as one change. Nothing of it is visible before everything is staged and checked.
-func (s *session) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
+func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	var err error
-	if s.m.swaps() {
-		err = s.generations.links(func(string) bool { return false })
+	if a.o.swaps() {
+		err = a.generations.links(func(string) bool { return false })
 	} else {
-		err = s.removeIdleDirs(p.Unmanaged) // empty directories that a crash left would be in the way
+		err = a.removeIdleDirs(p.Unmanaged) // empty directories that a crash left would be in the way
 	}
 	if err != nil {
 		return err
 	}
 	if len(p.Write)+len(p.RemoveFirst)+len(p.Remove) == 0 {
-		return s.removeFiles(nil, p.Forget)
+		return a.removeFiles(nil, p.Forget)
 	}
-	if err := s.top.ClearDir(layout.NextDir); err != nil {
+	if err := a.dir.top.ClearDir(layout.NextDir); err != nil {
 		return err
 	}
-	defer s.clearNext()
-	p.Write, err = s.writable(p)
+	defer a.clearNext()
+	p.Write, err = a.writable(p)
 	if err != nil {
 		return err
 	}
-	outdated := s.outdated
-	files, err := s.stageAll(ctx, p.Write)
+	outdated := a.todo.outdated
+	files, err := a.stageAll(ctx, p.Write)
 	if err != nil {
 		return err
 	}
-	if s.outdated > outdated {
+	if a.todo.outdated > outdated {
 		return nil // all or nothing: the watch is about to report what is gone
 	}
-	if rest, dropped := s.withoutFailedWrites(p); dropped {
-		return s.applyAllOrNothing(ctx, rest)
+	if rest, dropped := a.withoutFailedWrites(p); dropped {
+		return a.applyAllOrNothing(ctx, rest)
 	}
 	if !slices.ContainsFunc(files, func(f staged) bool { return f.temp != "" }) && len(p.RemoveFirst)+len(p.Remove) == 0 {
-		return s.replace(p, files) // nothing that anybody could see changes
+		return a.replace(p, files) // nothing that anybody could see changes
 	}
-	if err := s.completeNext(p, files); err != nil {
+	if err := a.completeNext(p, files); err != nil {
 		return fmt.Errorf("stage unchanged files: %w", err)
 	}
-	if err := s.checker.checkStaged(ctx, p, files); err != nil || s.stepper.Refused != "" {
+	if err := a.checker.checkStaged(ctx, p, files); err != nil || a.stepper.Refused != "" {
 		return err
 	}
-	if err := s.rollback.oweIfForced(p, files); err != nil {
+	if !a.onTrial() {
+		err = a.loader.oweWithoutTrial(p, files)
+	} else if !a.o.swaps() {
+		err = a.restorer.backUp(p, files)
+	}
+	if err != nil {
 		return err
 	}
-	goLive := s.generations.goLive
-	if !s.m.swaps() {
-		if err := s.rollback.backUp(p, files); err != nil {
+	if rest, dropped := a.withoutFailedWrites(p); dropped { // the backup has failed for some
+		return a.applyAllOrNothing(ctx, rest)
+	}
+	return a.goLive(ctx, p, files)
+}
+
+// goLive makes a staged change visible, and has it tried.
+func (a *applier) goLive(ctx context.Context, p plan.Plan, files []staged) error {
+	if a.checker.inPlace() { // no command may see the files before their check
+		a.changing()
+		a.o.Triggers.Changing(ctx)
+		a.ledger.withhold()
+		defer a.ledger.dropWithheld()
+	}
+	show := a.replace
+	if a.o.swaps() {
+		show = a.swap
+	}
+	if err := show(p, files); err != nil {
+		return err
+	}
+	if err := a.endMove(ctx, p); err != nil {
+		return err
+	}
+	return a.rollback.conclude(ctx)
+}
+
+// swap makes the change visible as a new generation.
+func (a *applier) swap(p plan.Plan, files []staged) error {
+	kept, err := a.keeper.keep(files)
+	if err != nil || len(kept) < len(files) {
+		return err
+	}
+	return a.generations.goLive(p, files, a.onTrial(), !a.checker.inPlace())
+}
+
+// endMove ends the move of a change on trial: it is live, unless the check in place fails. Then it is taken back.
+func (a *applier) endMove(ctx context.Context, p plan.Plan) error {
+	now := a.j.Summary()
+	if len(now.Undo) == 0 || now.UndoLive {
+		return nil
+	}
+	if a.checker.inPlace() {
+		a.clearNext()
+		if err := a.checker.checkPlaced(ctx, p); err != nil {
 			return err
 		}
-		if rest, dropped := s.withoutFailedWrites(p); dropped {
-			return s.applyAllOrNothing(ctx, rest)
-		}
-		goLive = s.replace
 	}
-	defer s.checker.withhold(ctx)()
-	if err := goLive(p, files); err != nil {
+	if a.stepper.Refused == "" {
+		return a.ledger.announce(journal.Record{Live: true}, nil)
+	}
+	if err := a.restorer.takeBack(now.Undo); err != nil {
 		return err
 	}
-	if err := s.checker.checkPlaced(ctx, p); err != nil {
-		return err
-	}
-	return s.rollback.conclude(ctx)
+	return a.ledger.announce(journal.Record{}, layout.NewSet(undoPaths(now.Undo)...))
 }
 
 // writable returns the writes that can be done once p.RemoveFirst is gone.
-func (s *session) writable(p plan.Plan) ([]plan.Item, error) {
+func (a *applier) writable(p plan.Plan) ([]plan.Item, error) {
 	leaving := make(layout.Set, len(p.RemoveFirst))
 	for _, i := range p.RemoveFirst {
 		leaving[i.Path] = true
 	}
-	return s.filterItems(p.Write, func(i plan.Item) error {
-		err := s.blocked(i, leaving)
+	return a.filterItems(p.Write, func(i plan.Item) error {
+		err := a.blocked(i, leaving)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // else the directory will be made
 			return err
 		}
-		if s.generations.live != nil { // the name in the root becomes a link
-			if info, err := s.root.Dir.Lstat(layout.First(i.Path)); err == nil && info.IsDir() {
+		if a.dir.live != nil { // the name in the root becomes a link
+			if info, err := a.dir.root.Dir.Lstat(layout.First(i.Path)); err == nil && info.IsDir() {
 				return tree.ErrDirInWay
 			}
 		}
@@ -104,45 +143,45 @@ func (s *session) writable(p plan.Plan) ([]plan.Item, error) {
 }
 
 // replace makes the change visible.
-func (s *session) replace(p plan.Plan, files []staged) error {
-	if err := s.removeFiles(p.RemoveFirst, nil); err != nil {
+func (a *applier) replace(p plan.Plan, files []staged) error {
+	if err := a.removeFiles(p.RemoveFirst, nil); err != nil {
 		return err
 	}
 	items := make([]plan.Item, 0, len(files))
 	for _, f := range files {
 		items = append(items, f.item)
 	}
-	if _, err := s.makeDirs(items); err != nil {
+	if _, err := a.makeDirs(items); err != nil {
 		return err
 	}
-	files = slices.DeleteFunc(files, func(f staged) bool { _, failed := s.failing[f.item.Path]; return failed })
-	if err := s.place(files); err != nil {
+	files = slices.DeleteFunc(files, func(f staged) bool { _, failed := a.todo.failure(f.item.Path); return failed })
+	if err := a.place(files); err != nil {
 		return err
 	}
-	return s.removeFiles(p.Remove, p.Forget)
+	return a.removeFiles(p.Remove, p.Forget)
 }
 
-func (s *session) clearNext() {
-	if err := s.top.ClearDir(layout.NextDir); err != nil {
-		s.m.o.Log.Warn("cannot remove staged files", "dir", s.m.o.Dir, "error", err)
+func (a *applier) clearNext() {
+	if err := a.dir.top.ClearDir(layout.NextDir); err != nil {
+		a.o.Log.Warn("cannot remove staged files", "dir", a.o.Dir, "error", err)
 	}
 }
 
 // completeNext links the unchanged files into the staging directory.
-func (s *session) completeNext(p plan.Plan, files []staged) error {
+func (a *applier) completeNext(p plan.Plan, files []staged) error {
 	from, stay := "", layout.Set{}
 	switch {
-	case s.m.swaps():
+	case a.o.swaps():
 		var err error
-		from = s.j.Summary().Generation + "/"
-		stay, err = s.generations.remainingFiles(p)
+		from = a.j.Summary().Generation + "/"
+		stay, err = a.generations.remainingFiles(p)
 		if err != nil {
 			return err
 		}
-	case !s.checker.staged():
+	case !a.checker.staged():
 		return nil // nobody looks
 	default:
-		s.j.EachFile(func(path string) { stay[path] = true })
+		a.j.EachFile(func(path string) { stay[path] = true })
 		for _, i := range slices.Concat(p.RemoveFirst, p.Remove, p.Forget) {
 			delete(stay, i.Path)
 		}
@@ -154,21 +193,17 @@ func (s *session) completeNext(p plan.Plan, files []staged) error {
 			delete(stay, f.item.Path)
 		}
 	}
-	return s.top.LinkStaged(from, slices.Sorted(maps.Keys(stay)), s.tree, s.m.swaps())
-}
-
-func runCommand(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
-	return c.Run(ctx, stdin, env...)
+	return a.dir.top.LinkStaged(from, slices.Sorted(maps.Keys(stay)), a.dir.tree, a.o.swaps())
 }
 
 // withoutFailedWrites returns the plan without the writes of which a path failed. It is for changes that become visible as a
 // whole. All paths of a failed write wait, and so do removals of which the write is not known. Dropped reports whether
 // anything was left out.
-func (s *session) withoutFailedWrites(p plan.Plan) (rest plan.Plan, dropped bool) {
+func (a *applier) withoutFailedWrites(p plan.Plan) (rest plan.Plan, dropped bool) {
 	why, last := map[record.ID]string{}, ""
 	for _, i := range p.Changes() {
-		if reason, failed := s.failing[i.Path]; failed {
-			last = "it waits for " + s.desired.Absolute(i.Path) + ", which cannot be written: " + reason
+		if reason, failed := a.todo.failure(i.Path); failed {
+			last = "it waits for " + a.o.absolute(i.Path) + ", which cannot be written: " + reason
 			why[i.WriteID()] = last
 		}
 	}
@@ -178,8 +213,8 @@ func (s *session) withoutFailedWrites(p plan.Plan) (rest plan.Plan, dropped bool
 	why[record.ID{}] = last
 	p.DropChanges(func(i plan.Item) bool {
 		reason, yes := why[i.WriteID()]
-		if _, failed := s.failing[i.Path]; yes && !failed {
-			s.setFailing(i.Path, reason)
+		if _, failed := a.todo.failure(i.Path); yes && !failed {
+			a.todo.setFailing(i.Path, reason)
 		}
 		return yes
 	})

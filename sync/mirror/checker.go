@@ -14,6 +14,7 @@ import (
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/sandbox"
+	"syncagent/sync/mirror/internal/step"
 	"syncagent/sync/trigger"
 )
 
@@ -21,27 +22,26 @@ import (
 // trial, but the journal does not call it live before the check has passed. So a crash takes it back, too. Once has no alarm and
 // no waves that could stand in for a check which cannot see staged files, and must not report a success: it checks them in place.
 type checker struct {
-	s *session
+	o           *Options
+	j           *journal.Journal
+	dir         *workdir
+	ledger      *ledger
+	commands    *commands
+	stepper     *step.Stepper
+	disk        fsys.FS
+	journalPath string
+	showBlind   func(*journal.Journal) // in the status
 
-	fellBack  bool             // Once has found that the check cannot see staged files
-	withholds bool             // files move for a check in place, and no trigger may learn of it
-	withheld  []trigger.Change // those files
+	fellBack bool // Once has found that the check cannot see staged files
 }
 
 // staged and inPlace report whether the step that is under way is checked in that way.
 func (c *checker) staged() bool  { return c.runs() && !c.inPlace() }
-func (c *checker) inPlace() bool { return c.runs() && (c.s.m.o.CheckInPlace || c.fellBack) }
-func (c *checker) runs() bool    { return len(c.s.m.o.Check) > 0 && !c.s.stepper.Forced() }
+func (c *checker) inPlace() bool { return c.runs() && (c.o.CheckInPlace || c.fellBack) }
+func (c *checker) runs() bool    { return len(c.o.Check) > 0 && !c.stepper.Forced() }
 
-// job returns a command that judges a change of relative paths.
-func (c *checker) job(args, paths []string) check.Job {
-	o := &c.s.m.o
-	j := check.Job{Command: trigger.Command{Args: args, Timeout: o.Timeout}, Prefix: o.Prefix, Dir: o.Dir, Runner: c.s.m.run, Work: &c.s.m.work}
-	for _, path := range paths {
-		j.Paths = append(j.Paths, c.s.desired.Absolute(path))
-	}
-	return j
-}
+// mayTakeBack reports whether the session may take a change back when its files are in place.
+func (c *checker) mayTakeBack() bool { return c.o.rollsBack() || c.fellBack }
 
 // checkJob returns the check of a plan.
 func (c *checker) checkJob(p plan.Plan) check.Job {
@@ -49,7 +49,7 @@ func (c *checker) checkJob(p plan.Plan) check.Job {
 	for _, i := range p.Changes() {
 		paths = append(paths, i.Path)
 	}
-	return c.job(c.s.m.o.Check, paths)
+	return c.commands.job(c.o.Check, paths)
 }
 
 // checkStaged checks a change before anything of it is visible. If that fails, the step is refused.
@@ -62,7 +62,7 @@ func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) 
 		return fmt.Errorf("show the staged files to the check: %w", err)
 	}
 	job := c.checkJob(p)
-	job.NeverBlind = c.s.stepper.Once
+	job.NeverBlind = c.stepper.Once
 	r, blind := job.Staged(ctx, view)
 	if blind != "" && job.NeverBlind {
 		c.fellBack = true
@@ -71,55 +71,14 @@ func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) 
 	return c.judge(ctx, r, blind)
 }
 
-// withhold keeps all commands away from files that go in place for their check, until release is called.
-func (c *checker) withhold(ctx context.Context) (release func()) {
-	if c.inPlace() {
-		c.s.inbox.Changing()
-		c.s.m.o.Triggers.Changing(ctx)
-		c.withholds = true
-	}
-	return func() { c.withholds, c.withheld = false, nil }
-}
-
-// checkPlaced ends the move of a change on trial: it is live, unless the check in place fails. Then it is taken back.
+// checkPlaced checks a change whose files are in place. If that fails, the step is refused.
 func (c *checker) checkPlaced(ctx context.Context, p plan.Plan) error {
-	s, now := c.s, c.s.j.Summary()
-	if len(now.Undo) == 0 || now.UndoLive {
-		return nil
-	}
-	if c.inPlace() {
-		s.clearNext()
-		job := c.checkJob(p)
-		if err := c.judge(ctx, job.On(ctx, filepath.Join(s.m.o.Dir, now.Generation)), ""); err != nil {
-			return err
-		}
-	}
-	if s.stepper.Refused == "" {
-		return c.announce(journal.Record{Live: true})
-	}
-	if err := s.rollback.takeBack(now.Undo); err != nil {
-		return err
-	}
-	back := layout.NewSet(undoPaths(now.Undo)...)
-	c.withheld = slices.DeleteFunc(c.withheld, func(ch trigger.Change) bool { return back[s.desired.Relative(ch.Path)] })
-	return c.announce(journal.Record{})
-}
-
-// announce hands the withheld changes to the triggers, in one line with n.
-func (c *checker) announce(n journal.Record) error {
-	s := c.s
-	n.Due = s.m.marksFor(c.withheld, s.j.Summary().Seq)
-	if err := s.j.Append(n); err != nil {
-		return err
-	}
-	s.changes = append(s.changes, c.withheld...)
-	c.withholds, c.withheld = false, nil
-	return nil
+	job := c.checkJob(p)
+	return c.judge(ctx, job.On(ctx, filepath.Join(c.o.Dir, c.j.Summary().Generation)), "")
 }
 
 // judge records the result of a check. Blind says why it saw the old files; empty: it saw the new ones.
 func (c *checker) judge(ctx context.Context, r trigger.Result, blind string) error {
-	s := c.s
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -129,43 +88,43 @@ func (c *checker) judge(ctx context.Context, r trigger.Result, blind string) err
 		}
 	}
 	if r.Err == nil && blind == "" {
-		s.passed(progress.TestCheck)
+		c.ledger.passed(progress.TestCheck)
 	}
 	if r.Err == nil {
 		return nil
 	}
-	s.m.o.Log.Warn("check refused a change", "dir", s.m.o.Dir, "exit", r.Exit, "error", r.Err, "took", r.Took)
-	refusal := s.stepper.NewRefusal(fmt.Sprintf("the check refused it: %v", r.Err), progress.FailureCheck)
+	c.o.Log.Warn("check refused a change", "dir", c.o.Dir, "exit", r.Exit, "error", r.Err, "took", r.Took)
+	refusal := c.stepper.NewRefusal(fmt.Sprintf("the check refused it: %v", r.Err), progress.FailureCheck)
 	if blind != "" {
 		refusal.Why += "; it could only see the old files: set check_in_place, or confirm the change if it repairs them"
 	}
-	s.m.lastOutput = check.NewOutput(refusal.Why, r.Output)
-	return s.stepper.Refuse(refusal, journal.Record{})
+	c.commands.refused(refusal.Why, r.Output)
+	return c.stepper.Refuse(refusal, journal.Record{})
 }
 
 // noteBlind records whether the check sees new files. Journal and status say so before these files are live.
 func (c *checker) noteBlind(why string) error {
-	s, now := c.s, journal.Blind{}
+	now := journal.Blind{}
 	if why != "" {
-		now = journal.Blind{Check: s.m.digestCheck(), Why: why}
+		now = journal.Blind{Check: c.o.digestCheck(), Why: why}
 	}
-	if now != s.j.Summary().Blind {
-		if err := s.j.Append(journal.Record{Blind: &now}); err != nil {
+	if now != c.j.Summary().Blind {
+		if err := c.j.Append(journal.Record{Blind: &now}); err != nil {
 			return err
 		}
 	}
-	s.m.showBlind(s.j)
+	c.showBlind(c.j)
 	return nil
 }
 
 // digestCheck names the settings of the check, whose words may be secret.
-func (m *Mirror) digestCheck() string {
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %t", m.o.Check, m.o.CheckInPlace)))
+func (o *Options) digestCheck() string {
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %t", o.Check, o.CheckInPlace)))
 }
 
 // forgetBlind drops what a check with other settings could not see.
 func (m *Mirror) forgetBlind(j *journal.Journal) error {
-	if b := j.Summary().Blind; b == (journal.Blind{}) || b.Check == m.digestCheck() {
+	if b := j.Summary().Blind; b == (journal.Blind{}) || b.Check == m.o.digestCheck() {
 		return nil
 	}
 	return j.Append(journal.Record{Blind: &journal.Blind{}})
@@ -174,7 +133,7 @@ func (m *Mirror) forgetBlind(j *journal.Journal) error {
 // showBlind sets Status.Unchecked.
 func (m *Mirror) showBlind(j *journal.Journal) {
 	why := ""
-	if b := j.Summary().Blind; b.Check == m.digestCheck() {
+	if b := j.Summary().Blind; b.Check == m.o.digestCheck() {
 		why = fmt.Sprintf("the check saw the old files in %s, as the new ones cannot be shown there: %s. Set check_in_place "+
 			"(--check-in-place), or let it read $SYNCAGENT_STAGED", m.o.Dir, b.Why)
 	}
@@ -183,12 +142,11 @@ func (m *Mirror) showBlind(j *journal.Journal) {
 
 // view describes the change for the sandbox.
 func (c *checker) view(p plan.Plan, files []staged) (v sandbox.Spec, err error) {
-	s := c.s
-	v = sandbox.Spec{Dir: s.m.o.Dir, Next: layout.NextDir, Live: s.j.Summary().Generation}
-	if d, ok := s.m.disk.(fsys.OS); ok {
+	v = sandbox.Spec{Dir: c.o.Dir, Next: layout.NextDir, Live: c.j.Summary().Generation}
+	if d, ok := c.disk.(fsys.OS); ok {
 		v.Next = d.NameOnDisk(v.Next)
 	}
-	v.Outside, err = filepath.Abs(s.m.journalPath + ".staged")
+	v.Outside, err = filepath.Abs(c.journalPath + ".staged")
 	if err != nil {
 		return v, err
 	}
@@ -199,7 +157,7 @@ func (c *checker) view(p plan.Plan, files []staged) (v sandbox.Spec, err error) 
 		v.Put = visiblePaths(plan.Plan{}, files)
 		return v, nil
 	}
-	next, err := s.top.Open(layout.NextDir)
+	next, err := c.dir.top.Open(layout.NextDir)
 	if err != nil {
 		return v, err
 	}
@@ -209,7 +167,7 @@ func (c *checker) view(p plan.Plan, files []staged) (v sandbox.Spec, err error) 
 	v.Gone = slices.DeleteFunc(v.Gone, func(n string) bool { _, err := next.Lstat(n); return err == nil })
 	entries, err := next.Entries()
 	for _, e := range entries {
-		if !s.generations.isLink(e.Name()) {
+		if !c.dir.isLink(e.Name()) {
 			v.Put = append(v.Put, e.Name())
 		}
 	}

@@ -196,7 +196,7 @@ func TestUnwatchedDirectoriesAreNoted(t *testing.T) {
 	b := pushBench(t, ModePush)
 	b.write("file", "x")
 	b.opt.Dir = b.path("file/dir") // no watch can be set below a file
-	s := b.mirror().newSession(journal.Empty(), true)
+	s := b.mirror().newSession(journal.Empty(), forOnce)
 	s.watchLocal()
 	defer s.local.Close()
 	s.takeLocal()

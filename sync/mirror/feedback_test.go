@@ -46,16 +46,16 @@ func TestEchoesWaitLongerEachTime(t *testing.T) {
 	t.Parallel()
 	m := pushBench(t, ModeBoth).mirror()
 	now := time.Now()
-	m.ranAt, m.ranFor = now, 100*time.Hour // all that follows is the work of a command
+	m.commands.ranAt, m.commands.ranFor = now, 100*time.Hour // all that follows is the work of a command
 	var waits []time.Duration
 	for n := range 6 {
 		i := plan.Item{Path: "x", HasBase: n > 0, OnDisk: plan.OnDisk{Kind: plan.Regular, ModTime: now}}
 		i.Base.Version.Index = uint16(n + 1)
-		held := m.countFeedback(i, now)
-		if again := m.countFeedback(i, now); again != held {
+		held := m.feedback.count(i, now)
+		if again := m.feedback.count(i, now); again != held {
 			t.Errorf("round %d: a second look changes the answer", n)
 		}
-		wait := max(m.feedback["x"].until.Sub(now), 0)
+		wait := max(m.feedback.files["x"].until.Sub(now), 0)
 		waits = append(waits, wait)
 		now = now.Add(wait + time.Second)
 	}
@@ -64,7 +64,7 @@ func TestEchoesWaitLongerEachTime(t *testing.T) {
 			t.Errorf("waits %v, want %v in round %d", waits, want, n)
 		}
 	}
-	if m.countFeedback(plan.Item{Path: "x", HasBase: true, OnDisk: plan.OnDisk{Kind: plan.Regular, ModTime: now.Add(200 * time.Hour)}}, now.Add(200*time.Hour)) {
+	if m.feedback.count(plan.Item{Path: "x", HasBase: true, OnDisk: plan.OnDisk{Kind: plan.Regular, ModTime: now.Add(200 * time.Hour)}}, now.Add(200*time.Hour)) {
 		t.Error("an edit by somebody else waits")
 	}
 }

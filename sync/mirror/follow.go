@@ -11,7 +11,6 @@ import (
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror/internal/inbox"
 	"syncagent/sync/mirror/internal/journal"
-	"syncagent/sync/mirror/internal/plan"
 )
 
 const (
@@ -32,12 +31,11 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 			return err
 		}
 	}
-	s, _, err := m.open(ctx, j, true)
+	s, _, err := m.open(ctx, j, forOnce)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	s.publisher.openFor = plan.MaxSettling
 	for passes := 1; ; passes++ {
 		if err := s.pass(ctx); err != nil {
 			return err
@@ -45,10 +43,12 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 		if err := s.tidy(); err != nil {
 			return err
 		}
-		if s.outdated == 0 && !s.publisher.unsettled() || s.outdated > 0 && passes > maxPasses {
+		complete := s.outdated == 0 && !s.settler.unsettled()
+		givesUp := s.outdated > 0 && passes > maxPasses
+		if complete || givesUp {
 			break
 		}
-		if len(s.publisher.settling) > 0 && !pause.For(ctx, m.settle) {
+		if len(s.settler.waiting()) > 0 && !pause.For(ctx, m.settle) {
 			return ctx.Err()
 		}
 		if _, err := s.list(ctx); err != nil {
@@ -59,11 +59,11 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 	if s.outdated > 0 {
 		return fmt.Errorf("mirror %s: %w: the source changes all the time", m.o.Dir, ErrIncomplete)
 	}
-	for p := range s.publisher.settling {
+	for _, p := range s.settler.waiting() {
 		s.failing[p] = "it changes all the time"
 	}
 	err = s.result()
-	if output := s.m.lastOutput.Show(s.failing); err != nil && output != "" {
+	if output := s.m.commands.output(s.failing); err != nil && output != "" {
 		err = fmt.Errorf("%w: %s", err, output)
 	}
 	return err
@@ -80,24 +80,24 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 			return false, err
 		}
 	}
-	s, cursor, err := m.open(ctx, j, false)
+	s, cursor, err := m.open(ctx, j, forRun)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	ctx, cancel := context.WithCancel(ctx)
-	s.inbox = inbox.New[Change](m.o.Triggers.Complete)
+	box := s.arrivals.open()
 	ended := make(chan error, 1)
-	go func() { ended <- m.src.Watch(ctx, m.o.Prefix, cursor, s.receive) }()
+	go func() { ended <- m.src.Watch(ctx, m.o.Prefix, cursor, s.arrivals.receive) }()
 	defer func() {
 		cancel()
 		<-ended //nolint:errcheck // follow has returned it, or ctx has ended
 	}()
-	return s.follow(ctx, ended)
+	return s.follow(ctx, box, ended)
 }
 
 // follow passes over what is dirty, then waits for more, until the watch ends or a pass fails.
-func (s *session) follow(ctx context.Context, ended chan error) (synced bool, err error) {
+func (s *session) follow(ctx context.Context, box *inbox.Box[Change], ended chan error) (synced bool, err error) {
 	recheck := time.NewTimer(jitter(s.m.o.Recheck))
 	defer recheck.Stop()
 	if s.stepper.FillHeld != "" {
@@ -120,14 +120,14 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 			return synced, err
 		}
 		if s.outdated == 0 {
-			s.inbox.Placed()
+			box.Placed()
 		}
 		if err := s.tidy(); err != nil {
 			return synced, err
 		}
 		var again <-chan time.Time // the pass has left work that is neither done nor failed
 		switch {
-		case s.publisher.unsettled():
+		case s.settler.unsettled():
 			again = time.After(max(s.m.settle, watchWait))
 		case s.outdated > 0 && waits == maxPasses:
 			return synced, fmt.Errorf("%w: the source does not have what it shows", ErrReset)
@@ -139,7 +139,7 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 		default:
 			waits = 0
 		}
-		retryDue := retry.after(len(s.failing) > 0 || s.rollback.failure != "")
+		retryDue := retry.after(len(s.failing) > 0 || s.loader.lastFailure() != "")
 		var expired <-chan time.Time
 		if !s.stepper.NextExpiry.IsZero() {
 			expired = time.After(time.Until(s.stepper.NextExpiry))
@@ -152,8 +152,8 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 			if s.root.Check() == nil { // else the next pass meets the error
 				goto wait
 			}
-		case <-s.generations.unshareDue:
-			s.generations.unshareOld(func() bool { return ctx.Err() == nil && len(s.inbox.Wakes())+len(s.m.wake) == 0 })
+		case <-s.generations.unshareTime():
+			s.generations.unshareOld(func() bool { return ctx.Err() == nil && len(box.Wakes())+len(s.m.wake) == 0 })
 			goto wait
 		case <-ctx.Done():
 			return synced, ctx.Err()
@@ -163,8 +163,8 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 				err = errors.New("it ended")
 			}
 			return synced, fmt.Errorf("watch %s: %w", s.m.o.Prefix, err)
-		case <-s.inbox.Wakes():
-			s.inbox.Wake() // for the look below
+		case <-box.Wakes():
+			box.Wake() // for the look below
 		case <-s.m.wake:
 			// the next plan looks at what was confirmed, or has its turn
 		case <-s.local.Wake():
@@ -190,7 +190,7 @@ func (s *session) follow(ctx context.Context, ended chan error) (synced bool, er
 		}
 		// Whatever has ended the wait, such as the files of a rollback, the pass must not try a change that the source has replaced.
 		select {
-		case <-s.inbox.Wakes():
+		case <-box.Wakes():
 		default:
 			continue
 		}
@@ -219,8 +219,7 @@ func (s *session) take() {
 	for p := range s.retained { // the right to read them may be back
 		s.mark(p)
 	}
-	s.lasting.Store(false)
-	for _, c := range s.inbox.Take() {
+	for _, c := range s.arrivals.take() {
 		dirty := func(path string) { s.dirty[path] = c.Version }
 		if c.Deleted && record.Confirms(c.Path) {
 			s.mark(s.desired.Relative(path.Dir(c.Path)))
@@ -230,25 +229,4 @@ func (s *session) take() {
 			s.show(c.File, dirty)
 		}
 	}
-}
-
-// receive passes a message of the watch to the inbox.
-func (s *session) receive(c Change) error {
-	switch {
-	case c.Rights:
-		s.inbox.Wake()
-	case c.Path == "":
-		s.inbox.Reach(c.Reached)
-	case s.renewals.absorb(c):
-		s.inbox.Skip(c.More)
-	default:
-		if c.Complete {
-			s.m.o.Triggers.Hurry(c.Version.WriteString())
-		}
-		s.inbox.Put(c.Path, c, c.More)
-		if !c.Expiring {
-			s.lasting.Store(true)
-		}
-	}
-	return nil
 }

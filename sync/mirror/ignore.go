@@ -40,7 +40,7 @@ func (s *session) examine(i *plan.Item) error {
 		}
 		return nil
 	}
-	s.noteForced(i.Path, i.OnDisk.Forced)
+	s.ledger.noteForced(i.Path, i.OnDisk.Forced)
 	return err
 }
 
@@ -75,7 +75,7 @@ func (s *session) release(items []plan.Item) error {
 	var o journal.Outcome
 	for _, i := range items {
 		delete(s.dirty, i.Path)
-		delete(s.m.verified, i.Path)
+		s.forgetContent(i.Path)
 		o.Gone = append(o.Gone, journal.Gone{Path: i.Path})
 	}
 	return s.j.Append(journal.Record{Done: &o})

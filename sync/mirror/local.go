@@ -17,6 +17,7 @@ func (s *session) watchLocal() {
 		Dir: s.m.o.Dir, Off: s.m.o.NoWatch, Flat: s.m.o.File != "", Publishes: s.m.sink != nil, Concerns: s.m.concerns, Log: s.m.o.Log,
 		Delay: min(s.m.settle, settleTime), // nothing is published before
 	})
+	s.settler.watch(s.local)
 	s.unwatched = s.local.Unwatched()
 }
 
@@ -44,8 +45,8 @@ func (s *session) takeLocal() {
 	}
 	look := func(p string) {
 		s.mark(p)
-		delete(s.publisher.missing, p) // it may have been there meanwhile
-		delete(s.publisher.special, p)
+		s.settler.touched(p)
+		delete(s.special, p)
 	}
 	for p := range c.Paths {
 		look(p)
@@ -65,19 +66,18 @@ func (s *session) takeLocal() {
 }
 
 // noteSpecial records a symbolic link or a device: a mirror that pushes publishes regular files only.
-func (pub *publisher) noteSpecial(path string) {
-	if pub.s.m.filter.Takes(path) && !pub.s.leavesOut(path, false) {
-		pub.special[path] = true
+func (s *session) noteSpecial(path string) {
+	if s.m.filter.Takes(path) && !s.leavesOut(path, false) {
+		s.special[path] = true
 	}
 }
 
 // scan marks the files on disk, if all of them have to be compared.
-func (pub *publisher) scan() error {
-	s := pub.s
+func (s *session) scan() error {
 	if !s.full || s.m.sink == nil {
 		return nil
 	}
-	clear(pub.special)
+	clear(s.special)
 	return s.markBelow(".")
 }
 
@@ -92,7 +92,7 @@ func (s *session) markBelow(dir string) error {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, tree.ErrFileInWay): // no directory
 		return nil
 	case errors.Is(err, tree.ErrSymlink):
-		s.publisher.noteSpecial(dir)
+		s.noteSpecial(dir)
 		return nil
 	case err != nil:
 		return s.fail(dir, err)
@@ -108,7 +108,7 @@ func (s *session) markBelow(dir string) error {
 		case e.Type().IsRegular():
 			s.mark(rel)
 		default:
-			s.publisher.noteSpecial(rel)
+			s.noteSpecial(rel)
 		}
 	}
 	return nil
@@ -122,8 +122,7 @@ func (s *session) leavesOut(rel string, dir bool) bool {
 const whyMountChanged = "a file system above it was unmounted or mounted: undo that, or confirm to publish the directory as it is"
 
 // compareMounts marks all paths if other mount points hold files back than in the last pass.
-func (pub *publisher) compareMounts(confirmed layout.Set) error {
-	s := pub.s
+func (s *session) compareMounts(confirmed layout.Set) error {
 	differs, err := s.mounts.Compare(s.tree, confirmed)
 	if differs {
 		s.markAll()

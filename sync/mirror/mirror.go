@@ -94,7 +94,6 @@ import (
 	"syncagent/internal/filter"
 	"syncagent/internal/pause"
 	"syncagent/internal/stall"
-	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
@@ -139,15 +138,12 @@ type Mirror struct {
 // runState is what Run and Once know from one session to the next. Nobody else may use it.
 type runState struct {
 	verified map[string]plan.Fingerprint
-	feedback map[string]feedback    // by path
+	feedback feedbacks
 	tooLarge map[string]refusedFile // by path
 	series   series
 	settings *settingsTrial // nil: they are not on trial
-
-	lastOutput check.Output // of the last refusal
-	ranAt      time.Time    // when Options.Trial last ran
-	ranFor     time.Duration
-	yields     int // probes in a row that gave way to a later change
+	commands commandLog
+	yields   int // probes in a row that gave way to a later change
 }
 
 // shared is what callers and Run hand each other.
@@ -158,13 +154,13 @@ type shared struct {
 	filled   atomic.Bool                  // a first change is live, although it may be on trial
 	probing  atomic.Bool                  // Options.Probe judges a change
 	madeOf   atomic.Pointer[parsedValues] // see valuesIn
+	ids      atomic.Pointer[ids]          // the numbers that owner and group had at the last successful look-up
 	unmarked atomic.Uint64                // inode of a directory that the last session left because only the marker was gone
 
 	mu        sync.Mutex
 	journal   *journal.Journal     // nil until it is open
 	faults    map[string]pathFault // path -> why it is not as wanted, after the last pass
 	status    Status
-	ids       ids        // the numbers that owner and group had at the last successful look-up
 	held      layout.Set // paths whose removal is held at present
 	confirmed layout.Set // paths whose removal somebody agreed to
 	reset     bool       // somebody wants it to start anew
@@ -283,7 +279,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 			}
 		}
 	}
-	done := m.ran(j)
+	done := m.o.ran(j)
 	m.settings = m.findSettingsTrial()
 	defer m.settings.close()
 	m.begin(j)
@@ -328,7 +324,7 @@ func (m *Mirror) Once(ctx context.Context) (err error) {
 		return err
 	}
 	m.o.Triggers.Ignore()
-	return errors.Join(err, m.o.Triggers.RunPending(ctx, m.ran(j)))
+	return errors.Join(err, m.o.Triggers.RunPending(ctx, m.o.ran(j)))
 }
 
 // begin takes a journal into use, and notifies the triggers of what they had not seen when the process ended.
@@ -378,7 +374,7 @@ func (m *Mirror) restoreTriggers(j *journal.Journal) (err error) {
 		case name != owedName && triggers.Has(name):
 			triggers.Restore(name, dropped.Seq, changes)
 		case name == trigger.Unread, name == owedName: // their files can be read now, or the command has become a trigger
-			err = errors.Join(err, j.Append(journal.Record{Due: m.marksFor(changes, dropped.Seq), Ran: &dropped}))
+			err = errors.Join(err, j.Append(journal.Record{Due: m.o.marksFor(changes, dropped.Seq), Ran: &dropped}))
 			triggers.Notify(dropped.Seq, changes)
 		default:
 			err = errors.Join(err, j.Append(journal.Record{Ran: &dropped}))
@@ -388,21 +384,21 @@ func (m *Mirror) restoreTriggers(j *journal.Journal) (err error) {
 }
 
 // marksFor returns the marks that ask all triggers which cover some changes for a run.
-func (m *Mirror) marksFor(changes []trigger.Change, seq uint64) (marks []journal.DueMark) {
+func (o *Options) marksFor(changes []trigger.Change, seq uint64) (marks []journal.DueMark) {
 	for _, c := range changes {
-		for _, name := range m.o.Triggers.Covering(c.Path) {
-			marks = append(marks, journal.DueMark{Trigger: name, Path: record.Relative(m.o.Prefix, c.Path), Seq: seq, Write: c.Write})
+		for _, name := range o.Triggers.Covering(c.Path) {
+			marks = append(marks, journal.DueMark{Trigger: name, Path: record.Relative(o.Prefix, c.Path), Seq: seq, Write: c.Write})
 		}
 	}
 	return marks
 }
 
 // ran returns the callback that records in the journal what a trigger has seen.
-func (m *Mirror) ran(j *journal.Journal) trigger.Done {
+func (o *Options) ran(j *journal.Journal) trigger.Done {
 	return func(name string, seq uint64) {
-		ran := journal.Ran{Trigger: name, Seq: seq, Failed: m.o.Triggers.GaveUp(name)}
+		ran := journal.Ran{Trigger: name, Seq: seq, Failed: o.Triggers.GaveUp(name)}
 		if err := j.Append(journal.Record{Ran: &ran}); err != nil {
-			m.o.Log.Warn("a finished trigger run could not be noted, it may run again after a restart", "trigger", name,
+			o.Log.Warn("a finished trigger run could not be noted, it may run again after a restart", "trigger", name,
 				"error", err)
 		}
 	}
@@ -468,11 +464,4 @@ func (s *session) endConfirmations(confirmed layout.Set) {
 			delete(s.m.confirmed, p)
 		}
 	}
-}
-
-// isPending reports whether a path is not as wanted, as far as the session knows.
-func (s *session) isPending(path string) bool {
-	_, dirty := s.dirty[path]
-	_, failing := s.failing[path]
-	return dirty || failing
 }

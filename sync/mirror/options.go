@@ -113,10 +113,12 @@ func New(src Source, o Options) (*Mirror, error) {
 	m := &Mirror{
 		src: src, o: withDefaults(o), run: runCommand, lookUp: lookUpIDs, settle: settleTime, grace: generationGrace,
 		runState: runState{
-			verified: map[string]plan.Fingerprint{}, feedback: map[string]feedback{}, tooLarge: map[string]refusedFile{},
+			verified: map[string]plan.Fingerprint{}, tooLarge: map[string]refusedFile{},
 		},
 		shared: shared{wake: make(chan struct{}, 1)},
 	}
+	m.commands = commandLog{triggers: m.o.Triggers}
+	m.feedback = feedbacks{files: map[string]feedback{}, byCommand: m.commands.ranAround}
 	m.gate = step.NewGate(m.wake)
 	m.journalPath = statedir.JournalPath(o.StateDir, filepath.Join(o.Dir, o.File))
 	disk := fsys.OS{}
@@ -141,10 +143,11 @@ func New(src Source, o Options) (*Mirror, error) {
 			return nil, fmt.Errorf("mirror %s: mode %s: the source cannot be written", o.Dir, m.o.Mode)
 		}
 	}
-	m.ids, err = m.lookUp(o.Owner, o.Group)
+	owner, err := m.lookUp(o.Owner, o.Group)
 	if err != nil {
 		return nil, fmt.Errorf("mirror %s: %w", o.Dir, err)
 	}
+	m.ids.Store(&owner)
 	if c := m.composer(); c != nil && m.o.canHoldBack() {
 		c.TrackValues()
 	}
@@ -182,6 +185,19 @@ func (o *Options) canHoldBack() bool { return len(o.Waves) > 0 || o.canRefuse() 
 
 // canRefuse reports whether a command judges changes.
 func (o *Options) canRefuse() bool { return len(o.Check)+len(o.Trial)+len(o.Probe) > 0 }
+
+// swaps reports whether the files lie, or will lie, in generations.
+func (o *Options) swaps() bool { return o.Swap == SwapDirectory }
+
+// allOrNothing reports whether a pass must stage every file before it makes any visible. Check, trial, probe and swap need this.
+func (o *Options) allOrNothing() bool { return o.canRefuse() || o.swaps() }
+
+// publishes reports whether local changes are written to the source.
+func (o *Options) publishes() bool { return o.Mode != ModePull }
+
+// absolute returns the source's path of a file, and relative the reverse.
+func (o *Options) absolute(rel string) string  { return record.Join(o.Prefix, rel) }
+func (o *Options) relative(path string) string { return record.Relative(o.Prefix, path) }
 
 // keepsEdits reports whether local changes count.
 func (o *Options) keepsEdits() bool { return o.Mode != ModePull || o.Drift != DriftRestore }

@@ -8,6 +8,7 @@ import (
 	"syncagent/internal/startlimit"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/trigger"
 )
 
 // Options.Trial is also the command that makes a service load its files. After a rollback, and after a step that nothing can refuse,
@@ -16,76 +17,116 @@ import (
 
 const owedName = journal.Trial
 
-// owe returns a record that asks for a run for these paths.
-func (rb *rollback) owe(paths []string) journal.Record {
-	if len(rb.s.m.o.Trial) == 0 {
-		return journal.Record{}
-	}
-	return journal.Record{Due: journal.NewMarks(owedName, paths, rb.s.j.Summary().Seq)}
+// loader runs Options.Trial, and keeps track of the runs that are owed.
+type loader struct {
+	o        *Options
+	j        *journal.Journal
+	commands *commands
+
+	failure   string // why the run that is owed failed; empty: none is owed, or none has run
+	output    []byte // of that run
+	ran       bool   // the command has run in this pass, for the files as they are
+	recovered bool   // see beforeRetry
 }
 
-// oweIfForced records that a run is owed for a change that goes live without a trial.
-func (rb *rollback) oweIfForced(p plan.Plan, files []staged) error {
-	if len(rb.s.m.o.Trial) == 0 || rb.onTrial() {
+// lastFailure returns why the run that is owed failed, and lastOutput what it printed.
+func (ld *loader) lastFailure() string { return ld.failure }
+func (ld *loader) lastOutput() []byte  { return ld.output }
+
+// staysDown reports whether the run that is owed fails, and has not succeeded since before this step.
+func (ld *loader) staysDown() bool { return ld.failure != "" && !ld.recovered }
+
+// filesChanged notes that the command has not seen the files as they are.
+func (ld *loader) filesChanged() { ld.ran = false }
+
+// stepEnded ends what beforeRetry has found.
+func (ld *loader) stepEnded() { ld.recovered = false }
+
+// try runs the command for changed paths.
+func (ld *loader) try(ctx context.Context, paths []string) trigger.Result {
+	ld.ran = true
+	return ld.commands.try(ctx, paths)
+}
+
+// owe returns a record that asks for a run for these paths.
+func (ld *loader) owe(paths []string) journal.Record {
+	if len(ld.o.Trial) == 0 {
+		return journal.Record{}
+	}
+	return journal.Record{Due: journal.NewMarks(owedName, paths, ld.j.Summary().Seq)}
+}
+
+// oweWithoutTrial records that a run is owed for a change that goes live without a trial.
+func (ld *loader) oweWithoutTrial(p plan.Plan, files []staged) error {
+	if len(ld.o.Trial) == 0 {
 		return nil
 	}
-	rb.ran = false
-	return rb.s.j.Append(rb.owe(visiblePaths(p, files)))
+	ld.filesChanged()
+	return ld.j.Append(ld.owe(visiblePaths(p, files)))
 }
 
 // owed returns the paths for which a run is owed.
-func (rb *rollback) owed() []string {
-	if len(rb.s.m.o.Trial) == 0 {
+func (ld *loader) owed() []string {
+	if len(ld.o.Trial) == 0 {
 		return nil
 	}
-	return slices.Sorted(maps.Keys(rb.s.j.DueOf(owedName)))
+	return slices.Sorted(maps.Keys(ld.j.DueOf(owedName)))
 }
 
-// paid returns the record of a run that succeeded; nil if none was owed.
-func (rb *rollback) paid() *journal.Ran {
-	if len(rb.owed()) == 0 {
-		return nil
+// pay records, in one line with n, that the command has succeeded with the files as they are.
+func (ld *loader) pay(n journal.Record) error {
+	if len(ld.owed()) > 0 {
+		n.Ran = &journal.Ran{Trigger: owedName, Seq: ld.j.Summary().Seq}
 	}
-	return &journal.Ran{Trigger: owedName, Seq: rb.s.j.Summary().Seq}
+	ld.failure = ""
+	return ld.j.Append(n)
 }
 
-// runOwed runs the command if a run is owed. It sets rb.failure.
-func (rb *rollback) runOwed(ctx context.Context) error {
-	paths := rb.owed()
+// runOwed runs the command if a run is owed. It sets ld.failure.
+func (ld *loader) runOwed(ctx context.Context) error {
+	paths := ld.owed()
 	if len(paths) == 0 {
 		return nil
 	}
-	r := rb.try(ctx, paths)
+	r := ld.try(ctx, paths)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if r.Err != nil {
-		rb.failure, rb.output = r.Err.Error(), r.Output
-		if advice := startlimit.Advice(rb.s.m.o.Trial, r.Output); advice != "" {
-			rb.failure += " (" + advice + ")"
+		ld.failure, ld.output = r.Err.Error(), r.Output
+		if advice := startlimit.Advice(ld.o.Trial, r.Output); advice != "" {
+			ld.failure += " (" + advice + ")"
 		}
-		return rb.s.j.Tried(journal.Ran{Trigger: owedName, Seq: rb.s.j.Summary().Seq, Failed: owedFails(rb.failure)})
+		return ld.j.Tried(journal.Ran{Trigger: owedName, Seq: ld.j.Summary().Seq, Failed: owedFails(ld.failure)})
 	}
-	rb.failure = ""
-	return rb.s.j.Append(journal.Record{Ran: rb.paid()})
+	return ld.pay(journal.Record{})
 }
 
-// afterPass runs the command if a run is owed, and either the files have changed or it is time for a retry.
-func (rb *rollback) afterPass(ctx context.Context) error {
-	defer func() { rb.ran = false }()
-	if rb.ran || !rb.s.stepper.Retry && len(rb.s.changes) == 0 {
+// afterPass runs the command if a run is owed and due: the files have changed, or it is time for a retry.
+func (ld *loader) afterPass(ctx context.Context, due bool) error {
+	defer func() { ld.ran = false }()
+	if ld.ran || !due {
 		return nil
 	}
-	return rb.runOwed(ctx)
+	return ld.runOwed(ctx)
 }
 
 // beforeRetry runs the command on the old files before a step is tried again whose rollback did not help. If it succeeds now, the
 // service is back, and another failure of the step is the fault of its files.
-func (rb *rollback) beforeRetry(ctx context.Context) error {
-	if len(rb.owed()) == 0 {
+func (ld *loader) beforeRetry(ctx context.Context) error {
+	if len(ld.owed()) == 0 {
 		return nil
 	}
-	err := rb.runOwed(ctx)
-	rb.recovered = rb.failure == ""
+	err := ld.runOwed(ctx)
+	ld.recovered = ld.failure == ""
 	return err
+}
+
+// isDown reports whether the service is known to fail with the files as they are.
+func (ld *loader) isDown(ctx context.Context) bool {
+	if ld.failure != "" {
+		return true
+	}
+	job := ld.commands.job(ld.o.Probe, nil)
+	return len(ld.o.Probe) > 0 && job.Run(ctx).Err != nil
 }

@@ -2,17 +2,13 @@ package mirror
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
-	"io"
 	"slices"
 	"strings"
 
 	"syncagent/sync/mirror/internal/journal"
-	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/rootdir"
-	"syncagent/sync/mirror/internal/tree"
 )
 
 // Step is what a mirror would do about one path.
@@ -54,25 +50,21 @@ func (m *Mirror) Preview(ctx context.Context) ([]Step, error) {
 
 // preview returns what a mirror with this journal would do; takeOver and renew are as in rootdir.Options.
 func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, renew bool) ([]Step, error) {
-	s := m.newSession(j, true)
-	s.publisher.settleFor = 0
+	s := m.newSession(j, forPreview)
 	if _, err := s.list(ctx); err != nil {
 		return nil, err
 	}
 	how := m.rootOptions(j)
 	how.TakeOver, how.Renew, how.ReadOnly = takeOver, renew, true
-	var err error
-	s.root, err = rootdir.Open(how)
+	root, err := rootdir.Open(how)
 	if err != nil {
 		return nil, err
 	}
-	s.top = tree.New(nil, s.owner.user, s.owner.group, map[string]plan.Fingerprint{})
-	s.tree = s.top
+	s.attach(root, s.owner.numbers(), map[string]plan.Fingerprint{})
 	defer s.closeDirs()
 	if s.root != nil {
 		defer s.root.Close() //nolint:errcheck // opened for reading
-		s.top.Root = s.root.Dir
-		defer s.generations.closeLive()
+		defer s.closeLive()
 		if err := s.generations.openLive(); err != nil {
 			return nil, err
 		}
@@ -86,7 +78,7 @@ func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, rene
 			}
 		}
 	}
-	if err := errors.Join(s.publisher.compareMounts(nil), s.publisher.scan()); err != nil {
+	if err := errors.Join(s.compareMounts(nil), s.scan()); err != nil {
 		return nil, err
 	}
 	p, err := s.plan(ctx, nil)
@@ -99,11 +91,11 @@ func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver, rene
 // steps returns the steps of a plan. A file that has the wanted content already is no step.
 func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 	complete := slices.DeleteFunc(slices.Clone(p.Write), func(i plan.Item) bool { return !i.OnDisk.AttrsOK })
-	same, err := s.sameContent(ctx, complete)
+	same, err := s.fetcher.SameContent(ctx, complete)
 	if err != nil {
 		return nil, err
 	}
-	agreed, err := s.sameContent(ctx, slices.Concat(p.Conflict, untracked(p.Push)))
+	agreed, err := s.fetcher.SameContent(ctx, slices.Concat(p.Conflict, untracked(p.Push)))
 	if err != nil {
 		return nil, err
 	}
@@ -112,14 +104,14 @@ func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
 		add(Remove, i.Path, "")
 	}
-	able, err := s.writable(p)
+	able, err := s.applier.writable(p)
 	if err != nil {
 		return nil, err
 	}
 	for _, i := range able {
 		switch {
 		case same[i.Path]:
-		case (i.OnDisk.Kind == plan.Regular || i.OnDisk.Kind == plan.Other) && (!i.HasBase || i.Base.Adopted()):
+		case (i.OnDisk.Kind == plan.Regular || i.OnDisk.Kind == plan.Other) && !isOwn(i):
 			add(Replace, i.Path, "")
 		default:
 			add(Write, i.Path, "")
@@ -153,31 +145,4 @@ func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 	}
 	slices.SortStableFunc(steps, func(a, b Step) int { return strings.Compare(a.Path, b.Path) })
 	return steps, nil
-}
-
-// sameContent returns the paths of the items whose file has the content that the source has.
-func (s *session) sameContent(ctx context.Context, items []plan.Item) (layout.Set, error) {
-	same := layout.Set{}
-	items = slices.DeleteFunc(slices.Clone(items), func(i plan.Item) bool { return i.OnDisk.Kind != plan.Regular })
-	for some := range slices.Chunk(items, chunkFiles) {
-		_, err := s.fetch(ctx, some, func(i plan.Item, _ File, r io.Reader) error {
-			sum := sha256.New()
-			n, err := io.Copy(sum, r)
-			if err != nil {
-				return s.fail(i.Path, err)
-			}
-			i.Base, i.HasBase = plan.Base{Hash: plan.Hash(sum.Sum(nil)), Size: n}, true
-			if err := s.tree.Observe(&i); err != nil {
-				return s.fail(i.Path, err)
-			}
-			if i.OnDisk.Kind == plan.Regular && i.OnDisk.SameAsBase {
-				same[i.Path] = true
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return same, nil
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/desired"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -24,12 +25,17 @@ const (
 
 // publisher writes local changes to the source, in ModePush and ModeBoth.
 type publisher struct {
-	s         *session
-	settling  map[string]time.Time // local changes that wait until all are complete -> since when
-	missing   map[string]time.Time // since when files that the mirror knows are gone, for as long as that is looked at
-	special   layout.Set           // links and devices, which are not published
-	settleFor time.Duration        // how long a local change must have been left alone
-	openFor   time.Duration        // how long one waits for a program that has the file open
+	o        *Options
+	src      Source
+	sink     Sink
+	j        *journal.Journal
+	dir      *workdir
+	todo     *worklist
+	desired  *desired.State
+	fetcher  *fetcher
+	settler  *settler
+	feedback *feedbacks
+	tooLarge map[string]refusedFile // by path; it outlasts the session
 }
 
 // edit is a local change on its way into the source.
@@ -43,7 +49,8 @@ type edit struct {
 // publish writes local changes to the source: new files before deletes, so that a file which was only replaced or moved is
 // never missing.
 func (pub *publisher) publish(ctx context.Context, p *plan.Plan) error {
-	if pub.changedSincePlan(slices.Concat(p.Push, p.Conflict, p.Delete)) {
+	pub.pauseFeedback(p)
+	if pub.settler.changedSincePlan(slices.Concat(p.Push, p.Conflict, p.Delete)) {
 		return nil
 	}
 	for _, i := range p.Conflict {
@@ -51,7 +58,7 @@ func (pub *publisher) publish(ctx context.Context, p *plan.Plan) error {
 			return err
 		}
 	}
-	adopted, err := pub.s.sameContent(ctx, untracked(p.Push))
+	adopted, err := pub.fetcher.SameContent(ctx, untracked(p.Push))
 	if err != nil {
 		return err
 	}
@@ -68,13 +75,14 @@ func (pub *publisher) publish(ctx context.Context, p *plan.Plan) error {
 		if err != nil {
 			return err
 		}
-		if _, changes := pub.settling[i.Path]; !ok && changes && i.Waited < plan.MaxSettling {
+		stillChanges := pub.settler.waits(i.Path) && i.Waited < plan.MaxSettling
+		if !ok && stillChanges {
 			return nil // the others may belong to it
 		}
 		if !ok {
 			continue
 		}
-		if same && !i.ModeChanged(pub.s.m.o.PreserveMode) {
+		if same && !i.ModeChanged(pub.o.PreserveMode) {
 			e.base.Version = i.Desired.Version
 			if err := pub.markInSync([]edit{e}); err != nil {
 				return err
@@ -98,6 +106,20 @@ func (pub *publisher) publish(ctx context.Context, p *plan.Plan) error {
 	return flush()
 }
 
+// pauseFeedback takes the changes out of the plan that have to wait, and names them.
+func (pub *publisher) pauseFeedback(p *plan.Plan) {
+	for _, list := range []*[]plan.Item{&p.Push, &p.Conflict} {
+		*list = slices.DeleteFunc(*list, func(i plan.Item) bool {
+			mayEcho := pub.o.Mode == ModeBoth && i.OnDisk.Kind == plan.Regular
+			if !mayEcho || !pub.feedback.count(i, time.Now()) {
+				return false
+			}
+			pub.todo.setFailing(i.Path, whyFeedback)
+			return true
+		})
+	}
+}
+
 // untracked returns the items that both sides have and that the journal does not know.
 func untracked(items []plan.Item) []plan.Item {
 	return slices.DeleteFunc(slices.Clone(items), func(i plan.Item) bool { return i.HasBase || !i.HasDesired })
@@ -105,39 +127,40 @@ func untracked(items []plan.Item) []plan.Item {
 
 // edit makes an edit of an item, with the file's content. Hashed asks for the hash of a large one before it is written. Not ok: the path fails, or somebody is changing the file.
 func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error) {
-	s := pub.s
-	abs := s.desired.Absolute(i.Path)
+	abs := pub.o.absolute(i.Path)
 	e = edit{item: i, Edit: Edit{Path: abs}}
 	if i.HasDesired {
 		e.Shown = i.Desired.Version
 	}
 	if err := record.CheckPath(abs); err != nil {
-		return e, false, s.fail(i.Path, err)
+		return e, false, pub.todo.fail(i.Path, err)
 	}
 	if record.Reserved(abs) {
-		return e, false, s.fail(i.Path, errReserved)
+		return e, false, pub.todo.fail(i.Path, errReserved)
 	}
 	if why := layout.CheckName(i.Path); why != "" {
-		return e, false, s.fail(i.Path, errors.New(why))
+		return e, false, pub.todo.fail(i.Path, errors.New(why))
 	}
 	if i.OnDisk.Kind != plan.Regular {
 		e.Delete = true
 		return e, true, nil
 	}
-	if s.m.o.Mode == ModeBoth && !i.HasDesired { // the version that the file has had is no rival, however old the file looks
+	if pub.o.Mode == ModeBoth && !i.HasDesired { // the version that the file has had is no rival, however old the file looks
 		e.YieldsAfter = time.UnixMilli(max(i.OnDisk.ModTime.UnixMilli(), i.Base.Version.HLC.Milli(), 1))
 	}
 	e.large = i.OnDisk.Size > record.MaxInlineValue
-	if most, refused := s.m.tooLarge[i.Path]; refused && i.OnDisk.Size >= most.size && time.Since(most.at) < refusedFor {
-		return e, false, s.fail(i.Path, most.err)
+	most, refused := pub.tooLarge[i.Path]
+	stillTooLarge := refused && i.OnDisk.Size >= most.size
+	if stillTooLarge && time.Since(most.at) < refusedFor {
+		return e, false, pub.todo.fail(i.Path, most.err)
 	}
 	switch {
 	case e.large && hashed:
-		e.base, err = s.tree.Sum(i.Path, i.OnDisk.Fingerprint)
+		e.base, err = pub.dir.tree.Sum(i.Path, i.OnDisk.Fingerprint)
 	case e.large:
 		e.base.Size = i.OnDisk.Size // the hash comes with the only reading of the file, in write
 	default:
-		e.Value, err = s.tree.Read(i.Path, i.OnDisk.Fingerprint)
+		e.Value, err = pub.dir.tree.Read(i.Path, i.OnDisk.Fingerprint)
 		e.base = plan.Base{Hash: sha256.Sum256(e.Value), Size: int64(len(e.Value))}
 	}
 	if err != nil {
@@ -145,8 +168,8 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 	}
 	e.base.Mode = i.OnDisk.Mode
 	e.base.Forced = i.OnDisk.Forced
-	e.Mode, e.Expires = cmp.Or(i.NewMode(s.m.o.PreserveMode, s.m.o.FileMode), i.Desired.SourceMode), i.Desired.Expires
-	if original, ok := s.desired.At(layout.OriginalOf(i.Path)); ok && !i.HasDesired { // a conflict copy holds the same kind of secret
+	e.Mode, e.Expires = cmp.Or(i.NewMode(pub.o.PreserveMode, pub.o.FileMode), i.Desired.SourceMode), i.Desired.Expires
+	if original, ok := pub.desired.At(layout.OriginalOf(i.Path)); ok && !i.HasDesired { // a conflict copy holds the same kind of secret
 		e.Expires = original.Expires
 		if original.SourceMode != 0 {
 			e.Mode = uint16(narrowed(i.OnDisk.Mode, original.Mode))
@@ -161,10 +184,10 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 // readFailed handles a file that could not be read as a whole.
 func (pub *publisher) readFailed(i plan.Item, err error) error {
 	if errors.Is(err, tree.ErrChanged) || errors.Is(err, fs.ErrNotExist) {
-		pub.settling[i.Path] = time.Now().Add(-i.Waited) // it is changing at this moment
+		pub.settler.wait(i.Path, i.Waited) // it is changing at this moment
 		return nil
 	}
-	return pub.s.fail(i.Path, err)
+	return pub.todo.fail(i.Path, err)
 }
 
 var errReserved = errors.New("/.sys is reserved")
@@ -181,7 +204,8 @@ func (pub *publisher) write(ctx context.Context, batch []edit) error {
 	if err == nil {
 		return pub.markInSync(batch)
 	}
-	if len(batch) == 1 || !errors.Is(err, ErrConflict) && !errors.Is(err, ErrRefused) {
+	ofOneEdit := errors.Is(err, ErrConflict) || errors.Is(err, ErrRefused)
+	if len(batch) == 1 || !ofOneEdit {
 		return pub.writeFailed(ctx, batch[0], err)
 	}
 	for _, e := range batch {
@@ -201,14 +225,14 @@ func (pub *publisher) put(ctx context.Context, batch []edit) error {
 	var content *tree.UnchangedFile
 	if batch[0].large {
 		var err error
-		content, err = pub.s.tree.OpenUnchanged(batch[0].item.Path, batch[0].item.OnDisk.Fingerprint)
+		content, err = pub.dir.tree.OpenUnchanged(batch[0].item.Path, batch[0].item.OnDisk.Fingerprint)
 		if err != nil {
 			return fmt.Errorf("%w: %w", errUnread, err)
 		}
 		defer content.Close() //nolint:errcheck // read only
 		edits[0].Content = content
 	}
-	v, err := pub.s.m.sink.Write(ctx, edits)
+	v, err := pub.sink.Write(ctx, edits)
 	if content != nil && content.Err() != nil {
 		return fmt.Errorf("%w: %w", errUnread, content.Err())
 	}
@@ -227,18 +251,17 @@ func (pub *publisher) put(ctx context.Context, batch []edit) error {
 
 // writeFailed handles an error of put for a single edit. It returns errors that concern more than its path.
 func (pub *publisher) writeFailed(ctx context.Context, e edit, err error) error {
-	s := pub.s
 	switch {
 	case errors.Is(err, errUnread):
 		return pub.readFailed(e.item, err)
 	case errors.Is(err, ErrConflict):
 		return pub.compareAgain(ctx, e)
 	case !errors.Is(err, ErrRefused):
-		return fmt.Errorf("write %s: %w", s.m.o.Prefix, err)
+		return fmt.Errorf("write %s: %w", pub.o.Prefix, err)
 	case e.large && errors.Is(err, ErrTooLarge):
-		s.m.tooLarge[e.item.Path] = refusedFile{e.item.OnDisk.Size, err, time.Now()}
+		pub.tooLarge[e.item.Path] = refusedFile{e.item.OnDisk.Size, err, time.Now()}
 	}
-	return s.fail(e.item.Path, err)
+	return pub.todo.fail(e.item.Path, err)
 }
 
 // refusedFor is how long the source is not asked again about a file that was too large for it, and is not smaller now.
@@ -253,17 +276,16 @@ type refusedFile struct {
 // compareAgain has the path of an edit compared again, since the source shows another version than the edit expects. The watch
 // will report that version, except to a host that may write the path and not read it: to such a host the source shows nothing.
 func (pub *publisher) compareAgain(ctx context.Context, e edit) error {
-	s := pub.s
-	s.outdated++
+	pub.todo.outdate(1)
 	if e.Shown.IsZero() {
 		return nil
 	}
-	absences, err := s.m.src.Absences(ctx, map[string]record.Version{e.Path: e.Shown})
+	absences, err := pub.src.Absences(ctx, map[string]record.Version{e.Path: e.Shown})
 	if err != nil {
 		return fmt.Errorf("ask for the version of %s: %w", e.Path, err)
 	}
 	if absences[e.Path] == Withdrawn {
-		s.desired.Remove(e.Path, s.mark)
+		pub.desired.Remove(e.Path, pub.todo.mark)
 	}
 	return nil
 }
@@ -280,28 +302,23 @@ func (pub *publisher) recordWritten(batch []edit) error {
 		}
 	}
 	n.Done = &o
-	return pub.s.j.Append(n)
+	return pub.j.Append(n)
 }
 
 // markInSync records that source and directory are equal now.
 func (pub *publisher) markInSync(batch []edit) error {
-	s := pub.s
 	if err := pub.recordWritten(batch); err != nil {
 		return err
 	}
 	for _, e := range batch {
 		if e.Delete {
-			s.desired.Remove(e.Path, func(string) {})
+			pub.desired.Remove(e.Path, func(string) {})
 		} else {
-			s.show(File{
-				Path: e.Path, Version: e.base.Version, Mode: e.Mode, Size: e.base.Size, Expires: e.Expires,
-			}, func(string) {})
+			f := File{Version: e.base.Version, Mode: e.Mode, Expires: e.Expires}
+			pub.desired.Put(e.Path, pub.o.desiredOf(f), func(string) {})
 		}
-		delete(s.dirty, e.item.Path)
-		if known, ok := s.m.feedback[e.item.Path]; ok {
-			known.version = e.base.Version
-			s.m.feedback[e.item.Path] = known
-		}
+		pub.todo.done(e.item.Path)
+		pub.feedback.published(e.item.Path, e.base.Version)
 	}
 	return nil
 }
@@ -313,8 +330,7 @@ const recent = 24 * time.Hour
 // resolve decides between two edits of one path. The later one wins. Nothing is lost: what the source had stays in its history,
 // and a local edit that loses goes there, too, or into a file of its own.
 func (pub *publisher) resolve(ctx context.Context, i plan.Item, p *plan.Plan) error {
-	s := pub.s
-	same, err := s.sameContent(ctx, []plan.Item{i})
+	same, err := pub.fetcher.SameContent(ctx, []plan.Item{i})
 	if err != nil {
 		return err
 	}
@@ -322,7 +338,7 @@ func (pub *publisher) resolve(ctx context.Context, i plan.Item, p *plan.Plan) er
 		p.Push = append(p.Push, plan.Item{Path: i.Path, Desired: i.Desired, HasDesired: true, OnDisk: i.OnDisk, ChangedBy: i.ChangedBy})
 		return nil
 	}
-	if s.m.o.ConflictCopy != "" {
+	if pub.o.ConflictCopy != "" {
 		return pub.keepConflictCopy(i, p)
 	}
 	if time.Since(i.Desired.Version.HLC.Time()) > recent {
@@ -344,39 +360,37 @@ func (pub *publisher) resolve(ctx context.Context, i plan.Item, p *plan.Plan) er
 	}
 	i.Base, i.HasBase = batch[0].base, true
 	p.Write = append(p.Write, i)
-	s.m.o.Log.Info("two edits of a path, the later one is the source's", "dir", s.m.o.Dir, "path", e.Path)
+	pub.o.Log.Info("two edits of a path, the later one is the source's", "dir", pub.o.Dir, "path", e.Path)
 	return nil
 }
 
 // keepConflictCopy links a local file that lost to a name of its own, under which it is put; that of the source takes its place.
 func (pub *publisher) keepConflictCopy(i plan.Item, p *plan.Plan) error {
-	s := pub.s
 	aside, err := pub.linkCopy(i)
 	if mode := narrowed(i.OnDisk.Mode, i.Desired.Mode); err == nil && mode != i.OnDisk.Mode { // an editor may have widened a key
-		err = s.tree.Chmod(aside, mode)
+		err = pub.dir.tree.Chmod(aside, mode)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return s.fail(i.Path, err)
+		return pub.todo.fail(i.Path, err)
 	}
-	if err := s.tree.Observe(&i); err != nil { // the link changed the time
-		return s.fail(i.Path, err)
+	if err := pub.dir.tree.Observe(&i); err != nil { // the link changed the time
+		return pub.todo.fail(i.Path, err)
 	}
 	p.Write = append(p.Write, i)
-	s.m.o.Log.Info("two edits of a path, the earlier one is kept as a copy", "dir", s.m.o.Dir, "path", s.desired.Absolute(i.Path))
+	pub.o.Log.Info("two edits of a path, the earlier one is kept as a copy", "dir", pub.o.Dir, "path", pub.o.absolute(i.Path))
 	return nil
 }
 
 // linkCopy gives the file its name as a conflict copy, unless an interrupted pass did so. Several edits can have the same time,
 // as after cp -p or on a file system that counts seconds: then the later copy is named after the next free millisecond.
 func (pub *publisher) linkCopy(i plan.Item) (string, error) {
-	s := pub.s
 	for at := i.OnDisk.ModTime; ; at = at.Add(time.Millisecond) {
-		aside := layout.ConflictCopy(i.Path, s.m.o.ConflictCopy, at)
-		info, err := s.tree.Lstat(aside)
+		aside := layout.ConflictCopy(i.Path, pub.o.ConflictCopy, at)
+		info, err := pub.dir.tree.Lstat(aside)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			pub.settling[aside] = time.Now()
-			return aside, s.tree.Link(i.Path, aside)
+			pub.settler.wait(aside, 0)
+			return aside, pub.dir.tree.Link(i.Path, aside)
 		case err != nil || tree.FingerprintOf(info).Inode == i.OnDisk.Fingerprint.Inode:
 			return aside, err
 		}

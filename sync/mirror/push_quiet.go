@@ -1,10 +1,12 @@
 package mirror
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/dirwatch"
 	"syncagent/sync/mirror/internal/plan"
 )
 
@@ -19,42 +21,89 @@ const (
 	maxOpen = 10 * time.Minute
 )
 
+// settler knows the local changes that are not complete yet.
+type settler struct {
+	dir       *workdir
+	publishes bool
+	settleFor time.Duration // how long a local change must have been left alone
+	openFor   time.Duration // how long one waits for a program that has the file open
+
+	local    *dirwatch.Watch      // nil: the directory is not watched
+	settling map[string]time.Time // local changes that wait until all are complete -> since when
+	missing  map[string]time.Time // since when files that the mirror knows are gone, for as long as that is looked at
+}
+
+func newSettler(dir *workdir, publishes bool, settleFor, openFor time.Duration) *settler {
+	return &settler{dir: dir, publishes: publishes, settleFor: settleFor, openFor: openFor, settling: map[string]time.Time{}}
+}
+
+// watch has the settler ask a watch about open files and new changes.
+func (st *settler) watch(local *dirwatch.Watch) { st.local = local }
+
+// wait has a path looked at again. It has waited for so long already.
+func (st *settler) wait(path string, waited time.Duration) {
+	st.settling[path] = time.Now().Add(-waited)
+}
+
+// waits reports whether a path waits, and waiting returns all that do.
+func (st *settler) waits(path string) bool {
+	_, waits := st.settling[path]
+	return waits
+}
+
+func (st *settler) waiting() []string { return slices.Collect(maps.Keys(st.settling)) }
+
+// endWait takes a path out before it is looked at again, and returns how long it has waited.
+func (st *settler) endWait(path string) time.Duration {
+	defer delete(st.settling, path)
+	return time.Since(st.waitingSince(path))
+}
+
+// setMissing takes what isRecent has collected for a plan.
+func (st *settler) setMissing(missing map[string]time.Time) { st.missing = missing }
+
+// touched notes an event at a path: a missing file may have been there meanwhile.
+func (st *settler) touched(path string) { delete(st.missing, path) }
+
 // isRecent reports whether somebody may still be changing a file of this host. It adds a file that is gone to missing, with the
 // time since when that is known. A removal that was held has settled long ago.
-func (pub *publisher) isRecent(i plan.Item, missing map[string]time.Time) bool {
+func (st *settler) isRecent(i plan.Item, missing map[string]time.Time) bool {
 	switch {
-	case pub.s.m.sink == nil:
+	case !st.publishes:
 		return false
 	case i.OnDisk.Kind == plan.Regular:
 		age := time.Since(time.Unix(0, i.OnDisk.Fingerprint.ChangeTime))
-		return age < pub.settleFor && age > -pub.settleFor // a change in the future is one of the clock
+		return age < st.settleFor && age > -st.settleFor // a change in the future is one of the clock
 	case !i.HasBase || i.Base.Held:
 		return false
 	}
-	since, known := pub.missing[i.Path]
+	since, known := st.missing[i.Path]
 	if !known {
 		since = time.Now()
 	}
 	missing[i.Path] = since
-	return time.Since(since) < pub.settleFor
+	return time.Since(since) < st.settleFor
 }
 
 // beingWritten reports whether a program still has the item's file open for writing, and has not left it alone for long.
-func (pub *publisher) beingWritten(i plan.Item) bool {
-	if i.OnDisk.Kind != plan.Regular || pub.settleFor == 0 || i.Waited >= pub.openFor ||
-		time.Since(time.Unix(0, i.OnDisk.Fingerprint.ChangeTime)) >= plan.MaxSettling {
+func (st *settler) beingWritten(i plan.Item) bool {
+	mayWait := st.settleFor != 0 && i.Waited < st.openFor
+	leftAlone := time.Since(time.Unix(0, i.OnDisk.Fingerprint.ChangeTime)) >= plan.MaxSettling
+	if i.OnDisk.Kind != plan.Regular || !mayWait || leftAlone {
 		return false
 	}
-	if open, known := pub.s.tree.OpenForWriting(i.Path); known {
+	if open, known := st.dir.tree.OpenForWriting(i.Path); known {
 		return open
 	}
-	return !pub.s.local.OpenSince(i.Path).IsZero()
+	return !st.local.OpenSince(i.Path).IsZero()
 }
 
 // waitingSince returns since when a path has been among the local changes that wait.
-func (pub *publisher) waitingSince(path string) time.Time {
-	since, waits := pub.settling[path]
-	if open := pub.s.local.OpenSince(path); !waits || !open.IsZero() && open.Before(since) {
+func (st *settler) waitingSince(path string) time.Time {
+	since, waits := st.settling[path]
+	open := st.local.OpenSince(path)
+	openedEarlier := !open.IsZero() && open.Before(since)
+	if !waits || openedEarlier {
 		since = open
 	}
 	if since.IsZero() {
@@ -65,8 +114,8 @@ func (pub *publisher) waitingSince(path string) time.Time {
 
 // unsettled reports whether the mirror waits for local changes that will soon be complete, and not only for files such as a log
 // that is always open.
-func (pub *publisher) unsettled() bool {
-	for _, since := range pub.settling {
+func (st *settler) unsettled() bool {
+	for _, since := range st.settling {
 		if time.Since(since) < plan.MaxSettling {
 			return true
 		}
@@ -75,12 +124,12 @@ func (pub *publisher) unsettled() bool {
 }
 
 // changedSincePlan reports whether something else changed since the plan was made. The changes may belong together, so all wait.
-func (pub *publisher) changedSincePlan(items []plan.Item) bool {
-	if !pub.s.local.Changed() || slices.ContainsFunc(items, func(i plan.Item) bool { return i.Waited >= plan.MaxSettling }) {
+func (st *settler) changedSincePlan(items []plan.Item) bool {
+	if !st.local.Changed() || slices.ContainsFunc(items, func(i plan.Item) bool { return i.Waited >= plan.MaxSettling }) {
 		return false
 	}
 	for _, i := range items {
-		pub.settling[i.Path] = time.Now().Add(-i.Waited)
+		st.wait(i.Path, i.Waited)
 	}
 	return len(items) > 0
 }
@@ -104,27 +153,27 @@ type feedback struct {
 	version record.Version // that the source gave it; zero: not put yet
 }
 
-// pauseFeedback takes the changes out of the plan that have to wait, and names them.
-func (pub *publisher) pauseFeedback(p *plan.Plan) {
-	s := pub.s
-	for _, list := range []*[]plan.Item{&p.Push, &p.Conflict} {
-		*list = slices.DeleteFunc(*list, func(i plan.Item) bool {
-			if s.m.o.Mode != ModeBoth || i.OnDisk.Kind != plan.Regular || !s.m.countFeedback(i, time.Now()) {
-				return false
-			}
-			s.setFailing(i.Path, whyFeedback)
-			return true
-		})
+// feedbacks has those files by path. It outlasts a session.
+type feedbacks struct {
+	files     map[string]feedback
+	byCommand func(at time.Time) bool // see commandLog.ranAround
+}
+
+// published notes the version that the source gave a file.
+func (fb *feedbacks) published(path string, v record.Version) {
+	if known, ok := fb.files[path]; ok {
+		known.version = v
+		fb.files[path] = known
 	}
 }
 
-// countFeedback reports whether a local change has to wait.
-func (m *Mirror) countFeedback(i plan.Item, now time.Time) bool {
-	e := m.feedback[i.Path]
+// count reports whether a local change has to wait.
+func (fb *feedbacks) count(i plan.Item, now time.Time) bool {
+	e := fb.files[i.Path]
 	if e.wrote.Equal(i.OnDisk.ModTime) {
 		return now.Before(e.until)
 	}
-	if !m.byCommand(i.OnDisk.ModTime) {
+	if !fb.byCommand(i.OnDisk.ModTime) {
 		return false
 	}
 	pause := e.until.Sub(e.wrote)
@@ -138,22 +187,6 @@ func (m *Mirror) countFeedback(i plan.Item, now time.Time) bool {
 	if e.rounds >= freeRounds {
 		e.until = now.Add(min(firstRound<<min(2*(e.rounds-freeRounds), 20), lastRound))
 	}
-	m.feedback[i.Path] = e
+	fb.files[i.Path] = e
 	return now.Before(e.until)
-}
-
-// byCommand reports whether a command of the mirror was running at this time, or is now.
-func (m *Mirror) byCommand(at time.Time) bool {
-	const tick = 100 * time.Millisecond // file systems take their time from a coarse clock
-	within := func(start time.Time, took time.Duration) bool {
-		return !start.IsZero() && at.After(start.Add(-tick)) && at.Before(start.Add(took+tick))
-	}
-	if m.o.Triggers != nil {
-		for _, t := range m.o.Triggers.Status() {
-			if t.Pending || within(t.LastRun, t.LastTook) {
-				return true
-			}
-		}
-	}
-	return within(m.ranAt, m.ranFor)
 }

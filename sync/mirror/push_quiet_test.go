@@ -136,7 +136,7 @@ func TestWatchKnowsOpenFiles(t *testing.T) {
 	b.write("old", "x")
 	b.write("logs/skipped", "x")
 	b.opt.Exclude = []string{"*.log", "logs"}
-	s := b.mirror().newSession(journal.Empty(), true)
+	s := b.mirror().newSession(journal.Empty(), forOnce)
 	s.watchLocal()
 	defer s.local.Close()
 	is := func(rel string, open bool) {

@@ -13,25 +13,30 @@ import (
 )
 
 // recovery finishes the change that a crash interrupted, before the first pass of a session.
-type recovery struct{ s *session }
+type recovery struct {
+	o           *Options
+	j           *journal.Journal
+	dir         *workdir
+	ledger      *ledger
+	generations *generations
+}
 
 // run finishes what was staged when the process ended. Everything was written and synced, so the missing renames happen
 // now, except in ModeBoth, where the first pass plans them again. That pass also finds what happened to the files since.
 func (r recovery) run() error {
-	s := r.s
-	defer s.closeDirs()
-	if now := s.j.Summary().Swap; now != nil {
-		if err := s.generations.recoverSwap(now); err != nil {
+	defer r.dir.closeDirs()
+	if now := r.j.Summary().Swap; now != nil {
+		if err := r.generations.recoverSwap(now); err != nil {
 			return fmt.Errorf("recover: %w", err)
 		}
 		return nil
 	}
-	if s.m.o.Mode == ModeBoth {
+	if r.o.Mode == ModeBoth {
 		if err := r.restoreRemoved(); err != nil {
 			return fmt.Errorf("recover: %w", err)
 		}
 	}
-	left := s.j.Summary().Staged
+	left := r.j.Summary().Staged
 	if len(left) == 0 {
 		return nil
 	}
@@ -42,14 +47,14 @@ func (r recovery) run() error {
 		if err != nil {
 			return fmt.Errorf("recover: %w", err)
 		}
-		if f.Temp != "" && s.m.o.Mode != ModeBoth { // there, somebody may have edited the file since
-			err = s.tree.Move(f.TempPath(), f.Path)
+		if f.Temp != "" && r.o.Mode != ModeBoth { // there, somebody may have edited the file since
+			err = r.dir.tree.Move(f.TempPath(), f.Path)
 		}
-		gone := errors.Is(err, fs.ErrNotExist) || s.m.o.Mode == ModeBoth
+		gone := errors.Is(err, fs.ErrNotExist) || r.o.Mode == ModeBoth
 		if gone {
 			gone, err = r.stagedIsMissing(f.Path, b)
 		}
-		if err == nil && !gone && f.Temp != "" && s.m.o.Mode == ModeBoth {
+		if err == nil && !gone && f.Temp != "" && r.o.Mode == ModeBoth {
 			gone, err = r.restoreReplaced(f)
 		}
 		switch {
@@ -60,22 +65,22 @@ func (r recovery) run() error {
 		case fsys.AffectsAll(err):
 			return fmt.Errorf("recover: %w", err)
 		default:
-			s.m.o.Log.Warn("a file could not be put in place after a crash", "dir", s.m.o.Dir, "path", f.Path, "error", err)
+			r.o.Log.Warn("a file could not be put in place after a crash", "dir", r.o.Dir, "path", f.Path, "error", err)
 		}
-		_ = s.tree.Discard(f.TempPath()) // the sweep will find it
+		_ = r.dir.tree.Discard(f.TempPath()) // the sweep will find it
 		o.Failed = append(o.Failed, f.Path)
 	}
-	if err := s.tree.Sync(); err != nil {
+	if err := r.dir.tree.Sync(); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
 	fault.Point("mirror.recovered")
-	return s.recordOutcome(journal.Record{}, o, files)
+	return r.ledger.record(journal.Record{}, o, files)
 }
 
 // stagedIsMissing reports whether a staged file is not at its path. If it is not beside it either, a power cut undid the rename.
 func (r recovery) stagedIsMissing(path string, b plan.Base) (bool, error) {
 	i := plan.Item{Path: path, Base: b, HasBase: true}
-	err := r.s.tree.Observe(&i)
+	err := r.dir.tree.Observe(&i)
 	return !i.OnDisk.SameAsBase, err
 }
 
@@ -83,29 +88,25 @@ func (r recovery) stagedIsMissing(path string, b plan.Base) (bool, error) {
 
 // restoreReplaced puts back what a staged file has replaced, unless it is the file that the mirror knew. It reports whether it did.
 func (r recovery) restoreReplaced(f journal.File) (bool, error) {
-	s := r.s
 	i := plan.Item{Path: f.TempPath()}
-	i.Base, i.HasBase = s.j.Base(f.Path)
-	if err := s.tree.Observe(&i); err != nil || !i.HasBase || i.OnDisk.Kind != plan.Regular || i.OnDisk.SameAsBase {
+	i.Base, i.HasBase = r.j.Base(f.Path)
+	if err := r.dir.tree.Observe(&i); err != nil || !i.HasBase || i.OnDisk.Kind != plan.Regular || i.OnDisk.SameAsBase {
 		return false, err
 	}
-	return true, s.tree.Move(i.Path, f.Path)
+	return true, r.dir.tree.Move(i.Path, f.Path)
 }
 
 // restoreRemoved puts back the files that were taken away and not removed yet. The next pass decides about them again.
 func (r recovery) restoreRemoved() error {
-	s := r.s
-	var paths []string
-	s.j.EachFile(func(path string) { paths = append(paths, path) })
-	for _, path := range paths {
+	for _, path := range filesOf(r.j) {
 		removed := layout.Join(layout.Parent(path), layout.RemovedName(path))
-		err := s.tree.Link(removed, path) // a newer file stays; the sweep removes the other name
+		err := r.dir.tree.Link(removed, path) // a newer file stays; the sweep removes the other name
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
-			err = s.tree.Move(removed, path) // a file of another user may not get a second name
+			err = r.dir.tree.Move(removed, path) // a file of another user may not get a second name
 		}
 		if fsys.AffectsAll(err) { // the next pass reports a directory that cannot be opened
 			return err
 		}
 	}
-	return s.tree.Sync()
+	return r.dir.tree.Sync()
 }

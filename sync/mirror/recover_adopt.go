@@ -5,7 +5,6 @@ import (
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
-	"syncagent/sync/mirror/internal/tree"
 )
 
 // A journal can be lost while the directory stays: the disk of data_dir was replaced, or the host was installed anew. The
@@ -44,11 +43,10 @@ func (s *session) adoptFiles(n *journal.Record) error {
 		if live != nil {
 			defer live.Close() //nolint:errcheck // opened for reading
 			n.Swap, n.Done = &journal.Swap{Dir: to}, &journal.Outcome{}
-			s.tree = tree.New(live, s.owner.user, s.owner.group, s.m.verified)
-			defer func() { s.tree.CloseDirs(); s.tree = s.top }()
+			defer s.lookInto(live)()
 		}
 	}
-	if s.m.swaps() && n.Swap == nil { // it never showed anything: files in the root are not its own
+	if s.m.o.swaps() && n.Swap == nil { // it never showed anything: files in the root are not its own
 		return nil
 	}
 	if s.m.o.File != "" {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
-	"slices"
 
 	"syncagent/crdtstore/fault"
 	"syncagent/sync/mirror/internal/journal"
@@ -14,7 +13,7 @@ import (
 
 // removeFiles removes files that the mirror wrote, forgets others, and removes directories that it made and that are
 // empty now.
-func (s *session) removeFiles(remove, forget []plan.Item) error {
+func (a *applier) removeFiles(remove, forget []plan.Item) error {
 	if len(remove)+len(forget) == 0 {
 		return nil
 	}
@@ -25,10 +24,10 @@ func (s *session) removeFiles(remove, forget []plan.Item) error {
 		o.Gone = append(o.Gone, goneRecord(i))
 	}
 	for _, i := range remove {
-		err := s.removeFile(i)
+		err := a.mover.removeFile(i)
 		if err == nil || errors.Is(err, fs.ErrNotExist) {
 			gone(i)
-		} else if general := s.fail(i.Path, err); general != nil {
+		} else if general := a.todo.fail(i.Path, err); general != nil {
 			return general
 		}
 	}
@@ -36,11 +35,11 @@ func (s *session) removeFiles(remove, forget []plan.Item) error {
 	for _, i := range forget {
 		gone(i)
 	}
-	s.removeDirs(s.idleAbove(paths), &o)
-	if err := s.tree.Sync(); err != nil {
+	a.mover.removeDirs(a.idleAbove(paths), &o)
+	if err := a.dir.tree.Sync(); err != nil {
 		return err
 	}
-	return s.recordOutcome(journal.Record{}, o, nil)
+	return a.ledger.record(journal.Record{}, o, nil)
 }
 
 // goneRecord returns the journal's record of an item that was removed.
@@ -54,49 +53,35 @@ func goneRecord(i plan.Item) journal.Gone {
 
 // removeIdleDirs removes empty directories: those that were made for files that never came and, in a full pass, those that could not be
 // removed before because of a crash or of files of others in them.
-func (s *session) removeIdleDirs(never []string) error {
-	idle := s.idleAbove(never)
-	if s.full {
-		idle = s.j.Dirs()
-		maps.DeleteFunc(idle, func(d string, _ bool) bool { return s.desired.IsDir(d) })
+func (a *applier) removeIdleDirs(never []string) error {
+	idle := a.idleAbove(never)
+	if a.todo.full {
+		idle = a.j.Dirs()
+		maps.DeleteFunc(idle, func(d string, _ bool) bool { return a.desired.IsDir(d) })
 	}
 	if len(idle) == 0 {
 		return nil
 	}
 	var o journal.Outcome
-	s.removeDirs(idle, &o)
+	a.mover.removeDirs(idle, &o)
 	if len(o.Unmade) == 0 {
 		return nil
 	}
-	if err := s.tree.Sync(); err != nil {
+	if err := a.dir.tree.Sync(); err != nil {
 		return err
 	}
-	return s.recordOutcome(journal.Record{}, o, nil)
+	return a.ledger.record(journal.Record{}, o, nil)
 }
 
 // idleAbove returns the directories above what is gone in which nothing is wanted any more. In ModeBoth directories are
 // shared as files are, even if others made them; otherwise those that the mirror made.
-func (s *session) idleAbove(gone []string) layout.Set {
+func (a *applier) idleAbove(gone []string) layout.Set {
+	mayGo := func(d string) bool { return !a.desired.IsDir(d) && (a.o.Mode == ModeBoth || a.j.MadeDir(d)) }
 	idle := layout.Set{}
 	for _, p := range gone {
-		for d := layout.Parent(p); d != "." && !s.desired.IsDir(d) && (s.m.o.Mode == ModeBoth || s.j.MadeDir(d)); d = layout.Parent(d) {
+		for d := layout.Parent(p); d != "." && mayGo(d); d = layout.Parent(d) {
 			idle[d] = true
 		}
 	}
 	return idle
-}
-
-// removeDirs removes those of the directories that are empty.
-func (s *session) removeDirs(idle layout.Set, o *journal.Outcome) {
-	dirs := slices.Sorted(maps.Keys(idle))
-	slices.Reverse(dirs) // children first
-	for _, d := range dirs {
-		gone, err := s.tree.RemoveDir(d)
-		if err != nil {
-			s.m.o.Log.Warn("an empty directory cannot be removed", "dir", s.m.o.Dir, "path", d, "error", err)
-		}
-		if gone {
-			o.Unmade = append(o.Unmade, d)
-		}
-	}
 }

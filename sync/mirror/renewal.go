@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -79,7 +78,7 @@ func (s *session) adoptEqual(ctx context.Context, p *plan.Plan) error {
 			candidates = append(candidates, i)
 		}
 	}
-	same, err := s.sameContent(ctx, candidates)
+	same, err := s.fetcher.SameContent(ctx, candidates)
 	if err != nil || len(same) == 0 {
 		return err
 	}
@@ -93,23 +92,6 @@ func (s *session) adoptEqual(ctx context.Context, p *plan.Plan) error {
 	}
 	p.DropChanges(func(i plan.Item) bool { return same[i.Path] })
 	return s.j.Append(n)
-}
-
-// Expiries implements step.Directory.
-func (d *directory) Expiries(ctx context.Context, versions map[string]record.Version) (map[string]time.Time, error) {
-	expiries := map[string]time.Time{}
-	source, ok := d.s.m.src.(Renewer)
-	if !ok || len(versions) == 0 {
-		return expiries, nil
-	}
-	lifetimes, err := source.Lifetimes(ctx, versions)
-	if err != nil {
-		return nil, fmt.Errorf("ask when values expire: %w", err)
-	}
-	for path, l := range lifetimes {
-		expiries[path] = l.Expires
-	}
-	return expiries, nil
 }
 
 // saveExpiries records the renewals of a session that ends.

@@ -9,6 +9,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/statedir"
@@ -17,10 +18,16 @@ import (
 
 // A mirror replaces files that it did not write if they differ from what is wanted, and keeps the old ones in its state directory.
 
-// keeper saves the files of others that a pass replaces. Its fields are empty between passes.
+// keeper saves the files of others that a pass replaces.
 type keeper struct {
-	s     *session
-	dir   string // name beside the journal; empty: none is made yet
+	o     *Options
+	j     *journal.Journal
+	dir   *workdir
+	todo  *worklist
+	state statedir.State
+
+	// These are empty between passes.
+	name  string // name beside the journal; empty: none is made yet
 	files []savedFile
 	saved layout.Set // their paths
 }
@@ -35,7 +42,6 @@ type savedFile struct {
 
 // keep keeps the files of others that are about to be replaced. It returns the staged files that may replace them.
 func (k *keeper) keep(files []staged) (rest []staged, err error) {
-	s := k.s
 	kept := tree.New(nil, -1, -1, nil)
 	defer kept.Close()
 	for _, f := range files {
@@ -44,29 +50,28 @@ func (k *keeper) keep(files []staged) (rest []staged, err error) {
 			rest = append(rest, f)
 			continue
 		}
-		if general := s.fail(f.item.Path, fmt.Errorf("the file that is there cannot be kept, move it away: %w", err)); general != nil {
-			return nil, errors.Join(general, s.discard(files))
+		if general := k.todo.fail(f.item.Path, fmt.Errorf("the file that is there cannot be kept, move it away: %w", err)); general != nil {
+			return nil, errors.Join(general, k.dir.discard(files))
 		}
-		s.m.o.Log.Warn("a file of others is not replaced", "dir", s.m.o.Dir, "path", f.item.Path, "error", err)
-		if err := s.discard([]staged{f}); err != nil {
+		k.o.Log.Warn("a file of others is not replaced", "dir", k.o.Dir, "path", f.item.Path, "error", err)
+		if err := k.dir.discard([]staged{f}); err != nil {
 			return nil, err
 		}
 	}
 	if err := kept.Sync(); err != nil {
-		return nil, errors.Join(fmt.Errorf("keep replaced files: %w", err), s.discard(rest))
+		return nil, errors.Join(fmt.Errorf("keep replaced files: %w", err), k.dir.discard(rest))
 	}
 	return rest, nil
 }
 
 // keepForeign keeps the file that a staged one replaces, if that is a file of others with another content.
 func (k *keeper) keepForeign(f staged, kept *tree.Tree) error {
-	s := k.s
-	if f.temp == "" || f.item.HasBase && !f.item.Base.Adopted() {
+	if f.temp == "" || isOwn(f.item) {
 		return nil
 	}
-	from, i := s.tree, plan.Item{Path: f.item.Path, Base: f.base, HasBase: true}
-	if s.m.swaps() && f.item.OnDisk.Kind == plan.Absent { // a link will take the place of what is in the root
-		from = s.top
+	from, i := k.dir.tree, plan.Item{Path: f.item.Path, Base: f.base, HasBase: true}
+	if k.o.swaps() && f.item.OnDisk.Kind == plan.Absent { // a link will take the place of what is in the root
+		from = k.dir.top
 		if name := layout.First(i.Path); name != i.Path {
 			i = plan.Item{Path: name}
 		}
@@ -79,7 +84,8 @@ func (k *keeper) keepForeign(f staged, kept *tree.Tree) error {
 	if err == nil && i.OnDisk.Kind == plan.Other {
 		target = from.LinkTarget(i.Path)
 	}
-	if err != nil || i.OnDisk.Kind != plan.Regular && target == "" || i.OnDisk.SameAsBase {
+	fileOrLink := i.OnDisk.Kind == plan.Regular || target != ""
+	if err != nil || !fileOrLink || i.OnDisk.SameAsBase {
 		return nil //nolint:nilerr // what cannot be looked at cannot be replaced either
 	}
 	was, err := from.Lstat(i.Path)
@@ -93,7 +99,7 @@ func (k *keeper) keepForeign(f staged, kept *tree.Tree) error {
 		err = from.Save(i.Path, kept, i.Path)
 	}
 	if err == nil {
-		k.files = append(k.files, savedFile{i.Path, f.item.Path, from == s.top, was, f.base.Version})
+		k.files = append(k.files, savedFile{i.Path, f.item.Path, from == k.dir.top, was, f.base.Version})
 		k.saved[i.Path] = true
 	}
 	return err
@@ -101,43 +107,41 @@ func (k *keeper) keepForeign(f staged, kept *tree.Tree) error {
 
 // openDir opens the directory of this pass.
 func (k *keeper) openDir() (fsys.Dir, error) {
-	if k.dir == "" {
-		k.dir, k.saved = k.s.m.state().NewReplaced(), layout.Set{}
+	if k.name == "" {
+		k.name, k.saved = k.state.NewReplaced(), layout.Set{}
 	}
-	return k.s.m.state().Make(k.dir)
+	return k.state.Make(k.name)
 }
 
-// conclude reports what a pass has kept. After a complete pass it first drops the copies of files that are still in place:
+// conclude returns where a pass has kept files, if it has. After a complete pass it first drops the copies of files that are still in place:
 // a change that fails again and again must not fill the disk with them.
-func (k *keeper) conclude(complete bool) {
-	s := k.s
-	dir, files := k.dir, k.files
-	k.dir, k.files = "", nil
+func (k *keeper) conclude(complete bool) (keptIn string) {
+	dir, files := k.name, k.files
+	k.name, k.files = "", nil
 	clear(k.saved)
 	if dir == "" {
-		return
+		return ""
 	}
 	if complete && !slices.ContainsFunc(files, k.isReplaced) {
-		if err := s.m.state().With(func(state fsys.Dir) error { return state.RemoveAll(dir) }); err != nil {
-			s.m.o.Log.Warn("copies of files that were not replaced cannot be removed", "dir", s.m.o.Dir, "error", err)
+		if err := k.state.With(func(state fsys.Dir) error { return state.RemoveAll(dir) }); err != nil {
+			k.o.Log.Warn("copies of files that were not replaced cannot be removed", "dir", k.o.Dir, "error", err)
 		}
-		return
+		return ""
 	}
-	keptIn := s.m.state().Path(dir)
-	s.m.o.Log.Warn("files that the mirror did not write were replaced, the old ones are kept", "dir", s.m.o.Dir, "kept_in", keptIn,
+	keptIn = k.state.Path(dir)
+	k.o.Log.Warn("files that the mirror did not write were replaced, the old ones are kept", "dir", k.o.Dir, "kept_in", keptIn,
 		"until", time.Now().Add(statedir.ReplacedFor).UTC().Format(time.DateOnly))
-	s.m.setStatus(func(st *Status) { st.Replaced = keptIn })
+	return keptIn
 }
 
 // isReplaced reports whether the journal or the disk says that a saved file has left its path.
 func (k *keeper) isReplaced(f savedFile) bool {
-	s := k.s
-	if base, _ := s.j.Base(f.item); base.Version == f.by {
+	if base, _ := k.j.Base(f.item); base.Version == f.by {
 		return true
 	}
-	from := s.tree
+	from := k.dir.tree
 	if f.inRoot {
-		from = s.top
+		from = k.dir.top
 	}
 	now, err := from.Lstat(f.path)
 	if err != nil || now.Mode().Type() != f.was.Mode().Type() || now.Size() != f.was.Size() {
@@ -151,9 +155,10 @@ func (m *Mirror) findReplaced() {
 	if err := statedir.DropExpired(m.disk, m.o.StateDir, false); err != nil {
 		m.o.Log.Warn("replaced files that were kept for a month cannot be removed", "dir", m.o.Dir, "error", err)
 	}
-	newest := m.state().NewestReplaced()
-	m.setStatus(func(st *Status) { st.Replaced = newest })
+	m.showReplaced(m.state().NewestReplaced())
 }
+
+func (m *Mirror) showReplaced(keptIn string) { m.setStatus(func(st *Status) { st.Replaced = keptIn }) }
 
 // DropReplaced removes what mirrors have kept for a month in a state directory, also those that are not configured any more.
 func DropReplaced(stateDir string) error { return statedir.DropExpired(fsys.OS{}, stateDir, true) }

@@ -61,7 +61,7 @@ func (m *Mirror) continuation(j *journal.Journal) continuation {
 	share := m.shareThere(j)
 	released := head.Real != "" && fsys.Resolve(m.o.Dir) != head.Real // a link in the path leads elsewhere now
 	switch {
-	case !m.swaps() && (m.unmarked.Load() == fsys.Inode(info) || fsys.Inode(info) == head.Inode && share > 0): // one that is made anew may get the same inode
+	case !m.o.swaps() && (m.unmarked.Load() == fsys.Inode(info) || fsys.Inode(info) == head.Inode && share > 0): // one that is made anew may get the same inode
 		return continues
 	case m.o.Mode == ModePull && (share > 0.5 || released), m.o.Mode == ModeBoth && released:
 		return startsOver
@@ -126,10 +126,10 @@ func (s *session) header() (h journal.Header, err error) {
 		Real: fsys.Resolve(s.m.o.Dir), Inode: fsys.Inode(info),
 	}
 	if isName(s.m.o.Owner) {
-		h.User, h.UID = s.m.o.Owner, s.owner.user
+		h.User, h.UID = s.m.o.Owner, s.ids.user
 	}
 	if isName(s.m.o.Group) {
-		h.Group, h.GID = s.m.o.Group, s.owner.group
+		h.Group, h.GID = s.m.o.Group, s.ids.group
 	}
 	return h, nil
 }
@@ -140,7 +140,7 @@ func (s *session) noteRoot() error {
 	if err != nil || h == s.j.Summary().Header {
 		return err
 	}
-	s.owner.follow(s.j.Summary().Header, h)
+	s.owner.follow(s.j.Summary().Header, h, s.j, s.top)
 	return s.j.Append(journal.Record{Mirror: &h})
 }
 

@@ -202,7 +202,7 @@ func (s *session) testSettings(ctx context.Context) (finding, error) {
 		return len(command) > 0 && len(paths) > 0 && !t.passed.Has(test)
 	}
 	if needs(progress.TestCheck, o.Check) {
-		job := s.checker.job(o.Check, paths)
+		job := s.commands.job(o.Check, paths)
 		if r := job.On(ctx, filepath.Join(o.Dir, s.j.Summary().Generation)); r.Err != nil {
 			return refusalOf(fmt.Sprint("its check fails: ", r.Err), progress.FailureCheck, string(r.Output)), nil
 		}
@@ -246,7 +246,7 @@ func (s *session) lacksFiles() (f finding, lacks bool) {
 		}
 	}
 	switch {
-	case s.outdated > 0, s.stepper.Pinned, s.publisher.unsettled(), status.Files == 0 && status.State == StateSyncing:
+	case s.outdated > 0, s.stepper.Pinned, s.settler.unsettled(), status.Files == 0 && status.State == StateSyncing:
 		return stillOpen, true
 	case status.Files == 0 && status.State == StateHeld:
 		return refusalOf("it is held", 0, detail), true
@@ -257,10 +257,10 @@ func (s *session) lacksFiles() (f finding, lacks bool) {
 // loadOnce has the commands run for all files, unless a change has made them run already.
 func (s *session) loadOnce(ctx context.Context, paths []string) error {
 	if len(s.m.o.Trial) > 0 && !s.m.settings.passed.Has(progress.TestCommand) {
-		if err := s.j.Append(s.rollback.owe(paths)); err != nil {
+		if err := s.j.Append(s.loader.owe(paths)); err != nil {
 			return err
 		}
-		if err := s.rollback.runOwed(ctx); err != nil {
+		if err := s.loader.runOwed(ctx); err != nil {
 			return err
 		}
 	}
@@ -284,7 +284,7 @@ func (s *session) loadOnce(ctx context.Context, paths []string) error {
 
 // lacksRuns reads from the journal's verdicts whether all commands have succeeded for the files in place.
 func (s *session) lacksRuns() (f finding, lacks bool) {
-	output := s.rollback.output
+	output := s.loader.lastOutput()
 	for _, t := range s.m.o.Triggers.Status() {
 		if t.Pending && t.Runs == 0 { // a failure in the journal is that of the earlier settings
 			return stillOpen, true
@@ -310,7 +310,7 @@ func (s *session) probeSettings(ctx context.Context, paths []string) trigger.Res
 	s.m.probing.Store(true)
 	defer s.m.probing.Store(false)
 	probe := check.Probe{
-		Job: s.checker.job(s.m.o.Probe, paths), Hold: min(s.m.o.Hold, DefaultHold),
+		Job: s.commands.job(s.m.o.Probe, paths), Hold: min(s.m.o.Hold, DefaultHold),
 		Loaded: func() (bool, error) { return true, nil }, Overtaken: func() (waits, mayRepair bool) { return false, false },
 	}
 	return probe.Holds(ctx)

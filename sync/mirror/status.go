@@ -47,9 +47,9 @@ func (s *session) result() error {
 // reasons returns why paths are not as wanted, by path.
 func (s *session) reasons() map[string]string {
 	reasons := s.fileReasons()
-	if s.rollback.failure != "" {
-		for _, p := range s.rollback.owed() {
-			reasons[p] = cmp.Or(reasons[p], owedFails(s.rollback.failure))
+	if s.loader.lastFailure() != "" {
+		for _, p := range s.loader.owed() {
+			reasons[p] = cmp.Or(reasons[p], owedFails(s.loader.lastFailure()))
 		}
 	}
 	return reasons
@@ -139,7 +139,7 @@ func (s *session) report() {
 	if held != "" {
 		state, why = StateHeld, HeldBack+held
 	}
-	if s.outdated > 0 || s.publisher.unsettled() || waiting > 0 && state == StateOK {
+	if s.outdated > 0 || s.settler.unsettled() || waiting > 0 && state == StateOK {
 		state = StateSyncing
 	}
 	if s.stepper.Pinned && verdict == nil { // it has not compared its files with the source yet
@@ -147,7 +147,7 @@ func (s *session) report() {
 	}
 	reasons := s.reasons()
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults()
-	changed, mainCause := len(s.changes) > 0, s.mainCause(waiting > 0 && turn.Held || held != "", len(reasons))
+	changed, mainCause := s.ledger.hasChanges(), s.mainCause(waiting > 0 && turn.Held || held != "", len(reasons))
 	files, notes := s.j.FileCount(), s.notes()
 	if s.stepper.FillHeld == "" {
 		s.m.filled.Store(true)
@@ -157,7 +157,7 @@ func (s *session) report() {
 			s.m.o.Log.Warn("mirror is not equal to its prefix", "dir", s.m.o.Dir, "state", string(state), "error", why)
 		}
 		st.Cause = mainCause
-		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.m.lastOutput.Show(s.failing), problems
+		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.m.commands.output(s.failing), problems
 		for _, n := range notes {
 			if !slices.Contains(st.Notes, n) {
 				s.m.o.Log.Warn("mirror", "dir", s.m.o.Dir, "note", n)
@@ -191,7 +191,7 @@ func (s *session) mainCause(stopped bool, incomplete int) string {
 		return cause.Stopped
 	case incomplete == 0:
 		return ""
-	case s.stepper.Pending.Refused, s.rollback.failure != "":
+	case s.stepper.Pending.Refused, s.loader.lastFailure() != "":
 		return cause.Refused
 	case len(s.drifted) == incomplete:
 		return cause.Drifted
@@ -201,8 +201,8 @@ func (s *session) mainCause(stopped bool, incomplete int) string {
 
 // notes returns what the operator has to know, although nothing failed.
 func (s *session) notes() (notes []string) {
-	if n := len(s.publisher.special); n > 0 {
-		first := slices.Min(slices.Collect(maps.Keys(s.publisher.special)))
+	if n := len(s.special); n > 0 {
+		first := slices.Min(slices.Collect(maps.Keys(s.special)))
 		notes = append(notes, fmt.Sprintf("%d symbolic links or devices are not published, first %s: publish the files that they lead to, "+
 			"or exclude them", n, first))
 	}
@@ -228,8 +228,8 @@ func (s *session) notes() (notes []string) {
 			"always write them with mode 0640, or render them by a template that has file_mode",
 			o.Group, len(s.desired.NoGroup), slices.Min(slices.Collect(maps.Keys(s.desired.NoGroup)))))
 	}
-	if s.owner.unknown != nil {
-		notes = append(notes, fmt.Sprintf("files keep their previous owner and group: %v", s.owner.unknown))
+	if err := s.owner.lookUpError(); err != nil {
+		notes = append(notes, fmt.Sprintf("files keep their previous owner and group: %v", err))
 	}
 	if why := s.m.Status().Unchecked; why != "" {
 		notes = append(notes, why)

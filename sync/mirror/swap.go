@@ -13,6 +13,7 @@ import (
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/statedir"
 	"syncagent/sync/mirror/internal/tree"
 )
 
@@ -41,29 +42,19 @@ const (
 
 // generations keeps the files of a mirror with SwapDirectory.
 type generations struct {
-	s    *session
-	live fsys.Dir // the live generation; nil: none
+	o           *Options
+	j           *journal.Journal
+	dir         *workdir
+	todo        *worklist
+	ledger      *ledger
+	state       statedir.State
+	mayTakeBack func() bool // a rollback may need the generation before the live one
 
 	unshareDue <-chan time.Time // receives when it is time for unshareOld; nil: nothing is left to it
 }
 
-// swaps reports whether the files lie, or will lie, in generations.
-func (m *Mirror) swaps() bool { return m.o.Swap == SwapDirectory }
-
-// openLive sets s.tree to the tree of the files: that of the live generation, or of the root.
-func (g *generations) openLive() error {
-	s := g.s
-	g.closeLive()
-	dir := s.j.Summary().Generation
-	if dir == "" {
-		s.tree = s.top
-		return nil
-	}
-	var err error
-	g.live, err = openGeneration(s.root.Dir, dir)
-	s.tree = tree.New(g.live, s.owner.user, s.owner.group, s.m.verified)
-	return err
-}
+// openLive opens the generation that the journal names.
+func (g *generations) openLive() error { return g.dir.openLive(g.j.Summary().Generation) }
 
 // openGeneration returns nil if somebody took the generation away.
 func openGeneration(root fsys.Dir, dir string) (fsys.Dir, error) {
@@ -74,25 +65,17 @@ func openGeneration(root fsys.Dir, dir string) (fsys.Dir, error) {
 	return d, nil
 }
 
-func (g *generations) closeLive() {
-	if g.live != nil {
-		g.s.tree.Close()
-		g.live = nil
-	}
-}
-
 // checkLive returns an error unless the live generation is still the directory of its name, and repairs the link to it.
 func (g *generations) checkLive() error {
-	s := g.s
-	if !s.m.swaps() {
+	if !g.o.swaps() {
 		return nil
 	}
-	dir := s.j.Summary().Generation
-	if g.live == nil {
+	dir := g.j.Summary().Generation
+	if g.dir.live == nil {
 		return fmt.Errorf("check %s: %w", dir, fs.ErrNotExist) // the next session begins with an empty one
 	}
-	open, err := g.live.Stat()
-	named, gone := s.root.Dir.Lstat(dir)
+	open, err := g.dir.live.Stat()
+	named, gone := g.dir.root.Dir.Lstat(dir)
 	err = errors.Join(err, gone)
 	if err == nil && !fsys.SameFile(open, named) {
 		err = tree.ErrChanged
@@ -100,18 +83,14 @@ func (g *generations) checkLive() error {
 	if err != nil {
 		return fmt.Errorf("check %s: %w", dir, err)
 	}
-	if to, err := s.root.Dir.Readlink(layout.LiveLink); err != nil || to != dir {
+	if to, err := g.dir.root.Dir.Readlink(layout.LiveLink); err != nil || to != dir {
 		return g.switchTo(dir)
 	}
 	return nil
 }
 
-// goLive makes a generation of what is staged, and shows it.
-func (g *generations) goLive(p plan.Plan, files []staged) error {
-	s := g.s
-	if kept, err := s.keeper.keep(files); err != nil || len(kept) < len(files) {
-		return err
-	}
+// goLive makes a generation of what is staged, and shows it. A change on trial counts as live at once if it is checked already.
+func (g *generations) goLive(p plan.Plan, files []staged, onTrial, checked bool) error {
 	var o journal.Outcome
 	for _, i := range slices.Concat(p.RemoveFirst, p.Remove, p.Forget) {
 		o.Gone = append(o.Gone, goneRecord(i))
@@ -121,7 +100,7 @@ func (g *generations) goLive(p plan.Plan, files []staged) error {
 		return err
 	}
 	n := journal.Record{Swap: &journal.Swap{Dir: dir}}
-	if s.rollback.onTrial() {
+	if onTrial {
 		var paths []string
 		for _, g := range o.Gone {
 			paths = append(paths, g.Path)
@@ -129,7 +108,7 @@ func (g *generations) goLive(p plan.Plan, files []staged) error {
 		for _, f := range files {
 			paths = append(paths, f.item.Path)
 		}
-		n.Undo, n.Live = s.j.Undos(paths), !s.checker.inPlace() // it is shown as a whole, or not at all
+		n.Undo, n.Live = g.j.Undos(paths), checked // it is shown as a whole, or not at all
 	}
 	return g.show(n, files, o)
 }
@@ -137,7 +116,7 @@ func (g *generations) goLive(p plan.Plan, files []staged) error {
 // remainingFiles returns the files in the live generation that the plan does not remove, also those that somebody else put there.
 func (g *generations) remainingFiles(p plan.Plan) (layout.Set, error) {
 	stay := layout.Set{}
-	if err := g.s.tree.Walk(".", func(path string) error { stay[path] = true; return nil }); err != nil {
+	if err := g.dir.tree.Walk(".", func(path string) error { stay[path] = true; return nil }); err != nil {
 		return nil, fmt.Errorf("list the files shown: %w", err)
 	}
 	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
@@ -148,30 +127,29 @@ func (g *generations) remainingFiles(p plan.Plan) (layout.Set, error) {
 
 // promote makes a generation of what is staged, durably, and returns its name.
 func (g *generations) promote() (dir string, err error) {
-	s := g.s
-	if err := s.top.MakeDirs(layout.NextDir); err != nil {
+	if err := g.dir.top.MakeDirs(layout.NextDir); err != nil {
 		return "", err
 	}
-	if err := s.top.Sync(); err != nil {
+	if err := g.dir.top.Sync(); err != nil {
 		return "", err
 	}
-	s.top.CloseDirs()
+	g.dir.top.CloseDirs()
 	dir = layout.NewGeneration()
-	if err := s.root.Dir.Rename(layout.NextDir, s.root.Dir, dir); err != nil {
+	if err := g.dir.root.Dir.Rename(layout.NextDir, g.dir.root.Dir, dir); err != nil {
 		return "", err
 	}
-	d, err := tree.OpenDir(s.root.Dir, dir)
+	d, err := tree.OpenDir(g.dir.root.Dir, dir)
 	if err != nil {
 		return "", err
 	}
-	return dir, errors.Join(d.SetAttrs(s.owner.user, s.owner.group, tree.DirMode), d.Sync(), d.Close(), s.root.Dir.Sync())
+	return dir, errors.Join(d.SetAttrs(g.dir.ids.user, g.dir.ids.group, tree.DirMode), d.Sync(), d.Close(), g.dir.root.Dir.Sync())
 }
 
 // show makes the generation that n names live. Files and o are the outcome.
 func (g *generations) show(n journal.Record, files []staged, o journal.Outcome) error {
 	// From here on a crash finishes forward.
-	n.Swap.Was, n.Swap.Gone, n.Staged = g.s.j.Summary().Generation, o.Gone, fileRecords(files)
-	if err := g.s.j.Append(n); err != nil {
+	n.Swap.Was, n.Swap.Gone, n.Staged = g.j.Summary().Generation, o.Gone, fileRecords(files)
+	if err := g.j.Append(n); err != nil {
 		return err
 	}
 	return g.finishSwap(files, o)
@@ -179,7 +157,7 @@ func (g *generations) show(n journal.Record, files []staged, o journal.Outcome) 
 
 // finishSwap carries out the last swap in the journal. After a crash a part of it may have been done.
 func (g *generations) finishSwap(files []staged, o journal.Outcome) error {
-	now := g.s.j.Summary().Swap
+	now := g.j.Summary().Swap
 	// New names appear with the generation: until then their links lead nowhere.
 	if err := g.earlyLinks(files); err != nil {
 		return err
@@ -196,18 +174,17 @@ func (g *generations) finishSwap(files []staged, o journal.Outcome) error {
 		return err
 	}
 	for n, f := range files { // a name may stay replaced: no trigger runs for each attempt to change that
-		files[n].seen = f.seen || f.item.Drifted() && !g.isLink(layout.First(f.item.Path))
+		files[n].seen = f.seen || (f.item.Drifted() && !g.dir.isLink(layout.First(f.item.Path)))
 	}
 	g.retire(now.Was)
-	return g.s.recordOutcome(journal.Record{}, o, files)
+	return g.ledger.record(journal.Record{}, o, files)
 }
 
 // recoverSwap finishes the swap that a crash interrupted.
 func (g *generations) recoverSwap(now *journal.Swap) error {
-	s := g.s
 	var files []staged
 	o := journal.Outcome{Gone: now.Gone}
-	for _, f := range s.j.Summary().Staged {
+	for _, f := range g.j.Summary().Staged {
 		b, err := f.Base()
 		if err != nil {
 			return err
@@ -215,7 +192,7 @@ func (g *generations) recoverSwap(now *journal.Swap) error {
 		files = append(files, inPlaceAs(f.Path, b))
 		o.Failed = append(o.Failed, f.Path)
 	}
-	d, err := openGeneration(s.root.Dir, now.Dir)
+	d, err := openGeneration(g.dir.root.Dir, now.Dir)
 	if err != nil {
 		return err
 	}
@@ -225,34 +202,33 @@ func (g *generations) recoverSwap(now *journal.Swap) error {
 		return g.finishSwap(files, o)
 	}
 	// Somebody removed the generation: the swap failed, and the mirror begins with an empty one.
-	return errors.Join(s.recordOutcome(journal.Record{Swap: &journal.Swap{}, Decided: true}, journal.Outcome{Failed: o.Failed}, nil), g.openLive())
+	return errors.Join(g.ledger.record(journal.Record{Swap: &journal.Swap{}, Decided: true}, journal.Outcome{Failed: o.Failed}, nil), g.openLive())
 }
 
 // switchTo makes the one link lead to a generation.
 func (g *generations) switchTo(dir string) error {
-	return errors.Join(g.linkTo(dir, layout.LiveLink), g.s.root.Dir.Sync())
+	return errors.Join(g.linkTo(dir, layout.LiveLink), g.dir.root.Dir.Sync())
 }
 
 // linkTo makes a symbolic link, in place of whatever has its name except a directory.
 func (g *generations) linkTo(target, name string) error {
-	s := g.s
 	temp := layout.TempName()
-	if err := s.root.Dir.Symlink(target, temp); err != nil {
+	if err := g.dir.root.Dir.Symlink(target, temp); err != nil {
 		return err
 	}
-	if err := s.root.Dir.Rename(temp, s.root.Dir, name); err != nil {
-		return errors.Join(err, s.root.Dir.Remove(temp))
+	if err := g.dir.root.Dir.Rename(temp, g.dir.root.Dir, name); err != nil {
+		return errors.Join(err, g.dir.root.Dir.Remove(temp))
 	}
 	return nil
 }
 
 // rollBackSwap makes the generation before the one on trial live again.
 func (g *generations) rollBackSwap(trial []journal.Undo) error {
-	before := g.s.j.Summary().PrevGeneration
+	before := g.j.Summary().PrevGeneration
 	if err := g.restoreGeneration(before); err != nil {
 		return err
 	}
-	dir, err := openGeneration(g.s.root.Dir, before)
+	dir, err := openGeneration(g.dir.root.Dir, before)
 	if err != nil {
 		return err
 	}
@@ -260,9 +236,11 @@ func (g *generations) rollBackSwap(trial []journal.Undo) error {
 	defer old.Close()
 	for _, t := range trial {
 		_, err := old.Lstat(t.Path)
-		left[t.Path] = t.Old != nil && err != nil && (dir == nil || !g.s.m.o.keepsEdits())
+		missing := t.Old != nil && err != nil
+		removalCounts := dir != nil && g.o.keepsEdits()
+		left[t.Path] = missing && !removalCounts
 	}
-	files, gone, err := g.s.rollback.asBefore(trial, left)
+	files, gone, err := asBefore(g.j, trial, left)
 	if err != nil {
 		return err
 	}
@@ -275,7 +253,7 @@ func (g *generations) rollBackSwap(trial []journal.Undo) error {
 func (g *generations) earlyLinks(files []staged) error {
 	for _, f := range files {
 		name := layout.First(f.item.Path)
-		if err := g.s.root.Dir.Symlink(layout.LiveLink+"/"+name, name); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := g.dir.root.Dir.Symlink(layout.LiveLink+"/"+name, name); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 	}
@@ -285,10 +263,10 @@ func (g *generations) earlyLinks(files []staged) error {
 // links makes every name of the live generation a link in the root, and removes links that lead nowhere any more. What somebody else
 // put in place of a link is a local change, see observe; force returns the names where it is replaced.
 func (g *generations) links(force func(name string) bool) error {
-	if g.live == nil {
+	if g.dir.live == nil {
 		return nil
 	}
-	names, err := g.live.Entries()
+	names, err := g.dir.live.Entries()
 	if err != nil {
 		return fmt.Errorf("list the files shown: %w", err)
 	}
@@ -296,7 +274,7 @@ func (g *generations) links(force func(name string) bool) error {
 	for _, e := range names {
 		shown[e.Name()] = true
 		if err := g.link(e.Name(), force(e.Name())); err != nil {
-			if general := g.s.fail(e.Name(), err); general != nil {
+			if general := g.todo.fail(e.Name(), err); general != nil {
 				return general
 			}
 		}
@@ -306,11 +284,11 @@ func (g *generations) links(force func(name string) bool) error {
 
 // link makes one name a link, if it is none.
 func (g *generations) link(name string, force bool) error {
-	info, err := g.s.root.Dir.Lstat(name)
+	info, err := g.dir.root.Dir.Lstat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return g.s.root.Dir.Symlink(layout.LiveLink+"/"+name, name)
-	case err != nil, g.isLink(name):
+		return g.dir.root.Dir.Symlink(layout.LiveLink+"/"+name, name)
+	case err != nil, g.dir.isLink(name):
 		return err
 	case info.IsDir():
 		return g.replaceDir(name)
@@ -320,62 +298,42 @@ func (g *generations) link(name string, force bool) error {
 	return nil
 }
 
-// observe sets i.OnDisk to what programs see at the path.
-func (s *session) observe(i *plan.Item) error {
-	err := s.tree.Observe(i)
-	if s.generations.live == nil || i.OnDisk.Kind == plan.Absent {
-		return err
-	}
-	if _, gone := s.root.Dir.Lstat(layout.First(i.Path)); gone == nil && !s.generations.isLink(layout.First(i.Path)) {
-		i.OnDisk = plan.OnDisk{Kind: plan.Other} // somebody put something else in place of the link
-	}
-	return err
-}
-
-// isLink reports whether a symbolic link is one of ours.
-func (g *generations) isLink(name string) bool {
-	to, err := g.s.root.Dir.Readlink(name)
-	return err == nil && to == layout.LiveLink+"/"+name
-}
-
 // replaceDir puts a link in place of a directory that the mirror made before it swapped, if it holds no files of others. For
 // an instant there is neither.
 func (g *generations) replaceDir(name string) error {
-	s := g.s
 	var below []string
-	ours := s.j.MadeDir(name)
-	err := s.top.Walk(name, func(path string) error {
-		_, known := s.j.Base(path)
+	ours := g.j.MadeDir(name)
+	err := g.dir.top.Walk(name, func(path string) error {
+		_, known := g.j.Base(path)
 		ours = ours && known
 		return nil
 	})
 	if err != nil || !ours {
 		return nil //nolint:nilerr // whatever it is, it stays, and is in the way of the files
 	}
-	for d := range s.j.Dirs() {
+	for d := range g.j.Dirs() {
 		if record.Covers(name, d) {
 			below = append(below, d)
 		}
 	}
-	if err := s.top.ClearDir(layout.PrevDir); err != nil {
+	if err := g.dir.top.ClearDir(layout.PrevDir); err != nil {
 		return err
 	}
-	if err := s.root.Dir.Rename(name, s.root.Dir, layout.PrevDir); err != nil {
+	if err := g.dir.root.Dir.Rename(name, g.dir.root.Dir, layout.PrevDir); err != nil {
 		return err
 	}
-	if err := s.root.Dir.Symlink(layout.LiveLink+"/"+name, name); err != nil {
+	if err := g.dir.root.Dir.Symlink(layout.LiveLink+"/"+name, name); err != nil {
 		return err
 	}
-	return errors.Join(s.recordOutcome(journal.Record{}, journal.Outcome{Unmade: below}, nil), s.top.ClearDir(layout.PrevDir))
+	return errors.Join(g.ledger.record(journal.Record{}, journal.Outcome{Unmade: below}, nil), g.dir.top.ClearDir(layout.PrevDir))
 }
 
 // convert changes the root to the layout of Options.Swap, if it has the other one.
 func (g *generations) convert() error {
-	s := g.s
 	switch {
-	case s.m.swaps() && g.live == nil:
+	case g.o.swaps() && g.dir.live == nil:
 		return g.swapIn()
-	case !s.m.swaps() && s.j.Summary().Generation != "":
+	case !g.o.swaps() && g.j.Summary().Generation != "":
 		return g.swapOut()
 	}
 	return nil
@@ -383,19 +341,18 @@ func (g *generations) convert() error {
 
 // swapIn makes a first generation of the files that the mirror has written so far.
 func (g *generations) swapIn() error {
-	s := g.s
-	if err := s.top.ClearDir(layout.NextDir); err != nil {
+	if err := g.dir.top.ClearDir(layout.NextDir); err != nil {
 		return err
 	}
-	if s.j.Summary().Generation == "" {
+	if g.j.Summary().Generation == "" {
 		var paths []string
-		s.j.EachFile(func(path string) {
+		g.j.EachFile(func(path string) {
 			i := plan.Item{Path: path}
-			if err := s.top.Observe(&i); err == nil && i.OnDisk.Kind == plan.Regular {
+			if err := g.dir.top.Observe(&i); err == nil && i.OnDisk.Kind == plan.Regular {
 				paths = append(paths, path)
 			}
 		})
-		if err := s.top.LinkStaged("", paths, s.tree, true); err != nil {
+		if err := g.dir.top.LinkStaged("", paths, g.dir.tree, true); err != nil {
 			return fmt.Errorf("make a first generation: %w", err)
 		}
 	}
@@ -404,7 +361,7 @@ func (g *generations) swapIn() error {
 		return fmt.Errorf("make a first generation: %w", err)
 	}
 	// If a generation was live before, it is gone.
-	if err := s.recordOutcome(journal.Record{Swap: &journal.Swap{}}, journal.Outcome{}, nil); err != nil {
+	if err := g.ledger.record(journal.Record{Swap: &journal.Swap{}}, journal.Outcome{}, nil); err != nil {
 		return err
 	}
 	return g.show(journal.Record{Swap: &journal.Swap{Dir: dir}}, nil, journal.Outcome{})
@@ -412,18 +369,17 @@ func (g *generations) swapIn() error {
 
 // swapOut moves the files of the live generation into the root. After a crash it continues with those that are left.
 func (g *generations) swapOut() error {
-	s := g.s
 	dirs := layout.Set{}
-	s.j.EachFile(func(path string) {
+	g.j.EachFile(func(path string) {
 		for d := layout.Parent(path); d != "."; d = layout.Parent(d) {
 			dirs[d] = true
 		}
 	})
-	if err := s.j.Append(journal.Record{Made: slices.Sorted(maps.Keys(dirs))}); err != nil {
+	if err := g.j.Append(journal.Record{Made: slices.Sorted(maps.Keys(dirs))}); err != nil {
 		return err
 	}
-	if g.live != nil {
-		entries, err := g.live.Entries()
+	if g.dir.live != nil {
+		entries, err := g.dir.live.Entries()
 		if err != nil {
 			return err
 		}
@@ -436,7 +392,7 @@ func (g *generations) swapOut() error {
 	if err := g.dropLinks(nil); err != nil {
 		return err
 	}
-	if err := s.recordOutcome(journal.Record{Swap: &journal.Swap{}}, journal.Outcome{}, nil); err != nil {
+	if err := g.ledger.record(journal.Record{Swap: &journal.Swap{}}, journal.Outcome{}, nil); err != nil {
 		return err
 	}
 	return g.openLive()
@@ -444,29 +400,30 @@ func (g *generations) swapOut() error {
 
 // dropLinks removes the links of the mirror, except some.
 func (g *generations) dropLinks(except layout.Set) error {
-	s := g.s
-	entries, err := s.root.Dir.Entries()
+	entries, err := g.dir.root.Dir.Entries()
 	if err != nil {
 		return fmt.Errorf("list the root: %w", err)
 	}
 	for _, e := range entries {
-		if !except[e.Name()] && e.Type()&fs.ModeSymlink != 0 && (e.Name() == layout.LiveLink || g.isLink(e.Name())) {
-			err = errors.Join(err, s.root.Dir.Remove(e.Name()))
+		if except[e.Name()] || e.Type()&fs.ModeSymlink == 0 {
+			continue
+		}
+		if e.Name() == layout.LiveLink || g.dir.isLink(e.Name()) {
+			err = errors.Join(err, g.dir.root.Dir.Remove(e.Name()))
 		}
 	}
-	return errors.Join(err, s.root.Dir.Sync())
+	return errors.Join(err, g.dir.root.Dir.Sync())
 }
 
 // moveOut moves a file or directory of the live generation into the place of its link.
 func (g *generations) moveOut(name string) error {
-	s := g.s
-	if g.isLink(name) {
-		if err := s.root.Dir.Remove(name); err != nil {
+	if g.dir.isLink(name) {
+		if err := g.dir.root.Dir.Remove(name); err != nil {
 			return err
 		}
 	}
-	if _, err := s.root.Dir.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := g.dir.root.Dir.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
 		return err // a local change has the name
 	}
-	return g.live.Rename(name, s.root.Dir, name)
+	return g.dir.live.Rename(name, g.dir.root.Dir, name)
 }

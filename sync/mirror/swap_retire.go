@@ -21,48 +21,46 @@ import (
 
 // retire takes a generation away that is not live any more. Its modification time says since when, also for the next start.
 func (g *generations) retire(dir string) {
-	s := g.s
 	if dir == "" {
 		return
 	}
-	d, err := tree.OpenDir(s.root.Dir, dir)
+	d, err := tree.OpenDir(g.dir.root.Dir, dir)
 	if err == nil {
 		err = errors.Join(d.Touch(".", time.Now()), d.Close())
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.m.o.Log.Warn("the time of a replaced generation cannot be set", "dir", s.m.o.Dir, "generation", dir, "error", err)
+		g.o.Log.Warn("the time of a replaced generation cannot be set", "dir", g.o.Dir, "generation", dir, "error", err)
 	}
-	many, err := s.top.UnshareFew(dir, s.rollback.possible()) // after a rollback it is live again
+	many, err := g.dir.top.UnshareFew(dir, g.mayTakeBack()) // after a rollback it is live again
 	g.warnShared(err)
 	if many {
 		g.unshareLater()
 	}
-	moved := s.m.state().TakeGeneration(s.root.Dir, s.m.o.Dir, dir)
-	if moved != nil && !s.m.o.Triggers.Empty() && !s.rollback.possible() { // it goes before the commands run
-		if err := s.top.ClearDir(dir); err != nil {
-			s.m.o.Log.Warn("an old generation cannot be removed", "dir", s.m.o.Dir, "generation", dir, "error", err)
+	moved := g.state.TakeGeneration(g.dir.root.Dir, g.o.Dir, dir)
+	if moved != nil && !g.o.Triggers.Empty() && !g.mayTakeBack() { // it goes before the commands run
+		if err := g.dir.top.ClearDir(dir); err != nil {
+			g.o.Log.Warn("an old generation cannot be removed", "dir", g.o.Dir, "generation", dir, "error", err)
 		}
 	}
 }
 
 // restoreGeneration moves a generation to its place again, unless it is there.
 func (g *generations) restoreGeneration(dir string) error {
-	s := g.s
-	err := s.m.state().With(func(state fsys.Dir) error { return state.Rename(s.m.state().Name(dir), s.root.Dir, dir) })
+	err := g.state.With(func(state fsys.Dir) error { return state.Rename(g.state.Name(dir), g.dir.root.Dir, dir) })
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return errors.Join(err, s.root.Dir.Sync())
+	return errors.Join(err, g.dir.root.Dir.Sync())
 }
 
 // retireOthers takes away what a crash left in the root.
 func (g *generations) retireOthers() error {
-	entries, err := g.s.root.Dir.Entries()
+	entries, err := g.dir.root.Dir.Entries()
 	if err != nil {
 		return fmt.Errorf("look for old generations: %w", err)
 	}
 	for _, e := range entries {
-		if layout.IsGeneration(e.Name()) && e.Name() != g.s.j.Summary().Generation {
+		if layout.IsGeneration(e.Name()) && e.Name() != g.j.Summary().Generation {
 			g.retire(e.Name())
 		}
 	}

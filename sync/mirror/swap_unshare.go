@@ -14,6 +14,9 @@ import (
 // unshareLater schedules unshareOld. Until then the commands have the processor and the disk to themselves.
 func (g *generations) unshareLater() { g.unshareDue = time.After(time.Second) }
 
+// unshareTime receives when it is time for unshareOld.
+func (g *generations) unshareTime() <-chan time.Time { return g.unshareDue }
+
 // unshareBeforeProbe does for a moment what unshareLater has scheduled. The mirror is not idle until the probe has held, which may take
 // minutes.
 func (g *generations) unshareBeforeProbe() {
@@ -27,14 +30,14 @@ func (g *generations) unshareBeforeProbe() {
 // unshareOld ends the hard links of all old generations. Once idle returns false, it leaves the rest for later.
 func (g *generations) unshareOld(idle func() bool) {
 	g.unshareDue = nil
-	if !g.s.m.swaps() {
+	if !g.o.swaps() {
 		return
 	}
-	state, now := g.s.m.state(), g.s.j.Summary()
+	state, now := g.state, g.j.Summary()
 	in := func(dir fsys.Dir, start string) error {
 		return tree.UnshareGenerations(dir, start, now.Generation, len(now.Undo) > 0, idle)
 	}
-	g.warnShared(errors.Join(state.With(func(dir fsys.Dir) error { return in(dir, state.Name("")) }), in(g.s.root.Dir, "")))
+	g.warnShared(errors.Join(state.With(func(dir fsys.Dir) error { return in(dir, state.Name("")) }), in(g.dir.root.Dir, "")))
 	if !idle() {
 		g.unshareLater()
 	}
@@ -42,6 +45,6 @@ func (g *generations) unshareOld(idle func() bool) {
 
 func (g *generations) warnShared(err error) {
 	if err != nil {
-		g.s.m.o.Log.Warn("files of a replaced generation are still shared with the live one", "dir", g.s.m.o.Dir, "error", err)
+		g.o.Log.Warn("files of a replaced generation are still shared with the live one", "dir", g.o.Dir, "error", err)
 	}
 }

@@ -9,37 +9,13 @@ import (
 	"syncagent/sync/mirror/internal/journal"
 )
 
-// The journal records one verdict for each change; package journal says when. This file tells it how a step has ended, and reads the
-// verdicts for callers.
+// The journal records one verdict for each change; package journal says when. This file reads the verdicts for callers.
 
 // Templated is a Source whose file is rendered from a template.
 type Templated interface {
 	// TemplateDigest names the template of the last text. It is the same on hosts that have the same template.
 	TemplateDigest() string
 }
-
-// endStep closes the change of the step that is under way, with the tests that it has passed. Err is what has ended the step, and is
-// returned. A change that is still on trial stays open for the next session.
-func (s *session) endStep(err error) error {
-	end := s.tested
-	s.tested = journal.StepEnd{}
-	if len(s.j.Summary().Undo) > 0 {
-		return err
-	}
-	s.m.settings.stepEnded(end)
-	end.InTurn = s.stepper.InTurn() && !end.Undone
-	end.Incomplete = err != nil || s.outdated > 0 || s.stepper.Incomplete()
-	if t, ok := s.m.src.(Templated); ok {
-		end.Template = t.TemplateDigest()
-	}
-	if failed := s.j.EndStep(end); err == nil {
-		return failed
-	}
-	return err
-}
-
-// passed notes that the step under way has passed a test.
-func (s *session) passed(test progress.Tests) { s.tested.Tests |= test }
 
 // Identity tells mirrors apart whose directories have the same name, as in two containers.
 type Identity struct {

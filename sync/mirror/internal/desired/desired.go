@@ -36,6 +36,9 @@ func New(prefix string, f *filter.Filter) *State {
 	}
 }
 
+// Clear removes everything, before the source is listed again.
+func (w *State) Clear() { *w = *New(w.Prefix, w.filter) }
+
 // Relative returns the path below the prefix, empty for the prefix itself.
 func (w *State) Relative(path string) string { return record.Relative(w.Prefix, path) }
 

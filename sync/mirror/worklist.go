@@ -1,0 +1,91 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+)
+
+// worklist has the paths that a session has yet to compare, and the reasons why others are not as wanted.
+type worklist struct {
+	prefix   string
+	dirty    map[string]record.Version // paths to look at, with the version that made them so, if known
+	full     bool                      // everything is dirty
+	outdated int                       // writes of which the source does not have all any more; another pass follows
+	findings
+}
+
+func newWorklist(prefix string) *worklist {
+	return &worklist{prefix: prefix, dirty: map[string]record.Version{}, findings: findings{
+		failing: map[string]string{}, held: layout.Set{}, retained: map[string]string{}, drifted: map[string]string{},
+		taken: map[string]string{}, loose: layout.Set{}, lostAttributes: map[string]string{},
+	}}
+}
+
+// findings are the reasons why paths are not as wanted. A path is in one of the first five maps at most. It is taken out when it is
+// looked at again.
+type findings struct {
+	failing        map[string]string // it cannot be written, removed or put -> why
+	held           layout.Set        // its removal is one of too many
+	retained       map[string]string // nobody deleted it, and the source does not show it -> what is known
+	drifted        map[string]string // the file differs from the source, and that is only reported -> how
+	taken          map[string]string // its file belongs to a template or to another path -> to which
+	loose          layout.Set        // public files whose mode the file system does not keep
+	emptied        []plan.Item       // those of held that were all files of the directory
+	lostAttributes map[string]string // files that have lost extended attributes -> which
+}
+
+// forget takes a path out before it is looked at again.
+func (f *findings) forget(path string) {
+	delete(f.failing, path)
+	delete(f.held, path)
+	delete(f.retained, path)
+	delete(f.drifted, path)
+	delete(f.taken, path)
+	delete(f.loose, path)
+}
+
+func (w *worklist) mark(path string) {
+	if _, known := w.dirty[path]; !known {
+		w.dirty[path] = record.Version{}
+	}
+}
+
+// fail records why a path is not as wanted. It returns the error if that concerns more than this path.
+func (w *worklist) fail(path string, err error) error {
+	if fsys.AffectsAll(err) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("mirror %s: %w", record.Join(w.prefix, path), err)
+	}
+	w.setFailing(path, fsys.Describe(err))
+	return nil
+}
+
+// setFailing ends the work on a path until its next retry.
+func (w *worklist) setFailing(path, why string) {
+	w.done(path)
+	w.failing[path] = why
+}
+
+// isPending reports whether a path is not as wanted, as far as the session knows.
+func (w *worklist) isPending(path string) bool {
+	_, dirty := w.dirty[path]
+	_, failing := w.failure(path)
+	return dirty || failing
+}
+
+// done ends the work on a path.
+func (w *worklist) done(path string) { delete(w.dirty, path) }
+
+// outdate asks for another pass because of so many writes.
+func (w *worklist) outdate(writes int) { w.outdated += writes }
+
+// failure returns why a path is failing.
+func (w *worklist) failure(path string) (why string, failed bool) {
+	why, failed = w.failing[path]
+	return why, failed
+}
