@@ -67,7 +67,7 @@ var below = map[string][]string{
 	"crdtstore/fault":        {},
 	"p2p":                    {"p2p", "p2p/limits", "crdtstore/record", "crdtstore/fault", "p2p/internal/codec", "p2p/internal/addrbook", "p2p/internal/nethost", "p2p/internal/dial", "p2p/internal/flow", "test/wire"},
 	"p2p/limits":             {},
-	"sync/mirror":            {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault", "sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "sync/mirror/internal/rootdir", "sync/mirror/internal/statedir", "sync/mirror/internal/displaced", "sync/mirror/internal/backup", "sync/mirror/internal/step", "sync/mirror/internal/desired", "sync/mirror/internal/twins", "sync/mirror/internal/mounts", "sync/mirror/internal/dirwatch", "sync/mirror/internal/sandbox", "sync/mirror/internal/inbox", "sync/mirror/internal/check", "sync/mirror/internal/savepoint"},
+	"sync/mirror":            {"configs/usertext", "sync/mirror", "sync/trigger", "crdtstore/record", "crdtstore/fault", "sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "sync/mirror/internal/rootdir", "sync/mirror/internal/statedir", "sync/mirror/internal/displaced", "sync/mirror/internal/backup", "sync/mirror/internal/step", "sync/mirror/internal/desired", "sync/mirror/internal/twins", "sync/mirror/internal/dirwatch", "sync/mirror/internal/sandbox", "sync/mirror/internal/check", "sync/mirror/internal/savepoint"},
 	"sync/pause":             {},
 	"sync/template":          {"sync/template", "sync/mirror", "crdtstore/record"},
 	"sync/trigger":           {"sync/trigger", "crdtstore/record", "crdtstore/fault", "configs/usertext"},
@@ -99,10 +99,8 @@ var below = map[string][]string{
 	"sync/mirror/internal/step":      {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/journal", "crdtstore/record"},
 	"sync/mirror/internal/desired":   {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/twins", "crdtstore/record"},
 	"sync/mirror/internal/twins":     {"sync/mirror/internal/layout", "sync/mirror/internal/tree", "sync/mirror/internal/journal", "crdtstore/record"},
-	"sync/mirror/internal/mounts":    {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "sync/mirror/internal/fsys", "sync/mirror/internal/tree", "sync/mirror/internal/journal"},
 	"sync/mirror/internal/dirwatch":  {"sync/mirror/internal/layout", "sync/mirror/internal/plan", "crdtstore/record"},
 	"sync/mirror/internal/check":     {"sync/mirror/internal/sandbox", "sync/mirror/internal/journal", "sync/mirror/internal/layout", "sync/trigger", "crdtstore/record"},
-	"sync/mirror/internal/inbox":     {},
 	"sync/mirror/internal/sandbox":   {"sync/mirror/internal/layout", "sync/mirror/internal/fsys"},
 
 	// The parts of the network.

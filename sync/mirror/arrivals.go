@@ -5,7 +5,6 @@ import (
 
 	"syncagent/internal/filter"
 	"syncagent/sync/mirror/internal/desired"
-	"syncagent/sync/mirror/internal/inbox"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
@@ -20,13 +19,13 @@ type arrivals struct {
 	renewals *renewals
 	once     bool
 
-	box     *inbox.Box[Change] // nil: the source is not watched yet, or at all
-	lasting atomic.Bool        // the box has a change that is not Change.Expiring
+	box     *inbox      // nil: the source is not watched yet, or at all
+	lasting atomic.Bool // the box has a change that is not Change.Expiring
 }
 
 // open returns the box that receive fills from now on.
-func (in *arrivals) open() *inbox.Box[Change] {
-	in.box = inbox.New[Change](in.o.Triggers.Complete)
+func (in *arrivals) open() *inbox {
+	in.box = newInbox(in.o.Triggers.Complete)
 	return in.box
 }
 

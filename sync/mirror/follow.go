@@ -9,7 +9,6 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
-	"syncagent/sync/mirror/internal/inbox"
 	"syncagent/sync/mirror/internal/journal"
 )
 
@@ -97,7 +96,7 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 }
 
 // follow passes over what is dirty, then waits for more, until the watch ends or a pass fails.
-func (s *session) follow(ctx context.Context, box *inbox.Box[Change], ended chan error) (synced bool, err error) {
+func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (synced bool, err error) {
 	recheck := time.NewTimer(jitter(s.m.o.Recheck))
 	defer recheck.Stop()
 	if s.stepper.FillHeld != "" {

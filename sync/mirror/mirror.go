@@ -44,8 +44,8 @@
 //
 // # Where to look
 //
-// session.go and follow.go are the reconciler: they read the source into package desired, have package plan decide, and let apply.go
-// and remove.go carry the plan out. The packages below internal, lowest first:
+// session.go and follow.go are the reconciler: they read the source into package desired, have package plan decide, and let the
+// applier carry the plan out. The packages below internal, lowest first:
 //
 //	layout     relative paths, and the names of the mirror's own files
 //	plan       decides what to do; no I/O
@@ -55,24 +55,50 @@
 //	rootdir    opens and locks the directory, and makes sure that it is the right one
 //	statedir   old files beside the journal
 //	twins      paths that share a file because the file system ignores case
-//	mounts     file systems that come and go below the root
 //	step       chooses what of a plan is carried out: all of it, or what applies on top of the last good state
 //	desired    what the source shows
 //	backup     the files before a change on trial
 //	savepoint  files and journal before a trial of new settings
 //	displaced  files of others that a rollout replaces
 //	dirwatch   reports local changes
-//	inbox      collects the changes of the source during a pass
 //	sandbox    shows a check the new files under their real names
 //	check      runs checks and probes, and says whether a check could see the change
 //
-// renewal.go keeps renewals away from all of them. ignore.go finds the paths that a mirror leaves alone, and owner.go follows owner and group.
-//
-// Features that only some mirrors use have files of their own: publishing (push*.go, local.go), checks (check*.go), rollback
-// (rollback.go, owed.go, probe.go), directory swaps (swap*.go) and waves (waves.go).
-// settings.go and savepoint.go try new settings and take them back.
-// verdict.go records and reads the verdict on each change, recover.go finishes what a crash interrupted, and
+// settings.go and savepoint.go try new settings and take them back. verdict.go reads the verdict on each change, waves.go has the
+// methods for waves, and ignore.go finds the paths that a mirror leaves alone. recover.go finishes what a crash interrupted, and
 // recover_adopt.go takes over a directory whose journal is lost.
+//
+// # Parts
+//
+// A session is made of parts. Each gets what it needs in parts.go, and has no pointer to the session or the Mirror. A part uses only
+// those above it in this list; the stepper reaches the applier through step.Directory.
+//
+//	worklist     paths to compare, and why others are not as wanted      worklist.go
+//	workdir      the open root and its live generation                   workdir.go
+//	ownership    the numbers of owner and group                          owner.go
+//	renewals     keeps renewals from starting a pass                     renewal.go
+//	arrivals     changes of the source that no pass has taken            arrivals.go, inbox.go
+//	ledger       records outcomes, and notifies the triggers             ledger.go
+//	fetcher      reads from the source                                   fetch.go
+//	settler      local changes that are not complete yet                 push_quiet.go
+//	mountGuard   file systems that come and go below the root            mounts.go
+//	publisher    writes local changes to the source                      push.go
+//	commands     starts check, trial and probe                           commands.go
+//	loader       runs the trial, and the runs that are owed              owed.go
+//	directory    step.Directory; composition is step.Composer            step.go
+//	checker      has the check judge a change                            checker.go
+//	mover        renames and removes single files and directories        apply_replace.go
+//	keeper       saves the files of others before they are replaced      replaced.go
+//	generations  swaps directories                                       swap*.go
+//	prober       runs the probe                                          probe.go
+//	restorer     saves the files before a trial, and puts them back      restore.go
+//	rollback     decides whether a change on trial stays                 rollback.go
+//	applier      carries out the plan of a step                          apply*.go, check.go, remove.go
+//
+// The goroutine that calls Run, Once or Preview owns its session and all these parts, so they need no lock. The exceptions are renewals
+// and the inbox, which the goroutine of the watch fills: each has its own lock. The goroutine of Run or Once also owns runState, which
+// outlasts a session. Other goroutines use only shared, whose fields are safe for concurrent use or guarded by Mirror.mu, and the
+// journal, which has its own lock.
 //
 // A file is staged when it is complete under a temporary name. A trial is the run of Options.Trial that decides whether a
 // change stays. A swap replaces the live generation. A turn is a host's place in the waves.

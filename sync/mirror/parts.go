@@ -5,7 +5,6 @@ import (
 	"syncagent/sync/mirror/internal/displaced"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
-	"syncagent/sync/mirror/internal/mounts"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
 )
@@ -44,7 +43,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.commands = &commands{o: o, run: m.run, work: &m.work, filled: &m.filled, log: &m.commands}
 	s.loader = &loader{o: o, j: j, commands: s.commands}
 	if o.publishes() {
-		s.mounts = mounts.NewGuard(m.disk, o.Dir, j, m.filter.Takes)
+		s.mounts = &mountGuard{disk: m.disk, root: o.Dir, journal: j, takes: m.filter.Takes}
 		s.publisher = &publisher{
 			o: o, src: m.src, sink: m.sink, j: j, dir: dir, todo: todo, desired: s.desired, fetcher: s.fetcher, settler: s.settler,
 			feedback: &m.feedback, tooLarge: m.tooLarge,

@@ -16,7 +16,6 @@ import (
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
-	"syncagent/sync/mirror/internal/mounts"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
 )
@@ -44,13 +43,13 @@ type session struct {
 	settler     *settler
 	commands    *commands
 	stepper     *step.Stepper
-	publisher   *publisher
+	publisher   *publisher // nil: the mirror pulls
 	generations *generations
 	loader      *loader
 	restorer    *restorer
 	rollback    *rollback
 	applier     *applier
-	mounts      *mounts.Guard // nil: the mirror pulls
+	mounts      *mountGuard // nil: the mirror pulls
 }
 
 // errStartAgain ends a session whose assumptions no longer hold. Run starts the next one without reporting a failure.

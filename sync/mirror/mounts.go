@@ -1,10 +1,4 @@
-// Package mounts keeps a mirror from publishing the effects of a mount. When a file system below the root is unmounted, its files seem
-// to be removed, or to be those that it covered. A new mount hides files in the same way. Neither is an edit. So the journal has the mount
-// points, and nothing below one that came or went is written or published until the files are as the mirror knew them, or an operator
-// confirms.
-//
-// Each call reads the kernel's table of mounts. Files are only read below a mount point that changed.
-package mounts
+package mirror
 
 import (
 	"maps"
@@ -17,28 +11,29 @@ import (
 	"syncagent/sync/mirror/internal/tree"
 )
 
-// Guard follows the mount points below one root. A nil Guard holds nothing back.
-type Guard struct {
+// A mirror must not publish the effects of a mount. When a file system below the root is unmounted, its files seem to be removed, or to
+// be those that it covered. A new mount hides files in the same way. Neither is an edit. So the journal has the mount points, and nothing
+// below one that came or went is written or published until the files are as the mirror knew them, or an operator confirms.
+//
+// Each call reads the kernel's table of mounts. Files are only read below a mount point that changed.
+
+// mountGuard follows the mount points below one root. A nil one holds nothing back.
+type mountGuard struct {
 	disk    fsys.FS
 	root    string
 	journal *journal.Journal
-	takes   func(path string) bool
+	takes   func(path string) bool // selects the files of the journal
 
 	now     layout.Set // at the last Compare; nil: not known
 	changed layout.Set // came or went, and took files along
 }
 
-// NewGuard returns a guard for the files of a journal that takes selects.
-func NewGuard(disk fsys.FS, root string, j *journal.Journal, takes func(path string) bool) *Guard {
-	return &Guard{disk: disk, root: root, journal: j, takes: takes}
-}
-
 // Holds reports whether a path has to wait for its mount point.
-func (g *Guard) Holds(path string) bool { return g != nil && g.changed.Covers(path) }
+func (g *mountGuard) Holds(path string) bool { return g != nil && g.changed.Covers(path) }
 
 // Compare finds the mount points that came or went and took files along, and reports whether these differ from the last time. It
 // records all other changes in the journal, and those below which a path is confirmed.
-func (g *Guard) Compare(files *tree.Tree, confirmed layout.Set) (differs bool, err error) {
+func (g *mountGuard) Compare(files *tree.Tree, confirmed layout.Set) (differs bool, err error) {
 	if g == nil {
 		return false, nil
 	}
@@ -68,7 +63,7 @@ func (g *Guard) Compare(files *tree.Tree, confirmed layout.Set) (differs bool, e
 }
 
 // read returns the mount points below the root; nil if they are not known.
-func (g *Guard) read() layout.Set {
+func (g *mountGuard) read() layout.Set {
 	mounts, err := g.disk.MountsBelow(g.root)
 	if err != nil {
 		return nil
@@ -77,11 +72,11 @@ func (g *Guard) read() layout.Set {
 }
 
 // Moved reports whether the mount points have changed since Compare.
-func (g *Guard) Moved() bool { return g != nil && !maps.Equal(g.now, g.read()) }
+func (g *mountGuard) Moved() bool { return g != nil && !maps.Equal(g.now, g.read()) }
 
 // tookFiles reports whether files of the mirror are missing below a mount point, and no operator has agreed to that. After an unmount
 // other content counts, too: the directory may hold copies from before the file system was added.
-func (g *Guard) tookFiles(files *tree.Tree, mount string, unmounted bool, confirmed layout.Set) bool {
+func (g *mountGuard) tookFiles(files *tree.Tree, mount string, unmounted bool, confirmed layout.Set) bool {
 	below := layout.NewSet(mount)
 	for path := range confirmed {
 		if below.Covers(path) {
@@ -97,6 +92,7 @@ func (g *Guard) tookFiles(files *tree.Tree, mount string, unmounted bool, confir
 	return slices.ContainsFunc(paths, func(path string) bool {
 		i := plan.Item{Path: path}
 		i.Base, i.HasBase = g.journal.Base(path)
-		return files.Observe(&i) != nil || i.OnDisk.Kind != plan.Regular || unmounted && !i.OnDisk.SameAsBase
+		missing := files.Observe(&i) != nil || i.OnDisk.Kind != plan.Regular
+		return missing || (unmounted && !i.OnDisk.SameAsBase)
 	})
 }

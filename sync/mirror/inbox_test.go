@@ -1,4 +1,4 @@
-package inbox
+package mirror
 
 import (
 	"slices"
@@ -7,8 +7,8 @@ import (
 
 func TestInboxHandsOnWholeWritesOnly(t *testing.T) {
 	t.Parallel()
-	b := New[bool](func(uint64) {})
-	give := func(path string, more, deleted bool) { b.Put(path, deleted, more) }
+	b := newInbox(func(uint64) {})
+	give := func(path string, more, deleted bool) { b.Put(path, Change{Deleted: deleted}, more) }
 	rung := func() bool {
 		select {
 		case <-b.Wakes():
@@ -25,7 +25,7 @@ func TestInboxHandsOnWholeWritesOnly(t *testing.T) {
 	give("/c", false, false)
 	give("/a", false, true)
 	got := b.Take()
-	if !rung() || rung() || len(got) != 3 || !got["/a"] || len(b.Take()) != 0 {
+	if !rung() || rung() || len(got) != 3 || !got["/a"].Deleted || len(b.Take()) != 0 {
 		t.Errorf("took %v", got)
 	}
 }
@@ -34,10 +34,10 @@ func TestInboxHandsOnWholeWritesOnly(t *testing.T) {
 func TestInboxWaitsForTheStateOfTheSource(t *testing.T) {
 	t.Parallel()
 	var complete []uint64
-	b := New[bool](func(state uint64) { complete = append(complete, state) })
+	b := newInbox(func(state uint64) { complete = append(complete, state) })
 	b.Placed() // the list, to which the watch may have to add something
 	b.Reach(4)
-	b.Put("/a", false, false)
+	b.Put("/a", Change{}, false)
 	b.Take()
 	b.Placed()
 	if !slices.Equal(complete, []uint64{4}) {
