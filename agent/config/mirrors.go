@@ -73,7 +73,7 @@ type ChangeConfig struct {
 	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" flag:"<D> that --check, --on-change and each run of --probe may take"`
 	// commands wait for a pause in the changes (not with rollback); files never wait
 	Debounce DebounceConfig `yaml:"debounce" conflicts:"rollback" why:"which runs on_change at once; only triggers wait" tolerated:"file services" example:"{min: 100ms, max: 2s}" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
-	// then for a random time up to this, so that hosts do not restart a service all at once
+	// then for a random time up to this, so that hosts do not restart an application all at once
 	Splay Duration `yaml:"splay" is:"splay" conflicts:"rollback" why:"which runs on_change at once" example:"30s" flag:"delay commands by a random time of up to <D>, different on each host"`
 	// a change goes to one host first, then a tenth, then all (docs/rollouts.md); default: all at once
 	Waves []string `yaml:"waves" is:"waves" modes:"pull both" tolerated:"flags" example:"[1, 10%, all]" flag:"how many hosts may have a change at once, such as <1,10%,all>: one host first (default: all)"`

@@ -41,7 +41,7 @@ func (r results) tables(n sizes) string {
 	row("the same with `check` (no network: a hard link for each file)", ms("check"), "", "", ms("links"))
 	row("the same with `swap: directory`", ms("swap"), "", "", "")
 	row("a template over "+values+" values", ms("template"), ms("etcd template"), ms("Consul template"), "")
-	row("the same as a service", ms("render"), "", "", "")
+	row("the same as a template service", ms("render"), "", "", "")
 	row(files+" files to a new host (no network: eight synced at a time)", ms("fill"), "", "", ms("local fill"))
 	row("processor time of an import beside "+commas(scaled(2000))+" watches of other paths, against one", r.show("times", "watches"), "", "", "")
 

@@ -39,9 +39,9 @@ write several keys to one pipe.
 The new keys sign the policy in force. If a thief may have changed it, find the last good one
 with ` + "`syncagent acl log`" + `, and name it with --from.
 
-Hosts of earlier releases cannot follow: they get no later policy, and trust the old keys until
-they are upgraded. The command names them, and needs --cut-off to go on. It does the same for a
-host that is away and has not shown that its release can follow.
+A host whose program is too old for handovers gets no later policy, and trusts the old keys until
+it is upgraded. The command names such hosts, and needs --cut-off to go on. It does the same for
+a host that is away and has not shown that it can follow.
 
 Without KEY, list the admin keys that each host trusts.`,
 		Example: "  syncagent acl handover new.key --admin-key admin.key\n" +

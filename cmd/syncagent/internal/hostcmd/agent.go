@@ -40,7 +40,7 @@ it is alive. For other supervisors, --ready-fd N writes a line to file descripto
 is ready. SIGHUP reloads the configuration, like syncagent reload.
 
 On a host with systemd, root cannot run the agent on a store that belongs to the user
-syncagent: the service could not open the files afterwards.`,
+syncagent: the agent's unit could not open the files afterwards.`,
 		RunE: cli.RunWith(env, runAgent, &o),
 	}
 	cmd.Flags().IntVar(&o.readyFD, "ready-fd", -1, "write a line to file descriptor `N` when ready")

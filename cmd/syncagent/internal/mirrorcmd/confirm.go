@@ -19,7 +19,7 @@ func Confirm(env *cli.Env) *cobra.Command {
 		Use:   "confirm NAME",
 		Short: "Let a mirror make the changes that it is holding",
 		Long: `Let a mirror on this host make the changes that it holds. NAME is its name in the configuration,
-else its prefix. For a service it is the name given to --service, or the directory.
+else its prefix. For a mirror service it is the name given to --service, or the directory.
 
 A mirror holds removals, and reports that in status, if
 
@@ -41,8 +41,8 @@ With --all-hosts, the mirrors on all other hosts do the same; hosts that are off
 This host needs the right to write the paths. Paths that are deleted again later need another
 confirmation.
 
-If a service ("syncagent mirror" or "syncagent render --follow") was removed from this host on
-purpose, confirm clears its alarm, and nothing waits for the service any longer.`,
+If you have ended a "syncagent mirror" or "syncagent render --follow" on this host for good,
+confirm clears its alarm, and nothing waits for it any longer.`,
 		RunE: cli.RunWith(env, runConfirm, &o),
 	}
 	cmd.Flags().BoolVar(&o.allHosts, "all-hosts", false, "confirm the removal of these paths on all hosts")

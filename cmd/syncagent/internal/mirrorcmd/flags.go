@@ -38,7 +38,7 @@ func (f *fileFlags) add(cmd *cobra.Command, settings any) {
 	}
 	cmd.Flags().StringVar(&f.stateDir, "state-dir", "", "`DIR` for the journal (default: $XDG_STATE_HOME/syncagent)")
 	cmd.Flags().BoolVar(&f.signOff, "sign-off", false, "on SIGTERM, tell the agent that this mirror will not come back, so that --wait does not miss it")
-	cmd.Flags().StringVar(&f.service, "service", "", "do this as a service called `NAME` from now on, as root (see syncagent services)")
+	cmd.Flags().StringVar(&f.service, "service", "", "keep doing this as root, in a systemd unit for `NAME` (see syncagent services)")
 }
 
 // settingFlag adds the flag of a setting. What it points to is the default.

@@ -81,9 +81,9 @@ DIR/.syncagent-data to a directory with one state of PREFIX. The old one stays f
 
 The command runs after files at or below path have changed. "timeout" and "null" are optional.
 
-With --service NAME, a systemd service does this from now on, as root. The agent itself can keep
-mirrors that need no privileges: see mirrors in its configuration. In the file of a service, each
-flag is a variable SYNCAGENT_MIRROR_FLAG; a list has commas or spaces, or is JSON.`,
+With --service NAME, a mirror service does this from now on, as root, in a systemd unit. In its
+settings file, each flag is a variable SYNCAGENT_MIRROR_FLAG; a list has commas or spaces, or is
+JSON. The agent itself can keep mirrors that need no privileges: see mirrors in its configuration.`,
 		RunE: cli.RunWith(env, runMirror, &f),
 	}
 	fl := cmd.Flags()

@@ -56,10 +56,10 @@ the change goes live; it sees the new file as FILE. If it fails, the old file st
 runs a shell command after a change. With --rollback, the old file is restored if it fails.
 
 With --follow, the command renders again whenever a value changes, until it is interrupted. With
---service NAME, a systemd service does this from now on, as root. Templates that need no
+--service NAME, a template service does this from now on, as root. Templates that need no
 privileges can also be rendered by the agent: see the setting templates in its configuration.
-Without --follow, a FILE that the agent or a service keeps is refused. A symbolic link is followed
-only if root or the agent's user owns it.
+Without --follow, a FILE that a running mirror or template keeps is refused. A symbolic link is
+followed only if root or the agent's user owns it.
 
 --from-config reads a directory at any depth, except hidden directories. wait, default_delimiters
 and the prefix of confd.toml apply to all templates.`,

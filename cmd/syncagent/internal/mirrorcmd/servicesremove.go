@@ -18,7 +18,7 @@ func ServicesRemove(env *cli.Env) *cobra.Command {
 		Use:     "remove NAME",
 		Aliases: []string{"rm"},
 		Short:   "End a service, and keep its files",
-		Long: `Stop a service and remove it with its settings. The files that it wrote stay as they are.
+		Long: `Stop a mirror service or template service, and remove it with its settings. Its files stay.
 Old generations of --swap directory are removed, because they may hold deleted secrets.
 
 NAME is the name given to --service, or the unit.`,
