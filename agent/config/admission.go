@@ -86,7 +86,8 @@ func (c *Config) checkNetworkOf(t *acl.Token) error {
 // fs.ErrNotExist. The file comes first: commands keep a copy of their last policy there.
 func (c *Config) ReadFirstPolicy() (text []byte, from string, err error) {
 	text, err = os.ReadFile(c.PolicyFile())
-	if c.FirstPolicy != "" && (err != nil || c.checkPolicy(text) != nil) {
+	usable := err == nil && c.checkPolicy(text) == nil
+	if c.FirstPolicy != "" && !usable {
 		return []byte(c.FirstPolicy), "first_policy in " + c.File, nil
 	}
 	return text, c.PolicyFile(), err

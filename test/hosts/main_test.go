@@ -26,7 +26,7 @@ import (
 
 var (
 	deb    = flag.String("deb", "", "the package to install; without it no host is started")
-	atOnce = flag.Int("at-once", 2, "how many tests run side by side; their hosts wait most of the time")
+	atOnce = flag.Int("at-once", 3, "how many tests run side by side; their hosts wait most of the time")
 )
 
 // packages are on each host, besides the smallest Debian. debootstrap does not find what others provide under another name, so some

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -128,7 +127,7 @@ func TestHighestTextIsInForceAndOldOnesGo(t *testing.T) {
 		t.Errorf("%d texts are stored", len(h.rows))
 	}
 	for _, nothingNew := range []*acl.Signed{oldest, latest} {
-		if change := h.add(nothingNew); !reflect.DeepEqual(change, Change{}) {
+		if change := h.add(nothingNew); change.Store != nil || change.Delete != nil || change.Refused != nil {
 			t.Errorf("serial %d again: %+v", nothingNew.Serial, change)
 		}
 	}

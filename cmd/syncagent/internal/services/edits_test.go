@@ -128,7 +128,7 @@ type fleet struct {
 func newFleet(t *testing.T) *fleet {
 	top, err := os.MkdirTemp("", "edits") // the name of the test would be too long for sockets
 	must(t, err)
-	t.Cleanup(func() { os.RemoveAll(top) })
+	t.Cleanup(func() { _ = os.RemoveAll(top) })
 	f := &fleet{t: t, rand: rand.New(rand.NewPCG(testseed.For(t), 0)), top: top, groups: []string{"@blue", "@blue"}}
 	f.file = map[string][]service{"@blue": {{name: "first"}, {name: "second", prefix: 2, dir: 2, rollback: true}}, "@green": {{name: "first", prefix: 1}}}
 	admin, hosts, configs := newKey(t, top+"/admin.key"), map[string]record.PublicKey{}, map[string]config.Config{}
