@@ -13,11 +13,11 @@ import (
 var ErrTooManyKeeps = fmt.Errorf("more than %d kept versions", MaxKeeps)
 
 // Find returns the key that a word means to the text: see Find. If it fits several, retired ones do not count: a host that was
-// installed again has the plain name of its old key.
+// installed again has the plain name of its old key. That is not so for a name that was cut: the retired host may be the only one that had it.
 func (f *File) Find(word string) (record.PublicKey, error) {
 	key, err := Find(word, f.Identities)
-	if err == nil {
-		return key, nil
+	if err == nil || len(word) > record.MaxHeartbeatName {
+		return key, err
 	}
 	retired := make(map[record.PublicKey]bool, len(f.Retired))
 	for _, r := range f.Retired {

@@ -43,6 +43,7 @@ func TestPlainNames(t *testing.T) {
 		{"longer than a heartbeat has room for", long, File{Identities: []Identity{guest(long, "new")}}, "new"},
 		{"twice", "web2", File{Identities: []Identity{guest("web2", "new"), guest("web2", "second")}}, ""},
 		{"the other one is retired", "web2", File{Identities: []Identity{guest("web2", "new"), guest("web2", "second")}, Retired: []Retired{{Key: key("new")}}}, "second"},
+		{"a retired one begins like it", long + "1", File{Identities: []Identity{guest(long+"1", "new"), guest(long+"2", "second")}, Retired: []Retired{{Key: key("new")}}}, ""},
 		{"an admin gave the name", "web2", File{Identities: []Identity{guest("web2", "new"), {Alias: "web2", Key: key("second")}}}, "second"},
 		{"another key ends like it", end, File{Identities: []Identity{guest(end, "new"), guest("thief", "late")}}, ""},
 	} {

@@ -37,10 +37,17 @@ func FindPeer(peers []*apiv1.Peer, word string) (*apiv1.Peer, error) {
 		return nil, api.Errorf(api.CodeNotFound, "%w", err).WithHint("`syncagent hosts` lists them")
 	}
 	i := slices.IndexFunc(peers, func(p *apiv1.Peer) bool { return p.GetPeerId() == key.String() })
-	if i < 0 {
+	if i < 0 || onlyBeginsLike(peers[i], word) {
 		return nil, api.Errorf(api.CodeNotFound, "no peer %s", word).WithHint("`syncagent hosts` lists them")
 	}
 	return peers[i], nil
+}
+
+// onlyBeginsLike reports whether a word is the long name of another host than p. The policy has only the beginning of such a name.
+func onlyBeginsLike(p *apiv1.Peer, word string) bool {
+	const kept = record.MaxHeartbeatName
+	name := p.GetName()
+	return len(word) > kept && word != name && word != p.GetAlias() && strings.HasPrefix(name, word[:kept])
 }
 
 // PrintHostProgress writes a table of how many paths each host has stored, mirrored and triggered. For a single path it says yes or

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
+	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 )
@@ -19,6 +21,17 @@ func TestFindPeer(t *testing.T) {
 		p, err := FindPeer(peers, word)
 		if p.GetPeerId() != want || (err == nil) != (want != "") {
 			t.Errorf("%s: %s, %v", word, p.GetPeerId(), err)
+		}
+	}
+}
+
+func TestFindPeerByALongName(t *testing.T) {
+	t.Parallel()
+	key, begin := record.PublicKey{1, 7}, strings.Repeat("node", 10)
+	p := &apiv1.Peer{PeerId: key.String(), Name: begin + "1", Alias: acl.GuestAlias(begin+"1", key)}
+	for word, want := range map[string]bool{begin + "1": true, p.GetAlias(): true, key.String(): true, begin + "2": false} {
+		if _, err := FindPeer([]*apiv1.Peer{p}, word); (err == nil) != want {
+			t.Errorf("%s: %v", word, err)
 		}
 	}
 }
