@@ -90,6 +90,9 @@ func (s *Store) takeNewInvitation(ctx context.Context) error {
 	return s.loop.RunTask(ctx, (*apply.Turn).PublishAdmission)
 }
 
+// EverSynced reports whether this store has had a complete sync with a member. Only a network with invitations keeps that over a restart.
+func (s *Store) EverSynced() bool { return s.compactor.Synced() || s.loop.EverSynced() }
+
 // noteSync ends, also for later runs, the time in which this store believes the date of an admission.
 func (s *Store) noteSync(ctx context.Context) error {
 	if !s.compactor.Synced() || !s.loop.Unsynced() || len(s.Policy().File().Invitations()) == 0 {
@@ -171,7 +174,7 @@ func (s *Store) checkFirst(host record.PublicKey, raw []byte) error {
 	for _, w := range b.Writes {
 		seen, ok := record.SightingOf(s.network, w.Author, w.HLC, w.Slots[0])
 		if !ok || len(w.Slots) > 1 || seen.Host != host || b.Origin != host || b.Seq != 1 {
-			return fmt.Errorf("%w: a first block with something else than an admission", record.ErrFormat)
+			return fmt.Errorf("%w: a first block with something else than an admission, or of another network", record.ErrFormat)
 		}
 		if ahead := time.UnixMilli(w.HLC.Milli()).Sub(now); ahead > admissionAhead {
 			return wrongClock(ahead, "ahead")
@@ -188,6 +191,11 @@ func (s *Store) checkFirst(host record.PublicKey, raw []byte) error {
 	// A store that is new or was off takes members of long standing for strangers. It has to believe the date of their admission, or
 	// it could never catch up. Anybody with the invitation can forge that date, so all other stores go by their own clock.
 	if !s.compactor.Synced() && s.loop.Missed(admitted, by[0].Until.UnixMilli()) {
+		return nil
+	}
+	// Hosts with new stores may have begun under the first policy, and synced with each other. If the present policy leaves them out,
+	// they have yet to hear from a member.
+	if !p.Member(s.self) && s.loop.MadeAfter(admitted, by[0].Until.UnixMilli()) {
 		return nil
 	}
 	return s.checkRoom(p, by[0], host)

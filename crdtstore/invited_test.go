@@ -207,6 +207,33 @@ func TestInvitationsNotTaken(t *testing.T) {
 	}
 }
 
+// Two wiped hosts of a fleet may sync with each other before they learn that their invitation has ended.
+func TestNewStoreThatIsLeftOutBelievesMembers(t *testing.T) {
+	t.Parallel()
+	net := newTestNet(t, 1)
+	member, policy := net.invite(3, net.start("a", nil))
+	member.apply(policy)
+	net.clock.advance(15 * 24 * time.Hour)
+	if _, err := member.FirstBlock(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	net.clock.advance(16 * 24 * time.Hour)
+	wiped, named := net.startInvited("wiped", "invitation"), net.start("b", nil)
+	for _, nd := range []*node{wiped, named} {
+		nd.apply(policy)
+		nd.CaughtUp(nd.AgentTime())
+	}
+	if err := wiped.admit(member); err != nil {
+		t.Errorf("a host that is left out: %v", err)
+	}
+	if err := named.admit(member); !errors.Is(err, ErrInvitation) {
+		t.Errorf("a member that has synced: %v", err)
+	}
+	if err := wiped.admit(net.startInvited("late", "invitation")); !errors.Is(err, ErrInvitation) {
+		t.Errorf("an admission after the end: %v", err)
+	}
+}
+
 func TestG10_HostWithoutAPolicyAdmitsNobody(t *testing.T) {
 	t.Parallel()
 	n := newTestNet(t, 1)

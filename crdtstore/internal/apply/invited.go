@@ -101,6 +101,9 @@ func (l *Loop) loadSynced(v disk.View) error {
 // Unsynced reports whether no complete sync was noted since the store was made, or since the sleep that still counts.
 func (l *Loop) Unsynced() bool { return l.firstSync.Load() < max(l.born, l.Clock.Sleep().Woke) }
 
+// EverSynced reports whether a complete sync was ever noted.
+func (l *Loop) EverSynced() bool { return l.firstSync.Load() != 0 }
+
 // NoteSync stores that there was a complete sync, so that a restart does not make the store Unsynced again.
 func (t *Turn) NoteSync() error {
 	t.loop.firstSync.Store(t.now)
@@ -124,6 +127,9 @@ func (l *Loop) Missed(at, end int64) bool {
 	}
 	return true
 }
+
+// MadeAfter reports whether an admission is dated within its invitation, and this store was made after that had ended.
+func (l *Loop) MadeAfter(at, end int64) bool { return at <= end && end < l.born }
 
 // judgesNoRow reports whether a policy adds hosts to the one in force and nothing else, and no writes of them are held. Then there
 // is nothing to judge again: a host that joins costs the same, however much is stored.
