@@ -20,6 +20,7 @@ import (
 	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/secret"
 	"syncagent/internal/shell"
 	"syncagent/sync/trigger"
 )
@@ -240,7 +241,7 @@ func (f Fault) String() string {
 	} else if f.Key != "" {
 		fmt.Fprintf(&b, "%s: ", f.Key)
 	}
-	b.WriteString(f.Message)
+	b.WriteString(secret.HideInvitations(f.Message)) // one may have slipped into any setting
 	return b.String()
 }
 

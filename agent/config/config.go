@@ -275,6 +275,9 @@ func (c *Config) HasStore() bool {
 // PeersFile is where the agent keeps the addresses of others.
 func (c *Config) PeersFile() string { return filepath.Join(c.DataDir, "peers") }
 
+// NetworkFile is where the agent notes the network of its store, for commands that must not open that.
+func (c *Config) NetworkFile() string { return filepath.Join(c.DataDir, "network") }
+
 // AliasFile is where the agent of an invited host keeps its identity line.
 func (c *Config) AliasFile() string { return filepath.Join(c.DataDir, "alias") }
 

@@ -3,9 +3,12 @@ package config
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -13,7 +16,9 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
+	"syncagent/configs/usertext"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/atomicfile"
 )
 
 // Obstacles lists what would keep the agent of this host from starting or from being admitted, although the settings are valid. It looks
@@ -36,10 +41,89 @@ func (c *Config) Obstacles(now time.Time) (found []string) {
 	_, _, err = c.PolicyFloor()
 	add(err)
 	add(canMakeDirectory("data_dir", c.DataDir))
+	add(c.checkStoreNetwork())
+	add(c.checkSocketPlace())
+	add(c.checkListen())
 	if !c.hasJoined() {
 		add(c.wayIn(self, invitation, now))
 	}
 	return found
+}
+
+// NoteNetwork writes NetworkFile. The agent calls it when the store has turned out to be of this network.
+func (c *Config) NoteNetwork() error {
+	if c.notedNetwork() == c.Network {
+		return nil
+	}
+	return atomicfile.Write(c.NetworkFile(), []byte(c.Network+"\n"), 0o644)
+}
+
+// notedNetwork returns the network of the store, or nothing if that is unknown.
+func (c *Config) notedNetwork() string {
+	text, _ := usertext.ReadFile(c.NetworkFile(), maxTokenBytes) // earlier releases write none
+	return strings.TrimSpace(string(text))
+}
+
+func (c *Config) checkStoreNetwork() error {
+	noted := c.notedNetwork()
+	if noted == "" || noted == c.Network || !c.HasStore() {
+		return nil
+	}
+	return fmt.Errorf("data_dir %s has the data of network %s, not of that of this file: use the file of that network, or move the directory away", c.DataDir, noted)
+}
+
+func (c *Config) checkSocketPlace() error {
+	info, err := os.Lstat(c.API.Socket)
+	switch {
+	case err != nil:
+		return canMakeDirectory("api.socket", filepath.Dir(c.API.Socket))
+	case info.Mode().Type() != fs.ModeSocket:
+		return fmt.Errorf("api.socket: %s exists and is not a socket: remove it, or name another", c.API.Socket)
+	}
+	return nil
+}
+
+// checkListen returns why the agent could not listen. It passes over an address that this host lacks, as long as there is another.
+func (c *Config) checkListen() error {
+	lacking, agentMayRun := 0, c.agentMayRun()
+	for i, a := range c.Listen {
+		key, words := fmt.Sprintf("listen[%d]", i), strings.Split(a, "/") // Check has seen it: /ip4/ADDRESS/tcp/PORT
+		transport := words[3] + strings.TrimPrefix(words[1], "ip")
+		switch {
+		case missingAddress(key, words[2]) != nil:
+			lacking++
+		case !agentMayRun && portInUse(transport, net.JoinHostPort(words[2], words[4])):
+			return fmt.Errorf("%s: another process has the port of %s: stop it, or choose another port", key, a)
+		}
+	}
+	if lacking > 0 && lacking == len(c.Listen) {
+		return errors.New("listen: this host has none of the addresses")
+	}
+	return nil
+}
+
+// portInUse takes a port for a moment. Transport is tcp4, udp6 or the like.
+func portInUse(transport, address string) bool {
+	var taken io.Closer
+	var err error
+	if strings.HasPrefix(transport, "udp") {
+		taken, err = net.ListenPacket(transport, address)
+	} else {
+		taken, err = net.Listen(transport, address)
+	}
+	if err == nil {
+		_ = taken.Close()
+	}
+	return errors.Is(err, unix.EADDRINUSE)
+}
+
+// agentMayRun reports whether the socket answers, or is closed to the caller. The ports are then likely the agent's own.
+func (c *Config) agentMayRun() bool {
+	conn, err := net.DialTimeout("unix", c.API.Socket, time.Second)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.ECONNREFUSED)
 }
 
 // withHint returns an error and its hint on one line.

@@ -22,6 +22,12 @@ var forms = regexp.MustCompile(strings.Join([]string{
 	`sat1[\w\s-]{60,}\+[\w\s-]{20}`, // an invitation
 }, "|"))
 
+// invitation matches all of an invitation that has no white space.
+var invitation = regexp.MustCompile(`sat1[\w-]{60,}\+[\w-]+`)
+
+// HideInvitations returns a message without the invitations that it quotes.
+func HideInvitations(message string) string { return invitation.ReplaceAllString(message, "(secret)") }
+
 // CheckFileName returns ErrNotAName if name looks like a key, and no file has that name.
 func CheckFileName(name string) error {
 	if !forms.MatchString(name) {

@@ -37,13 +37,14 @@ Missing files and addresses of the API are reported on standard error. They are 
 the agent starts without that part. Settings of mirrors and templates that have no effect
 get a warning.
 
-Run as root on a host with the service, it also checks that the user syncagent can read the
+Run as root on a host with the package, it also checks that the user syncagent can read the
 files. An unreadable configuration or trigger is an error; other files count as missing.
 
 It also names what would keep the agent of this host from starting or from being admitted: no
-network, a missing or unusable identity, an invitation that has ended, nobody to get the policy
-from, and the refusal of a running agent by other hosts. A build machine has no identity, so these
-are warnings. With --strict they are errors: use that on the host itself.`,
+network, a missing or unusable identity, a port in use, the data of another network, an invitation
+that has ended, nobody to get the policy from, and the refusal of a running agent by other hosts.
+A build machine has no identity, so these are warnings. With --strict they are errors: use that on
+the host itself.`,
 		RunE: cli.RunWith(env, runConfigCheck, &o),
 	}
 	cmd.Flags().BoolVar(&o.strict, "strict", false, "fail if the agent of this host could not start or be admitted")
