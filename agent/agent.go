@@ -198,7 +198,7 @@ func (r *running) open() error {
 	r.clock = alarm.Clock{
 		Peers: ownNetwork{r.node}.Peers, Alarms: a.alarms, Ahead: r.store.ClockAhead, Refuse: r.store.RefuseWrites, RefuserSkew: r.node.RefuserSkew,
 	}
-	r.syncs = alarm.Replication{Peers: r.node.Peers, Missing: func() int { return r.store.Stats().Missing }, Alarms: a.alarms}
+	r.syncs = alarm.Replication{Peers: r.node.Peers, Unmet: r.unmet, Missing: func() int { return r.store.Stats().Missing }, Alarms: a.alarms}
 	var err error
 	r.mirrors, err = mirrors.NewSet(c, mirrors.Options{
 		Store: r.ownStore(), CatchUp: r.caughtUp, Alarms: a.alarms, Log: a.log.With("part", "mirrors"),
@@ -258,6 +258,9 @@ func (r *running) openStore() error {
 		return openError(err, c)
 	}
 	r.store.LimitValues(int64(c.Limits.Value))
+	if err := c.NoteNetwork(); err != nil {
+		a.log.Warn("network of the store not noted", "error", err)
+	}
 	return nil
 }
 
@@ -425,7 +428,7 @@ func (r *running) responder() fleet.Responder {
 	return fleet.Responder{Self: record.KeyOf(r.agent.key), Network: r.agent.network, Store: r.ownStore(), Mirrors: r.mirrors,
 		Alarms: r.agent.alarms, Peers: ownNetwork{r.node}, Serves: r.agent.ready.Load, URL: r.api.URL, WhyWaiting: r.mirrors.WhyWaiting,
 		Leaver: r.store, Copies: r.store, Holders: r.node, Departure: &r.departure, Alias: r.alias, Now: r.store.AgentTime,
-		SayLeft: r.mirrors.SayLeft}
+		SayLeft: r.mirrors.SayLeft, Unmet: r.unmet}
 }
 
 func (r *running) ownStore() staging.Store {

@@ -61,12 +61,16 @@ func (r *running) beginWith(ctx context.Context, text []byte) error {
 	return r.store.SetPolicy(ctx, text)
 }
 
-// membersToHear returns the members, for the wait until this host has caught up. An invited host that knows only itself is not alone
-// for that: it has just joined, or began without the others. The zero key then stands for them.
+// unmet reports whether this host came by an invitation, and has yet to learn who else is in its network: it has just joined, or began
+// alone. The members of its policy are then not all that there are.
+func (r *running) unmet() bool {
+	return r.store.Policy().Invited(record.KeyOf(r.agent.key)) && !r.store.EverSynced() && !r.node.BootstrapIsSelf()
+}
+
+// membersToHear returns the members, for the wait until this host has caught up. The zero key stands for those that it has yet to meet.
 func (r *running) membersToHear() []record.PublicKey {
-	p := r.store.Policy()
-	members := p.Members()
-	if len(members) == 1 && p.Invited(members[0]) && !r.node.BootstrapIsSelf() {
+	members := r.store.Policy().Members()
+	if len(members) == 1 && r.unmet() {
 		return append(members, record.PublicKey{})
 	}
 	return members

@@ -44,6 +44,7 @@ type meeting struct {
 	delay   time.Duration
 	next    time.Time
 	refusal string // by a host there, at the last look
+	members int    // that this host knew then
 }
 
 // schedule sets the time of the next look.
@@ -56,6 +57,11 @@ func (m *meeting) schedule(answered bool, now time.Time) {
 	m.next = now.Add(m.delay)
 }
 
+// due reports whether to look again. A refusal may be over as soon as this host learns of another member.
+func (m *meeting) due(now time.Time, members int) bool {
+	return !now.Before(m.next) || m.refusal != "" && members != m.members
+}
+
 // meetLoop looks for other parts of the network, and raises an alarm about one that refuses this host.
 func (ad *admission) meetLoop(ctx context.Context) {
 	meetings := map[string]*meeting{} // by address
@@ -65,12 +71,14 @@ func (ad *admission) meetLoop(ctx context.Context) {
 		var looking sync.WaitGroup
 		targets := ad.targetsToMeet()
 		for _, t := range targets {
+			members := len(ad.replica.Rights().Members())
 			if present[t.Text] != nil { // the list has it twice
 				continue
 			}
 			m := cmp.Or(meetings[t.Text], &meeting{})
 			present[t.Text] = m
-			if !time.Now().Before(m.next) {
+			if m.due(time.Now(), members) {
+				m.members = members
 				looking.Go(func() { ad.meetAt(ctx, t, m) })
 			}
 		}

@@ -32,7 +32,8 @@ var (
 // safe for concurrent use; Look is for one goroutine, which calls it every few seconds.
 type Replication struct {
 	Peers   func() []p2p.PeerStatus
-	Missing func() int // values that this host may read and lacks
+	Unmet   func() bool // there are members that this host has yet to learn of
+	Missing func() int  // values that this host may read and lacks
 	Alarms  *Alarms
 
 	arrived atomic.Bool // since the last look
@@ -61,7 +62,8 @@ func (g *Replication) Look(now time.Time) {
 		g.values.Step()
 	}
 	works := slices.ContainsFunc(connected, func(p p2p.PeerStatus) bool { return p.Equal || !p.LastSync.IsZero() })
-	if arrives || works || len(members) == 0 || g.reached.IsZero() {
+	onlyMember := len(members) == 0 && !g.Unmet()
+	if arrives || works || onlyMember || g.reached.IsZero() {
 		g.reached = now
 	}
 	g.lookAtBlocks(connected, now)
@@ -118,6 +120,9 @@ func (g *Replication) lookAtValues() {
 func (g *Replication) isolation(members []p2p.PeerStatus, now time.Time) string {
 	if now.Sub(g.reached) < aloneLimit {
 		return ""
+	}
+	if len(members) == 0 {
+		return "this host began alone, and has reached no host under bootstrap since " + api.UTC(g.reached)
 	}
 	message := "no other member has been reached since " + api.UTC(g.reached)
 	if i := slices.IndexFunc(members, func(p p2p.PeerStatus) bool { return p.DialError != "" }); i >= 0 {

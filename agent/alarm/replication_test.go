@@ -12,6 +12,7 @@ import (
 
 // moment is what Replication finds at one look.
 type moment struct {
+	unmet   bool
 	peers   []p2p.PeerStatus
 	missing int
 	arrived bool
@@ -33,6 +34,7 @@ func TestReplication(t *testing.T) {
 		"in step":              {at: func(int) moment { return with(equal, away) }},
 		"a peer is behind":     {at: func(int) moment { return with(equal, differs) }},
 		"never found a member": {func(int) moment { return with(away) }, alarmcode.Isolated, 300},
+		"began alone":          {func(int) moment { return moment{unmet: true} }, alarmcode.Isolated, 300},
 		"only a stranger":      {func(int) moment { return with(away, p2p.PeerStatus{Connected: true}) }, alarmcode.Isolated, 300},
 		"blocks do not come":   {func(int) moment { return with(equal, ahead) }, alarmcode.SyncStalled, 30},
 		"a value does not come": {func(int) moment {
@@ -77,6 +79,7 @@ func TestReplication(t *testing.T) {
 				var now moment
 				g := Replication{
 					Peers: func() []p2p.PeerStatus { return now.peers }, Missing: func() int { return now.missing }, Alarms: New(slog.New(slog.DiscardHandler)),
+					Unmet: func() bool { return now.unmet },
 				}
 				for second := 0; second < 600; second += 2 {
 					now = c.at(second)

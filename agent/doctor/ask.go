@@ -166,6 +166,8 @@ func (d *diagnosis) peers(s *apiv1.StatusResponse, over map[string]bool) {
 	}
 	switch {
 	case len(peers) == 0 && slices.ContainsFunc(s.GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetCode() == alarmcode.NoPolicy }):
+	case len(peers) == 0 && d.config.SetsInvitation():
+		d.warn("peers", "start the agent on another host; one of the two must reach the other under bootstrap", "this agent is alone: no other host has its data")
 	case len(peers) == 0:
 		d.warn("peers", "syncagent join on another host, then syncagent acl admit here", "this agent is alone: no other host has its data")
 	case s.GetPaused():

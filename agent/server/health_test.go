@@ -169,7 +169,12 @@ func TestReadyOnceAdmitted(t *testing.T) {
 		"member":    {func(*Server) {}, http.StatusOK},
 		"no policy": {func(s *Server) { s.service.Store.(*fake.Store).InForce = nil }, http.StatusServiceUnavailable},
 		"refused":   {func(s *Server) { s.service.Alarms.Raise(p2p.AlarmInvitation, "", "withdrawn") }, http.StatusServiceUnavailable},
-		"not named": {func(s *Server) { s.service.Self = record.PublicKey{99} }, http.StatusServiceUnavailable},
+		"refused by one": {func(s *Server) {
+			s.service.Options.Peers = &fake.SampleNetwork{}
+			s.service.Alarms.Raise(p2p.AlarmInvitation, "", "ended")
+		}, http.StatusOK},
+		"began alone": {func(s *Server) { s.service.Unmet = func() bool { return true } }, http.StatusServiceUnavailable},
+		"not named":   {func(s *Server) { s.service.Self = record.PublicKey{99} }, http.StatusServiceUnavailable},
 	} {
 		s := startServer(t, c.change)
 		for url, want := range map[string]int{"/readyz": http.StatusOK, "/healthz": http.StatusOK, "/readyz?admitted": c.admitted} {

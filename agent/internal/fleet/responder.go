@@ -37,6 +37,8 @@ type Responder struct {
 	WhyWaiting func(ctx context.Context, host record.PublicKey, of []progress.PathVersion) string
 	// SayLeft tells the members that this host has left, see mirrors.Set. It may be nil.
 	SayLeft func(ctx context.Context)
+	// Unmet reports whether this host came by an invitation, and has yet to learn who else is in its network. It may be nil.
+	Unmet func() bool
 }
 
 const faultLeaving = "it is leaving, so its copy does not count"

@@ -19,12 +19,14 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 )
 
 const (
 	defaultWait = 10 * time.Second
 	maxWait     = 10 * time.Minute
+	membersPoll = 20 * time.Millisecond
 	lastAnswer  = time.Second // for lastLook, after the timeout
 )
 
@@ -44,6 +46,12 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := q.values.UntilStop(ctx)
+	defer cancel()
+	began := time.Now()
+	forAll := r.Msg.GetAgents() == 0 && len(r.Msg.GetHosts()) == 0 && !r.Msg.GetConnected()
+	othersUnknown := forAll && !q.awaitMembers(ctx, timeout)
+	spent := time.Since(began)
 	hosts := q.readersOf(placed)
 	if r.Msg.GetConnected() {
 		hosts = q.connected(hosts)
@@ -69,12 +77,10 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 		}
 		goal.named = true
 	}
-	ctx, cancel := q.values.UntilStop(ctx)
-	defer cancel()
 	if r.Msg.GetTimeout() == nil && stage == progress.StageTriggered {
 		timeout = min(timeout+q.splay(ctx, hosts), maxWait)
 	}
-	waiting, cancelTimeout := context.WithTimeout(ctx, timeout)
+	waiting, cancelTimeout := context.WithTimeout(ctx, timeout-spent)
 	defer cancelTimeout()
 	q.follow(waiting, hosts, stage, goal.final)
 	if !goal.final() {
@@ -84,7 +90,27 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 		hosts = q.connected(hosts)
 		goal.of = hosts
 	}
+	if othersUnknown && goal.reached() {
+		return nil, &api.Error{Code: api.CodeReplicas, Message: "this host has not synced with another one yet, so it does not know all hosts of its network",
+			Hint: "the others get the write when this host reaches one of them; `syncagent doctor` tries the addresses under bootstrap"}
+	}
 	return connect.NewResponse(goal.answer(hosts, c, q.values.Store.Policy())), nil
+}
+
+// awaitMembers reports whether this host knows who is in its network, at the latest after a time. A new host of a fleet learns that
+// with its first sync.
+func (q *Querier) awaitMembers(ctx context.Context, atMost time.Duration) bool {
+	if q.own.Unmet == nil || !q.values.Store.Policy().Permanent(q.own.Self) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, atMost)
+	defer cancel()
+	for q.own.Unmet() {
+		if !pause.For(ctx, membersPoll) {
+			return false
+		}
+	}
+	return true
 }
 
 // askAsCopies has each host confirm each of its paths. For the paths that this host may read, place has done that.
