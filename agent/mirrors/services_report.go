@@ -131,6 +131,7 @@ func (s *services) takeAnswers(one *service, r *apiv1.ReportMirrorRequest) {
 		if f.mirrored && r.GetRevision() == 0 {
 			v, _ := optionalVersion(a.GetVersion()) // of this agent
 			f.completeEarlier(a, r, &one.state, v.Compare(tried) <= 0)
+			f.dateEarlier(one.answers[a.GetPath()].file, one.seen)
 		}
 		one.answers[a.GetPath()] = mirrorAnswer{f, a.GetVersion(), one.seen}
 	}

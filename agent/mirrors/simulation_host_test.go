@@ -65,6 +65,7 @@ type simHost struct {
 
 	stopService func() // leaves the agent running
 	earlier     bool   // it answers as an earlier release does: only the question of put --wait
+	oldService  bool   // its service reports as an earlier release does: without verdicts
 
 	mu  sync.Mutex
 	set *Set // nil: the host is off
@@ -170,7 +171,9 @@ func (h *simHost) start() {
 	if service != nil {
 		serving, stop := context.WithCancel(ctx)
 		h.stopService = stop
-		running.Go(func() { _ = service.Serve(serving, &client.Client{Mirrors: agentSocket{set: set}}) })
+		running.Go(func() {
+			_ = service.Serve(serving, &client.Client{Mirrors: agentSocket{set: set, earlier: h.oldService}})
+		})
 	}
 	h.stop = func() {
 		h.mu.Lock()
@@ -201,14 +204,19 @@ func (h *simHost) newService(c *config.Config, store staging.Store, log *slog.Lo
 // agentSocket carries the reports of a service to its agent.
 type agentSocket struct {
 	apiv1connect.MirrorsClient
-	set *Set
+	set     *Set
+	earlier bool // the service is told to report in the form of the last release
 }
 
 func (a agentSocket) ReportMirror(ctx context.Context, r *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
 	if ctx.Err() != nil {
 		return nil, api.Errorf(api.CodeStopping, "the agent stops")
 	}
-	return kv.Respond(a.set.Report(ctx, proto.CloneOf(r.Msg)))
+	answer, err := a.set.Report(ctx, proto.CloneOf(r.Msg))
+	if err == nil && a.earlier {
+		answer.Revision = reportRevision - 1
+	}
+	return kv.Respond(answer, err)
 }
 
 func (h *simHost) running() *Set {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -156,5 +157,15 @@ func (f *fileState) completeEarlier(a *apiv1.MirrorAnswer, r *apiv1.ReportMirror
 		f.Next = progress.Verdict{Result: progress.ResultUnjudged}
 	default:
 		f.Next.Result = progress.ResultRefused
+	}
+}
+
+// dateEarlier gives the verdict in such an answer the time at which the agent first heard it, which is where the hold of the waves
+// begins. Before is the last answer about the same path.
+func (f *fileState) dateEarlier(before fileState, now time.Time) {
+	sameFile := f.Version == before.Version && f.Missing == before.Missing
+	f.Verdict.Since = now
+	if sameFile && f.Verdict.Result == before.Verdict.Result {
+		f.Verdict.Since = before.Verdict.Since
 	}
 }
