@@ -130,6 +130,11 @@ func TestG14_BadBackendStaysStoppedWhenTheChangeBeforeItIsRepaired(t *testing.T)
 				}
 				w.wantBadOn(1)
 				w.wantLoaded("backend=bad", 1)
+				status, _ := w.hosts[0].running().Status()
+				named := strings.Contains(fmt.Sprint(status[0].GetNotes()), "in the refused change, first /app/backend")
+				if named != w.hosts[0].rollback { // a check is repeated anyway
+					w.t.Errorf("the first host has the notes %q", status[0].GetNotes())
+				}
 				w.register("backend", "bad2")
 				time.Sleep(simSettle / 2)
 				w.wantBadOn(1)
@@ -262,6 +267,33 @@ func TestG14_StoppedWriteIsHeldByAllMirrors(t *testing.T) {
 		w.restartAll()
 		time.Sleep(simSettle)
 		w.wantWritesWhole()
+		w.settle(map[string]string{"site": "better"})
+		for _, h := range w.started() {
+			if h.keys() == "" || h.state() != w.state() {
+				w.t.Errorf("after the repair %s, and the key %q", h, h.keys())
+			}
+		}
+	}, hostKind{check: true, second: true}, hostKind{template: true, probe: true, service: true, second: true})
+}
+
+func TestG14_SecondTypoDoesNotReleaseTheRestOfAWrite(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.bootAllButLast()
+		w.spanningChangeOf("bad")
+		time.Sleep(simSettle)
+		wantNoKey := func(when string) {
+			for _, h := range w.started()[1:] {
+				if h.keys() != "" {
+					w.t.Errorf("%s, %s has the key %q", when, h, h.keys())
+				}
+			}
+		}
+		w.settle(map[string]string{"site": "bad-again"})
+		wantNoKey("after the second typo")
+		w.restartAll()
+		time.Sleep(simSettle)
+		wantNoKey("after a restart")
 		w.settle(map[string]string{"site": "better"})
 		for _, h := range w.started() {
 			if h.keys() == "" || h.state() != w.state() {

@@ -100,6 +100,7 @@ type waveGate struct {
 	pending []mirror.Planned          // all that the mirror holds back
 	change  string                    // names what of it waits for other hosts
 	queued  map[string]record.Version // the same by path; empty once it may go live
+	skips   []mirror.Planned          // see waves.skippedBy
 	last    decision                  // about that change
 	looked  chan struct{}             // closed when the look that runs has ended; nil: none runs
 
@@ -197,16 +198,20 @@ func (g *waveGate) rounds() int { return g.Steps.Rounds(len(g.Store.Policy().Mem
 func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan struct{}) {
 	now := time.Now()
 	awaited, err := g.awaited(pending)
+	change := nameOfChange(awaited)
+	skips, known := g.skipsOf(change)
+	if err == nil && !known {
+		skips, err = g.skippedBy(awaited)
+	}
 	if err != nil { // the agent stops
 		return decision{Turn: mirror.Turn{Why: err.Error()}, until: now.Add(wavesIdle)}, nil
 	}
-	change := nameOfChange(awaited)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.pending = pending
 	if change != g.change || g.last.at.IsZero() {
-		g.change, g.queued = change, versionsOf(awaited)
-		g.claims.set(g.dir, claim{writes: writesOf(awaited)})
+		g.change, g.queued, g.skips = change, versionsOf(awaited), skips
+		g.claims.set(g.dir, claim{writes: writesOf(slices.Concat(awaited, skips))})
 		g.last = decision{Turn: mirror.Turn{Why: "it has just come"}, at: now}
 		if change == "" {
 			g.last.Turn = mirror.Turn{Take: true}
@@ -221,8 +226,9 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 // startLook begins to decide about a change. The caller holds mu.
 func (g *waveGate) startLook(change string, awaited []mirror.Planned) {
 	looked := make(chan struct{})
+	skips := g.skips
 	started := g.start(func(ctx context.Context) {
-		d := g.look(ctx, change, awaited)
+		d := g.look(ctx, change, awaited, skips)
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if change == g.change && ctx.Err() == nil {
@@ -270,7 +276,7 @@ func pathVersions(change []mirror.Planned) []progress.PathVersion {
 }
 
 // look decides about a change. With none it only notes who is connected.
-func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Planned) decision {
+func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mirror.Planned) decision {
 	if g.turn == nil {
 		g.turn = wave.NewTurn(g.Steps, g.hold(), g.place(g.Store.Self()))
 	}
@@ -312,7 +318,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited []mirror.Pla
 		d.Turn = mirror.Turn{Held: v.Held, Why: brief + detail, Culprit: v.Obstacle.Path}
 		d.brief, d.blocker, d.until = brief, v.Obstacle, time.Now().Add(v.Again)
 	}
-	d = g.withOtherGates(d, v, awaited)
+	d = g.withOtherGates(d, v, slices.Concat(awaited, skips))
 	if d.Take {
 		g.memory.took(g.dir, awaited, v.Hosts, g.lastVerdict(), g.isDeleted)
 	}

@@ -43,6 +43,33 @@ func writesOf(change []mirror.Planned) map[record.ID]bool {
 	return writes
 }
 
+// skippedBy returns the versions that a change has replaced before the mirror had them. Their writes are still incomplete on this host: if
+// a stopped site is replaced by another typo, its key must go on waiting. Values with a TTL are left out, for most of them are renewals.
+func (w *waves) skippedBy(change []mirror.Planned) (skipped []mirror.Planned, err error) {
+	snap, err := w.Store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	for _, p := range change {
+		history, _ := snap.History(p.Path, false) // a damaged history must not hold the change
+		for _, item := range history {
+			between := item.Version.Compare(p.Had) > 0 && item.Version.Compare(p.Version) < 0
+			if between && item.Expires.IsZero() {
+				skipped = append(skipped, mirror.Planned{Path: p.Path, Version: item.Version, Had: p.Had})
+			}
+		}
+	}
+	return skipped, nil
+}
+
+// skipsOf returns what skippedBy has found for a change; false if the gate has another one.
+func (g *waveGate) skipsOf(change string) (skips []mirror.Planned, known bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.skips, change == g.change
+}
+
 // set replaces the claim of a gate. One without writes is none.
 func (all *claims) set(gate string, c claim) {
 	all.mu.Lock()
@@ -109,9 +136,9 @@ func (g *waveGate) claimRefused(refused []mirror.Planned, refuses bool) {
 }
 
 // withOtherGates returns the decision about a change, given the gate's own and its verdict. The first host waits for no other gate that
-// only waits: the turns of both may depend on this one.
-func (g *waveGate) withOtherGates(own decision, v wave.Verdict, awaited []mirror.Planned) decision {
-	mine := claim{writes: writesOf(awaited), ready: v.Take}
+// only waits: the turns of both may depend on this one. Lacks has the change, and the versions that it skips.
+func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.Planned) decision {
+	mine := claim{writes: writesOf(lacks), ready: v.Take}
 	if v.Held {
 		mine.held = own.brief
 	}
@@ -122,7 +149,7 @@ func (g *waveGate) withOtherGates(own decision, v wave.Verdict, awaited []mirror
 		return own
 	case other.held != "":
 		own.brief = other.held
-		own.Turn = mirror.Turn{Held: true, Why: other.held, Culprit: pathOfWrite(awaited, by)}
+		own.Turn = mirror.Turn{Held: true, Why: other.held, Culprit: pathOfWrite(lacks, by)}
 	case v.Take && v.Step > 1:
 		own.brief = "another mirror of this host waits with a part of the write"
 		own.Turn = mirror.Turn{Why: own.brief}
