@@ -209,6 +209,10 @@ func (s *session) notes() (notes []string) {
 	if s.stepper.FillHeld != "" && !s.stepper.Unsure {
 		notes = append(notes, "the directory stays empty until the present values may go live: "+s.stepper.FillHeld)
 	}
+	if paths := s.stepper.RefusedWithTTL(); len(paths) > 0 {
+		notes = append(notes, fmt.Sprintf("%d values with a TTL are in the refused change, first %s: renewals do not try it again; "+
+			"delete such a value, and its next put does", len(paths), paths[0]))
+	}
 	if note := s.m.stoppedAside(); note != "" {
 		notes = append(notes, note)
 	}

@@ -41,6 +41,20 @@ func (s *Stepper) itemDifferences(items []plan.Item) (all []difference) {
 // IsStopped reports whether a change is stopped.
 func (s *Stepper) IsStopped() bool { return s.Journal.Stop().On }
 
+// RefusedWithTTL returns the paths of the values with a TTL in a change that this mirror has refused and will not retry, in ascending order.
+func (s *Stepper) RefusedWithTTL() (paths []string) {
+	if !s.Pending.Refused || s.Journal.Summary().Refusals.Whole.Retry {
+		return nil
+	}
+	for path, v := range s.Journal.Stop().Values {
+		if v == (journal.StoppedValue{}) {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
+
 // noteStop records that the change is stopped, if that is new. It reports whether that may set values aside.
 func (s *Stepper) noteStop(all parts, whole step, turn Turn) (setsAside bool, err error) {
 	if s.Once || s.fills || s.FillHeld != "" || len(all.differences) == 0 || s.IsStopped() {
