@@ -192,15 +192,16 @@ func (s *session) trySettings(ctx context.Context) error {
 	return t.note(f)
 }
 
-// testSettings runs the tests that are missing. Without files it runs none, since the commands may need them.
+// testSettings runs the tests that are missing.
 func (s *session) testSettings(ctx context.Context) (finding, error) {
 	t, o, paths := s.m.settings, &s.m.o, filesOf(s.j)
 	if f, lacks := s.lacksFiles(); lacks {
 		return f, nil
 	}
-	needs := func(test progress.Tests, command []string) bool {
-		return len(command) > 0 && len(paths) > 0 && !t.passed.Has(test)
+	if len(paths) == 0 {
+		return s.testWithoutFiles(ctx), nil
 	}
+	needs := func(test progress.Tests, command []string) bool { return len(command) > 0 && !t.passed.Has(test) }
 	if needs(progress.TestCheck, o.Check) {
 		job := s.commands.job(o.Check, paths)
 		if r := job.On(ctx, filepath.Join(o.Dir, s.j.Summary().Generation)); r.Err != nil {
@@ -208,7 +209,7 @@ func (s *session) testSettings(ctx context.Context) (finding, error) {
 		}
 		t.passed |= progress.TestCheck
 	}
-	if t.record.Load && !t.loaded && len(paths) > 0 {
+	if t.record.Load && !t.loaded {
 		if err := s.loadOnce(ctx, paths); err != nil {
 			return finding{}, err
 		}
@@ -225,7 +226,47 @@ func (s *session) testSettings(ctx context.Context) (finding, error) {
 		}
 		t.passed |= progress.TestProbe
 	}
-	return finding{Verdict: progress.Verdict{Result: progress.ResultPassed, Evidence: progress.Evidence{Tests: t.passed}}, final: true}, nil
+	return t.pass(), nil
+}
+
+func (t *settingsTrial) pass() finding {
+	return finding{Verdict: progress.Verdict{Result: progress.ResultPassed, Evidence: progress.Evidence{Tests: t.passed}}, final: true}
+}
+
+// testWithoutFiles runs only the commands that are new. A check that fails says that the application needs files: then they wait for
+// the first ones. A probe has nothing to ask for yet.
+func (s *session) testWithoutFiles(ctx context.Context) finding {
+	t, o := s.m.settings, &s.m.o
+	if !t.record.Load {
+		return t.pass()
+	}
+	if !t.loaded && len(o.Check) > 0 {
+		job := s.commands.job(o.Check, nil)
+		if job.On(ctx, filepath.Join(o.Dir, s.j.Summary().Generation)).Err != nil {
+			return t.pass()
+		}
+	}
+	if len(o.Trial) > 0 && !t.passed.Has(progress.TestCommand) {
+		if r := s.loader.try(ctx, nil); r.Err != nil {
+			return refusalOf(fmt.Sprint("its command fails: ", r.Err), progress.FailureCommand, string(r.Output))
+		}
+		t.passed |= progress.TestCommand
+	}
+	if !t.loaded {
+		for _, one := range o.Triggers.Status() {
+			o.Triggers.Restore(one.Name, s.j.Summary().Seq, []trigger.Change{{Path: o.Prefix}}) // those of paths below it ignore that
+		}
+		t.loaded = true
+	}
+	for _, one := range o.Triggers.Status() {
+		switch {
+		case one.Runs > 0 && one.LastError != "":
+			return refusalOf("its command fails: "+one.LastError, progress.FailureCommand, string(one.LastOutput))
+		case one.Pending:
+			return stillOpen
+		}
+	}
+	return t.pass()
 }
 
 // lacksFiles says why the directory is not ready for the tests. The settings are not at fault for local edits, for changes that wait, or
