@@ -22,7 +22,7 @@ import (
 //  1. It stops the mirror, and calls Save.
 //  2. It starts a mirror with the new settings. That keeps each file before it first changes it, tests the settings on the files that it
 //     then has, and records a verdict; see settings.go.
-//  3. It reads the verdict with Trial. After a refusal it stops that mirror, and calls Restore.
+//  3. It reads the verdict with Trial. After a refusal it stops that mirror, and calls KeepEdits and Restore.
 //  4. It calls DropSavepoint.
 //
 // Only Trial and DropSavepoint may be called while a mirror runs. After a crash, the manager continues with Restore or DropSavepoint.
@@ -56,6 +56,29 @@ func (d StateDir) Restore() (r Restored, err error) {
 		return err
 	})
 	return r, err
+}
+
+// KeepEdits is called before Restore, which would destroy what somebody has edited during the trial. With inPlace those edits stay, and
+// the earlier files are set aside. Otherwise the edits are set aside. It returns the names of what is set aside.
+func (d StateDir) KeepEdits(inPlace bool) (aside []string, err error) {
+	written := map[string][]plan.Base{}
+	err = d.eachJournal(func(_ string, j *journal.Journal) error {
+		j.EachBase(func(path string, b plan.Base) { written[path] = append(written[path], b) })
+		for _, f := range j.Summary().Staged {
+			if b, err := f.Base(); err == nil {
+				written[f.Path] = append(written[f.Path], b)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = d.with(func(p *savepoint.Point) error {
+		aside, err = p.KeepEdits(written, inPlace)
+		return err
+	})
+	return aside, err
 }
 
 func (d StateDir) with(fn func(*savepoint.Point) error) error {

@@ -105,6 +105,72 @@ func TestRestoreLeavesNoTraceOfATrial(t *testing.T) {
 	}
 }
 
+func TestRestoreLosesNoEdit(t *testing.T) {
+	t.Parallel()
+	for inPlace, want := range map[bool]struct {
+		files map[string]string
+		aside string
+	}{
+		true:  {map[string]string{"a": "edit of a", "b": "old", "d/new": "edit of new"}, "old;"},
+		false: {map[string]string{"a": "old", "b": "old"}, "edit of a;edit of new;"},
+	} {
+		b := newBench(t)
+		b.src.write(put("/p/a", "old"), put("/p/b", "old"))
+		b.mustOnce()
+		b.src.write(put("/p/a", "new"), put("/p/b", "new"), put("/p/c", "new"), put("/p/d/new", "new"))
+		b.tryOut(false)
+		b.write("a", "edit of a")
+		b.write("d/new", "edit of new")
+		state, aside := StateDir(b.state), ""
+		var all []string
+		for range 2 { // a crash may repeat it
+			names, err := state.KeepEdits(inPlace)
+			_, failed := state.Restore()
+			if err := errors.Join(err, failed); err != nil {
+				t.Fatal(err)
+			}
+			all = append(all, names...)
+		}
+		if err := state.DropSavepoint(); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range all {
+			text, _ := os.ReadFile(name)
+			aside += string(text) + ";"
+		}
+		if aside != want.aside {
+			t.Errorf("in place: %t; set aside: %q", inPlace, aside)
+		}
+		b.expect(want.files)
+	}
+}
+
+func TestNewCommandRunsWithoutFiles(t *testing.T) {
+	t.Parallel()
+	triggers := func(command string) *trigger.Runner {
+		return trigger.New(trigger.Options{Specs: []trigger.Spec{{Name: "t", Path: "/p", Command: command, Timeout: time.Minute}}})
+	}
+	for name, tc := range map[string]struct {
+		set  func(*Options)
+		want progress.Result
+	}{
+		"a broken command":      {func(o *Options) { o.Trial = shell("false") }, progress.ResultRefused},
+		"a broken trigger":      {func(o *Options) { o.Triggers, o.Check = triggers("false"), shell("true") }, progress.ResultRefused},
+		"a good command":        {func(o *Options) { o.Trial, o.Probe = shell("true"), shell("false") }, progress.ResultPassed},
+		"a good trigger":        {func(o *Options) { o.Triggers = triggers("true") }, progress.ResultPassed},
+		"the check wants files": {func(o *Options) { o.Trial, o.Check = shell("false"), shell("false") }, progress.ResultPassed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t)
+			tc.set(&b.opt)
+			if got := b.tryOut(true); got.Verdict.Result != tc.want {
+				t.Errorf("%+v", got)
+			}
+		})
+	}
+}
+
 func TestSettingsAreTestedOnFilesInPlace(t *testing.T) {
 	t.Parallel()
 	failing := shell("echo secret; exit 3")

@@ -86,6 +86,15 @@ func (d *Definition) FromStore() bool { return d.Flags["from-store"] == "true" }
 // Publishes reports whether the definition is a mirror that only writes to the store.
 func (d *Definition) Publishes() bool { return d.Flags["mode"] == string(mirror.ModePush) }
 
+// keepsEdits reports whether the service leaves a file as it is when somebody edits it on the host. It is false for nil.
+func (d *Definition) keepsEdits() bool {
+	if d == nil {
+		return false
+	}
+	mode, drift := mirror.Mode(d.Flags["mode"]), mirror.Drift(d.Flags["drift"])
+	return mode == mirror.ModePush || mode == mirror.ModeBoth || drift == mirror.DriftKeep || drift == mirror.DriftReport
+}
+
 // HasSelf reports whether the definition differs from host to host.
 func (d *Definition) HasSelf() bool { return strings.Contains(d.From+d.To+d.Flags["prefix"], Self) }
 
@@ -141,6 +150,9 @@ func findBy(all []Definition, matches func(*Definition) bool) *Definition {
 func without(all, others []Definition) []Definition {
 	return slices.DeleteFunc(slices.Clone(all), func(d Definition) bool { return findBy(others, d.equal) != nil })
 }
+
+// same reports whether two lists have the same definitions.
+func same(a, b []Definition) bool { return len(a) == len(b) && len(without(a, b)) == 0 }
 
 // Heir returns the one of some definitions that continues to keep the files of this one, under whatever name; nil if there is none.
 func (d *Definition) Heir(among []Definition) *Definition {

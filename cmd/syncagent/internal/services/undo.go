@@ -32,6 +32,9 @@ func (h *host) undo(ctx context.Context, t *trial) error {
 		if errors.Is(err, fs.ErrNotExist) { // the trial did not get that far
 			continue
 		}
+		if err := h.keepEdits(keeperOf(t.Old, destination), keeperOf(t.New, destination)); err != nil {
+			return err
+		}
 		restored, failed := state.Restore()
 		if failed != nil {
 			return failed
@@ -49,6 +52,20 @@ func (h *host) undo(ctx context.Context, t *trial) error {
 		}
 	}
 	return nil
+}
+
+// keepEdits saves what somebody has edited during the trial, unless both services would overwrite that anyway. Either may be nil. An edit
+// stays in place if the old service takes it for one of its own values.
+func (h *host) keepEdits(old, refused *Definition) error {
+	if !old.keepsEdits() && !refused.keepsEdits() {
+		return nil
+	}
+	inPlace := old.keepsEdits() && (refused == nil || refused.From == old.From)
+	aside, err := stateOf(cmp.Or(old, refused).To).KeepEdits(inPlace)
+	for _, name := range aside {
+		h.env.Warn("a file was edited during the trial; the version that is not in place now is at %s", name)
+	}
+	return err
 }
 
 // needsReload reports whether files have come back, or a command may have run during the trial.

@@ -45,6 +45,7 @@ const (
 	file      kind = "file" // or a link, or anything else that is no directory
 	copied    kind = "copy" // a file that is written in place, so that a hard link would change with it
 	directory kind = "dir"
+	edited    kind = "edited" // since; it stays as it is
 	// The roots have the path ".". Own names in the first, and all names in the second, did not exist unless they have an entry.
 	mirrorRoot kind = "mirror"
 	stateRoot  kind = "state"

@@ -84,11 +84,9 @@ func (r *restorer) do(e entry, step func(*tree.Tree, entry) (changed bool, err e
 	if err == nil {
 		changed, err = step(t, e)
 	}
-	if r.entries[e.Dir+"/"].Kind == mirrorRoot && e.Path != "." {
-		visible := !isOwn(e.Path)
-		r.Touched = r.Touched || visible
-		r.Changed = r.Changed || changed && (visible || e.Path == layout.LiveLink)
-	}
+	visible := r.isVisible(e)
+	r.Touched = r.Touched || visible
+	r.Changed = r.Changed || changed && (visible || e.Path == layout.LiveLink)
 	if err == nil {
 		return nil
 	}

@@ -39,6 +39,8 @@ type Trial struct {
 	Verdict progress.Verdict `json:"verdict,omitzero"` // zero: no mirror has started
 	Final   bool             `json:"final,omitempty"`  // the verdict will not change; otherwise a refusal is tried again
 	Detail  string           `json:"detail,omitempty"` // of a refusal; it may name paths and repeat output
+
+	EditsKept bool `json:"edits_kept,omitempty"` // see Point.KeepEdits
 }
 
 // Point is an open savepoint.
