@@ -19,6 +19,9 @@ import (
 const (
 	answerWait   = 250 * time.Millisecond
 	maxQuestions = 10_000 // for one service
+	// followerReturns is how long the follower of the services of groups may be away before that is a fault. After a crash or reboot it
+	// tries its file again, so `services apply --wait` has no answer yet.
+	followerReturns = 30 * time.Second
 )
 
 // mirrorAnswer is what a service has said about a version of a path, and when.
@@ -62,7 +65,8 @@ func (s *services) files(p progress.PathVersion) (all []namedFile) {
 	defer s.mu.Unlock()
 	for _, one := range s.list {
 		f := one.file(p)
-		if !f.mirrored && one.followsGroups() && s.isOfOwnGroup(p.Path) { // it notices a new group only some seconds after the agent
+		behind := !f.mirrored || !one.gone.IsZero() // it notices a new group only some seconds after the agent
+		if behind && one.followsGroups() && s.isOfOwnGroup(p.Path) {
 			f = fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
 		}
 		all = append(all, namedFile{f, one.shownAs, one.scope(), one.Rollouts, one.gate})
@@ -70,9 +74,10 @@ func (s *services) files(p progress.PathVersion) (all []namedFile) {
 	return all
 }
 
-// followsGroups reports whether the service is the running follower of the services of groups.
+// followsGroups reports whether the service is the follower of the services of groups, and runs or is about to.
 func (one *service) followsGroups() bool {
-	return one.Prefix == api.ServicesPrefix && one.Name == api.FollowerName && one.gone.IsZero()
+	expected := one.gone.IsZero() || time.Since(one.gone) < followerReturns
+	return one.Prefix == api.ServicesPrefix && one.Name == api.FollowerName && expected
 }
 
 // isOfOwnGroup reports whether a path has the services of a group that this host is in.
