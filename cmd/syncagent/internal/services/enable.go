@@ -137,6 +137,6 @@ func forgetServices(ctx context.Context, env *cli.Env) error {
 	if err := h.endTrial(ctx); err != nil {
 		return err
 	}
-	h.Services, h.Refused = nil, nil
+	h.Services, h.Refused = nil, refusal{}
 	return writeState(memoryFile, h.memory)
 }

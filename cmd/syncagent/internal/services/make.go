@@ -102,7 +102,7 @@ func (h *host) try(ctx context.Context, s *Signed, groups []string) error {
 		groups = slices.Compact(slices.Sorted(slices.Values(append(groups, h.InForceFor...))))
 	}
 	_ = h.makeUnits(ctx, false) // it takes over their state; one that does not start may be about to be replaced
-	err = h.change(ctx, all, func() { h.InForce, h.InForceFor, h.Refused = s.Encode(), groups, nil })
+	err = h.change(ctx, all, func() { h.InForce, h.InForceFor, h.Refused = s.Encode(), groups, refusal{} })
 	if err == nil {
 		_ = h.follow(ctx, true) // the file is in force, and the report has the error
 	}
@@ -121,14 +121,17 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 	started := h.makeUnits(ctx, startAll)
 	var reasons []string
 	all, err := inForce.For(h.Name, h.groupsAmong(h.InForceFor))
+	if h.awaitsGroup(inForce) { // those of the old group end in the same trial
+		all = h.Services
+	}
 	if err == nil {
 		all, reasons, err = h.withoutClashes(all)
 	}
 	if err == nil && inForce != nil {
 		err = h.catchUp(ctx, all)
 	}
-	for i := range h.Refused {
-		reasons = append(reasons, fmt.Sprintf("%s has failed its trial on this host: run `syncagent services apply` again", &h.Refused[i]))
+	for i := range h.Refused.New {
+		reasons = append(reasons, fmt.Sprintf("%s has failed its trial on this host: run `syncagent services apply` again", &h.Refused.New[i]))
 	}
 	reasons = append(reasons, h.hiddenCopies(ctx)...)
 	for _, problem := range []error{started, err, h.doubt} {
@@ -143,20 +146,26 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 	return errors.Join(started, err)
 }
 
-// catchUp changes the services although the file has not changed. Those that are no longer for this host end first, whatever becomes of
-// the others. What has failed its trial is not tried again.
+// awaitsGroup reports whether this host has entered a group whose services it has not passed yet. The mirror brings them in their turn.
+func (h *host) awaitsGroup(inForce *Signed) bool {
+	file, _ := inForce.File() // it was parsed before it came into force
+	return slices.ContainsFunc(h.groups, func(g string) bool { return !slices.Contains(h.InForceFor, g) && len(file.Of(g)) > 0 })
+}
+
+// catchUp changes the services although the file has not changed. What has failed its trial is not tried again, and the services that
+// it would have replaced stay. Others still end.
 func (h *host) catchUp(ctx context.Context, want []Definition) error {
-	staying := slices.DeleteFunc(slices.Clone(h.Services), func(d Definition) bool { return find(want, d.Unit()) == nil && d.Heir(want) == nil })
-	if err := h.change(ctx, staying, func() {}); err != nil {
-		return err
+	change := refusal{Old: without(h.Services, want), New: without(want, h.Services)}
+	if len(change.New) > 0 && same(change.New, h.Refused.New) {
+		staying, _, err := h.withoutClashes(without(h.Services, without(change.Old, h.Refused.Old)))
+		if err != nil {
+			return err
+		}
+		return h.change(ctx, staying, func() {})
 	}
-	added := without(want, h.Services)
-	if len(added) > 0 && len(added) == len(h.Refused) && len(without(added, h.Refused)) == 0 {
-		return nil
-	}
-	err := h.change(ctx, want, func() { h.Refused = nil })
+	err := h.change(ctx, want, func() { h.Refused = refusal{} })
 	if err != nil && ctx.Err() == nil {
-		h.Refused = added
+		h.Refused = change
 	}
 	return err
 }

@@ -92,6 +92,43 @@ func TestEnteredGroupWaitsForItsCopy(t *testing.T) {
 	h.wantUnits("a db")
 }
 
+func TestMoveToAnotherGroupIsOneTrial(t *testing.T) {
+	h := newHost(t, "")
+	file := signed(1, "a")
+	moveTo := func(serial int, group string) error {
+		h.showPolicy(policyText(serial, "group "+group+" web1"), "admin")
+		return h.look()
+	}
+	must(t, h.take(file))
+	must(t, moveTo(3, "@db"))
+	h.wantUnits("a")
+
+	h.placeFor("@db", file)
+	h.setState("incomplete")
+	wantText(t, fmt.Sprint(Make(t.Context(), h.env)), "mirror db: it is incomplete")
+	h.placeFor("@db", nil)
+	must(t, Make(t.Context(), h.env))
+	h.wantUnits("a")
+
+	h.placeFor("@db", file)
+	h.setState("ok")
+	must(t, Make(t.Context(), h.env))
+	h.wantUnits("db")
+
+	// The way back needs no copy.
+	h.setState("incomplete")
+	wantText(t, fmt.Sprint(moveTo(4, "@web")), "mirror a: it is incomplete")
+	h.stopped()
+	must(t, h.look())
+	h.wantUnits("db")
+	wantText(t, h.stopped(), "")
+	wantText(t, h.report().NotRun, "mirror a has failed its trial")
+
+	must(t, moveTo(5, "@other"))
+	h.wantUnits("")
+	wantText(t, h.report().NotRun, "")
+}
+
 func TestNewHostKeepsTrying(t *testing.T) {
 	h := newHost(t, "")
 	h.setState("incomplete")

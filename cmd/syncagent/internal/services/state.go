@@ -54,10 +54,16 @@ type memory struct {
 
 	Services []Definition `json:"services,omitempty"` // that have passed their trial; the units follow them
 	Trial    *trial       `json:"trial,omitempty"`    // nil: none is under way
-	// Refused are services of the file in force that have failed their trial, after a clash had ended or the host had returned to a group.
-	Refused []Definition `json:"refused,omitempty"`
+	// Refused is a change within the file in force that has failed its trial, after a clash had ended or the host had returned to a group.
+	Refused refusal `json:"refused_change,omitzero"`
 
 	Mirrored map[string]string `json:"mirrored,omitempty"` // the last prefix of each directory that a group's mirror has kept
+}
+
+// refusal is a change of services that was taken back.
+type refusal struct {
+	Old []Definition `json:"old,omitempty"` // that have stayed
+	New []Definition `json:"new,omitempty"`
 }
 
 // report is what the mirror tells the agent besides its own state. Other hosts may see it, so it names no path of a service's prefix,
