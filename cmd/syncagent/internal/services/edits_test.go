@@ -246,7 +246,7 @@ func (f *fleet) apply(file map[string][]service, crash bool) {
 		good = good && works[n]
 	}
 	f.t.Logf("exit code %d after %s, lost power: %t\n%s", code, time.Since(began).Round(time.Second), lostPower, out)
-	if code != 0 && code != 7 || code == 0 && !good || code == 7 && good && !lostPower {
+	if code != 0 && code != 7 || good != (code == 0) {
 		f.t.Fatalf("that is the wrong exit code for\n%s", f.text(file))
 	}
 	for n := range f.hosts {
@@ -405,20 +405,25 @@ func TestRemovedTemplateLeavesNoValueWithATTL(t *testing.T) {
 		return f.do("services", "apply", file, "--wait", "all")
 	}
 	var templates string
-	for _, value := range []string{"ttl0", "only0"} {
-		f.do("put", "/t/"+value, `{{ key "/p0/`+value+`" }}`, "--wait", "all")
+	for value, text := range map[string]string{
+		"ttl0": `{{ key "/p0/ttl0" }}`, "only0": `{{ key "/p0/only0" }}`, "list0": `{{ range ls "/p0" }}{{ .Key }} {{ end }}`,
+	} {
+		f.do("put", "/t/"+value, text, "--wait", "all")
 		templates += fmt.Sprintf("{name: %s, source: /t/%[1]s, from_store: true, destination: '%s/{self}/srv/%[1]s'},", value, f.top)
 	}
 	apply(templates)
 	plan := apply("")
-	for _, says := range []string{"template ttl0: these files have values with a TTL", "template only0: these files stay"} {
+	for _, says := range []string{"template ttl0: these files have values with a TTL", "template only0: these files stay", "once more"} {
 		if !strings.Contains(plan, says) {
 			t.Errorf("the plan lacks %q:\n%s", says, plan)
 		}
 	}
 	for _, m := range f.hosts {
-		if left, _ := filepath.Glob(m.dir + "/srv/*[a-z]0"); len(left) != 1 || filepath.Base(left[0]) != "only0" {
+		if left, _ := filepath.Glob(m.dir + "/srv/*[a-z]0"); len(left) != 2 || filepath.Base(left[1]) != "only0" {
 			t.Errorf("%s has %v", m.name, left)
+		}
+		if text, _ := os.ReadFile(m.dir + "/srv/list0"); string(text) != "common only0 " {
+			t.Errorf("the list of %s is %q", m.name, text)
 		}
 	}
 }

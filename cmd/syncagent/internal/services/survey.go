@@ -12,8 +12,6 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/agent/config"
-	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/crdtstore/record"
@@ -27,6 +25,7 @@ type Content struct {
 	Empty   []string // prefixes without a value; {self} makes one for each host
 
 	Lasting, Expiring []string // the files, by whether they have a value with a TTL
+	Shrinking         []string // in neither of them: rendered files that have such values, and a text without them
 }
 
 // Survey returns the content of a definition on the hosts with these names.
@@ -55,7 +54,7 @@ func Survey(ctx context.Context, env *cli.Env, written *Definition, hosts []stri
 		}
 		surveyed[source] = true
 	}
-	for _, list := range []*[]string{&c.Empty, &c.Lasting, &c.Expiring} {
+	for _, list := range []*[]string{&c.Empty, &c.Lasting, &c.Expiring, &c.Shrinking} {
 		slices.Sort(*list)
 		*list = slices.Compact(*list)
 	}
@@ -105,12 +104,7 @@ func (c *Content) addTemplate(ctx context.Context, env *cli.Env, d *Definition) 
 		c.Unknown = "the template is a file on the hosts"
 		return
 	}
-	t := config.TemplateConfig{
-		Source: d.From, FromStore: true, Destination: d.To, Prefix: prefix,
-		Functions: d.Flags["functions"], LeftDelim: d.Flags["left-delimiter"], RightDelim: d.Flags["right-delimiter"],
-	}
-	store := mirrors.Source{Client: env.Agent(), Prefix: prefix}
-	source := mirrors.TemplateSource(&t, d.To, store, "")
+	source := d.source(d.store(env))
 	if _, err := source.Render(ctx); err != nil {
 		c.Problem, c.Unknown = oneLine(err), "it has no text on this host"
 		return
@@ -122,6 +116,12 @@ func (c *Content) addTemplate(ctx context.Context, env *cli.Env, d *Definition) 
 		c.Unknown = api.ErrorOf(err).Message
 	}
 	c.Values += len(used)
+	if expiring {
+		if _, err := d.lastingText(ctx, env); err == nil {
+			c.Shrinking = append(c.Shrinking, d.To)
+			return
+		}
+	}
 	c.addFile(d.To, expiring)
 }
 

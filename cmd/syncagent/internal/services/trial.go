@@ -14,7 +14,6 @@ import (
 	"syncagent/cmd/syncagent/internal/unit"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
-	"syncagent/sync/template"
 )
 
 // All services that differ between two lists change in one trial:
@@ -172,11 +171,7 @@ func (h *host) retire(ctx context.Context, d, heir *Definition) error {
 		takes := heir.Takes()
 		return state.RemoveLeftovers(func(path string, expires bool) bool { return expires && (!takes(path) || heir.Publishes()) })
 	case d.Kind == unit.Render:
-		expiring, err := anyHasTTL(ctx, h.env, template.RememberedIn(string(state)))
-		if err != nil {
-			return err
-		}
-		return state.RemoveLeftovers(func(string, bool) bool { return expiring })
+		return h.retireTemplate(ctx, d)
 	}
 	if err := state.RemoveLeftovers(func(_ string, expires bool) bool { return expires }); err != nil {
 		return err

@@ -122,6 +122,9 @@ func (p *planner) show(ctx context.Context, e edit) {
 	case len(had.Lasting) > 0:
 		p.say(p.env.Note, "%s: these files stay, and get no more changes: %s", e.old, some(had.Lasting))
 	}
+	if len(had.Shrinking) > 0 {
+		p.say(p.env.Warn, "%s: these files stay, and are rendered once more without their values with a TTL: %s", e.old, some(had.Shrinking))
+	}
 	if len(had.Expiring) > 0 {
 		p.say(p.env.Warn, "%s: these files have values with a TTL, and are removed: %s", e.old, some(had.Expiring))
 	}
