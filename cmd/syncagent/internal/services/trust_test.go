@@ -92,7 +92,7 @@ func TestGroupsComeFromSignedPolicies(t *testing.T) {
 
 	h.showPolicy(policyText(3, "group @db web1"), "admin")
 	must(t, h.look())
-	h.wantUnits("")
+	h.wantUnits("a")
 	h.placeFor("@db", signed(5, "a"))
 	must(t, Make(t.Context(), h.env))
 	h.wantUnits("db")
