@@ -246,7 +246,8 @@ func (f *fleet) apply(file map[string][]service, crash bool) {
 		good = good && works[n]
 	}
 	f.t.Logf("exit code %d after %s, lost power: %t\n%s", code, time.Since(began).Round(time.Second), lostPower, out)
-	if code != 0 && code != 7 || good != (code == 0) {
+	bootWasTooSlow := lostPower && time.Since(began) > 30*time.Second // for the agent, which then gives up on its follower
+	if code != 0 && code != 7 || code == 0 && !good || code == 7 && good && !bootWasTooSlow {
 		f.t.Fatalf("that is the wrong exit code for\n%s", f.text(file))
 	}
 	for n := range f.hosts {
