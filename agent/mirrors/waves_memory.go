@@ -138,8 +138,9 @@ func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int, before
 		}
 		g.Hosts, g.Change, g.Blocker, g.Suspect, g.Stopped = hosts, "", wave.Blocker{}, nil, false
 		if g.FailsAt != "" && len(g.Tried)+len(tried) <= wavesPaths { // without a rollback, the earlier files are still live
+			replaced := savedChangeOf(change) // of a large change, tried names only a few paths
 			for path, v := range g.Tried {
-				tried[path] = cmp.Or(tried[path], v)
+				tried[path] = cmp.Or(replaced[path], v)
 			}
 		}
 		g.Tried = tried
