@@ -159,6 +159,11 @@ func TestHealthWhileTheDiskHangs(t *testing.T) {
 	}
 }
 
+// unreached is a network whose one other member is not connected.
+type unreached struct{ fake.Network }
+
+func (*unreached) Peers() []*apiv1.Peer { return []*apiv1.Peer{{Alias: "web2"}} }
+
 // TestReadyOnceAdmitted holds that only /readyz?admitted asks for membership.
 func TestReadyOnceAdmitted(t *testing.T) {
 	t.Parallel()
@@ -168,7 +173,10 @@ func TestReadyOnceAdmitted(t *testing.T) {
 	}{
 		"member":    {func(*Server) {}, http.StatusOK},
 		"no policy": {func(s *Server) { s.service.Store.(*fake.Store).InForce = nil }, http.StatusServiceUnavailable},
-		"refused":   {func(s *Server) { s.service.Alarms.Raise(p2p.AlarmInvitation, "", "withdrawn") }, http.StatusServiceUnavailable},
+		"refused": {func(s *Server) {
+			s.service.Options.Peers = &unreached{}
+			s.service.Alarms.Raise(p2p.AlarmInvitation, "", "withdrawn")
+		}, http.StatusServiceUnavailable},
 		"refused by one": {func(s *Server) {
 			s.service.Options.Peers = &fake.SampleNetwork{}
 			s.service.Alarms.Raise(p2p.AlarmInvitation, "", "ended")
