@@ -205,7 +205,7 @@ func (s *session) testSettings(ctx context.Context) (finding, error) {
 	if needs(progress.TestCheck, o.Check) {
 		job := s.commands.job(o.Check, paths)
 		if r := job.On(ctx, filepath.Join(o.Dir, s.j.Summary().Generation)); r.Err != nil {
-			return refusalOf(fmt.Sprint("its check fails: ", r.Err), progress.FailureCheck, string(r.Output)), nil
+			return refusalOf(fmt.Sprint("its check fails: ", r.Err), progress.FailureCheck, string(r.Output)), nil //nolint:nilerr // a refusal is an outcome
 		}
 		t.passed |= progress.TestCheck
 	}
@@ -222,7 +222,7 @@ func (s *session) testSettings(ctx context.Context) (finding, error) {
 		if r := s.probeSettings(ctx, paths); r.Err != nil {
 			f := refusalOf(fmt.Sprint("its probe fails: ", r.Err), progress.FailureCommand, string(r.Output))
 			f.final = true // the application has had its time to come up
-			return f, nil
+			return f, nil  //nolint:nilerr // a refusal is an outcome
 		}
 		t.passed |= progress.TestProbe
 	}
