@@ -123,20 +123,38 @@ func runApart() error {
 	if err != nil {
 		return fmt.Errorf("list the tests: %w", err)
 	}
+	scratch, err := os.MkdirTemp("/var/tmp", "syncagent-deb")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(scratch)
+	plain, err := uncompressed(*deb, scratch)
+	if err != nil {
+		return err
+	}
 	var tests errgroup.Group
 	tests.SetLimit(*atOnce)
 	for name := range strings.FieldsSeq(string(names)) {
-		tests.Go(func() error { return inNamespaces(name, system) })
+		tests.Go(func() error { return inNamespaces(name, system, plain) })
 	}
 	return tests.Wait()
 }
 
+// uncompressed returns the same package without compression, which would cost each host seconds of processor time.
+func uncompressed(pkg, scratch string) (string, error) {
+	cmd := exec.Command("sh", "-ec", `dpkg-deb -R "$1" "$2/files"; dpkg-deb -Znone -b "$2/files" "$2/syncagent.deb"`, "sh", pkg, scratch)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("unpack %s: %w: %s", pkg, err, out)
+	}
+	return filepath.Join(scratch, "syncagent.deb"), nil
+}
+
 // inNamespaces runs one test where it has its own processes, mounts and network. They end with it.
-func inNamespaces(test, system string) error {
+func inNamespaces(test, system, pkg string) error {
 	group := fmt.Sprintf("syncagent-hosts-%d-%s", os.Getpid(), test)
 	defer removeGroups(group)
 	runtime.LockOSThread() // the death of this thread would count as that of the process
-	cmd := exec.Command("/proc/self/exe", slices.Concat(os.Args[1:], []string{"-test.run", "^" + test + "$"})...)
+	cmd := exec.Command("/proc/self/exe", slices.Concat(os.Args[1:], []string{"-test.run", "^" + test + "$", "-deb", pkg})...)
 	cmd.Env = append(os.Environ(), "HOSTS_BASE="+system, "HOSTS_GROUP="+group)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
