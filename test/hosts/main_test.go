@@ -127,7 +127,7 @@ func runApart() error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(scratch)
+	defer func() { _ = os.RemoveAll(scratch) }()
 	plain, err := uncompressed(*deb, scratch)
 	if err != nil {
 		return err

@@ -32,8 +32,10 @@ func (h *host) retireTemplate(ctx context.Context, d *Definition) error {
 	if err := cmp.Or(ctx.Err(), state.RemoveLeftovers(func(string, bool) bool { return true })); err != nil {
 		return err
 	}
-	_, removed := os.Lstat(d.To) // a file that somebody has edited stays
-	if missing != nil || removed == nil || failed != nil || !bytes.Equal(present, inPlace) {
+	_, gone := os.Lstat(d.To) // a file that somebody has edited stays
+	removed := missing == nil && gone != nil
+	tested := failed == nil && bytes.Equal(present, inPlace)
+	if !removed || !tested {
 		return nil
 	}
 	if err := atomicfile.Write(d.To, lasting, info.Mode().Perm()); err != nil {
