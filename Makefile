@@ -50,7 +50,7 @@ test-all: ## all tests, in random order: the quick ones, the slow ones, and thos
 system: ## the tests below test/, mostly of whole agents
 	$(gotest) -shuffle=on ./test/*/
 
-hosts: deb ## the package on real Debian hosts, where the examples of the documents are typed (root)
+hosts: deb ## the package on real Debian hosts, where the examples of the documents are typed (root); TESTFLAGS=-long adds the longest
 	$(GO) test ./test/hosts -count=1 -timeout 40m -v $(TESTFLAGS) -deb "$$(ls -t $(CURDIR)/dist/*_$(arch).deb | head -n 1)"
 
 lint: ## format, vet, golangci-lint (pinned in tools/go.mod), fields of the Kubernetes files, generated code up to date

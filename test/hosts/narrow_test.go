@@ -245,6 +245,9 @@ func TestRecoveryOfValuesWithNarrowRights(t *testing.T) {
 }
 
 func TestRecoveryOfHostsWithNarrowRights(t *testing.T) {
+	if !*long {
+		t.Skip("takes minutes: -long")
+	}
 	const (
 		everywhere = "lab: for i in 1 2 3 4 5; do cp /mnt/HERE/root/root/backup /mnt/web$i/root/safe/backup-HERE; done\n"
 		admitSpare = "here: syncagent acl admit 'identity web5 12D3KooW...' --group @certs" + withKey + "\nweb5 soon: syncagent get /certs/key\n"
@@ -328,6 +331,9 @@ func (n narrowNetwork) must(name, here, lines string) {
 }
 
 func TestPolicyWithNarrowRights(t *testing.T) {
+	if !*long {
+		t.Skip("takes minutes: -long")
+	}
 	const (
 		edits  = "syncagent acl show >policy.txt; sed -i '/^serial/a "
 		serial = "$(syncagent acl show | awk '/^serial/ {print $2}')"
@@ -391,6 +397,9 @@ func TestPolicyWithNarrowRights(t *testing.T) {
 }
 
 func TestKeysWithNarrowRights(t *testing.T) {
+	if !*long {
+		t.Skip("takes minutes: -long")
+	}
 	const (
 		edits    = "syncagent acl show >policy.txt; sed -i '/^serial/a "
 		newKey   = "rm -f new.key; syncagent id new --out new.key >new.id"
