@@ -14,6 +14,7 @@ import (
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/testslow"
 )
 
 func backupOf(t *testing.T, nd *node, reader string) []byte {
@@ -177,6 +178,7 @@ func TestRestoreWithAFurtherPolicy(t *testing.T) {
 }
 
 func TestG10_BackupThatIsNotWholeIsRefused(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	n := newTestNet(t, 4)
 	a := storeToBackUp(n)

@@ -376,6 +376,7 @@ func explainFailure(c simConfig) string {
 
 // TestSimulationIsDeterministic holds that a seed says everything.
 func TestSimulationIsDeterministic(t *testing.T) {
+	testslow.Mark(t)
 	t.Parallel()
 	first, count := seedsToRun(1, 40)
 	for seed := first; seed < first+count; seed++ {

@@ -7,10 +7,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"syncagent/internal/testslow"
 )
 
 // A view uses its cursors again, and steps to keys that are near. Whatever was scanned before, a scan must find the rows of a sorted list.
 func TestScansDoNotDependOnEarlierOnes(t *testing.T) {
+	testslow.Mark(t)
 	db := openTestBadger(t, t.TempDir())
 	defer db.Close() //nolint:errcheck // the test is over
 	held := map[string]bool{}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"text/template"
 	"time"
+
+	"syncagent/internal/testslow"
 )
 
 // allocatedBy returns the bytes that the process allocates while fn runs. Its callers are not parallel tests.
@@ -21,6 +23,7 @@ func allocatedBy(fn func()) uint64 {
 
 // Each of these would take gigabytes if it were refused only after the call.
 func TestG10_TemplatesAreRefusedBeforeTheCall(t *testing.T) {
+	testslow.Mark(t)
 	const prefix = `{{ $a := sprig_repeat 4000000 "<" }}{{ $l := sprig_until 250000 }}`
 	many := strings.Repeat(" $a", 300)
 	cases := map[string]string{
