@@ -1,6 +1,8 @@
 package mirror
 
 import (
+	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -51,6 +53,40 @@ func TestReplacedFileKeepsItsExtendedAttributes(t *testing.T) {
 		n, err = unix.Getxattr(b.path("key"), "user.note", value)
 		if err != nil || string(value[:n]) != "mine" {
 			t.Errorf("the attribute is %q, %v", value[:max(n, 0)], err)
+		}
+	}
+}
+
+func TestRewrittenLeftoverDiffersOnlyInItsContent(t *testing.T) {
+	t.Parallel()
+	for _, list := range []string{"", readerACL} {
+		b := newBench(t)
+		b.opt.File = "a"
+		b.write("a.new", "theirs")
+		b.src.write(put("/p/a", "first text"))
+		b.opt.FileMode = 0o666 // any usual umask would narrow it
+		if list != "" {
+			b.opt.FileMode = 0o600
+		}
+		b.mustOnce()
+		if list != "" && unix.Setxattr(b.path("a"), aclAttribute, []byte(list), 0) != nil {
+			t.Skip("the file system has no access control lists")
+		}
+		before, state := b.everything(), StateDir(b.state)
+		was, _ := os.Stat(b.path("a"))
+		if err := errors.Join(state.Save(false), state.RewriteLeftover([]byte("last text"))); err != nil {
+			t.Fatal(err)
+		}
+		b.expect(map[string]string{"a": "last text", "a.new": "theirs"})
+		if is, err := os.Stat(b.path("a")); err != nil || is.Mode() != was.Mode() {
+			t.Errorf("the file is %v, want the mode %v: %v", is, was.Mode(), err)
+		}
+		value := make([]byte, 100)
+		if n, _ := unix.Getxattr(b.path("a"), aclAttribute, value); string(value[:max(n, 0)]) != list {
+			t.Errorf("the list is %x, want %x", value[:max(n, 0)], list)
+		}
+		if _, err := state.Restore(); err != nil || !maps.Equal(b.everything(), before) {
+			t.Errorf("%v\n got %s\nwant %s", err, show(b.everything()), show(before))
 		}
 	}
 }

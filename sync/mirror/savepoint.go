@@ -164,6 +164,29 @@ func HasMarker(dir string) bool {
 // RemoveLeftovers removes those files of a stopped mirror that goes selects, unless somebody has edited them. Goes gets the relative
 // path, and whether the value has a TTL. A mirror that gets the journal later has never had these files. It needs a savepoint.
 func (d StateDir) RemoveLeftovers(goes func(path string, expires bool) bool) error {
+	return d.endLeftovers(goes, func(top *tree.Tree, generation, path string) error {
+		if err := top.Remove(filepath.Join(generation, path)); err != nil {
+			return err
+		}
+		if to, _ := top.Root.Readlink(layout.First(path)); to == layout.LiveLink+"/"+path { // it leads nowhere now
+			return top.Remove(path)
+		}
+		return nil
+	})
+}
+
+// RewriteLeftover is RemoveLeftovers for a mirror of one file that must not go missing. The file gets this content instead, and keeps
+// its mode, owner and extended attributes.
+func (d StateDir) RewriteLeftover(content []byte) error {
+	return d.endLeftovers(func(string, bool) bool { return true }, func(top *tree.Tree, generation, path string) error {
+		return top.Rewrite(filepath.Join(generation, path), content)
+	})
+}
+
+// leftoverEnd takes the value out of a file that nobody has edited. Generation is empty without a swap of directories.
+type leftoverEnd func(top *tree.Tree, generation, path string) error
+
+func (d StateDir) endLeftovers(goes func(path string, expires bool) bool, end leftoverEnd) error {
 	return d.with(func(p *savepoint.Point) error {
 		return d.eachJournal(func(journalPath string, j *journal.Journal) error {
 			var paths []string
@@ -182,21 +205,25 @@ func (d StateDir) RemoveLeftovers(goes func(path string, expires bool) bool) err
 			if err := p.Keep(root, paths); err != nil {
 				return err
 			}
-			return removeLeftovers(j, paths)
+			return endUnedited(j, root, paths, end)
 		})
 	})
 }
 
-func removeLeftovers(j *journal.Journal, paths []string) error {
+func endUnedited(j *journal.Journal, root savepoint.Root, paths []string, end leftoverEnd) error {
 	now := j.Summary()
-	root, err := fsys.OS{}.OpenDir(now.Header.Dir)
+	disk := fsys.OS{}
+	if root.File != "" {
+		disk = fsys.SharedOS(root.File) // a restore knows temporary files by its mark
+	}
+	dir, err := disk.OpenDir(root.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	top := tree.New(root, -1, -1, map[string]plan.Fingerprint{})
+	top := tree.New(dir, -1, -1, map[string]plan.Fingerprint{})
 	defer top.Close()
 	var o journal.Outcome
 	for _, path := range slices.Sorted(slices.Values(paths)) {
@@ -205,13 +232,10 @@ func removeLeftovers(j *journal.Journal, paths []string) error {
 		if top.Observe(&i) != nil || !i.OnDisk.SameAsBase {
 			continue
 		}
-		if err := top.Remove(i.Path); err != nil {
+		if err := end(top, now.Generation, path); err != nil {
 			return err
-		}
-		if to, _ := root.Readlink(layout.First(path)); to == layout.LiveLink+"/"+path { // it leads nowhere now
-			err = errors.Join(err, top.Remove(path))
 		}
 		o.Gone = append(o.Gone, journal.Gone{Path: path})
 	}
-	return errors.Join(err, top.Sync(), j.Append(journal.Record{Done: &o}))
+	return errors.Join(top.Sync(), j.Append(journal.Record{Done: &o}))
 }

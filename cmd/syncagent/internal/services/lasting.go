@@ -7,12 +7,10 @@ import (
 	"cmp"
 	"context"
 	"os"
-	"syscall"
 
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/atomicfile"
 	"syncagent/sync/template"
 )
 
@@ -25,24 +23,16 @@ func (h *host) retireTemplate(ctx context.Context, d *Definition) error {
 	if err != nil || !expiring {
 		return err
 	}
-	info, missing := os.Lstat(d.To)
 	inPlace, _ := os.ReadFile(d.To)
 	present, _ := d.source(d.store(h.env)).Render(ctx)
 	lasting, failed := d.lastingText(ctx, h.env)
-	if err := cmp.Or(ctx.Err(), state.RemoveLeftovers(func(string, bool) bool { return true })); err != nil {
+	if err := ctx.Err(); err != nil {
 		return err
 	}
-	_, gone := os.Lstat(d.To) // a file that somebody has edited stays
-	removed := missing == nil && gone != nil
-	tested := failed == nil && bytes.Equal(present, inPlace)
-	if !removed || !tested {
-		return nil
+	if failed == nil && bytes.Equal(present, inPlace) {
+		return state.RewriteLeftover(lasting)
 	}
-	if err := atomicfile.Write(d.To, lasting, info.Mode().Perm()); err != nil {
-		return err
-	}
-	owner := info.Sys().(*syscall.Stat_t)
-	return os.Lchown(d.To, int(owner.Uid), int(owner.Gid))
+	return state.RemoveLeftovers(func(string, bool) bool { return true })
 }
 
 // store returns what a template is rendered from.

@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"syscall"
@@ -41,6 +42,38 @@ func (t *Tree) ReplaceObserved(i plan.Item, temp string) error {
 		return errors.Join(ErrChanged, err, a.Exchange(layout.Name(temp), b, layout.Name(i.Path)))
 	}
 	return a.Remove(layout.Name(temp))
+}
+
+// Rewrite replaces a file by one with another content, and the same mode, owner and extended attributes.
+func (t *Tree) Rewrite(path string, content []byte) error {
+	old, err := t.OpenFile(path)
+	if err != nil {
+		return err
+	}
+	defer old.Close() //nolint:errcheck // read only
+	info, err := old.Stat()
+	if err != nil {
+		return err
+	}
+	mode, listed := fsys.ModeFromACL(old)
+	if !listed {
+		mode = info.Mode().Perm()
+	}
+	temp := layout.Join(layout.Parent(path), layout.TempName())
+	staged, _, err := t.Stage(temp, plan.Desired{Mode: mode}, bytes.NewReader(content))
+	if err != nil {
+		return err
+	}
+	err = t.KeepOwner(path, staged, mode)
+	fsys.KeepAttributes(old, staged, mode)
+	err = errors.Join(err, staged.Sync(), staged.Close())
+	if err == nil {
+		err = t.Move(temp, path)
+	}
+	if err != nil {
+		return errors.Join(err, t.Discard(temp))
+	}
+	return nil
 }
 
 // RemoveObserved removes the entry that i.OnDisk describes. Errors: ErrChanged if another one is there by now, which stays;
