@@ -314,7 +314,7 @@ func scrubs(v *victim) {
 	v.MustPut("/kept", "v")
 	v.a.MustPut("/secret/value", secret)
 	v.until(func() error { return v.Shows("/secret/value", secret) })
-	v.fleet.Apply("@hosts /kept rw", "a / rw")
+	v.fleet.Apply("@hosts /kept rw", "a / write") // with no reader left, nothing waits for a handover
 	v.until(func() error {
 		s, err := v.TryStatus()
 		if err == nil && s.Entries != 1 {
