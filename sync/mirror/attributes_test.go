@@ -143,3 +143,26 @@ func TestMarkerIsAComment(t *testing.T) {
 		t.Errorf("an old marker became %q, %v", now, err)
 	}
 }
+
+// In place of the group's bits, stat shows the mask of the list. Keeping that as the mode would let the group read.
+func TestKeptModeGivesTheGroupNothingOfTheList(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	render := func(text string) {
+		b.src.write(putMode("/p/a", text, 0o777))
+		f := b.src.files["/p/a"]
+		f.KeepsMode = true
+		b.src.files["/p/a"] = f
+		b.mustOnce()
+	}
+	render("first")
+	if unix.Setxattr(b.path("a"), aclAttribute, []byte(readerACL), 0) != nil {
+		t.Skip("the file system has no access control lists")
+	}
+	render("second")
+	b.expect(map[string]string{"a": "second"})
+	list := make([]byte, 100)
+	if n, _ := unix.Getxattr(b.path("a"), aclAttribute, list); string(list[:max(n, 0)]) != readerACL {
+		t.Errorf("the list is %x, want %x", list[:max(n, 0)], readerACL)
+	}
+}

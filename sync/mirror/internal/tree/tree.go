@@ -174,7 +174,7 @@ func (t *Tree) Observe(i *plan.Item) error {
 		return nil
 	}
 	if i.Desired.KeepsMode {
-		i.Desired.Mode = info.Mode().Perm() & limit
+		i.Desired.Mode = t.permissions(i.Path, info) & limit
 	}
 	i.OnDisk = plan.OnDisk{
 		Kind: plan.Regular, Size: info.Size(), AttrsOK: t.hasAttrs(i.Path, info, i.Desired.Mode), Mode: info.Mode().Perm(),
@@ -218,13 +218,20 @@ func (t *Tree) hasAttrs(path string, info fs.FileInfo, mode fs.FileMode) bool {
 	if info.Mode() == mode || info.Mode()&^0o070 != mode&^0o070 {
 		return info.Mode() == mode
 	}
-	f, err := t.OpenFile(path) // it may have an access control list
+	return t.permissions(path, info) == mode
+}
+
+// permissions returns what a file allows its owner, its group and others. With an access control list, that is not what info shows.
+func (t *Tree) permissions(path string, info fs.FileInfo) fs.FileMode {
+	f, err := t.OpenFile(path)
 	if err != nil {
-		return false
+		return info.Mode().Perm()
 	}
 	defer f.Close() //nolint:errcheck // read only
-	behind, listed := fsys.ModeFromACL(f)
-	return listed && behind == mode
+	if behind, listed := fsys.ModeFromACL(f); listed {
+		return behind
+	}
+	return info.Mode().Perm()
 }
 
 // same reports whether the file's content has this hash. It reads the file only if that may have changed since the last time.
