@@ -233,7 +233,13 @@ func (t *settingsTrial) pass() finding {
 	return finding{Verdict: progress.Verdict{Result: progress.ResultPassed, Evidence: progress.Evidence{Tests: t.passed}}, final: true}
 }
 
-// testWithoutFiles runs only the commands that are new. A check that fails says that the application needs files: then they wait for
+// Exit codes by which a shell says that it has not run a command.
+const (
+	shellCannotRun = 126
+	shellNotFound  = 127
+)
+
+// testWithoutFiles runs only the commands that are new. A check that runs and fails says that the application needs files: then they wait for
 // the first ones. A probe has nothing to ask for yet.
 func (s *session) testWithoutFiles(ctx context.Context) finding {
 	t, o := s.m.settings, &s.m.o
@@ -242,7 +248,11 @@ func (s *session) testWithoutFiles(ctx context.Context) finding {
 	}
 	if !t.loaded && len(o.Check) > 0 {
 		job := s.commands.job(o.Check, nil)
-		if job.On(ctx, filepath.Join(o.Dir, s.j.Summary().Generation)).Err != nil {
+		r := job.On(ctx, filepath.Join(o.Dir, s.j.Summary().Generation))
+		if r.Exit == shellCannotRun || r.Exit == shellNotFound {
+			return refusalOf(fmt.Sprint("its check cannot be run: ", r.Err), progress.FailureCheck, string(r.Output))
+		}
+		if r.Err != nil {
 			return t.pass()
 		}
 	}

@@ -158,6 +158,7 @@ func TestNewCommandRunsWithoutFiles(t *testing.T) {
 		"a broken trigger":      {func(o *Options) { o.Triggers, o.Check = triggers("false"), shell("true") }, progress.ResultRefused},
 		"a good command":        {func(o *Options) { o.Trial, o.Probe = shell("true"), shell("false") }, progress.ResultPassed},
 		"a good trigger":        {func(o *Options) { o.Triggers = triggers("true") }, progress.ResultPassed},
+		"a mistyped check":      {func(o *Options) { o.Trial, o.Check = shell("true"), shell("no-such-check") }, progress.ResultRefused},
 		"the check wants files": {func(o *Options) { o.Trial, o.Check = shell("false"), shell("false") }, progress.ResultPassed},
 	} {
 		t.Run(name, func(t *testing.T) {
