@@ -108,8 +108,8 @@ func faultByName(name string, value []byte) string {
 	return ""
 }
 
-// replacement returns what the last of a path's versions, oldest first, has replaced by something else, if anything. Meant is what the
-// path had before them, if that is known. The oldest PEM file decides what the path is for, so a repair is no replacement.
+// replacement returns the kind of file that a path is meant to hold, if its newest version is something else. Otherwise it returns "".
+// The versions come oldest first. If meant is not known, the oldest PEM file among them decides it, so a repair is no replacement.
 func replacement(meant kind, versions []version) kind {
 	for _, v := range versions {
 		meant = cmp.Or(meant, v.kind)
