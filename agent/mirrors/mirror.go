@@ -34,7 +34,6 @@ type Mirror struct {
 	hung        bool                   // it does not run, because its path did not answer when it was made
 	rollouts    func() []string        // returns the prefixes whose rollout its files show; nil: not known
 	amend       func(*mirror.Status)   // see Setup
-	askNotRun   func() string          // see Setup.NotRun
 	log         *slog.Logger
 
 	commands    uint32 // that test a change, see commandsOf
@@ -77,8 +76,6 @@ type Setup struct {
 	// Amend adds to each status what the mirror cannot know about its commands. Other hosts get the error of that status as the reason
 	// why a file is not in place. It may be nil.
 	Amend func(*mirror.Status)
-	// NotRun returns why the command of the mirror has left services out, although it succeeded; empty: it has not. It may be nil.
-	NotRun func() string
 	// SignOff has a service tell its agent to forget it whenever it is stopped, and not only when somebody at a terminal does that.
 	SignOff bool
 
@@ -141,7 +138,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	one := &Mirror{
 		title: mc.Title(), service: s.Service, mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
 		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Clean(mc.Dir),
-		times: timesOf(&o, &commands), askNotRun: s.NotRun, signsOff: s.SignOff,
+		times: timesOf(&o, &commands), signsOff: s.SignOff,
 	}
 	o.Await, o.Running = one.await, one.running
 	if s.poll > 0 {
@@ -178,6 +175,10 @@ func (one *Mirror) Status() mirror.Status {
 			s.Cause = cause.Unrendered
 		}
 	}
+	named := len(s.Stopped) == 1 && len(s.Problems) == 1 && s.Problems[0].Path == s.Stopped[0]
+	if len(s.Stopped) > 0 && s.LastError != "" && !named {
+		s.LastError += "; " + describeStopped(s.Stopped)
+	}
 	if one.rollouts != nil {
 		for _, prefix := range one.rollouts() {
 			s.Notes = append(s.Notes, "its files have the new values of a rollout: syncagent rollout status "+shell.Quote(prefix))
@@ -196,6 +197,14 @@ func (one *Mirror) Status() mirror.Status {
 		s.State, s.LastError, s.Cause = statePaused, "its configuration says so: files do not follow, and no command runs", ""
 	}
 	return s
+}
+
+// describeStopped names values with a TTL for an alarm. The error of a template names only its file, and that of a mirror only one path.
+func describeStopped(paths []string) string {
+	if len(paths) == 1 {
+		return paths[0] + " is stopped"
+	}
+	return fmt.Sprintf("%s and %d more values with a TTL are stopped", paths[0], len(paths)-1)
 }
 
 // runs reports whether a mirror of the configuration is started.

@@ -93,14 +93,21 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (f fileStat
 		return notFollowing("it does not run: " + cmp.Or(one.closed, one.stalled()))
 	default:
 		f.Progress, f.mirrored = one.Progress(path)
-		if one.amend != nil && f.Fault != "" && !f.Kind.Holds() {
-			f.Fault = cmp.Or(one.Status().LastError, f.Fault)
-		}
 	}
-	if why := one.notRun(); why != "" && f.Verdict.Result == progress.ResultPassed {
-		f.Verdict.Result, f.Verdict.Why = progress.ResultUnjudged, why
+	if one.amend != nil && one.template == nil { // the error of a template may name any value
+		f.amend(one.Status())
 	}
 	return f
+}
+
+// amend adds what Setup.Amend has said about the commands of the mirror.
+func (f *fileState) amend(s mirror.Status) {
+	if f.Fault != "" && !f.Kind.Holds() {
+		f.Fault = cmp.Or(s.LastError, f.Fault)
+	}
+	if s.Omitted != "" && f.Verdict.Result == progress.ResultPassed {
+		f.Verdict.Result, f.Verdict.Why = progress.ResultUnjudged, s.Omitted
+	}
 }
 
 // notFollowing returns the state of any file of a mirror that does not run.

@@ -124,7 +124,9 @@ func TestG14_BadBackendStaysStoppedWhenTheChangeBeforeItIsRepaired(t *testing.T)
 				w.stopBadSite()
 				w.register("backend", "bad")
 				time.Sleep(simSettle / 2)
+				w.wantAlarm(w.hosts[0], "/app/backend")
 				w.settle(map[string]string{"site": repair})
+				w.wantAlarm(w.hosts[0], "/app/backend")
 				for _, h := range w.started() {
 					w.wantStatus(h, "crt=0 key=0 logo=0 site="+repair, "")
 				}
@@ -140,6 +142,17 @@ func TestG14_BadBackendStaysStoppedWhenTheChangeBeforeItIsRepaired(t *testing.T)
 				w.wantBadOn(1)
 			}, hostKind{rollback: true}, hostKind{template: true, rollback: true, service: true}, hostKind{template: true, check: true})
 		})
+	}
+}
+
+// wantAlarm requires that an alarm of a host has a text, also as other hosts get it.
+func (w *world) wantAlarm(h *simHost, text string) {
+	w.t.Helper()
+	alarms := fmt.Sprint(h.running().o.Alarms.Messages())
+	status, _ := h.running().Status()
+	public := !h.template || strings.Contains(status[0].GetPublicError(), text)
+	if !strings.Contains(alarms, text) || !public {
+		w.t.Errorf("%s has the alarms %s, and tells others %q", h.name, alarms, status[0].GetPublicError())
 	}
 }
 

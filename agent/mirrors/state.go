@@ -7,6 +7,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
@@ -93,11 +94,9 @@ func (one *Mirror) state() state {
 		s.status.Verdict = &apiv1.Verdict{}
 	}
 	s.unsettled = s.unsettled[max(0, len(s.unsettled)-maxUnsettled):]
-	if why := s.faults[alarmcode.Services]; why != "" { // earlier agents and scripts look for it there
-		s.status.Unchecked = why
-	}
+	s.status.Unchecked = cmp.Or(status.Omitted, status.Unchecked) // earlier agents and scripts look for both there
 	if one.template != nil {
-		s.template, s.status.PublicError = one.template.TemplateDigest(), one.template.PublicError()
+		s.template, s.status.PublicError = one.template.TemplateDigest(), cmp.Or(one.template.PublicError(), publicStop(status))
 	}
 	if one.template != nil && len(s.commands) > 0 { // its triggers know the file, and not the values
 		s.commands = []string{"/"}
@@ -108,6 +107,15 @@ func (one *Mirror) state() state {
 	return s
 }
 
+// publicStop returns what hosts that may read the prefix of a template learn of its stopped values with a TTL; empty: nothing.
+func publicStop(status mirror.Status) string {
+	paths := slices.DeleteFunc(slices.Clone(status.Stopped), func(path string) bool { return !record.Covers(status.Prefix, path) })
+	if len(paths) == 0 {
+		return ""
+	}
+	return "the file is not up to date, and " + describeStopped(paths) + ": syncagent status there says why"
+}
+
 // changes reads the journal, and so may wait for the disk.
 func (one *Mirror) changes(waiting, aside []mirror.Planned) changes {
 	return changes{waiting: one.valuesOf(waiting), aside: aside, refused: one.valuesOf(one.Refused()), good: one.lastGood()}
@@ -116,7 +124,7 @@ func (one *Mirror) changes(waiting, aside []mirror.Planned) changes {
 // faults returns state.faults. It names the path of a failed command and not the command, which can hold a secret: alarms go to logs,
 // to other hosts and to support.
 func (one *Mirror) faults(status mirror.Status) map[string]string {
-	faults := map[string]string{alarmcode.MirrorUnchecked: status.Unchecked, alarmcode.Services: one.notRun()}
+	faults := map[string]string{alarmcode.MirrorUnchecked: status.Unchecked, alarmcode.Services: status.Omitted}
 	if !one.standsIn { // else it has not read the files
 		faults[alarmcode.TriggerFiles] = one.triggerErr
 	}
@@ -137,14 +145,6 @@ func (one *Mirror) faults(status mirror.Status) map[string]string {
 
 func triggerFailure(path, why string) string {
 	return "the command after a change of " + path + ": " + why
-}
-
-// notRun returns what Setup.NotRun says.
-func (one *Mirror) notRun() string {
-	if one.askNotRun == nil {
-		return ""
-	}
-	return one.askNotRun()
 }
 
 // states returns those of all mirrors of the host: first those of the configuration, then the services.

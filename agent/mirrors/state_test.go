@@ -30,7 +30,7 @@ import (
 func TestServiceRaisesTheAlarmsOfAMirrorInTheAgent(t *testing.T) {
 	t.Parallel()
 	m, err := New(&config.MirrorConfig{Name: "m", Prefix: "/p", Dir: t.TempDir()}, Source{}, Setup{
-		StateDir: t.TempDir(), Service: "m", Log: quiet(), Unread: "site.json: a stray comma", NotRun: func() string { return "a clash" },
+		StateDir: t.TempDir(), Service: "m", Log: quiet(), Unread: "site.json: a stray comma", Amend: func(s *mirror.Status) { s.Omitted = "a clash" },
 		Triggers: []trigger.Spec{{Name: "t", Path: "/p/site", Command: "sleep 60", Timeout: time.Millisecond}},
 	})
 	if err != nil {

@@ -25,8 +25,8 @@ const (
 
 // once brings the directory to the state of the source and leaves.
 func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
-	if j.Summary().Refusals.Any() { // to call Once is to ask for another try
-		if err := j.Append(journal.Record{Refused: &journal.Refusals{}}); err != nil {
+	if j.Summary().Refuses() { // to call Once is to ask for another try
+		if err := j.ForgetRefusals(journal.Record{}); err != nil {
 			return err
 		}
 	}
@@ -107,11 +107,11 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 	var retry retries
 	s.generations.unshareLater() // the last session may not have finished that
 	for waits := 0; ; {
-		refused := s.j.Summary().Refusals.Whole.Change
+		refused := s.j.Summary().Refused.Change
 		if err := s.pass(ctx); err != nil {
 			return synced, err
 		}
-		if s.j.Summary().Refusals.Whole.Change != refused {
+		if s.j.Summary().Refused.Change != refused {
 			retry.startOver()
 		}
 		synced = true

@@ -219,6 +219,8 @@ type Status struct {
 	Problems    []Problem // at most 20, in order of the paths
 	Replaced    string    // where files are kept that were there before the mirror; empty: nowhere
 	Unchecked   string    // why the check could not see the files that it last judged; empty: it could
+	Omitted     string    // why the command has left out a part of its work, although it succeeded; only a caller can know and set that
+	Stopped     []string  // the paths of the values with a TTL that this mirror has refused or holds back, sorted; nobody changes it
 	Waits       string    // why a change waits for other hosts, none of which has stopped it; empty: none waits
 	Notes       []string  // what to know although nothing failed
 	LastChange  time.Time // when files last changed

@@ -186,7 +186,7 @@ func TestCheckerRefusesOrPasses(t *testing.T) {
 			stepper: step.New(step.Options{Journal: b.j}), showBlind: func(*journal.Journal) {},
 		}
 		must(t, c.checkPlaced(t.Context(), plan.Plan{Write: []plan.Item{{Path: "a"}}}))
-		refusal, tests := b.j.Summary().Refusals.Part, b.ledger.takeTested().Tests
+		refusal, tests := b.j.Summary().RefusedPart, b.ledger.takeTested().Tests
 		if (refusal.Kind == progress.FailureCheck) == passes || tests.Has(progress.TestCheck) != passes {
 			t.Errorf("the check passes: %v; refusal %+v, tests %v", passes, refusal, tests)
 		}
@@ -213,7 +213,7 @@ func TestRollbackRestoresAndLoadsTheOldFiles(t *testing.T) {
 	must(t, b.ledger.record(journal.Record{Staged: fileRecords(change)}, journal.Outcome{}, change))
 	must(t, b.j.Append(journal.Record{Live: true}))
 	must(t, rb.conclude(t.Context()))
-	refusal := b.j.Summary().Refusals.Part
+	refusal := b.j.Summary().RefusedPart
 	if !slices.Equal(loaded, []string{"bad", "good"}) || !strings.Contains(refusal.Why, "rolled back") || refusal.Retry {
 		t.Errorf("the command saw %q; refusal %+v", loaded, refusal)
 	}

@@ -54,7 +54,7 @@ func (t *settingsTrial) begin(j *journal.Journal, swaps bool) error {
 	}
 	now := j.Summary()
 	if t.point == nil {
-		if err := t.open(now.Refusals.Whole.Change); err != nil {
+		if err := t.open(now.Refused.Change); err != nil {
 			return t.unlessEnded(err)
 		}
 	}
@@ -282,7 +282,7 @@ func (s *session) testWithoutFiles(ctx context.Context) finding {
 // lacksFiles says why the directory is not ready for the tests. The settings are not at fault for local edits, for changes that wait, or
 // for a change that was refused before the trial. They are tested on the last good state then.
 func (s *session) lacksFiles() (f finding, lacks bool) {
-	status, refusal := s.m.Status(), s.j.Summary().Refusals.Whole
+	status, refusal := s.m.Status(), s.j.Summary().Refused
 	excused := refusal.Change != "" && refusal.Change == s.m.settings.record.Excused && status.Files > 0
 	detail := status.LastError + "\n" + status.LastOutput
 	for path, why := range s.fileReasons() {

@@ -149,6 +149,8 @@ func (s *session) report() {
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults()
 	changed, mainCause := s.ledger.hasChanges(), s.mainCause(waiting > 0 && turn.Held || held != "", len(reasons))
 	files, notes := s.j.FileCount(), s.notes()
+	stopped := slices.AppendSeq(s.stepper.RefusedWithTTL(), maps.Keys(s.m.gate.StoppedAside()))
+	slices.Sort(stopped)
 	if s.stepper.FillHeld == "" {
 		s.m.filled.Store(true)
 	}
@@ -156,7 +158,7 @@ func (s *session) report() {
 		if why != "" && why != st.LastError {
 			s.m.o.Log.Warn("mirror is not equal to its prefix", "dir", s.m.o.Dir, "state", string(state), "error", why)
 		}
-		st.Cause = mainCause
+		st.Cause, st.Stopped = mainCause, stopped
 		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.m.commands.output(s.failing), problems
 		for _, n := range notes {
 			if !slices.Contains(st.Notes, n) {
@@ -209,12 +211,14 @@ func (s *session) notes() (notes []string) {
 	if s.stepper.FillHeld != "" && !s.stepper.Unsure {
 		notes = append(notes, "the directory stays empty until the present values may go live: "+s.stepper.FillHeld)
 	}
-	if paths := s.stepper.RefusedWithTTL(); len(paths) > 0 {
+	paths, retried := s.stepper.RefusedWithTTL(), s.j.Summary().Refused.Retry
+	if len(paths) > 0 && !retried {
 		notes = append(notes, fmt.Sprintf("%d values with a TTL are in the refused change, first %s: renewals do not try it again; "+
 			"delete such a value, and its next put does", len(paths), paths[0]))
 	}
-	if note := s.m.stoppedAside(); note != "" {
-		notes = append(notes, note)
+	if stopped := s.m.gate.StoppedAside(); len(stopped) > 0 {
+		first := slices.Min(slices.Collect(maps.Keys(stopped)))
+		notes = append(notes, fmt.Sprintf("%d later values with a TTL are stopped, too, first %s: %s", len(stopped), first, stopped[first]))
 	}
 	if s.unwatched != "" {
 		notes = append(notes, "changes in some directories are found once a minute only: "+s.unwatched)
@@ -312,7 +316,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		p.Verdict.Tests &^= progress.TestCommand
 	}
 	if p.Fault != "" {
-		p.Next = verdictOnAbsent(j.Summary().Refusals, p.Unchecked)
+		p.Next = verdictOnAbsent(j.Summary().Verdict, p.Unchecked)
 	}
 	p = m.WithAside(path, p)
 	if b, _ := j.Base(rel); b.MadeOf != "" {

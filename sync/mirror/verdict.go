@@ -55,32 +55,21 @@ func (m *Mirror) Verdicts() (last progress.Verdict, unsettled []progress.Verdict
 		return last, nil
 	}
 	now := j.Standing()
-	last = attemptOf(now.Refusals)
-	if last.Result == progress.ResultPassed {
+	last = now.Absent
+	if last.Result == progress.ResultUnknown {
 		last = progress.Overall(now.Unsettled)
 	}
 	return last, slices.Clone(now.Unsettled)
 }
 
-// attemptOf returns the verdict on the last change that had its turn, as far as check, trial and probe go.
-func attemptOf(r journal.Refusals) progress.Verdict {
-	try := r.LastTry()
-	v := progress.Verdict{Result: try.Result, Failure: try.Grounds}
-	if v.Result == progress.ResultRefused {
-		v.Why = r.Whole.Why
-	}
-	return v
-}
-
-// verdictOnAbsent returns the verdict on a version that a fault keeps out of its file.
-func verdictOnAbsent(r journal.Refusals, blind bool) progress.Verdict {
-	v := attemptOf(r)
-	unwritten := v.Result == progress.ResultPassed
-	sawOldFiles := blind && v.Result == progress.ResultRefused && v.Failure == progress.FailureCheck
+// verdictOnAbsent returns the verdict on a version that a fault keeps out of its file, given that on the last change that was tried.
+func verdictOnAbsent(tried progress.Verdict, blind bool) progress.Verdict {
+	unwritten := tried.Result == progress.ResultUnknown
+	sawOldFiles := blind && tried.Result == progress.ResultRefused && tried.Failure == progress.FailureCheck
 	if unwritten || sawOldFiles {
 		return progress.Verdict{Result: progress.ResultUnjudged}
 	}
-	return v
+	return tried
 }
 
 // Commanded returns the prefixes of the source after whose change the mirror runs its trial or a trigger.

@@ -1,10 +1,6 @@
 package mirror
 
 import (
-	"cmp"
-	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -105,26 +101,11 @@ func (m *Mirror) WithAside(path string, p Progress) Progress {
 	case a.Held != "": // its text may name other paths
 		p.Fault, p.Kind = HeldBack+"another host has stopped it", progress.FaultHeld
 	case a.Refusal.Why != "":
-		p.Fault, p.Next = a.Refusal.Why, progress.Verdict{Result: progress.ResultRefused, Failure: a.Refusal.Kind, Why: a.Refusal.Why}
+		p.Fault, p.Next = a.Refusal.Why, a.Refusal.Verdict()
 	case m.composer() != nil:
 		p.Fault = ""
 	}
 	return p
-}
-
-// stoppedAside returns a note on the values that were set aside and are stopped, too; empty if there are none.
-func (m *Mirror) stoppedAside() string {
-	stopped := map[string]string{}
-	for path, a := range m.gate.SetAside() {
-		if why := cmp.Or(a.Held, a.Refusal.Why); why != "" {
-			stopped[path] = why
-		}
-	}
-	if len(stopped) == 0 {
-		return ""
-	}
-	first := slices.Min(slices.Collect(maps.Keys(stopped)))
-	return fmt.Sprintf("%d later values with a TTL are stopped, too, first %s: %s", len(stopped), first, stopped[first])
 }
 
 // LastGood returns the paths at which the last good state of the directory differs from the source, with their versions in that

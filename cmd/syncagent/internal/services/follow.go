@@ -107,7 +107,7 @@ func startFollower(ctx context.Context, env *cli.Env, client *client.Client, log
 		OnChange: slices.Concat(step, []string{"--make"}), Rollback: true,
 		Timeout: config.Duration(3 * maxStart), Waves: []string{"1", "10%", "all"}, Hold: config.Duration(hold),
 	}
-	setup := mirrors.Setup{StateDir: filepath.Join(StateDir, "journal"), Service: api.FollowerName, Log: log, Amend: amend, NotRun: notRun}
+	setup := mirrors.Setup{StateDir: filepath.Join(StateDir, "journal"), Service: api.FollowerName, Log: log, Amend: amend}
 	m, err := mirrors.New(&settings, mirrors.Source{Client: client}, setup)
 	if err != nil {
 		return nil, err
@@ -135,20 +135,15 @@ func (f *follower) stop(why error) {
 
 // amend adds the report to the status of the mirror, which knows only the exit codes of its commands.
 func amend(s *mirror.Status) {
-	r, _ := readState[report](reportFile) // notRun has the error
+	r, err := readState[report](reportFile)
+	s.Omitted = r.NotRun
+	if err != nil {
+		s.Omitted = oneLine(err)
+	}
 	if s.State == mirror.StateIncomplete && r.Refusal != "" {
 		s.LastError = r.Refusal
 	}
 	if s.Cause == cause.Refused || s.Cause == cause.Stopped {
 		s.Cause = cause.Services
 	}
-}
-
-// notRun returns why this host does not run all services of its groups; empty: it does.
-func notRun() string {
-	r, err := readState[report](reportFile)
-	if err != nil {
-		return oneLine(err)
-	}
-	return r.NotRun
 }

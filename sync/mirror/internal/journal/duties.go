@@ -6,55 +6,11 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/record"
-	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/plan"
 )
 
 // This file has the part of the state that decides what a mirror does next, so that a restart changes no decision: what commands
-// refused or gave up on, and the last good state.
-
-// Refusal says that a command refused a state of the directory.
-type Refusal struct {
-	State  string `json:"state"`            // digest of that state
-	Change string `json:"change,omitempty"` // digest of the change that led to it, which has had its turn
-	Why    string `json:"why"`
-	Retry  bool   `json:"retry,omitempty"` // the cause may lie outside the files
-
-	// With these digests the refusal moves to the next state if only values with a TTL have come or gone.
-	Commands string `json:"commands,omitempty"`
-	MadeOf   string `json:"made_of,omitempty"` // of the values in the text of a template
-
-	Kind progress.FailureKind `json:"grounds,omitempty"`
-}
-
-// Attempt is the last change that was tried in waves. It is recorded before its files move, since it may take the service down.
-type Attempt struct {
-	Change string               `json:"change"`         // as in Refusal
-	Down   progress.FailureKind `json:"down,omitempty"` // why the service did not work before it; zero: it did
-	Last   bool                 `json:"last,omitempty"` // no other step has been on trial since
-}
-
-// Refusals are the last refusals of the source's state, and of a step on top of the last good state. All of it ends when the directory
-// reaches the state of the source.
-type Refusals struct {
-	Whole   Refusal `json:"whole,omitzero"`
-	Part    Refusal `json:"part,omitzero"`
-	Attempt Attempt `json:"attempt,omitzero"`
-}
-
-// Any reports whether there is a refusal.
-func (r Refusals) Any() bool { return r.Whole != Refusal{} || r.Part != Refusal{} }
-
-// LastTry returns what has become of the attempt.
-func (r Refusals) LastTry() progress.LastTry {
-	switch {
-	case r.Attempt.Change != "" && r.Attempt.Change != r.Whole.Change:
-		return progress.LastTry{Result: progress.ResultOpen, Grounds: r.Attempt.Down}
-	case r.Whole.Change != "": // else a rollout or the like was refused, which has had no turn
-		return progress.LastTry{Result: progress.ResultRefused, Grounds: r.Whole.Kind}
-	}
-	return progress.LastTry{Result: progress.ResultPassed}
-}
+// gave up on, and the last good state.
 
 // Blind says that a check could not see the change that it judged. The zero value means that it could.
 type Blind struct {
@@ -242,7 +198,7 @@ func (l *state) promoteAll() {
 // applyDuties is the part of apply for this file.
 func (l *state) applyDuties(n Record, good map[string]Good) {
 	if n.Refused != nil {
-		l.Refusals = *n.Refused
+		l.absent = n.Refused.withVerdict()
 	}
 	if n.Stop != nil {
 		l.stop = *n.Stop
@@ -276,8 +232,8 @@ func parseGood(files []goodFile) (map[string]Good, error) {
 
 // writeDuties is the part of writeLines for this file.
 func (l *state) writeDuties(add func(Record)) {
-	if l.Refusals != (Refusals{}) {
-		add(Record{Refused: &l.Refusals})
+	if l.absent != (absent{}) {
+		add(Record{Refused: &l.absent})
 	}
 	if l.stop.On {
 		add(Record{Stop: &l.stop})
@@ -302,7 +258,7 @@ func (l *state) writeDuties(add func(Record)) {
 // lost returns the state after the directory was lost: no files, but the last good state to fill it with, and what was refused.
 func (l *state) lost() *state {
 	next := newState()
-	next.Fill, next.Refusals, next.good, next.rollouts = l.Fill, l.Refusals, maps.Clone(l.good), l.rollouts
+	next.Fill, next.absent, next.good, next.rollouts = l.Fill, l.absent, maps.Clone(l.good), l.rollouts
 	if l.Fill != Filled {
 		return next
 	}

@@ -30,7 +30,7 @@ type Record struct {
 	Decided bool      `json:"tried,omitempty"`  // it stays, or its rollback is complete
 	Mounts  *[]string `json:"mounts,omitempty"` // all mount points below the root, when they change
 
-	Refused *Refusals          `json:"refused,omitempty"` // all refusals, when they change
+	Refused *absent            `json:"refused,omitempty"` // when it changes
 	Stop    *Stop              `json:"stop,omitempty"`    // when it changes
 	Blind   *Blind             `json:"blind,omitempty"`   // when the check starts or ceases to see new files
 	Fill    *Fill              `json:"fill,omitempty"`    // before and after the first fill

@@ -35,9 +35,9 @@ type Summary struct {
 	PrevGeneration string   // the generation that was live before
 	Mounts         []string // mount points below the root of a mirror that publishes
 	Swap           *Swap    // a swap whose outcome is not recorded yet
-	Refusals       Refusals
 	Blind          Blind
 	Fill           Fill
+	absent
 }
 
 // Mark is a change that a trigger has not seen.

@@ -23,7 +23,7 @@ import (
 // A later verdict replaces an earlier one, for instance when a trigger succeeds at its third attempt. A pass is forgotten unless other
 // hosts may ask for it. So a path without a change has passed, here or under an earlier release, but proves nothing.
 //
-// The verdict on a change whose files are not in place is its Refusal.
+// The verdict on a change whose files are not in place is in refusal.go.
 
 // maxChanges is how many changes keep a verdict of their own. A host that is further behind finds no proof for the older ones, and tries
 // them itself.
@@ -395,7 +395,7 @@ func (c *change) recorded() progress.Verdict {
 
 // Standing is what has not passed.
 type Standing struct {
-	Refusals  Refusals
+	Absent    progress.Verdict   // see Summary.Verdict
 	Unsettled []progress.Verdict // of the changes in place, the oldest first; nobody changes it
 }
 
@@ -409,7 +409,7 @@ func (j *Journal) Standing() Standing {
 
 // publish sets what Standing returns. The caller holds mu.
 func (j *Journal) publish() {
-	now := Standing{Refusals: j.state.Refusals}
+	now := Standing{Absent: j.state.Verdict}
 	for _, c := range j.state.changes.list {
 		if !c.isSettled() && len(c.Paths) > 0 {
 			now.Unsettled = append(now.Unsettled, c.recorded())

@@ -1,6 +1,7 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"maps"
@@ -41,9 +42,9 @@ func (s *Stepper) itemDifferences(items []plan.Item) (all []difference) {
 // IsStopped reports whether a change is stopped.
 func (s *Stepper) IsStopped() bool { return s.Journal.Stop().On }
 
-// RefusedWithTTL returns the paths of the values with a TTL in a change that this mirror has refused and will not retry, in ascending order.
+// RefusedWithTTL returns the paths of the values with a TTL in a change that this mirror has refused, in ascending order.
 func (s *Stepper) RefusedWithTTL() (paths []string) {
-	if !s.Pending.Refused || s.Journal.Summary().Refusals.Whole.Retry {
+	if !s.Pending.Refused {
 		return nil
 	}
 	for path, v := range s.Journal.Stop().Values {
@@ -90,12 +91,9 @@ func (s *Stepper) blameWithout(stop journal.Stop, stopped, backends []difference
 	for _, d := range backends {
 		stop.Values[d.Path] = journal.StoppedValue{Suspect: true}
 	}
-	refusals := s.Journal.Summary().Refusals
-	if refusals.Attempt.Change == refusals.Whole.Change {
-		refusals.Attempt.Change = s.digestChange(stopped)
-	}
-	refusals.Whole.Change = s.digestChange(stopped)
-	return s.Journal.Append(journal.Record{Refused: &refusals, Stop: &stop})
+	refusal := s.Journal.Summary().Refused
+	refusal.Change = s.digestChange(stopped)
+	return s.Journal.Refuse(refusal, journal.Record{Stop: &stop})
 }
 
 // writeOf returns the differences that came with one write with a path; all if the path is not among them.
@@ -330,28 +328,41 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 	if _, others := oneWrite(values, 0); len(others) > 0 {
 		return true, s.tryApart(values)
 	}
-	refusal := s.Journal.Summary().Refusals.Part
+	refusal := s.Journal.Summary().RefusedPart
 	refusal.Commands = s.digestCommands()
 	return true, s.stopAlone(values, journal.StoppedValue{Refusal: refusal})
 }
 
 // stopAlone records that values which were set aside are stopped, too. If the change was refused beside one of them, it gets another try.
 func (s *Stepper) stopAlone(values []difference, why journal.StoppedValue) error {
-	stop, refusals := s.Journal.Stop(), s.Journal.Summary().Refusals
+	stop, suspect := s.Journal.Stop(), false
 	for _, d := range values {
-		if stop.Values[d.Path].Suspect {
-			refusals.Whole, s.tried.refusal, s.tried.whole = journal.Refusal{}, "", false
-		}
+		suspect = suspect || stop.Values[d.Path].Suspect
 		why.Version = d.Version.String()
 		stop.Values[d.Path] = why
 	}
-	return s.Journal.Append(journal.Record{Refused: &refusals, Stop: &stop})
+	if !suspect {
+		return s.Journal.SetStop(stop)
+	}
+	s.tried.refusal, s.tried.whole = "", false
+	return s.Journal.Reopen(journal.Record{Stop: &stop})
 }
 
 // Aside is a value that does not wait for the stopped change, and is not live yet.
 type Aside struct {
 	Planned
 	journal.StoppedValue // zero: it waits for its turn, or is being tried
+}
+
+// StoppedAside returns why values that were set aside are stopped, too, by path.
+func (g *Gate) StoppedAside() map[string]string {
+	stopped := map[string]string{}
+	for path, a := range g.SetAside() {
+		if why := cmp.Or(a.Held, a.Refusal.Why); why != "" {
+			stopped[path] = why
+		}
+	}
+	return stopped
 }
 
 // publishAside tells the gate what is set aside.

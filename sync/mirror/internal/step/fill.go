@@ -42,7 +42,7 @@ func (s *Stepper) BeginFill(ctx context.Context) error {
 		}
 	}
 	s.mayGoBack = now.Fill == journal.Refill
-	if s.mayGoBack && (s.Waves || now.Refusals.Any()) {
+	if s.mayGoBack && (s.Waves || now.Refuses()) {
 		s.mayGoBack = false
 		return s.pinOwn(ctx)
 	}

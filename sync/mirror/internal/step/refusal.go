@@ -68,8 +68,8 @@ func (s *Stepper) digestCommands() string { return digestText(s.Commands) }
 // keepRefusal moves the refusal of the change to the state that the whole step leads to now, if that differs only by values with a TTL.
 // Otherwise each backend that comes or goes would have the service load the refused files again.
 func (s *Stepper) keepRefusal(all parts, whole step) error {
-	before := s.Journal.Summary().Refusals
-	r := before.Whole
+	before := s.Journal.Summary().Refused
+	r := before
 	if all.inherited.Why != "" {
 		r, r.Change = all.inherited, whole.change
 	}
@@ -84,32 +84,29 @@ func (s *Stepper) keepRefusal(all parts, whole step) error {
 	edited := s.Composer != nil && r.MadeOf == madeOf // the same values give another text
 	next := before
 	if r.State == state || sameChange && !edited {
-		if next.Attempt.Change == before.Whole.Change && next.Attempt.Change != "" {
-			next.Attempt.Change = whole.change
-		}
-		r.State, r.Change, r.Commands, r.MadeOf = state, whole.change, s.digestCommands(), madeOf
-		next.Whole = r
+		next = r
+		next.State, next.Change, next.Commands, next.MadeOf = state, whole.change, s.digestCommands(), madeOf
 	}
 	if all.moves { // that may be the repair
-		next.Whole.Commands = ""
+		next.Commands = ""
 	}
 	if next == before {
 		return nil
 	}
-	return s.Journal.Append(journal.Record{Refused: &next})
+	return s.Journal.Refuse(next, journal.Record{})
 }
 
 // recordedRefusal returns the refusal of the state that a step leads to; false if there is none.
 func (s *Stepper) recordedRefusal(st step) (journal.Refusal, bool) {
-	all := s.Journal.Summary().Refusals
-	if !all.Any() || len(st.items) == 0 {
+	all := s.Journal.Summary()
+	if !all.Refuses() || len(st.items) == 0 {
 		return journal.Refusal{}, false
 	}
 	state := s.digestState(st.items)
-	if all.Whole.State == state {
-		return all.Whole, true
+	if all.Refused.State == state {
+		return all.Refused, true
 	}
-	return all.Part, all.Part.State == state
+	return all.RefusedPart, all.RefusedPart.State == state
 }
 
 // refusalOf returns why a step is not to be taken in this pass; empty if it may be.
@@ -127,29 +124,22 @@ func (s *Stepper) NoteAttempt(isDown func() bool) error {
 	if !s.Waves || s.step.forced {
 		return nil
 	}
-	before := s.Journal.Summary().Refusals
-	all := before
 	s.step.down = s.step.aside && isDown()
 	if s.step.change == "" || s.step.aside || s.fills {
-		all.Attempt.Last = false
-	} else {
-		all.Attempt = journal.Attempt{Change: s.step.change, Down: downBefore(s.step.change, before, isDown), Last: true}
+		return s.Journal.TryOther()
 	}
-	if all == before {
-		return nil
-	}
-	return s.Journal.Append(journal.Record{Refused: &all})
+	return s.Journal.Try(journal.Attempt{Change: s.step.change, Down: downBefore(s.step.change, s.Journal.Summary(), isDown), Last: true})
 }
 
 // downBefore returns Attempt.Down for a change. If it has found the service working once, that stays: it may have taken it down.
-func downBefore(change string, r journal.Refusals, isDown func() bool) (none progress.FailureKind) {
-	last := r.Attempt
+func downBefore(change string, now journal.Summary, isDown func() bool) (none progress.FailureKind) {
+	last := now.Attempt
 	switch {
 	case last.Change == change && !last.Down.WasDown(), !isDown():
 		return none
 	case last.Change == change:
 		return last.Down
-	case r.LastTry().Result == progress.ResultOpen && last.Down != progress.FailureDownBefore:
+	case now.Verdict.Result == progress.ResultOpen && last.Down != progress.FailureDownBefore:
 		return progress.FailureCutShort
 	}
 	return progress.FailureDownBefore
@@ -160,14 +150,14 @@ func (s *Stepper) NewRefusal(why string, kind progress.FailureKind) journal.Refu
 	if s.Incomplete() { // the files that are missing may be what the command wants
 		kind = progress.FailureUnclear
 	}
-	if a := s.Journal.Summary().Refusals.Attempt; a.Change == s.step.change && a.Down.WasDown() {
+	if a := s.Journal.Summary().Attempt; a.Change == s.step.change && a.Down.WasDown() {
 		kind = a.Down
 	}
 	if s.step.down {
 		kind = progress.FailureDownBefore
 	}
 	r := journal.Refusal{State: s.digestState(s.step.items), Change: s.step.change, Why: why, Retry: true, Kind: kind}
-	if before := s.Journal.Summary().Refusals.Whole; before.State == r.State { // a retry needs no new record
+	if before := s.Journal.Summary().Refused; before.State == r.State { // a retry needs no new record
 		r.Commands, r.MadeOf = before.Commands, before.MadeOf
 	}
 	return r
@@ -175,29 +165,18 @@ func (s *Stepper) NewRefusal(why string, kind progress.FailureKind) journal.Refu
 
 // Refuse records that the step under way was refused, in one line with n.
 func (s *Stepper) Refuse(r journal.Refusal, n journal.Record) error {
-	before := s.Journal.Summary().Refusals
-	all := before
-	if s.step.whole {
-		all.Whole = r
-	} else {
-		all.Part = r
-	}
 	s.Refused, s.refusedNow[r.State] = r.Why, true
-	if all == before && !n.Back {
-		return nil
+	if s.step.whole {
+		return s.Journal.Refuse(r, n)
 	}
-	n.Refused = &all
-	return s.Journal.Append(n)
+	return s.Journal.RefusePart(r, n)
 }
 
 // clearRefusals forgets what was refused. Values that were stopped on their own stay so: the next plan makes them the change.
 func (s *Stepper) clearRefusals() error {
-	n := journal.Record{Refused: &journal.Refusals{}}
+	var n journal.Record
 	if s.IsStopped() && len(s.Gate.SetAside()) == 0 {
 		n.Stop = &journal.Stop{}
 	}
-	if s.Journal.Summary().Refusals == (journal.Refusals{}) && n.Stop == nil {
-		return nil
-	}
-	return s.Journal.Append(n)
+	return s.Journal.ForgetRefusals(n)
 }

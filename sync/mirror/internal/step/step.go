@@ -111,8 +111,8 @@ type Stepper struct {
 // New returns a Stepper whose first pass is a retry. A step that was on trial when the last session ended is still under way.
 func New(o Options) *Stepper {
 	s := &Stepper{Options: o, Retry: true, refusedNow: map[string]bool{}}
-	if now := o.Journal.Summary(); len(now.Undo) > 0 && now.Refusals.Attempt.Last {
-		s.step = step{whole: true, change: now.Refusals.Attempt.Change}
+	if now := o.Journal.Summary(); len(now.Undo) > 0 && now.Attempt.Last {
+		s.step = step{whole: true, change: now.Attempt.Change}
 	}
 	return s
 }
@@ -174,7 +174,7 @@ type attempts struct {
 
 // mayStayBehind reports whether the next step may be less than the whole plan. Only then is the source asked why paths have changed.
 func (s *Stepper) mayStayBehind() bool {
-	return s.Waves || s.Guarded && s.Journal.Summary().Refusals.Any()
+	return s.Waves || s.Guarded && s.Journal.Summary().Refuses()
 }
 
 // Advance takes the next step of a plan. It reports whether another step may follow, which needs a new plan.
@@ -217,7 +217,7 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 
 	exempt, duties := all.partialSteps(s.Composer != nil)
 	// After a refusal the whole step is likely to fail again, and a rollout must not be blamed for that.
-	first := !goes || !whole.forced && s.Journal.Summary().Refusals.Any()
+	first := !goes || !whole.forced && s.Journal.Summary().Refuses()
 	onTop := len(all.change) > 0 && s.Journal.FileCount() > 0 // an empty directory has no state to add to
 	if len(exempt.items) > 0 && onTop && first && !tried.exempt && s.refusalOf(exempt) == "" {
 		tried.exempt = true

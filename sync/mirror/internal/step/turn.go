@@ -66,7 +66,7 @@ func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
 	switch {
 	case all.accepted():
 		t = Turn{Take: true, Confirmed: true}
-	case !s.Waves, s.fills, s.Journal.Summary().Refusals.Whole.Change == digest:
+	case !s.Waves, s.fills, s.Journal.Summary().Refused.Change == digest:
 		t = Turn{Take: true}
 	}
 	t, s.Pending = s.Gate.ask(files, refused, t)
