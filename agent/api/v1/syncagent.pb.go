@@ -9966,8 +9966,11 @@ type KnownResponse_Answer struct {
 	Accepted bool `protobuf:"varint,9,opt,name=accepted,proto3" json:"accepted,omitempty"`
 	// Only with the header Syncagent-Files or Syncagent-Renewals, and only for a version that the agent has seen renewed: when its last
 	// renewal expires, and when that was written.
-	Expires       *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=expires,proto3" json:"expires,omitempty"`
-	Renewed       *timestamppb.Timestamp `protobuf:"bytes,21,opt,name=renewed,proto3" json:"renewed,omitempty"`
+	Expires *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=expires,proto3" json:"expires,omitempty"`
+	Renewed *timestamppb.Timestamp `protobuf:"bytes,21,opt,name=renewed,proto3" json:"renewed,omitempty"`
+	// Only with these headers: the path shows this other version, which has the same bytes and mode, and both have a TTL. For a caller
+	// that still has the version in a file, that is a renewal.
+	RenewedAs     string `protobuf:"bytes,22,opt,name=renewed_as,json=renewedAs,proto3" json:"renewed_as,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10077,6 +10080,13 @@ func (x *KnownResponse_Answer) GetRenewed() *timestamppb.Timestamp {
 		return x.Renewed
 	}
 	return nil
+}
+
+func (x *KnownResponse_Answer) GetRenewedAs() string {
+	if x != nil {
+		return x.RenewedAs
+	}
+	return ""
 }
 
 var file_agent_api_v1_syncagent_proto_extTypes = []protoimpl.ExtensionInfo{
@@ -10194,9 +10204,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bversions\x18\x01 \x03(\v2\".syncagent.v1.KnownRequest.VersionR\bversions\x1a7\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\xc4\x03\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\xe3\x03\n" +
 	"\rKnownResponse\x12<\n" +
-	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1a\xf4\x02\n" +
+	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1a\x93\x03\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\bR\x05known\x12-\n" +
 	"\adeleted\x18\x02 \x01(\v2\x13.syncagent.v1.EntryR\adeleted\x12\x1c\n" +
@@ -10209,7 +10219,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\arollout\x18\b \x01(\bR\arollout\x12\x1a\n" +
 	"\baccepted\x18\t \x01(\bR\baccepted\x124\n" +
 	"\aexpires\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x124\n" +
-	"\arenewed\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampR\arenewed\"\x99\x02\n" +
+	"\arenewed\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampR\arenewed\x12\x1d\n" +
+	"\n" +
+	"renewed_as\x18\x16 \x01(\tR\trenewedAs\"\x99\x02\n" +
 	"\vWaitRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
