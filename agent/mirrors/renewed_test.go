@@ -71,6 +71,54 @@ func TestG14_HostsThatSawOtherFirstVersionsHoldABadValueUntilItIsConfirmed(t *te
 	}, hostKind{rollback: true, service: true}, hostKind{template: true, check: true})
 }
 
+func TestReturnToTheBytesOfTheFilesRunsNoCommand(t *testing.T) {
+	testslow.Mark(t)
+	for name, renewedFor := range map[string]time.Duration{"known from the history": 0, "known from the table": simSettle} {
+		t.Run(name, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				w.register("backend", "good")
+				w.bootAllButLast()
+				w.renewFor(renewedFor)
+				w.register("backend", "bad")
+				time.Sleep(simSettle / 4)
+				w.restartAll()
+				before := w.timesRun()
+				w.register("backend", "good")
+				time.Sleep(simSettle / 4)
+				w.wantCurrent(w.started()...)
+				if after := w.timesRun(); after != before {
+					w.t.Errorf("commands ran %d times, and %d times before", after, before)
+				}
+			}, hostKind{rollback: true}, hostKind{rollback: true, service: true})
+		})
+	}
+}
+
+func (w *world) timesRun() (n int) {
+	for _, h := range w.started() {
+		n += len(h.saw("ran"))
+	}
+	return n
+}
+
+func TestG14_DeleteOfABackendWaitsWithTheRestOfItsWrite(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		lease := putOp("leased", "good")
+		lease.Expires = time.Now().Add(24 * time.Hour)
+		write(w.t, w.store, lease)
+		w.stopBadSite()
+		write(w.t, w.store, crdtstore.Op{Path: lease.Path, Delete: true}, putOp("logo", "new"))
+		w.register("other", "good")
+		time.Sleep(simSettle / 2)
+		w.restartAll()
+		time.Sleep(simSettle / 2)
+		for _, h := range w.started() {
+			w.wantStatus(h, "crt=0 key=0 leased=good logo=0 other=good site=good", "")
+		}
+	}, hostKind{rollback: true}, hostKind{template: true, rollback: true, service: true})
+}
+
 func TestRenewalWritesNothingThatBelongsToATemplate(t *testing.T) {
 	testslow.Mark(t)
 	withHosts(t, func(w *world) {

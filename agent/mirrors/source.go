@@ -131,15 +131,18 @@ func (s Source) Absences(ctx context.Context, versions map[string]record.Version
 	return absences, err
 }
 
-// Lifetimes implements mirror.Renewer. An agent of an earlier release names none.
+// Lifetimes implements mirror.Renewer. An agent of an earlier release names only the deletes.
 func (s Source) Lifetimes(ctx context.Context, versions map[string]record.Version) (map[string]mirror.Lifetime, error) {
 	asked := knownRequest(versions)
 	answers, err := s.agent().Known(ctx, asked)
-	lifetimes := map[string]mirror.Lifetime{}
+	lifetimes := make(map[string]mirror.Lifetime, len(answers))
 	for i, a := range answers {
-		if a.GetExpires() != nil {
-			lifetimes[asked[i].GetPath()] = mirror.Lifetime{Expires: timeOf(a.GetExpires()), Renewed: timeOf(a.GetRenewed())}
+		l := mirror.Lifetime{Expires: timeOf(a.GetExpires())}
+		l.RenewedAs, _, _ = record.ParseVersion(a.GetRenewedAs()) // empty is none
+		if a.GetDeleted().GetExpires() == nil {                   // else it stands for a value that has expired
+			l.Deleted, _, _ = record.ParseVersion(a.GetDeleted().GetVersion())
 		}
+		lifetimes[asked[i].GetPath()] = l
 	}
 	return lifetimes, err
 }
@@ -240,7 +243,7 @@ func (s Source) Watch(ctx context.Context, prefix, cursor string, fn func(mirror
 // fileOf converts an entry. An entry that a policy change removed has no version.
 func fileOf(e *apiv1.Entry) (f mirror.File, err error) {
 	f = mirror.File{Path: e.GetPath(), Mode: uint16(e.GetMode() & record.MaxMode), Size: e.GetSize(), Repeats: e.GetRepeats()}
-	f.Expires, f.Renewed = timeOf(e.GetExpires()), timeOf(e.GetRenewed())
+	f.Expires = timeOf(e.GetExpires())
 	if e.GetVersion() == "" {
 		return f, nil
 	}

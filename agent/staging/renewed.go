@@ -259,14 +259,23 @@ func (n snapshot) Revoked(path string, v record.Version) (bool, error) {
 	return n.Snapshot.Revoked(path, stored)
 }
 
-// Lifetime returns when a version expires with all its renewals, and when the last of them was written. Zero is never, or not known.
-func (n snapshot) Lifetime(path string, v record.Version) (expires, renewed time.Time) {
+// Lifetime returns when a version expires with all its renewals, and when the last of them was written. Zero is never, or not known. As is
+// another version that the path shows and that renews this one; zero: none.
+func (n snapshot) Lifetime(path string, v record.Version) (expires, renewed time.Time, as record.Version) {
 	if !n.store.tracks(path) {
-		return expires, renewed
+		return expires, renewed, as
 	}
-	if _, series := n.stored(path, v); !series.First.IsZero() {
-		return series.Expires, series.Renewed()
+	_, _, _ = n.Shown(path) // it notes the last renewal; a reader of the path meets the error, too
+	series, known := n.store.renewals.Find(path, v)
+	if !known { // it was never renewed, or is older than the table
+		item, _ := n.Snapshot.Version(path, v) // the history may have dropped it
+		if item.Deleted || item.Expires.IsZero() {
+			return item.Expires, renewed, as
+		}
+		series = renewal.Series{Expires: item.Expires, Content: renewal.ContentOf(&item)}
 	}
-	item, _ := n.Snapshot.Version(path, v) // the history may have dropped it
-	return item.Expires, renewed
+	if shown := n.store.renewals.RenewedAs(path, series.Content); shown != v {
+		as = shown
+	}
+	return series.Expires, series.Renewed(), as
 }

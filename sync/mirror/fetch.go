@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/stall"
@@ -123,20 +122,20 @@ func (fe *fetcher) Describe(ctx context.Context, versions map[string]record.Vers
 	return found, nil
 }
 
-func (fe *fetcher) Expiries(ctx context.Context, versions map[string]record.Version) (map[string]time.Time, error) {
-	expiries := map[string]time.Time{}
+func (fe *fetcher) Lifetimes(ctx context.Context, versions map[string]record.Version) (map[string]step.Lifetime, error) {
+	found := map[string]step.Lifetime{}
 	source, ok := fe.src.(Renewer)
 	if !ok || len(versions) == 0 {
-		return expiries, nil
+		return found, nil
 	}
 	lifetimes, err := source.Lifetimes(ctx, versions)
 	if err != nil {
 		return nil, fmt.Errorf("ask when values expire: %w", err)
 	}
 	for path, l := range lifetimes {
-		expiries[path] = l.Expires
+		found[path] = step.Lifetime(l)
 	}
-	return expiries, nil
+	return found, nil
 }
 
 // templateDigest returns that of a Templated source; empty for others.

@@ -7,22 +7,25 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/journal"
-	"syncagent/sync/mirror/internal/plan"
 )
 
-// A source reports a renewal as a change to the version that it showed before, with a later expiry. It starts no pass: the next one finds
-// the new expiry. The journal gets it only when the session ends, so after a crash the mirror asks a Renewer before it lets a file expire.
+// The source recognises renewals, and the mirror compares no bytes for that. The source reports one as a change to the version that it
+// showed before, with a later expiry. That starts no pass: the next one finds the new expiry. The journal gets it only when the session
+// ends, so after a crash the mirror asks a Renewer before it lets a file expire.
 
 // Renewer is a Source that shows a renewed value under one version.
 type Renewer interface {
-	// Lifetimes returns those of versions with a TTL, by path. They may have been replaced, or have expired.
+	// Lifetimes returns those of versions, by path. The versions may have been replaced, or have expired.
 	Lifetimes(ctx context.Context, versions map[string]record.Version) (map[string]Lifetime, error)
 }
 
-// Lifetime is that of a version with a TTL, with all its renewals.
+// Lifetime says how a version ends. The zero value of a field is none, or not known.
 type Lifetime struct {
-	Expires time.Time
-	Renewed time.Time // when the last renewal was written; zero: this host has seen none
+	Expires time.Time // with all its renewals
+	// RenewedAs is the version that the path shows, if that has a TTL and the bytes and mode of this one. The source could not keep
+	// the earlier version for it: the path had other bytes in between, or none. For a file that still has that, it is a renewal.
+	RenewedAs record.Version
+	Deleted   record.Version // the delete that the path shows
 }
 
 // renewals sorts the renewals out of what a source shows. It is safe for concurrent use.
@@ -69,28 +72,30 @@ func (s *session) moveExpiries() {
 	}
 }
 
-// adoptEqual takes the writes out of a plan that would only give a file with a TTL another version with a TTL. The source cannot always
-// show such a value under the version of the file: it may have had other bytes in between, or its agent may be of an earlier release.
-func (s *session) adoptEqual(ctx context.Context, p *plan.Plan) error {
-	var candidates []plan.Item
-	for _, i := range p.Write {
-		if i.MayBeRenewed() {
-			candidates = append(candidates, i)
+// adoptRenewals gives files the version under which the source shows their renewal, before a plan could take that for a change.
+func (s *session) adoptRenewals(ctx context.Context) error {
+	asked := map[string]record.Version{}
+	for path := range s.dirty {
+		b, _ := s.j.Base(path)
+		d, _ := s.desired.At(path)
+		bothExpire := !b.Expires.IsZero() && !d.Expires.IsZero()
+		if bothExpire && b.Version != d.Version && b.Left == nil {
+			asked[s.desired.Absolute(path)] = b.Version
 		}
 	}
-	same, err := s.fetcher.SameContent(ctx, candidates)
-	if err != nil || len(same) == 0 {
+	lifetimes, err := s.fetcher.Lifetimes(ctx, asked)
+	var n journal.Record
+	for abs, l := range lifetimes {
+		path := s.desired.Relative(abs)
+		if d := s.desired.Files[path]; l.RenewedAs == d.Version {
+			b, _ := s.j.Base(path)
+			b.Version, b.Expires = d.Version, d.Expires
+			n.Base = append(n.Base, journal.NewFile(path, "", b))
+		}
+	}
+	if len(n.Base) == 0 {
 		return err
 	}
-	var n journal.Record
-	for _, i := range candidates {
-		if same[i.Path] {
-			i.Base.Version, i.Base.Expires = i.Desired.Version, i.Desired.Expires
-			n.Base = append(n.Base, journal.NewFile(i.Path, "", i.Base))
-			p.InSync = append(p.InSync, i.Path)
-		}
-	}
-	p.DropChanges(func(i plan.Item) bool { return same[i.Path] })
 	return s.j.Append(n)
 }
 

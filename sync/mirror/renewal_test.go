@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/crdtstore/record"
 	"syncagent/sync/trigger"
 )
 
@@ -26,6 +27,27 @@ func (s *fakeSource) renew(path string, until time.Time, others ...op) {
 	f.Expires = until
 	s.files[path], s.past[f.Version] = f, f
 	s.log = append(s.log, Change{File: f.File})
+}
+
+// Lifetimes implements Renewer.
+func (s *fakeSource) Lifetimes(_ context.Context, versions map[string]record.Version) (map[string]Lifetime, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	lifetimes := map[string]Lifetime{}
+	for path, v := range versions {
+		had := s.past[v]
+		now, shown := s.files[path]
+		l := Lifetime{Expires: had.Expires}
+		bothExpire := !had.Expires.IsZero() && !now.Expires.IsZero()
+		switch {
+		case !shown:
+			l.Deleted = s.deletes[path]
+		case bothExpire && now.Mode == had.Mode && bytes.Equal(now.value, had.value):
+			l.RenewedAs = now.Version
+		}
+		lifetimes[path] = l
+	}
+	return lifetimes, s.down
 }
 
 func backend(name, address string) op {
@@ -137,6 +159,30 @@ func TestG14_OtherWritesWaitBehindAStoppedChange(t *testing.T) {
 		g.src.write(put("/p/site", "better"))
 		g.awaitInTurn("logo=new one=1 pair=1 site=better two=2")
 	})
+}
+
+func TestG14_DeleteWaitsWithTheRestOfItsWrite(t *testing.T) {
+	t.Parallel()
+	for name, write := range map[string][]op{
+		"a backend goes with a value":     {del("/p/one"), put("/p/logo", "new")},
+		"a backend comes, a value goes":   {backend("pair", "1"), del("/p/logo")},
+		"a backend goes, a bad one comes": {del("/p/one"), backend("wrong", "bad")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachGuard(t, func(t *testing.T, g *guardedBench) {
+				g.src.write(put("/p/logo", "old"))
+				g.stopWithBackends()
+				g.stop() // so that all writes come together, and no watch tells which one has deleted a path
+				g.src.write(backend("early", "0"))
+				g.src.write(write...)
+				g.src.write(backend("two", "2"))
+				g.restart()
+				g.awaitAside("early=0 logo=old one=1 site=good two=2", nil)
+				g.src.write(backend("z", "3"))
+				g.awaitAside("early=0 logo=old one=1 site=good two=2 z=3", nil)
+			})
+		})
+	}
 }
 
 func TestG14_StoppedBackendStaysStoppedWhenAnotherOneIsGone(t *testing.T) {

@@ -181,7 +181,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 		return err
 	}
 	confirmed := s.m.confirmedRemovals()
-	if err := errors.Join(s.owner.check(), s.compareMounts(confirmed), s.scan()); err != nil {
+	if err := errors.Join(s.owner.check(), s.compareMounts(confirmed), s.scan(), s.adoptRenewals(ctx)); err != nil {
 		return err
 	}
 	all := len(s.dirty)
@@ -238,9 +238,6 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 		return fmt.Errorf("a file system below %s was mounted or unmounted: %w", s.m.o.Dir, errStartAgain)
 	}
 	if err := s.release(p.Foreign); err != nil {
-		return err
-	}
-	if err := s.adoptEqual(ctx, p); err != nil {
 		return err
 	}
 	for _, path := range p.InSync {

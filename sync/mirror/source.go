@@ -19,7 +19,6 @@ type File struct {
 	Mode    uint16    // permission bits; 0 means the mirror's default
 	Size    int64     // bytes
 	Expires time.Time // zero: never
-	Renewed time.Time // see Lifetime
 	// KeepsMode says that Mode is only a limit: a file that is there keeps its mode, less what Mode does not allow.
 	KeepsMode bool
 	// Repeats is set by Fetch for a version whose write ended a rollout. A file that has the content already is not changed by it,
@@ -145,7 +144,7 @@ const (
 	Rollout   = Absence(step.Rollout)   // the path shows something else because of a rollout
 	TakenBack = Absence(step.TakenBack) // Confirmed: it was the version of a rollout, which was taken back
 	Accepted  = Absence(step.Accepted)  // Confirmed, and all hosts are to take what the path shows, whatever their commands say
-	Renewed   = Absence(step.Renewed)   // only of Composer.Explain: the file has kept the value past its expiry, and the next version is the same
+	Renewed   = Absence(step.Renewed)   // only of Composer.Explain: see Lifetime.RenewedAs
 )
 
 // Composer is a Source with one file, Options.File, that is made of values of a store: a template. The file's version tells nothing

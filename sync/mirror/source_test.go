@@ -36,6 +36,7 @@ type fakeSource struct {
 	history   map[string][]string // all values that a path ever had
 	filling   bool                // it does not know all that others wrote
 	past      map[record.Version]fakeFile
+	deletes   map[string]record.Version  // the last one of each path
 	causes    map[string]Absence         // what Absences says about paths, whatever the version
 	rolledOut map[record.Version]Absence // what it says about the versions of a rollout
 	hidden    map[string]fakeFile        // paths that may not be read at present
@@ -51,7 +52,7 @@ type fakeFile struct {
 func newFakeSource() *fakeSource {
 	return &fakeSource{
 		files: map[string]fakeFile{}, wake: make(chan struct{}), broken: map[string]error{}, history: map[string][]string{},
-		hidden: map[string]fakeFile{}, past: map[record.Version]fakeFile{},
+		hidden: map[string]fakeFile{}, past: map[record.Version]fakeFile{}, deletes: map[string]record.Version{},
 	}
 }
 
@@ -88,6 +89,7 @@ func (s *fakeSource) writeLocked(ops ...op) record.Version {
 		f := fakeFile{File{Path: o.path, Version: v, Mode: o.mode, Size: int64(len(o.value)), Expires: o.expires}, o.value}
 		if o.value == nil {
 			delete(s.files, o.path)
+			s.deletes[o.path] = v
 		} else {
 			s.files[o.path], s.past[v] = f, f
 			s.history[o.path] = append(s.history[o.path], string(o.value))

@@ -40,21 +40,22 @@ func (s *Source) Explain(ctx context.Context, versions map[string]record.Version
 	if err != nil {
 		return nil, err
 	}
-	explained := make(map[string]mirror.Absence, len(absences))
+	lifetimes, err := s.Lifetimes(ctx, versions)
+	explained, used := make(map[string]mirror.Absence, len(absences)), s.latest().Used.versions
 	maps.Copy(explained, absences)
-	for path, v := range versions {
+	for path, l := range lifetimes {
 		ended := absences[path] == mirror.Expired || absences[path] == mirror.Gone
-		if ended && s.expiring.continues(path, v) {
+		if ended && !l.RenewedAs.IsZero() && l.RenewedAs == used[path] {
 			explained[path] = mirror.Renewed
 		}
 	}
-	return explained, nil
+	return explained, err
 }
 
 // Lifetimes implements mirror.Renewer, for the values in the text.
 func (s *Source) Lifetimes(ctx context.Context, versions map[string]record.Version) (map[string]mirror.Lifetime, error) {
 	store, ok := s.store.(mirror.Renewer)
-	if !ok {
+	if !ok || len(versions) == 0 {
 		return map[string]mirror.Lifetime{}, nil
 	}
 	return store.Lifetimes(ctx, versions)

@@ -1,7 +1,6 @@
 package template
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +14,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/pause"
+	"syncagent/sync/mirror"
 )
 
 // A backend that renews a value seems dead to a host that is cut off from it. So a value that was renewed stays in the lists of a
@@ -54,9 +54,8 @@ type Kept struct {
 type listedValue struct {
 	Value
 	hasText bool // the template has read it, and not only its name
-	// first is an earlier version under which the template has listed the same without a break; zero: none. The agent takes a renewal
-	// that arrives after the expiry for a new value.
-	first record.Version
+	// resumed says that it renews the version that was listed before it. The agent starts anew with a renewal that arrives after the expiry.
+	resumed bool
 }
 
 // expiring has the values with a TTL of the last text. It is safe for concurrent use.
@@ -129,7 +128,7 @@ func (e *expiring) question(values []listedValue) []Listed {
 	asked := make([]Listed, len(values))
 	for i, v := range values {
 		asked[i] = Listed{Path: v.Path, Version: v.Version, Renewed: e.renewed[v.Path]}
-		if !v.first.IsZero() && asked[i].Renewed.IsZero() {
+		if v.resumed && asked[i].Renewed.IsZero() {
 			asked[i].Renewed = v.Version.HLC.Time()
 		}
 	}
@@ -163,19 +162,18 @@ func (e *expiring) noteAnswer(added []listedValue, answer []Kept) (gone map[stri
 	return gone
 }
 
-// commit takes the values of a new text, and saves them.
-func (e *expiring) commit(values []listedValue) error {
+// commit takes the values of a new text, and saves them. Lifetimes are those of the values that these replace.
+func (e *expiring) commit(values []listedValue, lifetimes map[string]mirror.Lifetime) error {
 	e.mu.Lock()
 	renewed := make(map[string]time.Time, len(e.renewed))
 	for i := range values {
 		v := &values[i]
-		old, listed := findListed(e.values, v.Path)
-		sameContent := old.Mode == v.Mode && old.hasText == v.hasText && old.Text == v.Text
-		switch {
-		case listed && old.Version == v.Version:
-			v.first, renewed[v.Path] = old.first, e.renewed[v.Path]
-		case listed && sameContent:
-			v.first, renewed[v.Path] = cmp.Or(old.first, old.Version), time.Now()
+		old, _ := findListed(e.values, v.Path)
+		switch v.Version {
+		case old.Version:
+			v.resumed, renewed[v.Path] = old.resumed, e.renewed[v.Path]
+		case lifetimes[v.Path].RenewedAs:
+			v.resumed, renewed[v.Path] = true, time.Now()
 		}
 	}
 	same := !e.unsaved && slices.Equal(values, e.values)
@@ -189,14 +187,6 @@ func (e *expiring) commit(values []listedValue) error {
 	defer e.mu.Unlock()
 	e.unsaved = err != nil
 	return err
-}
-
-// continues reports whether the listed value of a path only renews an earlier version.
-func (e *expiring) continues(path string, earlier record.Version) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	v, listed := findListed(e.values, path)
-	return listed && !v.first.IsZero() && v.first.Compare(earlier) <= 0 && earlier.Compare(v.Version) < 0
 }
 
 // release lets all kept values go, and returns their number.
@@ -261,19 +251,29 @@ func (s *Source) askKeep(ctx context.Context, added []listedValue) (gone map[str
 }
 
 // rememberListed notes the values with a TTL of a text that may go live. Without Options.Keep it removes what an earlier run has saved.
-func (s *Source) rememberListed(r *rendering) {
+// Its error says that the store cannot be read.
+func (s *Source) rememberListed(ctx context.Context, listed []listedValue) error {
 	if s.o.Once {
-		return
+		return nil
 	}
-	s.expiring.all() // so that commit knows what the file has
-	listed := r.listed
 	if s.o.Keep == nil {
 		listed = nil
 	}
-	if err := s.expiring.commit(listed); err != nil {
+	replaced := map[string]record.Version{}
+	for _, old := range s.expiring.all() {
+		if v, ok := findListed(listed, old.Path); ok && v.Version != old.Version {
+			replaced[old.Path] = old.Version
+		}
+	}
+	lifetimes, err := s.Lifetimes(ctx, replaced)
+	if err != nil {
+		return fmt.Errorf("ask which values of %s are renewed: %w", s.o.Path, err)
+	}
+	if err := s.expiring.commit(listed, lifetimes); err != nil {
 		s.o.Log.Warn("cannot record the values with a TTL that the template lists: after a restart they leave it at their expiry",
 			"template", s.o.From, "error", err)
 	}
+	return nil
 }
 
 // savedValue is a listedValue in the file.
@@ -283,7 +283,7 @@ type savedValue struct {
 	Mode    uint16 `json:"mode,omitempty"`
 	Text    []byte `json:"text,omitempty"`
 	HasText bool   `json:"has_text,omitempty"`
-	First   string `json:"first,omitempty"`
+	Resumed bool   `json:"resumed,omitempty"`
 }
 
 func saveListed(file string, values []listedValue) error {
@@ -295,10 +295,7 @@ func saveListed(file string, values []listedValue) error {
 	}
 	saved := make([]savedValue, len(values))
 	for i, v := range values {
-		saved[i] = savedValue{Path: v.Path, Version: v.Version.String(), Mode: v.Mode, Text: []byte(v.Text), HasText: v.hasText}
-		if !v.first.IsZero() {
-			saved[i].First = v.first.String()
-		}
+		saved[i] = savedValue{Path: v.Path, Version: v.Version.String(), Mode: v.Mode, Text: []byte(v.Text), HasText: v.hasText, Resumed: v.resumed}
 	}
 	text, err := json.Marshal(saved)
 	if err != nil {
@@ -318,8 +315,7 @@ func readListed(file string) (values []listedValue) {
 		version, _, err := record.ParseVersion(s.Version)
 		if err == nil && record.CheckPath(s.Path) == nil {
 			v := Value{Path: s.Path, Version: version, Mode: s.Mode, Text: string(s.Text), Expires: true}
-			first, _, _ := record.ParseVersion(s.First) // empty is none
-			values = append(values, listedValue{Value: v, hasText: s.HasText, first: first})
+			values = append(values, listedValue{Value: v, hasText: s.HasText, resumed: s.Resumed})
 		}
 	}
 	return sortListed(values)

@@ -22,7 +22,31 @@ func (s *fakeStore) lease(path, text string, mode uint16) {
 	defer s.mu.Unlock()
 	v := record.Version{HLC: record.HLC(len(s.log)+1) << 32, Write: record.ID{1}}
 	s.now[path] = Value{Path: path, Text: text, Version: v, Mode: mode, Expires: true}
+	s.past[pathVersion{path, v}] = s.now[path]
 	s.report(mirror.Change{File: mirror.File{Path: path, Version: v}})
+}
+
+// Lifetimes implements mirror.Renewer.
+func (s *fakeStore) Lifetimes(_ context.Context, versions map[string]record.Version) (map[string]mirror.Lifetime, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	lifetimes := map[string]mirror.Lifetime{}
+	for path, v := range versions {
+		var l mirror.Lifetime
+		had := s.past[pathVersion{path, v}]
+		now, shown := s.now[path]
+		if had.Expires {
+			l.Expires = time.Now().Add(time.Hour)
+		}
+		switch {
+		case !shown:
+			l.Deleted = s.deletes[path]
+		case had.Expires && now.Text == had.Text && now.Version != v:
+			l.RenewedAs = now.Version
+		}
+		lifetimes[path] = l
+	}
+	return lifetimes, nil
 }
 
 // renew reports a value again, under its version.
@@ -133,7 +157,7 @@ func TestKeptValueThatReturnsIsExplainedAsRenewed(t *testing.T) {
 	for step, c := range []struct {
 		text string
 		want mirror.Absence
-	}{{"", mirror.Expired}, {"A", mirror.Renewed}, {"A", mirror.Renewed}, {"changed", mirror.Expired}, {"A", mirror.Expired}} {
+	}{{"", mirror.Expired}, {"A", mirror.Renewed}, {"A", mirror.Renewed}, {"changed", mirror.Expired}, {"A", mirror.Renewed}} {
 		if c.text != "" {
 			store.lease("/web/a", c.text, 0)
 		}

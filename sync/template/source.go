@@ -153,7 +153,9 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 		next.err = s.checkMissing(ctx, &next.Used)
 	}
 	if next.err == nil {
-		s.rememberListed(next)
+		if err := s.rememberListed(ctx, next.listed); err != nil {
+			return nil, err
+		}
 	}
 	next.file, next.at = s.fileOf(next, s.editionOf(next)), time.Now()
 	next.took = next.at.Sub(start)

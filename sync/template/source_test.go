@@ -27,10 +27,20 @@ type fakeStore struct {
 	wake     chan struct{}
 	absences map[string]mirror.Absence
 	views    int
+	past     map[pathVersion]Value
+	deletes  map[string]record.Version
+}
+
+type pathVersion struct {
+	path    string
+	version record.Version
 }
 
 func newFakeStore() *fakeStore {
-	return &fakeStore{now: map[string]Value{}, wake: make(chan struct{}), absences: map[string]mirror.Absence{}}
+	return &fakeStore{
+		now: map[string]Value{}, wake: make(chan struct{}), absences: map[string]mirror.Absence{},
+		past: map[pathVersion]Value{}, deletes: map[string]record.Version{},
+	}
 }
 
 // write puts path and text in turn, as one write; an empty text deletes.
@@ -41,8 +51,10 @@ func (s *fakeStore) write(pairs ...string) {
 	for i := 0; i < len(pairs); i += 2 {
 		path, text := pairs[i], pairs[i+1]
 		s.now[path] = Value{Path: path, Text: text, Version: v}
+		s.past[pathVersion{path, v}] = s.now[path]
 		if text == "" {
 			delete(s.now, path)
+			s.deletes[path] = v
 		}
 		s.log = append(s.log, mirror.Change{File: mirror.File{Path: path, Version: v}, Deleted: text == "", More: i+2 < len(pairs)})
 	}

@@ -95,7 +95,10 @@ func addLifetime(snap Snapshot, answer *apiv1.KnownResponse_Answer, path string,
 	if !ok {
 		return nil
 	}
-	expires, renewed := r.Lifetime(path, v)
+	expires, renewed, as := r.Lifetime(path, v)
+	if !as.IsZero() {
+		answer.RenewedAs = as.String()
+	}
 	if !expires.IsZero() {
 		answer.Expires = timestamppb.New(expires)
 	}
@@ -120,7 +123,7 @@ type (
 		Revoked(path string, v record.Version) (bool, error)
 	}
 	renewals interface {
-		Lifetime(path string, v record.Version) (expires, renewed time.Time)
+		Lifetime(path string, v record.Version) (expires, renewed time.Time, as record.Version)
 	}
 	rollouts interface {
 		ByRollout(path string, v record.Version) (bool, error)

@@ -1,7 +1,8 @@
 // Package renewal recognises renewals: versions with a TTL that repeat the bytes and mode of the version with a TTL before them.
 //
 // A Table knows the series of each path that was shown to a mirror or template of this host. Package staging shows a whole series under
-// its first version, so nothing behind it sees a change.
+// its first version, so nothing behind it sees a change. A file may still have a version from before the series: later bytes were stopped
+// and taken back, or the value arrived after its expiry. Its mirror or template then asks with that version, see Table.RenewedAs.
 //
 // The table survives a restart. Its file gets a line when a series begins, is first renewed, and ends. Later renewals write nothing. The
 // lines are not synced: after a power cut a mirror may see a new version of the same bytes, which changes no file.
@@ -103,6 +104,15 @@ func (t *Table) newest(path string) (none Series) {
 		return all[len(all)-1]
 	}
 	return none
+}
+
+// RenewedAs returns the version under which a path shows this content with a TTL; zero if it shows something else.
+func (t *Table) RenewedAs(path string, content record.ID) record.Version {
+	s, open := t.Current(path)
+	if !open || s.Content != content {
+		return record.Version{}
+	}
+	return s.First
 }
 
 // Note records that a path shows a version with a TTL, and returns its series.

@@ -122,13 +122,6 @@ func (i *Item) Unchanged() bool {
 	return i.HasDesired && i.HasBase && i.Base.Version == i.Desired.Version && i.OnDisk.Kind == Regular && i.OnDisk.SameAsBase && i.OnDisk.AttrsOK
 }
 
-// MayBeRenewed reports whether only the bytes can tell the desired version from a renewal of the file: both have a TTL and one mode.
-func (i *Item) MayBeRenewed() bool {
-	expire := !i.Base.Expires.IsZero() && !i.Desired.Expires.IsZero()
-	intact := i.OnDisk.Kind == Regular && i.OnDisk.SameAsBase && i.OnDisk.AttrsOK && i.Base.Left == nil
-	return i.HasDesired && i.HasBase && expire && intact
-}
-
 // Drifted reports whether the mirror's file was changed or removed locally, and no newer version is desired.
 func (i *Item) Drifted() bool {
 	return i.HasBase && i.Base.Version == i.Desired.Version && !(i.OnDisk.Kind == Regular && i.OnDisk.SameAsBase)

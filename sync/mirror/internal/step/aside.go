@@ -18,13 +18,14 @@ import (
 //
 // A command cannot say which value it refuses. So writes that it has refused together are tried once more, each on its own.
 //
-// A write is never split: if one of its values belongs to the stopped change, all do. Paths in this file are those of the source.
+// A write is never split: if one of its values or deletes belongs to the stopped change, all do. Paths in this file are those of the source.
 
 // difference is a path at which a change leaves the last good state. For a composed file it is one of its values.
 type difference struct {
 	Planned
-	expires  bool // the next version has a TTL, or it deletes one that has
-	accepted bool // by an operator, for all hosts
+	by       record.Version // the next version, or the delete; zero: not known
+	expires  bool           // the next version has a TTL, or it deletes one that has
+	accepted bool           // by an operator, for all hosts
 }
 
 // itemDifferences returns the differences of a mirror that shows values as they are.
@@ -34,7 +35,9 @@ func (s *Stepper) itemDifferences(items []plan.Item) (all []difference) {
 		if i.HasDesired {
 			expires = i.Desired.Expires
 		}
-		all = append(all, difference{s.planned(i), !expires.IsZero(), s.causes[i.Path] == Accepted})
+		p := s.planned(i)
+		by := cmp.Or(p.Version, s.lifetimes[p.Path].Deleted)
+		all = append(all, difference{Planned: p, by: by, expires: !expires.IsZero(), accepted: s.causes[i.Path] == Accepted})
 	}
 	return all
 }
@@ -102,24 +105,24 @@ func writeOf(change []difference, path string) []difference {
 	if i < 0 {
 		return change
 	}
-	v := change[i].Version
+	v := change[i].by
 	return slices.DeleteFunc(slices.Clone(change), func(d difference) bool {
-		return d.Path != path && (v.IsZero() || d.Version.Write != v.Write)
+		return d.Path != path && (v.IsZero() || d.by.Write != v.Write)
 	})
 }
 
-// oneWrite returns the values of the nth oldest write, counted in a circle, and the others. Deletes do not say which write they
-// came with, so they go with any.
+// oneWrite returns the values of the nth oldest write, counted in a circle, and the others. A value whose write is not known
+// goes with any.
 func oneWrite(values []difference, n int) (write, others []difference) {
 	var writes []record.Version
 	for _, d := range values {
-		if !d.Version.IsZero() {
-			writes = append(writes, d.Version)
+		if !d.by.IsZero() {
+			writes = append(writes, d.by)
 		}
 	}
 	slices.SortFunc(writes, record.Version.Compare)
 	writes = slices.CompactFunc(writes, func(a, b record.Version) bool { return a.Write == b.Write })
-	return partition(values, func(d difference) bool { return d.Version.IsZero() || d.Version.Write == writes[n%len(writes)].Write })
+	return partition(values, func(d difference) bool { return d.by.IsZero() || d.by.Write == writes[n%len(writes)].Write })
 }
 
 // separate returns the differences that belong to the stopped change, and those that are set aside.
@@ -130,12 +133,12 @@ func separate(change []difference, stop journal.Stop) (stopped, aside []differen
 	}
 	writes := map[record.ID]bool{}
 	for _, d := range change {
-		if belongs(d) && !d.Version.IsZero() {
-			writes[d.Version.Write] = true
+		if belongs(d) && !d.by.IsZero() {
+			writes[d.by.Write] = true
 		}
 	}
 	for _, d := range change {
-		if belongs(d) || writes[d.Version.Write] {
+		if belongs(d) || writes[d.by.Write] {
 			stopped = append(stopped, d)
 		} else {
 			aside = append(aside, d)

@@ -25,6 +25,12 @@ const (
 	Renewed   = Confirmed + 6
 )
 
+// Lifetime is mirror.Lifetime.
+type Lifetime struct {
+	Expires            time.Time
+	RenewedAs, Deleted record.Version
+}
+
 // void reports whether the version must not stay on any disk.
 func (c Cause) void() bool { return c == Expired || c == Revoked }
 
@@ -46,7 +52,7 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 		return err
 	}
 	all := s.mayStayBehind() && !s.fills
-	versions, expiring := map[string]record.Version{}, map[string]record.Version{}
+	versions, ending := map[string]record.Version{}, map[string]record.Version{}
 	for _, path := range paths {
 		b, based := s.Journal.Base(path)
 		w, wanted := s.Dir.Desired(path)
@@ -56,11 +62,13 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 			continue
 		}
 		versions[s.absolute(path)] = b.Version
-		if s.Direction != plan.Push && !b.Expires.IsZero() {
-			expiring[s.absolute(path)] = b.Version
+		expires := s.Direction != plan.Push && !b.Expires.IsZero()
+		if expires || (all && !wanted) {
+			ending[s.absolute(path)] = b.Version
 		}
 	}
-	overdue, err := s.overdue(ctx, expiring)
+	var err error
+	s.lifetimes, err = s.Dir.Lifetimes(ctx, ending)
 	if err != nil {
 		return err
 	}
@@ -72,7 +80,7 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 	for path, why := range absences {
 		causes[s.relative(path)] = why
 	}
-	for _, path := range overdue { // the source may have dropped the version, or may not tell this host about it
+	for _, path := range s.overdue(ending) { // the source may have dropped the version, or may not tell this host about it
 		if causes[path] < Confirmed {
 			causes[path] = Expired
 		}
@@ -82,20 +90,22 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 }
 
 // overdue returns the relative paths of those files whose time is over. The journal may lack their last renewals.
-func (s *Stepper) overdue(ctx context.Context, files map[string]record.Version) (paths []string, err error) {
-	expiries, err := s.Dir.Expiries(ctx, files)
+func (s *Stepper) overdue(files map[string]record.Version) (paths []string) {
 	for abs, v := range files {
 		path := s.relative(abs)
 		b, _ := s.Journal.Base(path)
-		if expiries[abs].After(b.Expires) {
-			b.Expires = expiries[abs]
-			s.Journal.Renew(path, v, b.Expires)
+		if b.Expires.IsZero() {
+			continue
+		}
+		if last := s.lifetimes[abs].Expires; last.After(b.Expires) {
+			b.Expires = last
+			s.Journal.Renew(path, v, last)
 		}
 		if !b.Expires.After(time.Now()) {
 			paths = append(paths, path)
 		}
 	}
-	return paths, err
+	return paths
 }
 
 // expectExpiry has the next pass come when a value in the last good state expires.

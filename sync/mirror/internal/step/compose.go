@@ -1,6 +1,7 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -118,7 +119,7 @@ func (s *Stepper) onTopOf(ctx context.Context, had Values) (onTop, error) {
 	}
 	_, kept, err := s.Composer.Compose(ctx, top.values)
 	if kept && !now.Edition().IsZero() { // the edit waits like a value without a TTL
-		top.rest = append(top.rest, difference{Planned: Planned{edition, now.Edition(), had.Edition()}})
+		top.rest = append(top.rest, difference{Planned: Planned{edition, now.Edition(), had.Edition()}, by: now.Edition()})
 	} else {
 		top.values.SetEdition(now.Edition())
 	}
@@ -135,13 +136,14 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 	if err != nil {
 		return top, fmt.Errorf("ask why values have changed: %w", err)
 	}
-	expiries, err := s.Dir.Expiries(ctx, Values(differs).Shown())
+	lifetimes, err := s.Dir.Lifetimes(ctx, Values(differs).Shown())
 	if err != nil {
 		return top, err
 	}
-	for path, at := range expiries {
-		s.expectExpiry(at)
-		if causes[path] == Cause(plan.Gone) && !at.After(time.Now()) { // the history has dropped it
+	for path, l := range lifetimes {
+		s.expectExpiry(l.Expires)
+		over := !l.Expires.IsZero() && !l.Expires.After(time.Now())
+		if over && causes[path] == Cause(plan.Gone) { // the history has dropped it
 			causes[path] = Expired
 		}
 	}
@@ -166,8 +168,11 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 			top.expired, top.moved = top.expired || why == Expired, top.moved || why != Expired
 		}
 		if waits {
-			_, hadTTL := expiries[path]
-			top.rest = append(top.rest, difference{Planned{path, next, was}, hadTTL && next.IsZero(), why == Accepted && !undone})
+			l := lifetimes[path]
+			top.rest = append(top.rest, difference{
+				Planned: Planned{path, next, was}, by: cmp.Or(next, l.Deleted),
+				expires: next.IsZero() && !l.Expires.IsZero(), accepted: why == Accepted && !undone,
+			})
 		}
 	}
 	return top, s.findTTLs(ctx, top.rest)
@@ -179,9 +184,9 @@ func (s *Stepper) findTTLs(ctx context.Context, all []difference) error {
 	for _, d := range all {
 		next[d.Path] = d.Version
 	}
-	expiries, err := s.Dir.Expiries(ctx, next.Shown())
+	lifetimes, err := s.Dir.Lifetimes(ctx, next.Shown())
 	for i, d := range all {
-		if _, hasTTL := expiries[d.Path]; hasTTL {
+		if !lifetimes[d.Path].Expires.IsZero() {
 			all[i].expires = true
 		}
 	}

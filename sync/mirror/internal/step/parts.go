@@ -123,7 +123,8 @@ func (s *Stepper) isLost(i plan.Item) bool {
 }
 
 // keepLastGood returns the duties for paths whose next version may not go live. A file whose version expired or was revoked goes,
-// unless the next one has the same bytes. A lost file is written again with the version that it had, if the source still has that.
+// unless the next one has the same bytes: somebody has put them again without the TTL or as another author, or the agent is of a release
+// that recognises no renewals. A lost file is written again with the version that it had, if the source still has that.
 func (s *Stepper) keepLastGood(ctx context.Context, items []plan.Item) (duties []plan.Item, err error) {
 	var void []plan.Item
 	lost := map[string]record.Version{}

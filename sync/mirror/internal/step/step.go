@@ -41,8 +41,8 @@ type Directory interface {
 	Pin(path string, d plan.Desired)
 	// Causes returns why the source does not show these versions, by the source's paths. The caller may add to the result.
 	Causes(ctx context.Context, versions map[string]record.Version) (map[string]Cause, error)
-	// Expiries returns when versions with a TTL expire, with all their renewals, by the source's paths. It leaves out what is not known.
-	Expiries(ctx context.Context, versions map[string]record.Version) (map[string]time.Time, error)
+	// Lifetimes returns those of versions, by the source's paths.
+	Lifetimes(ctx context.Context, versions map[string]record.Version) (map[string]Lifetime, error)
 	// Present lists the source anew, and returns the versions by the source's paths.
 	Present(ctx context.Context) (Values, error)
 	// Describe returns those of the versions that the source still has.
@@ -99,9 +99,10 @@ type Stepper struct {
 
 	split bool // a rollout hides a part of the change in the last plan
 
-	causes     map[string]Cause // of the last plan, by path
-	confirmed  layout.Set       // removals that an operator agreed to before this pass
-	step       step             // that is under way
+	causes     map[string]Cause    // of the last plan, by path
+	lifetimes  map[string]Lifetime // of the last plan, by the source's paths
+	confirmed  layout.Set          // removals that an operator agreed to before this pass
+	step       step                // that is under way
 	tried      attempts
 	refusedNow map[string]bool    // digests of the states that were refused in this pass
 	unwritten  map[Planned]string // see returnTurn
