@@ -267,6 +267,30 @@ func TestG14_BackendsPassARefusedEditOfTheTemplate(t *testing.T) {
 	}, hostKind{template: true, rollback: true}, hostKind{template: true, check: true, service: true})
 }
 
+func TestBackendsPassAnEditThatCannotBeParsed(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		h := w.hosts[0]
+		w.register("backend1", "good")
+		w.bootAllButLast()
+		h.edit = "{{ range }"
+		h.configure()
+		time.Sleep(simSettle / 4)
+		w.register("backend2", "good")
+		time.Sleep(simSettle / 2)
+		w.settle(map[string]string{"logo": "new"})
+		w.restartAll()
+		w.register("backend1", "")
+		time.Sleep(simSettle)
+		w.wantStatus(h, "backend2=good crt=0 key=0 logo=0 site=good", "unexpected")
+		w.wantCurrent(w.started()[1:]...)
+		h.edit = "edit=good"
+		h.configure()
+		time.Sleep(simSettle)
+		w.wantStatus(h, "backend2=good crt=0 edit=good key=0 logo=new site=good", "")
+	}, hostKind{template: true}, hostKind{template: true, rollback: true}, hostKind{template: true, check: true, service: true})
+}
+
 // The other host is asked about more paths than fit into a question, and has refused one that is neither the newest nor the oldest.
 func TestG14_RefusalOfAnyPathOfALargeChangeCounts(t *testing.T) {
 	testslow.Mark(t)

@@ -130,7 +130,7 @@ func (s *session) show(f File, dirty func(string)) { s.desired.Put(f.Path, s.m.o
 func (o *Options) desiredOf(f File) plan.Desired {
 	return plan.Desired{
 		Version: f.Version, Mode: cmp.Or(fs.FileMode(f.Mode)&fs.ModePerm, o.FileMode), SourceMode: f.Mode, Expires: f.Expires,
-		KeepsMode: f.KeepsMode, MadeOf: f.MadeOf,
+		KeepsMode: f.KeepsMode, MadeOf: f.MadeOf, Fault: f.Fault,
 	}
 }
 

@@ -24,6 +24,8 @@ type File struct {
 	// Repeats is set by Fetch for a version whose write ended a rollout. A file that has the content already is not changed by it,
 	// so no trigger runs.
 	Repeats bool
+	// Fault, only for Options.File, says why the content is out of date. The mirror writes the file, and reports that as a problem.
+	Fault string
 	// MadeOf is set by a Composer: the values in the file, as Values.String returns them.
 	MadeOf string
 }

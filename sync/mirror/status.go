@@ -66,8 +66,14 @@ func (s *session) fileReasons() map[string]string {
 		reasons[p] = "there are paths below it: the directory has the name"
 	}
 	maps.Copy(reasons, s.drifted)
+	if why := s.sourceFault(); why != "" {
+		reasons[s.m.o.File] = why
+	}
 	return reasons
 }
+
+// sourceFault returns File.Fault, which only the source of a single file sets.
+func (s *session) sourceFault() string { return s.desired.Files[s.m.o.File].Fault }
 
 func owedFails(why string) string {
 	return "the command after its change failed, and is tried again: " + why
@@ -101,6 +107,9 @@ func (s *session) pathFaults() map[string]pathFault {
 		if _, drifted := s.drifted[p]; !drifted {
 			faults[p] = pathFault{reason: why, version: s.desired.Files[p].Version}
 		}
+	}
+	if why := s.sourceFault(); why != "" { // it keeps any later value out
+		faults[s.m.o.File] = pathFault{reason: why}
 	}
 	for p := range s.stepper.Pending.Files {
 		if f, fails := faults[p]; fails && s.stepper.Held() != "" {

@@ -75,11 +75,14 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 	defer cancel()
 	next, kept := &rendering{}, s.expiring.stillKept()
 	_, err = s.store.View(limited, func(now Reader) error {
-		next.Result, next.err = s.from(limited, earlierReader{limited, earlier, values, templates, newKeepingReader(now, kept)})
+		next.Result, next.err = s.from(limited, earlierReader{newKeepingReader(now, kept), limited, earlier, values, templates})
 		return ctx.Err()
 	})
 	if err != nil {
 		return f, false, fmt.Errorf("render %s: %w", s.o.From, err)
+	}
+	if next.err != nil && s.latest().edit != nil { // what it has read says nothing about the values of the text that is shown
+		return f, false, nil
 	}
 	if edition.IsZero() {
 		edition = s.editionOf(next)
@@ -93,11 +96,11 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 
 // earlierReader reads the given versions of values, and the present ones of paths on which these do not depend.
 type earlierReader struct {
-	ctx       context.Context
-	store     archive
-	values    mirror.Values
-	templates map[string]templateFile // of their edition
-	now       Reader
+	*keepingReader // of the present values
+	ctx            context.Context
+	store          archive
+	values         mirror.Values
+	templates      map[string]templateFile // of their edition
 }
 
 var errNotKept = errors.New("the store does not have an earlier version any more")
@@ -106,7 +109,7 @@ var errNotKept = errors.New("the store does not have an earlier version any more
 func (r earlierReader) Get(path string) (value Value, there bool, err error) {
 	v, pinned := r.values.Get(path)
 	if !pinned {
-		return r.now.Get(path)
+		return r.keepingReader.Get(path)
 	}
 	if v.IsZero() {
 		return value, false, nil
@@ -123,7 +126,7 @@ func (r earlierReader) List(prefix string, texts bool, fn func(Value) error) err
 			left[path] = v
 		}
 	}
-	err := r.now.List(prefix, texts, func(value Value) error {
+	err := r.keepingReader.List(prefix, texts, func(value Value) error {
 		if v, pinned := r.values.Get(value.Path); pinned && v != value.Version {
 			return nil
 		}

@@ -13,7 +13,7 @@ import (
 	"syncagent/crdtstore/record"
 )
 
-// While an edit of a template is refused, backends still come and go. They belong into the last good text, which was made of files that
+// While an edit of a template is refused or cannot be rendered, backends still come and go. They belong into the last good text, which was made of files that
 // the edit has replaced. So a Source keeps the last editions of those files.
 
 const (
@@ -122,6 +122,16 @@ func (all *editions) save() error {
 	return writePrivate(all.file, text)
 }
 
+// newest returns the edition that was rendered last; the zero one if there is none.
+func (all *editions) newest() (none edition) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if len(all.list) == 0 {
+		return none
+	}
+	return all.list[0]
+}
+
 // find returns the files of an edition; nil if it is not kept.
 func (all *editions) find(v record.Version) map[string]templateFile {
 	all.mu.Lock()
@@ -136,10 +146,14 @@ func (all *editions) find(v record.Version) map[string]templateFile {
 	return all.list[i].Files
 }
 
-// editionOf returns the edition of a rendering of the present files; zero if it has failed, or its template is in the store.
+// editionOf returns the edition of a rendering; zero if it has failed, or its template is in the store.
 func (s *Source) editionOf(r *rendering) record.Version {
-	if r.err != nil || s.o.Stored || !s.tracks.Load() {
+	needless := s.o.Stored || (s.o.Once && !s.tracks.Load())
+	switch {
+	case r.err != nil, needless:
 		return record.Version{}
+	case r.edit != nil:
+		return r.edition
 	}
 	v, err := s.editions.note(r.Used.sources)
 	if err != nil {

@@ -76,6 +76,11 @@ func (r *keepingReader) List(prefix string, texts bool, fn func(Value) error) er
 	return nil
 }
 
+// keeper is a keepingReader, or a Reader on top of one.
+type keeper interface {
+	keptInList(path string) (Value, bool)
+}
+
 // keptInList returns a value that a list of this rendering has added. Templates list names and then need their values, above all
 // those of confd. Without the value they would fail, and the whole file would stay as it is, with the value in it.
 func (r *keepingReader) keptInList(path string) (Value, bool) {

@@ -1,6 +1,7 @@
 package template
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -36,7 +37,10 @@ type hostFile struct {
 const maxWriting = 20 * time.Second
 
 // awaitsWriter reports whether a program was writing one of the used files.
-func (u *Used) awaitsWriter() bool { return u.unfinished != "" || u.unsettled }
+func (r *rendering) awaitsWriter() bool {
+	present := cmp.Or(r.edit, r)
+	return present.Used.unfinished != "" || present.Used.unsettled
+}
 
 // readFile reads a regular file of at most so many bytes.
 func readFile(name string, most int64) (hostFile, error) {

@@ -42,14 +42,22 @@ type memory struct {
 // errHeld is wrapped when a text would lack a value that nobody deleted.
 var errHeld = errors.New("the file stays as it is")
 
-// checkMissing returns an error that wraps errHeld if a text lacks values that the last one had, though nobody deleted them. Otherwise it
-// remembers those that this one has.
-func (s *Source) checkMissing(ctx context.Context, used *Used) error {
+// remembered returns the versions in the last text. Nobody may change the map.
+func (s *Source) remembered() map[string]record.Version {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.memory.versions == nil {
 		s.memory.versions = remembered(s.o.Memory)
 	}
-	first := len(s.memory.versions) == 0 && !s.accepted
+	return s.memory.versions
+}
+
+// checkMissing returns an error that wraps errHeld if a text lacks values that the last one had, though nobody deleted them. Otherwise it
+// remembers those that this one has.
+func (s *Source) checkMissing(ctx context.Context, used *Used) error {
+	none := len(s.remembered()) == 0
+	s.mu.Lock()
+	first := none && !s.accepted
 	if s.accepted {
 		s.memory, s.accepted = memory{versions: map[string]record.Version{}, unsaved: true}, false
 	}
@@ -135,7 +143,7 @@ func (s *Source) checkEmptied(next *rendering) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	emptyAlready := !s.last.at.IsZero() && s.last.err == nil && len(s.last.Text) == 0
+	emptyAlready := !s.last.at.IsZero() && s.last.failure() == nil && len(s.last.Text) == 0
 	if s.accepted || emptyAlready {
 		return nil
 	}
@@ -189,7 +197,7 @@ func (s *Source) checkAbsences(ctx context.Context, versions map[string]record.V
 func (s *Source) Accept() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.accepted = errors.Is(s.last.err, errHeld)
+	s.accepted = errors.Is(s.last.err, errHeld) || errors.Is(s.last.failure(), errHeld)
 	return s.accepted
 }
 

@@ -36,7 +36,7 @@ var place = regexp.MustCompile(`:(\d+)(:\d+)?: `)
 // PublicError returns why the last rendering has failed, without quoting the template or naming a path outside its prefix. It is empty
 // if the rendering has succeeded, or if nothing can be said.
 func (s *Source) PublicError() string {
-	return publicError(s.latest().err, cmp.Or(s.o.Template.Prefix, "/"))
+	return publicError(s.latest().failure(), cmp.Or(s.o.Template.Prefix, "/"))
 }
 
 func publicError(err error, prefix string) string {

@@ -52,7 +52,7 @@ func (r *run) need(key string) (Value, error) {
 	if there || err != nil {
 		return v, err
 	}
-	if lists, ok := r.from.(*keepingReader); ok {
+	if lists, ok := r.from.(keeper); ok {
 		if kept, inList := lists.keptInList(v.Path); inList {
 			r.used.versions[v.Path] = kept.Version
 			return kept, r.take(kept)
@@ -160,13 +160,18 @@ func (u *Used) listed(path string) bool {
 }
 
 // paths returns all paths and prefixes in ascending order, without those below another one.
-func (u *Used) paths() (paths []string) {
+func (u *Used) paths() []string {
 	all := slices.Collect(maps.Keys(u.prefixes))
 	for path := range u.versions {
 		if !u.listed(path) {
 			all = append(all, path)
 		}
 	}
+	return outermost(all)
+}
+
+// outermost sorts paths, and returns those that are below no other one.
+func outermost(all []string) (paths []string) {
 	slices.SortFunc(all, func(a, b string) int {
 		return strings.Compare(strings.ReplaceAll(a, "/", "\x00"), strings.ReplaceAll(b, "/", "\x00"))
 	})

@@ -111,17 +111,45 @@ type rendering struct {
 
 	listed []listedValue // with a TTL, by path
 	added  []listedValue // those of them that have expired
+
+	// See broken.go.
+	edit    *rendering     // of the present template, which has failed; nil: this one is of the present template
+	edition record.Version // with edit: that of this text
+}
+
+// failure returns why the present template gives no text.
+func (r *rendering) failure() error {
+	if r.edit != nil {
+		return r.edit.err
+	}
+	return r.err
+}
+
+// version is Used.Version. A path that only a failed edit reads counts, too, and the text has no version of it.
+func (r *rendering) version(path string) (v record.Version, uses bool) {
+	v, uses = r.Used.Version(path)
+	if !uses && r.edit != nil {
+		_, uses = r.edit.Used.Version(path)
+	}
+	return v, uses
 }
 
 // view renders one state of the store, with the candidates in place of listed values that it lacks.
 func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering, error) {
 	limited, cancel := context.WithTimeoutCause(ctx, maxTime, fmt.Errorf("it takes longer than %s", maxTime))
 	defer cancel()
-	next := &rendering{}
+	var next *rendering
 	cursor, err := s.store.View(limited, func(r Reader) error {
+		next = &rendering{}
 		lists := newKeepingReader(r, candidates)
 		next.Result, next.err = s.from(limited, lists)
 		next.listed, next.added = lists.result()
+		if next.err == nil {
+			next.err = s.checkEmptied(next)
+		}
+		if next.err != nil {
+			next = s.beforeEdit(limited, r, candidates, next)
+		}
 		return ctx.Err()
 	})
 	if err != nil {
@@ -134,9 +162,9 @@ func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering
 // render renders the present state. Its error says that the store cannot be read; all others are part of the rendering.
 func (s *Source) render(ctx context.Context) (*rendering, error) {
 	start := time.Now()
-	waits := !s.o.Once && !s.latest().Used.awaitsWriter() // once for each writer
+	waits := !s.o.Once && !s.latest().awaitsWriter() // once for each writer
 	next, err := s.viewKeeping(ctx)
-	for end := start.Add(maxWriting); waits && err == nil && next.Used.awaitsWriter() && time.Now().Before(end); {
+	for end := start.Add(maxWriting); waits && err == nil && next.awaitsWriter() && time.Now().Before(end); {
 		s.work.Step()
 		pause.For(ctx, max(writingPoll, time.Since(start)))
 		start = time.Now()
@@ -146,8 +174,8 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 		return nil, err
 	}
 	next.paths, next.latest = next.Used.paths(), next.Used.latest()
-	if next.err == nil {
-		next.err = s.checkEmptied(next)
+	if next.edit != nil {
+		next.paths = outermost(append(next.paths, next.edit.Used.paths()...))
 	}
 	if next.err == nil {
 		next.err = s.checkMissing(ctx, &next.Used)
@@ -216,6 +244,9 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 // runs no command.
 func (s *Source) fileOf(r *rendering, edition record.Version) mirror.File {
 	f := mirror.File{Path: s.o.Path, Size: int64(len(r.Text)), Mode: s.o.Mode}
+	if r.edit != nil {
+		f.Fault = r.edit.err.Error()
+	}
 	if s.tracks.Load() {
 		values := r.Used.values()
 		values.SetEdition(edition)
@@ -261,7 +292,7 @@ func (s *Source) Uses(path string) (used, file record.Version, ok bool) {
 	if last.at.IsZero() {
 		return used, file, record.Covers(cmp.Or(s.o.Template.Prefix, "/"), path)
 	}
-	used, ok = last.Used.Version(path)
+	used, ok = last.version(path)
 	return used, last.file.Version, ok
 }
 
@@ -280,7 +311,10 @@ func (s *Source) Render(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.Text, r.err
+	if err := r.failure(); err != nil {
+		return nil, err
+	}
+	return r.Text, nil
 }
 
 // List implements mirror.Source.
@@ -378,7 +412,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 				if err := s.passConfirmation(r, c, reached); err != nil {
 					return err
 				}
-				used, uses := r.Used.Version(c.Path)
+				used, uses := r.version(c.Path)
 				renewal := !c.Deleted && c.Version == used
 				if renewal {
 					s.expiring.noteRenewal(c.Path)
@@ -425,7 +459,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 			}
 			return cause, err
 		case <-pause.Beat(every):
-			if r.err != nil || r.Used.filesChanged() {
+			if r.failure() != nil || r.Used.filesChanged() {
 				return cause, nil
 			}
 		}

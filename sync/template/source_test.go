@@ -47,7 +47,7 @@ func newFakeStore() *fakeStore {
 func (s *fakeStore) write(pairs ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v := record.Version{HLC: record.HLC(len(s.log) + 1), Write: record.ID{1}}
+	v := record.Version{HLC: record.HLC(len(s.log) + 1), Write: record.ID{1, byte(len(s.log))}}
 	for i := 0; i < len(pairs); i += 2 {
 		path, text := pairs[i], pairs[i+1]
 		s.now[path] = Value{Path: path, Text: text, Version: v}

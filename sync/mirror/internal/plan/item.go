@@ -24,6 +24,7 @@ type Desired struct {
 	Expires    time.Time   // zero: never
 	KeepsMode  bool        // Mode is only a limit: a file that exists keeps its mode within it
 	MadeOf     string      // the values in the text of a template
+	Fault      string      // why that is not the text of the present template
 }
 
 // Attrs are the permission bits, owner and group of a file. The zero value stands for none.
