@@ -1,17 +1,12 @@
 package mirrors
 
 import (
-	"encoding/json"
-	"errors"
-	"io/fs"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/internal/atomicfile"
 )
 
 const (
@@ -55,11 +50,8 @@ func openContacts(file string, log *slog.Logger) *contacts {
 	c := &contacts{file: file, log: log, spans: map[record.PublicKey][]span{}}
 	c.heard, c.saidLeft = map[record.PublicKey]time.Time{}, map[record.PublicKey]time.Time{}
 	var saved map[string][]span
-	text, err := os.ReadFile(file)
-	if err == nil {
-		err = json.Unmarshal(text, &saved)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err := readJSON(file, &saved)
+	if err != nil {
 		log.Warn("it is not known any more which members this host was in touch with", "file", file, "error", err)
 	}
 	for id, spans := range saved {
@@ -156,10 +148,7 @@ func (c *contacts) save() {
 	}
 	c.changed = false
 	c.mu.Unlock()
-	text, err := json.Marshal(saved)
-	if err == nil {
-		err = atomicfile.Write(c.file, text, 0o600)
-	}
+	err := writeJSON(c.file, saved)
 	if err != nil && !c.failing {
 		c.log.Warn("cannot record which members this host is in touch with: after a restart, renewed values may leave templates too early",
 			"error", err)

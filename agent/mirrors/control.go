@@ -91,9 +91,9 @@ func (s *Set) named(title string) (controlled, error) {
 			return one, nil
 		}
 	}
-	one, others := s.services.find(title, true)
+	one, others := s.services.running(title)
 	if one != nil {
-		return runningService{s.services, one}, nil
+		return one, nil
 	}
 	hint := "it has none at present"
 	titles := append(s.titles(), others...)

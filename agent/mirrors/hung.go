@@ -24,8 +24,8 @@ import (
 // its journal, so its successor begins only after it has ended.
 
 const (
-	hangCheck    = time.Second // how often the end of a group looks whether it waits for a mirror that hangs
-	probesAtOnce = 32          // each may take a thread
+	hangCheck = time.Second // how often the end of a group looks whether it waits for a mirror that hangs
+	atOnce    = 32          // paths that are probed, each of which may take a thread, or hosts that are asked
 )
 
 // paths finds out whether paths can be looked up. The zero value is ready, and safe for concurrent use.
@@ -126,7 +126,7 @@ func (p *paths) survey(c *config.Config) (files map[string]triggerFiles, hung ma
 // inParallel calls look with each number below n.
 func inParallel(n int, look func(i int)) {
 	var all errgroup.Group
-	all.SetLimit(probesAtOnce)
+	all.SetLimit(atOnce)
 	for i := range n {
 		all.Go(func() error { look(i); return nil })
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/pause"
 )
@@ -28,17 +26,5 @@ func (s *Set) SayLeft(ctx context.Context) {
 			}
 		})
 	}
-	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
-	defer cancel()
-	var all errgroup.Group
-	all.SetLimit(wavesAtOnce)
-	for _, p := range s.o.Peers() {
-		if p.Member && p.Connected {
-			all.Go(func() error {
-				_, err := s.waves.send(ctx, p.Peer, &apiv1.WaveQuestion{Left: true})
-				return err
-			})
-		}
-	}
-	_ = all.Wait() // a member that misses it only keeps expired values for longer
+	s.waves.tellConnected(ctx, wavesAsked, &apiv1.WaveQuestion{Left: true}) // a member that misses it only keeps expired values for longer
 }

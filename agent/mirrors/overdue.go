@@ -2,19 +2,14 @@ package mirrors
 
 import (
 	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
 	"syncagent/crdtstore/record"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 )
@@ -84,11 +79,8 @@ type waitsFile struct {
 func openWaits(file string, log *slog.Logger) *waits {
 	w := &waits{file: file, log: log, oldest: map[waitKey]wait{}}
 	var saved waitsFile
-	text, err := os.ReadFile(file)
-	if err == nil {
-		err = json.Unmarshal(text, &saved)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err := readJSON(file, &saved)
+	if err != nil {
 		log.Warn("it is not known any more how long mirrors have waited", "file", file, "error", err)
 	}
 	for name, kinds := range saved.Mirrors {
@@ -191,13 +183,10 @@ func writtenAt(v record.Version, now time.Time) time.Time {
 
 // explained returns how long a wait may take by the settings of the mirror.
 func (s *state) explained(kind waitKind) time.Duration {
-	if kind == waitCommands {
+	if kind == waitCommands || s.gate == nil {
 		return s.commandsTake
 	}
-	if s.gate == nil {
-		return s.commandsTake
-	}
-	return s.gate.duration() + time.Duration(s.gate.rounds())*s.commandsTake
+	return s.gate.duration() + time.Duration(s.gate.rounds)*s.commandsTake
 }
 
 // describeWait returns the message of the alarm. It names no path, since hosts that may read less get it, too.
@@ -232,10 +221,7 @@ func (w *waits) save(now time.Time) {
 		}
 		byMirror[key.mirror][key.kind] = its
 	}
-	text, err := json.Marshal(waitsFile{w.began, byMirror})
-	if err == nil {
-		err = atomicfile.Write(w.file, text, 0o600)
-	}
+	err := writeJSON(w.file, waitsFile{w.began, byMirror})
 	if err != nil && !w.failing {
 		w.log.Warn("cannot record how long mirrors have waited: after a restart the time counts anew", "error", err)
 	}

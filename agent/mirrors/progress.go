@@ -32,19 +32,14 @@ func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visibl
 func (s *Set) progress(q question) (all fleet.MirrorProgress) {
 	files := s.services.files(q.PathVersion)
 	for _, one := range s.current().list {
-		f := namedFile{fileState: one.file(q.Path, q.Version, q.visible), gate: one.gate}
+		f := namedFile{fileState: one.file(q.Path, q.Version, q.visible), gate: one.gate.snapshot()}
 		f.name, f.scope, f.rollouts = one.title, scopeOf(one.mode, one.Mirror.Status().Prefix), takesRollouts(one.mode)
 		files = append(files, f)
 	}
 	for _, f := range files {
-		if !f.mirrored || q.rollouts && !f.rollouts {
-			continue
+		if f.mirrored && (f.rollouts || !q.rollouts) {
+			all = slowest(all, stageOf(&f, q))
 		}
-		var turn decision
-		if f.gate != nil && f.Kind == progress.FaultStopped {
-			_, turn = f.gate.state()
-		}
-		all = slowest(all, stageOf(&f, turn, q))
 	}
 	return all
 }
@@ -54,7 +49,7 @@ type namedFile struct {
 	fileState
 	name, scope string
 	rollouts    bool
-	gate        *waveGate
+	gate        *gateState // nil: none
 }
 
 // slowest returns the lower of two stages, with the first reason for it. What holds no file of the path does not count.
@@ -138,8 +133,8 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	return s, mirrored
 }
 
-// stageOf returns how far a mirror is with the version in a question. Turn is the last decision of its gate.
-func stageOf(f *namedFile, turn decision, q question) fleet.MirrorProgress {
+// stageOf returns how far a mirror is with the version in a question.
+func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 	at := func(stage progress.Stage, fault string) fleet.MirrorProgress {
 		return fleet.MirrorProgress{Mirrored: true, Stage: stage, Fault: fault}
 	}
@@ -153,9 +148,9 @@ func stageOf(f *namedFile, turn decision, q question) fleet.MirrorProgress {
 	current := q.shown.Compare(q.Version) >= 0
 	stuck := !there && q.concerns(&f.fileState)
 	switch {
-	case stuck && f.Kind == progress.FaultStopped && turn.Held:
-		p := at(progress.StageNone, of+mirror.HeldBack+turn.brief)
-		p.Detail, p.DetailOf = of+mirror.HeldBack+turn.Why, f.scope
+	case stuck && f.Kind == progress.FaultStopped && f.gate != nil && f.gate.last.Held:
+		p := at(progress.StageNone, of+mirror.HeldBack+f.gate.last.brief)
+		p.Detail, p.DetailOf = of+mirror.HeldBack+f.gate.last.Why, f.scope
 		return p
 	case stuck && f.Kind != progress.FaultStopped: // else the gate has been asked again
 		return at(progress.StageNone, of+f.Fault)

@@ -10,10 +10,10 @@ import (
 // --wait know it by other versions. These functions translate where a version enters or leaves.
 
 // forOtherHosts returns values with their last renewals, which is how earlier releases know them, and with the hashes of their contents.
-func (w *waves) forOtherHosts(values []*apiv1.WaitingValue) (sent []*apiv1.WaitingValue) {
+func (n *waveNetwork) forOtherHosts(values []*apiv1.WaitingValue) (sent []*apiv1.WaitingValue) {
 	last := func(path, text string) (string, []byte) {
 		v, _, _ := record.ParseVersion(text) // empty is none
-		v, content := w.Store.LastVersion(path, v)
+		v, content := n.Store.LastVersion(path, v)
 		if content == (record.ID{}) {
 			return text, nil
 		}
@@ -29,12 +29,12 @@ func (w *waves) forOtherHosts(values []*apiv1.WaitingValue) (sent []*apiv1.Waiti
 }
 
 // fromOtherHost undoes forOtherHosts, in place. It leaves an invalid version as it is.
-func (w *waves) fromOtherHost(values []*apiv1.WaitingValue) {
+func (n *waveNetwork) fromOtherHost(values []*apiv1.WaitingValue) {
 	for _, value := range values {
 		var content record.ID
 		copy(content[:], value.GetContent())
 		if v, _, err := record.ParseVersion(value.GetVersion()); err == nil {
-			value.Version = w.Store.FirstVersion(value.GetPath(), v, content).String()
+			value.Version = n.Store.FirstVersion(value.GetPath(), v, content).String()
 		}
 	}
 }

@@ -367,18 +367,11 @@ func TestG14_SecondTypoDoesNotReleaseTheRestOfAWrite(t *testing.T) {
 		w.bootAllButLast()
 		w.spanningChangeOf("bad")
 		time.Sleep(simSettle)
-		wantNoKey := func(when string) {
-			for _, h := range w.started()[1:] {
-				if h.keys() != "" {
-					w.t.Errorf("%s, %s has the key %q", when, h, h.keys())
-				}
-			}
-		}
 		w.settle(map[string]string{"site": "bad-again"})
-		wantNoKey("after the second typo")
+		w.wantNoKeys("after the second typo")
 		w.restartAll()
 		time.Sleep(simSettle)
-		wantNoKey("after a restart")
+		w.wantNoKeys("after a restart")
 		w.settle(map[string]string{"site": "better"})
 		for _, h := range w.started() {
 			if h.keys() == "" || h.state() != w.state() {
@@ -386,6 +379,67 @@ func TestG14_SecondTypoDoesNotReleaseTheRestOfAWrite(t *testing.T) {
 			}
 		}
 	}, hostKind{check: true, second: true}, hostKind{template: true, probe: true, service: true, second: true})
+}
+
+// wantNoKeys requires that only the first host has anything in its second mirror.
+func (w *world) wantNoKeys(when string) {
+	w.t.Helper()
+	for _, h := range w.started()[1:] {
+		if h.keys() != "" {
+			w.t.Errorf("%s, %s has the key %q", when, h, h.keys())
+		}
+	}
+}
+
+// Only the first host can tell a host whose service has never seen the site.
+func TestG14_ServiceThatIsDownBeforeATypoReleasesNoPartOfAWrite(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		w.bootAllButLast()
+		w.hosts[1].stopService()
+		w.spanningChangeOf("bad")
+		time.Sleep(simSettle)
+		w.settle(map[string]string{"extra": "1"})
+		w.wantNoKeys("after another write")
+		w.settle(map[string]string{"site": "bad-again"})
+		w.wantNoKeys("after the second typo")
+		w.spanningChangeOf("bad")
+		time.Sleep(simSettle)
+		w.wantNoKeys("after a third typo, with another key")
+		w.settle(map[string]string{"site": "better"})
+		if w.hosts[1].keys() == "" {
+			w.t.Error("the repair has not released the key:", w.hosts[1])
+		}
+	}, hostKind{check: true, service: true, second: true})
+}
+
+// The first host has failed before the write, so only the waiting host itself knows that the write is stopped.
+func TestG14_ServiceThatGoesDownKeepsTheRestOfAWriteHeld(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		h := w.hosts[1]
+		w.stopBadSite()
+		w.spanningChangeOf("bad")
+		time.Sleep(simSettle)
+		h.stopService()
+		w.settle(map[string]string{"site": "bad-again"})
+		time.Sleep(claimKept)
+		w.wantNoKeys("while the service is down")
+		h.stop()
+		h.start()
+		h.stopService()
+		time.Sleep(simSettle / 2)
+		w.wantNoKeys("after a restart of the agent")
+		w.wantStatus(h, h.state(), heldByAbsent)
+		h.stop()
+		h.start()
+		time.Sleep(simSettle / 2)
+		w.wantNoKeys("when the service is back")
+		w.settle(map[string]string{"site": "better"})
+		if h.keys() == "" {
+			w.t.Error("the repair has not released the key:", h)
+		}
+	}, hostKind{check: true, service: true, second: true})
 }
 
 func TestG14_RestartDuringAFailingProbeLoadsTheChangeOnce(t *testing.T) {

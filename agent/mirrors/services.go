@@ -2,19 +2,14 @@ package mirrors
 
 import (
 	"cmp"
-	"encoding/json"
-	"errors"
-	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"sync"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/atomicfile"
 )
 
 const (
@@ -58,33 +53,27 @@ type serviceInfo struct {
 // service is one of them, as its last report described it.
 type service struct {
 	serviceInfo
-	state
+	state                // without its gate
+	gate       *waveGate // nil: its changes do not wait for other hosts
+	slot       *commandSlot
 	shownAs    string                           // see rename
 	identified time.Time                        // when it first reported its identity
 	seen       time.Time                        // the last report
 	questions  map[string]*apiv1.MirrorQuestion // by path; it has not got them yet
 	answers    map[string]mirrorAnswer          // by path
-	wake       chan struct{}                    // there are questions
-	command    *pendingCommand                  // nil: nobody wants anything
-	commanded  uint64                           // how many there were
+	wake       chan struct{}                    // there are questions, or a command
 }
 
 // newServices reads the file. After an error none are known. All count as gone until they report.
 func newServices(waves *waves, file string, log *slog.Logger) (*services, error) {
 	s := &services{waves: waves, file: file, log: log, taken: func() []string { return nil }, list: map[string]*service{}, answered: make(chan struct{})}
-	text, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &s.kept)
-	}
+	err := readJSON(file, &s.kept)
 	if err != nil {
 		s.kept = nil
 	}
 	for key, known := range s.kept {
 		known.Dir = cmp.Or(known.Dir, key) // earlier releases have only the key
-		s.list[key] = &service{serviceInfo: known, state: state{gate: waves.newGate(known.memoryName(), known.Waves)}}
+		s.list[key] = &service{serviceInfo: known, gate: waves.newGate(known.memoryName(), known.Waves)}
 		s.ended(key)
 	}
 	s.rename()
@@ -105,11 +94,10 @@ func (s *services) save() {
 		}
 		now[key] = one.serviceInfo
 	}
-	text, err := json.Marshal(now)
-	if err != nil || s.file == "" || !s.unsaved && reflect.DeepEqual(now, s.kept) {
+	if s.file == "" || !s.unsaved && reflect.DeepEqual(now, s.kept) {
 		return
 	}
-	err = atomicfile.Write(s.file, text, 0o600)
+	err := writeJSON(s.file, now)
 	if err != nil && !s.unsaved {
 		s.log.Error("cannot record the services of this host: after a restart it may miss that one has stopped", "error", err)
 	}
@@ -122,7 +110,7 @@ func (s *services) ended(id string) {
 	if one == nil {
 		return
 	}
-	one.state = state{gate: one.gate, gone: time.Now(), status: &apiv1.Mirror{
+	one.state = state{gone: time.Now(), status: &apiv1.Mirror{
 		Dir: one.Dir, Prefix: one.Prefix, Mode: one.Mode, Rollouts: one.Rollouts, State: stateGone, Verdict: &apiv1.Verdict{},
 		LastError: "its service does not run: the files stay as they are",
 	}}
@@ -146,10 +134,8 @@ func (s *services) forgetOldest() bool {
 }
 
 // find returns the service with a name or directory, or with a prefix if no other one has that, among those that run or those that do
-// not. If there is none it returns all names.
+// not. If there is none it returns all names. The caller holds mu.
 func (s *services) find(name string, runs bool) (one *service, names []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	var same []*service
 	for _, one := range s.list {
 		if one.gone.IsZero() != runs {
@@ -170,14 +156,25 @@ func (s *services) find(name string, runs bool) (one *service, names []string) {
 	return nil, names
 }
 
+// running is find for a service that takes commands.
+func (s *services) running(name string) (controlled, []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	one, names := s.find(name, true)
+	if one == nil {
+		return nil, names
+	}
+	return runningService{one.slot, one.changes}, nil
+}
+
 // confirmEnd has the agent forget a service that does not run, and others with that directory that do not.
 func (s *services) confirmEnd(name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	one, _ := s.find(name, false)
 	if one == nil {
 		return false
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	maps.DeleteFunc(s.list, func(_ string, other *service) bool { return !other.gone.IsZero() && other.Dir == one.Dir })
 	s.save()
 	return true

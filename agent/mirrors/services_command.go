@@ -3,6 +3,7 @@ package mirrors
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"syncagent/agent/api"
@@ -21,37 +22,55 @@ type pendingCommand struct {
 	done    chan *apiv1.MirrorResult
 }
 
-// runningService is a service that runs and takes commands.
-type runningService struct {
-	of *services
-	*service
+// commandSlot carries one command at a time to the process of a service. It is safe for concurrent use.
+type commandSlot struct {
+	wake chan<- struct{} // ends the wait of its report
+
+	mu      sync.Mutex
+	pending *pendingCommand // nil: nobody wants anything
+	count   uint64
 }
 
-func (r runningService) waiting() []mirror.Planned {
-	r.of.mu.Lock()
-	defer r.of.mu.Unlock()
-	return slices.Concat(r.state.waiting, r.state.refused)
+// next returns the command that the process has not got yet; nil if there is none.
+func (s *commandSlot) next() *apiv1.MirrorCommand {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.pending == nil || s.pending.sent {
+		return nil
+	}
+	s.pending.sent = true
+	return s.pending.command
+}
+
+// finish passes on the result in a report, if it has one and somebody still waits for that.
+func (s *commandSlot) finish(result *apiv1.MirrorResult) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.pending != nil && s.pending.command.GetId() == result.GetId() {
+		s.pending.done <- result
+		s.pending = nil
+	}
 }
 
 // do passes a command on with the answer to the mirror's report, and waits for the result in its next one.
-func (r runningService) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error) {
+func (s *commandSlot) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error) {
 	o := &pendingCommand{command: c, done: make(chan *apiv1.MirrorResult, 1)}
-	r.of.mu.Lock()
-	busy := r.command != nil
+	s.mu.Lock()
+	busy := s.pending != nil
 	if !busy {
-		r.commanded++
-		c.Id, r.command = r.commanded, o
+		s.count++
+		c.Id, s.pending = s.count, o
 	}
-	r.of.mu.Unlock()
+	s.mu.Unlock()
 	if busy {
 		return nil, &api.Error{Code: api.CodeBusy, Message: "the mirror has another command to finish", Hint: "try again"}
 	}
-	pause.Wake(r.wake)
+	pause.Wake(s.wake)
 	defer func() {
-		r.of.mu.Lock()
-		defer r.of.mu.Unlock()
-		if r.command == o { // nobody waits for it any more
-			r.command = nil
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.pending == o { // nobody waits for it any more
+			s.pending = nil
 		}
 	}()
 	select {
@@ -65,4 +84,14 @@ func (r runningService) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// runningService is a service that takes commands, as its last report described it.
+type runningService struct {
+	*commandSlot
+	lacks changes
+}
+
+func (r runningService) waiting() []mirror.Planned {
+	return slices.Concat(r.lacks.waiting, r.lacks.refused)
 }

@@ -69,7 +69,7 @@ func (s *services) files(p progress.PathVersion) (all []namedFile) {
 		if behind && one.followsGroups() && s.isOfOwnGroup(p.Path) {
 			f = fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
 		}
-		all = append(all, namedFile{f, one.shownAs, one.scope(), one.Rollouts, one.gate})
+		all = append(all, namedFile{f, one.shownAs, one.scope(), one.Rollouts, one.gate.snapshot()})
 	}
 	return all
 }
@@ -104,7 +104,7 @@ func (one *service) questionsNow() []*apiv1.MirrorQuestion {
 // answered when it is asked again.
 func (s *services) ask(list []progress.PathVersion, awaited bool) {
 	since, asked := time.Now(), false
-	deleted := sync.OnceValue(func() map[string]bool { return s.waves.deletes(list) })
+	deleted := sync.OnceValue(func() map[string]bool { return deletesOf(s.waves.Store, list) })
 	s.mu.Lock()
 	for _, one := range s.list {
 		for _, p := range list {

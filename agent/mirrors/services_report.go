@@ -54,12 +54,9 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next := &apiv1.ReportMirrorResponse{Questions: one.questionsNow(), Turn: turn, TurnAside: turnAside, Revision: reportRevision}
-	if one.command != nil && !one.command.sent {
-		one.command.sent = true
-		next.Command = one.command.command
-	}
-	return next, nil
+	return &apiv1.ReportMirrorResponse{
+		Questions: one.questionsNow(), Command: one.slot.next(), Turn: turn, TurnAside: turnAside, Revision: reportRevision,
+	}, nil
 }
 
 // take notes what a mirror reports, and returns what waits in it. The service is nil if that was its end.
@@ -74,6 +71,7 @@ func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, lacks changes
 	one, known := s.list[r.GetId()]
 	if !known {
 		one = &service{questions: map[string]*apiv1.MirrorQuestion{}, answers: map[string]mirrorAnswer{}, wake: make(chan struct{}, 1)}
+		one.slot = &commandSlot{wake: one.wake}
 	}
 	// After a refused report a service sends one without its identity.
 	if id := identityOf(r); id != one.identity && (id.Journal != "" || one.Journal == "") {
@@ -90,28 +88,23 @@ func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, lacks changes
 	s.update(one, r, now)
 	s.rename()
 	s.takeAnswers(one, r)
-	if o := one.command; r.GetResult() != nil && o != nil && o.command.GetId() == r.GetResult().GetId() { // else nobody waits for it any more
-		if one.earlier && one.gate != nil && r.GetResult().GetChanges() > 0 {
-			one.gate.memory.forgetTried(one.gate.dir)
-		}
-		one.command = nil
-		o.done <- r.GetResult()
+	if one.earlier && one.gate != nil && r.GetResult().GetChanges() > 0 {
+		s.waves.memory.forgetTried(one.gate.dir)
 	}
+	one.slot.finish(r.GetResult())
 	return one, now.changes, nil
 }
 
 // update replaces the settings and the state of a service. The caller holds mu.
 func (s *services) update(one *service, r *apiv1.ReportMirrorRequest, now state) {
 	m, settings := r.GetMirror(), waveSettingsOf(r)
-	now.gate = one.gate
 	if !reflect.DeepEqual(settings, one.Waves) || one.gate != nil && one.gate.dir != one.memoryName() {
-		now.gate = s.waves.newGate(one.memoryName(), settings)
+		one.gate = s.waves.newGate(one.memoryName(), settings)
 	}
 	one.Prefix, one.Mode, one.Rollouts, one.Waves = m.GetPrefix(), m.GetMode(), m.GetRollouts(), settings
 	one.Include, one.Exclude, one.Uses = r.GetInclude(), r.GetExclude(), r.GetUses()
 	one.state, one.seen = now, time.Now()
 	if one.gate != nil {
-		m.WavesMs = one.gate.duration().Milliseconds()
 		one.gate.note(&now)
 	}
 }
@@ -124,7 +117,7 @@ func (s *services) takeAnswers(one *service, r *apiv1.ReportMirrorRequest) {
 	}
 	var tried record.Version
 	if one.gate != nil && r.GetRevision() == 0 {
-		tried = one.gate.memory.lastTried(one.gate.dir)
+		tried = s.waves.memory.get(one.gate.dir).Tried.newest().Version
 	}
 	for _, a := range r.GetAnswers() {
 		f := fileStateOf(a, &one.state, one.seen)

@@ -34,6 +34,7 @@ func (s *services) states(of []progress.PathVersion) (all []state) {
 		now := one.state
 		now.key = one.memoryName()
 		now.status = proto.CloneOf(now.status)
+		now.addGate(one.gate)
 		now.status.Name, now.status.Service = one.shownAs, ""
 		if one.shownAs != one.Dir {
 			now.status.Service = one.shownAs

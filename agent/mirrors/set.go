@@ -87,7 +87,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 		o.Ask = func(ctx context.Context, peer record.PublicKey, _ []byte) ([]byte, error) { return o.Report(ctx, peer) }
 	}
 	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
-	s.waves = &waves{Options: o, memory: openWaveMemory(filepath.Join(c.DataDir, "waves.json"), o.Log)}
+	s.waves = newWaves(o, filepath.Join(c.DataDir, "waves.json"))
 	s.waits = openWaits(filepath.Join(c.DataDir, "waits.json"), o.Log)
 	s.silence = newSilence(o, filepath.Join(c.DataDir, "contacts.json"))
 	var err error
@@ -191,8 +191,8 @@ func (s *Set) Run(ctx context.Context) error {
 		every time.Duration
 		do    func()
 	}{
-		{alarmInterval, s.updateAlarms}, {alarmInterval, s.silence.tick}, {overdueInterval, s.updateOverdue},
-		{retryInterval, s.Retry}, {dropInterval, s.dropReplaced},
+		{alarmInterval, s.updateAlarms}, {alarmInterval, s.updateClaims}, {alarmInterval, s.silence.tick},
+		{overdueInterval, s.updateOverdue}, {retryInterval, s.Retry}, {dropInterval, s.dropReplaced},
 	} {
 		all.Go(func() error {
 			for pause.For(ctx, look.every) {

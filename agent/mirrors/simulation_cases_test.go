@@ -44,7 +44,7 @@ func withHosts(t *testing.T, test func(*world), kinds ...hostKind) {
 
 func (w *world) sortByTurn() {
 	slices.SortFunc(w.hosts, func(a, b *simHost) int {
-		x, y := (&waves{}).place(a.key), (&waves{}).place(b.key)
+		x, y := (&waveNetwork{}).place(a.key), (&waveNetwork{}).place(b.key)
 		return bytes.Compare(x[:], y[:])
 	})
 }

@@ -38,7 +38,7 @@ type state struct {
 
 	// The agent adds these.
 	key   string      // tells it from others whose directories have the same name; empty: its directory does
-	gate  *waveGate   // nil: its changes do not wait for other hosts
+	gate  *gateState  // nil: its changes do not wait for other hosts
 	gone  time.Time   // since when its service does not run; zero: it runs
 	files []fileState // for each path that the caller has asked about
 }
@@ -85,7 +85,7 @@ func (one *Mirror) state() state {
 	status := one.Status()
 	s := state{
 		status: mirrorStatus(one.title, one.mode, status), triggers: triggerStatus(one.triggers), faults: one.faults(status),
-		commands: one.Commanded(), commandsTake: one.times.commands, changed: status.LastChange, gate: one.gate,
+		commands: one.Commanded(), commandsTake: one.times.commands, changed: status.LastChange,
 	}
 	s.status.ProbeMs = one.times.probe.Milliseconds()
 	s.last, s.unsettled = one.Verdicts()
@@ -101,10 +101,17 @@ func (one *Mirror) state() state {
 	if one.template != nil && len(s.commands) > 0 { // its triggers know the file, and not the values
 		s.commands = []string{"/"}
 	}
-	if one.gate != nil {
-		s.status.WavesMs = one.gate.duration().Milliseconds()
-	}
+	s.addGate(one.gate)
 	return s
+}
+
+// addGate adds the gate of the mirror, which may be nil.
+func (s *state) addGate(g *waveGate) {
+	s.gate = g.snapshot()
+	if g != nil && s.gone.IsZero() {
+		s.gate.rounds = g.Steps.Rounds(len(g.Store.Policy().Members()))
+		s.status.WavesMs = s.gate.duration().Milliseconds()
+	}
 }
 
 // publicStop returns what hosts that may read the prefix of a template learn of its stopped values with a TTL; empty: nothing.
@@ -155,11 +162,11 @@ func (s *Set) states() (all []state) {
 	return append(all, s.services.states(nil)...)
 }
 
-// statesInWaves returns the states of the mirrors that have waves, with their files for some versions. Without any, they have their last
-// good states. It waits for services for a quarter of a second at most.
-func (s *Set) statesInWaves(of []progress.PathVersion) []state {
+// alike returns the states of the mirrors that have certain waves and follow the store, with the memories of their gates and their files
+// for some versions. Without any, they have their changes. It waits for services for a quarter of a second at most.
+func (s *Set) alike(steps []string, of []progress.PathVersion) []state {
 	s.services.ask(of, false)
-	all, deleted := s.services.states(of), s.waves.deletes(of)
+	all, deleted := s.services.states(of), deletesOf(s.o.Store, of)
 	for _, one := range s.current().list {
 		if one.gate == nil {
 			continue
@@ -171,9 +178,17 @@ func (s *Set) statesInWaves(of []progress.PathVersion) []state {
 		now := one.state()
 		now.files = files
 		if len(of) == 0 {
-			now.good = one.lastGood()
+			now.changes = one.changes(one.Waiting(), nil)
 		}
 		all = append(all, now)
 	}
-	return slices.DeleteFunc(all, func(one state) bool { return one.gate == nil })
+	all = slices.DeleteFunc(all, func(one state) bool { return !one.hasWaves(steps) })
+	for _, one := range all {
+		s.waves.memory.complete(one.gate)
+	}
+	return all
+}
+
+func (s *state) hasWaves(steps []string) bool {
+	return s.gate != nil && slices.Equal(s.gate.Steps, steps) && s.status.GetMode() != string(mirror.ModePush)
 }

@@ -103,6 +103,10 @@ func (s *state) completeEarlier(r *apiv1.ReportMirrorRequest) {
 	if progress.Tests(waveSettingsOf(r).Tests).Has(progress.TestCommand) {
 		s.commands = []string{"/"}
 	}
+	holds := s.word() == mirror.StateHeld && len(s.waiting) > 0 && m.GetFiles() > 0
+	if holds && !s.good.known { // the first releases name only what waits
+		s.good = lastGood{s.waiting, true}
+	}
 	files := verdictOf(m.GetVerdict(), s.last.Since)
 	if files.Result != progress.ResultPassed {
 		s.unsettled = []progress.Verdict{files}

@@ -60,7 +60,7 @@ func TestWaitSucceedsOnlyWithARecordedPass(t *testing.T) {
 		own := fileState{mirrored: true, Progress: mirror.Progress{Version: at(1), Verdict: progress.Verdict{Result: result, Why: "why"}}}
 		sent := fileStateOf(own.message(&apiv1.MirrorQuestion{}), &state{}, time.Now())
 		for _, f := range []fileState{own, sent} {
-			got, fails := stageOf(&namedFile{fileState: f}, decision{}, q), result == progress.ResultRefused || result == progress.ResultUnjudged
+			got, fails := stageOf(&namedFile{fileState: f}, q), result == progress.ResultRefused || result == progress.ResultUnjudged
 			if got.Stage != want || (got.Fault != "") != fails {
 				t.Errorf("result %d: %+v", result, got)
 			}

@@ -87,14 +87,12 @@ func fileStateOf(a *apiv1.MirrorAnswer, with *state, now time.Time) fileState {
 	if a.GetLeftOut() {
 		return fileState{}
 	}
-	version := func(text string) record.Version {
-		v, _, _ := record.ParseVersion(text) // empty is none
-		return v
-	}
+	version, _ := optionalVersion(a.GetFileVersion()) // an invalid one is none
+	faultOf, _ := optionalVersion(a.GetFaultVersion())
 	return fileState{mirrored: true, Progress: mirror.Progress{
-		Version: version(a.GetFileVersion()), Missing: a.GetMissing(), Trial: a.GetTrial(), Due: a.GetDue(),
+		Version: version, Missing: a.GetMissing(), Trial: a.GetTrial(), Due: a.GetDue(),
 		Unchecked: with.faults[alarmcode.MirrorUnchecked] != "",
-		Fault:     a.GetFault(), FaultOf: version(a.GetFaultVersion()), Kind: progress.FaultKind(min(a.GetFaultKind(), math.MaxUint8)),
+		Fault:     a.GetFault(), FaultOf: faultOf, Kind: progress.FaultKind(min(a.GetFaultKind(), math.MaxUint8)),
 		Verdict: verdictOf(a.GetVerdict(), now), Next: verdictOf(a.GetNext(), now), Aside: a.GetAside(),
 	}}
 }

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
 	"syncagent/p2p"
@@ -29,48 +28,19 @@ const (
 	wavesIdle   = 5 * time.Second // how often connected hosts are noted while nothing waits
 	wavesMargin = 5 * time.Second // for commands and questions, in each round
 	wavesPaths  = 256             // in one question to a host; see pagesOf
-	wavesAtOnce = 32              // hosts that a gate asks at the same time
 	maxWaveText = 300             // bytes of a reason or of output from another host
 )
 
-// waves is what the gates of a host share.
+// waves makes the gates of a host, and has what they share.
 type waves struct {
-	Options
-	memory   *waveMemory
-	claims   claims
-	stopping stopping
-
-	mu    sync.Mutex
-	ctx   context.Context //nolint:containedctx // ends all looks when the set stops; nil: it does not run
-	looks sync.WaitGroup
+	*waveNetwork
+	memory *waveMemory
+	claims *claims
 }
 
-// run lets gates look until ctx ends, and waits for the last look.
-func (w *waves) run(ctx context.Context) {
-	w.mu.Lock()
-	w.ctx = ctx
-	w.mu.Unlock()
-	<-ctx.Done()
-	w.mu.Lock()
-	w.ctx = nil
-	w.mu.Unlock()
-	w.looks.Wait()
-}
-
-// start runs a look in the background; false if the set does not run.
-func (w *waves) start(look func(context.Context)) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	ctx := w.ctx
-	if ctx != nil {
-		w.looks.Go(func() { look(ctx) })
-	}
-	return ctx != nil
-}
-
-// place is the place of a host in the order of all.
-func (w *waves) place(host record.PublicKey) wave.ID {
-	return sha256.Sum256(slices.Concat(w.Network[:], host[:]))
+func newWaves(o Options, file string) *waves {
+	memory := openWaveMemory(file, o.Log)
+	return &waves{waveNetwork: &waveNetwork{Options: o}, memory: memory, claims: restoreClaims(memory)}
 }
 
 // waveSettings are the settings of a mirror that concern its waves.
@@ -84,10 +54,12 @@ type waveSettings struct {
 // waveGate holds the changes of one mirror until enough other hosts have run them. It is the same for a mirror in the agent and for a
 // service. It asks in the background, so that its methods never wait for another host. It is safe for concurrent use.
 type waveGate struct {
-	*waves
+	*waveNetwork
 	waveSettings
-	dir   string    // of the mirror: its name in the memory
-	aside *waveGate // see waves_aside.go; nil: this is such a gate
+	memory *waveMemory
+	claims *claims
+	dir    string    // of the mirror: its name in the memory
+	aside  *waveGate // see newGate; nil: this is such a gate
 
 	// Only the look that runs uses these.
 	turn    *wave.Turn
@@ -96,18 +68,13 @@ type waveGate struct {
 	repeats bool             // that change is onlyRepeats
 	outputs sync.Map         // wave.ID -> what that host's command printed
 
-	mu      sync.Mutex
-	pending []mirror.Planned          // all that the mirror holds back
-	change  string                    // names what of it waits for other hosts
-	queued  map[string]record.Version // the same by path; empty once it may go live
-	skips   []mirror.Planned          // see waves.skippedBy
-	last    decision                  // about that change
-	looked  chan struct{}             // closed when the look that runs has ended; nil: none runs
-
-	// Of the mirror's last state.
-	verdict  progress.Verdict
-	template string
-	commands []string
+	mu     sync.Mutex
+	change string                    // names what waits for other hosts
+	queued map[string]record.Version // the same by path; empty once it may go live
+	skips  []mirror.Planned          // see skippedBy
+	last   decision                  // about that change
+	looked chan struct{}             // closed when the look that runs has ended; nil: none runs
+	mirror state                     // the last one; for a second gate without a verdict
 }
 
 // decision is the result of a look.
@@ -126,13 +93,22 @@ func (d *decision) again(looked <-chan struct{}) <-chan time.Time {
 	return time.After(time.Until(d.until))
 }
 
+// asideSuffix makes the name of a second gate in the memory. No directory has a zero byte.
+const asideSuffix = "\x00aside"
+
 // newGate returns nil if the changes of a mirror wait for nobody.
+//
+// While a change is stopped, a mirror sets values with a TTL aside and tries them on top of its last good state. They need their own
+// waves, and the stopped change must keep what its gate knows. So each gate has a second one for them.
 func (w *waves) newGate(dir string, s waveSettings) *waveGate {
 	if len(s.Steps) == 0 {
 		return nil
 	}
-	g := &waveGate{waves: w, waveSettings: s, dir: dir}
-	g.aside = g.newAside()
+	named := func(dir string) *waveGate {
+		return &waveGate{waveNetwork: w.waveNetwork, memory: w.memory, claims: w.claims, waveSettings: s, dir: dir}
+	}
+	g := named(dir)
+	g.aside = named(dir + asideSuffix)
 	return g
 }
 
@@ -143,9 +119,9 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	for ctx.Err() == nil {
 		change, aside := one.Waiting(), one.WaitingAside()
 		now := one.state()
-		now.refused = one.valuesOf(one.Refused())
+		now.changes = changes{waiting: one.valuesOf(change), aside: aside, refused: one.valuesOf(one.Refused())}
 		g.note(&now)
-		d, looked := g.decide(one.valuesOf(change))
+		d, looked := g.decide(now.waiting)
 		one.Decide(change, d.Turn)
 		dAside, lookedAside := g.decideAside(aside)
 		one.DecideAside(aside, dAside.Turn)
@@ -167,7 +143,7 @@ func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
 		return change
 	}
 	file, _ := one.Mirror.Progress(one.template.Path())
-	return one.withoutAside(one.valuesSince(file.MadeOf))
+	return slices.DeleteFunc(one.valuesSince(file.MadeOf), func(p mirror.Planned) bool { return one.IsAside(p.Path) })
 }
 
 // valuesSince returns the values in the present text of the template that differ from those of an earlier one.
@@ -186,41 +162,103 @@ func (one *Mirror) valuesSince(had map[string]record.Version) (values []mirror.P
 	return values
 }
 
-// duration returns how long a good change takes until it is on all hosts.
-func (g *waveGate) duration() time.Duration {
-	return time.Duration(g.rounds()) * (g.hold() + wavesMargin)
+// note takes in the state of the mirror, with its changes.
+func (g *waveGate) note(s *state) {
+	g.setMirror(*s)
+	g.aside.setMirror(state{template: s.template, commands: s.commands})
+	refuses := len(s.refused) > 0 && s.word() != mirror.StateHeld // a first fill that is held looks like a refusal
+	g.noteClaims(s, refuses)
+	if refuses && !s.failsInPlace() {
+		g.memory.update(g.dir, func(m *gateMemory) bool { return m.inherit(s.refused) })
+	}
+	switch {
+	case s.word() == mirror.StateOK && s.last.Result.Ended() && !s.failsInPlace():
+		g.announce(false)
+		g.memory.update(g.dir, (*gateMemory).works)
+	case (refuses || s.failsInPlace()) && s.word() != mirror.StateSyncing:
+		g.announce(true)
+	}
 }
 
-func (g *waveGate) rounds() int { return g.Steps.Rounds(len(g.Store.Policy().Members())) }
+func (g *waveGate) setMirror(s state) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.mirror = s
+}
+
+// lastVerdict returns state.last as the gate has noted it.
+func (g *waveGate) lastVerdict() progress.Verdict {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.mirror.last
+}
+
+// snapshot returns the gate at this moment, without what is in the memory. It returns nil for no gate.
+func (g *waveGate) snapshot() *gateState {
+	if g == nil {
+		return nil
+	}
+	aside := g.aside.snapshot()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return &gateState{waveSettings: g.waveSettings, dir: g.dir, queued: g.queued, last: g.last, aside: aside}
+}
+
+// decideAside is decide for the values that a mirror has set aside. The second gate rests while there are none.
+func (g *waveGate) decideAside(waiting []mirror.Planned) (d decision, looked <-chan struct{}) {
+	g.aside.mu.Lock()
+	rests := len(waiting) == 0 && g.aside.change == ""
+	g.aside.mu.Unlock()
+	if rests {
+		return d, nil
+	}
+	return g.aside.decide(waiting)
+}
 
 // decide returns what is known about the change that the mirror holds back, which may be none. It starts a look if one is due. While
 // one runs, looked is not nil, and is closed when decide knows more.
 func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan struct{}) {
 	now := time.Now()
-	awaited, err := g.awaited(pending)
+	awaited, err := awaitedOf(g.Store, pending)
 	change := nameOfChange(awaited)
-	skips, known := g.skipsOf(change)
-	if err == nil && !known {
-		skips, err = g.skippedBy(awaited)
+	if err == nil && g.isNew(change) {
+		err = g.arrive(change, awaited, now)
 	}
 	if err != nil { // the agent stops
 		return decision{Turn: mirror.Turn{Why: err.Error()}, until: now.Add(wavesIdle)}, nil
 	}
+	if len(pending) > 0 && change == "" { // see noteClaims for the case that nothing is pending
+		g.claims.set(g.dir, claim{})
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.pending = pending
-	if change != g.change || g.last.at.IsZero() {
-		g.change, g.queued, g.skips = change, versionsOf(awaited), skips
-		g.claims.set(g.dir, claim{writes: writesOf(slices.Concat(awaited, skips))})
-		g.last = decision{Turn: mirror.Turn{Why: "it has just come"}, at: now}
-		if change == "" {
-			g.last.Turn = mirror.Turn{Take: true}
-		}
-	}
 	if g.looked == nil && !now.Before(g.last.until) {
 		g.startLook(change, awaited)
 	}
 	return g.last, g.looked
+}
+
+func (g *waveGate) isNew(change string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return change != g.change || g.last.at.IsZero()
+}
+
+// arrive takes in another change.
+func (g *waveGate) arrive(change string, awaited []mirror.Planned, now time.Time) error {
+	skips, err := skippedBy(g.Store, awaited)
+	if err != nil {
+		return err
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.change, g.queued, g.skips = change, versionsOf(awaited), skips
+	g.last = decision{Turn: mirror.Turn{Take: true}, at: now}
+	if change != "" {
+		g.last.Turn = mirror.Turn{Why: "it has just come"}
+		g.claims.set(g.dir, claim{writes: writesOf(slices.Concat(awaited, skips))})
+	}
+	return nil
 }
 
 // startLook begins to decide about a change. The caller holds mu.
@@ -304,7 +342,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 	}
 	if !slices.Equal(g.before, awaited) {
 		g.begin(change, awaited)
-		g.repeats = g.onlyRepeats(awaited)
+		g.repeats = onlyRepeats(g.Store, awaited)
 	}
 	g.turn.Members(members)
 	v := g.turn.Look(now, change, connected, func(ids []wave.ID) map[wave.ID]wave.Answer { return g.askAll(ctx, ids, hosts, awaited) })
@@ -320,22 +358,13 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 	}
 	d = g.withOtherGates(d, v, slices.Concat(awaited, skips))
 	if d.Take {
-		g.memory.took(g.dir, awaited, v.Hosts, g.lastVerdict(), g.isDeleted)
+		isDeleted := func(path string) bool {
+			stored, _ := storedAt(g.Store, []string{path}) // it fails only when the agent stops
+			return stored[path].deleted
+		}
+		g.memory.took(g.dir, awaited, v.Hosts, g.lastVerdict(), isDeleted)
 	}
 	return d
-}
-
-// cannotAsk returns why the silence of other hosts means nothing at present; empty: they can be asked.
-func (w *waves) cannotAsk() string {
-	select {
-	case <-w.CatchUp.done:
-	default:
-		return "this host has just started, and looks for the others"
-	}
-	if w.Paused != nil && w.Paused() {
-		return "this host asks nobody until syncagent peers resume"
-	}
-	return ""
 }
 
 // begin tells the turn how a change relates to the one before it, or to the one before a restart.
@@ -375,43 +404,6 @@ func (g *waveGate) reason(v wave.Verdict, hosts map[wave.ID]p2p.PeerStatus, awai
 }
 
 func nameOfHost(p p2p.PeerStatus) string { return cmp.Or(p.Alias, p.Name, p.Peer.String()) }
-
-// awaited returns those versions of a change in which other hosts can go first, the newest first. The others go live at once: what a
-// rollout shows or ends, for somebody looks after it; a return to an earlier version, since its author lost the right to write or a
-// rollout was taken back; and what somebody confirmed for all hosts.
-func (g *waveGate) awaited(change []mirror.Planned) (of []mirror.Planned, err error) {
-	if len(change) == 0 {
-		return nil, nil
-	}
-	snap, err := g.Store.Files().Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close()
-	view := snap.(*staging.View)
-	for _, p := range change {
-		shown, _, err := snap.Shown(p.Path)
-		if err != nil {
-			return nil, err
-		}
-		if p.Version.IsZero() {
-			p.Version = shown // of the delete
-		}
-		byRollout, err := view.ByRollout(p.Path, p.Version)
-		if err != nil {
-			return nil, err
-		}
-		confirmed, _, err := snap.Shown(record.Confirmation(p.Path, p.Version))
-		if err != nil {
-			return nil, err
-		}
-		if !byRollout && p.Version.Compare(p.Had) > 0 && confirmed.IsZero() {
-			of = append(of, p)
-		}
-	}
-	sortNewestFirst(of)
-	return of, nil
-}
 
 func sortNewestFirst(change []mirror.Planned) {
 	slices.SortFunc(change, func(a, b mirror.Planned) int {

@@ -47,15 +47,6 @@ func kindOf(mode string) uint32 {
 	return testsMirror
 }
 
-// alike returns the states of the mirrors that have certain waves and follow the store, with their files for some versions.
-func (s *Set) alike(steps []string, of []progress.PathVersion) []state {
-	return slices.DeleteFunc(s.statesInWaves(of), func(m state) bool { return !m.hasWaves(steps) })
-}
-
-func (s *state) hasWaves(steps []string) bool {
-	return s.gate != nil && slices.Equal(s.gate.Steps, steps) && s.status.GetMode() != string(mirror.ModePush)
-}
-
 // Answer answers the WaveQuestion of a member with a HostReport. It says nothing about paths that the member may not read. It waits for
 // services for a quarter of a second at most.
 func (s *Set) Answer(asker record.PublicKey, question []byte) []byte {
@@ -95,7 +86,7 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	if len(q.GetPrefixes()) > 0 {
 		runs := answerFill(s.alike(q.GetWaves(), nil), q, mayRead)
 		runs.Behind = s.waves.forOtherHosts(runs.GetBehind())
-		return s.waves.withStop(runs, q, mayRead)
+		return s.waves.memory.withStop(s.o.Store, runs, q, mayRead)
 	}
 	change = slices.DeleteFunc(change, func(p mirror.Planned) bool { return record.Reserved(p.Path) || !mayRead(p.Path) })
 	if q.GetStopped() || q.GetWorks() {
@@ -106,11 +97,10 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	for _, p := range q.GetChange() {
 		asked.commands[p.GetPath()] = p.GetCommand()
 	}
-	a, refuser, parts, err := s.weigh(asked, q.GetWaves())
-	if err == nil && len(parts) > 0 {
-		var other wave.Answer
-		other, _, _, err = s.weigh(inquiry{change: parts, aside: true}, q.GetWaves())
-		a = withOtherParts(a, change, other, parts)
+	mirrors := s.alike(q.GetWaves(), pathVersions(change))
+	a, refuser, err := s.weigh(asked, mirrors)
+	if err == nil {
+		a, err = s.weighOtherParts(a, change, mirrors, q.GetWaves())
 	}
 	if err != nil {
 		return nil, err
@@ -124,25 +114,43 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 	return m, nil
 }
 
-// weigh answers an inquiry for the mirrors that have certain waves. Refuser is that of inquiry.summarize, and parts are otherParts.
-func (s *Set) weigh(q inquiry, steps []string) (a wave.Answer, refuser *state, parts []mirror.Planned, err error) {
-	mirrors := s.alike(steps, pathVersions(q.change))
-	gates := make([]gateState, len(mirrors))
+// weigh answers an inquiry from the states of mirrors and the store. Refuser is that of inquiry.summarize.
+func (s *Set) weigh(q inquiry, mirrors []state) (a wave.Answer, refuser *state, err error) {
 	var paths []string
 	for _, p := range q.change {
 		paths = append(paths, p.Path)
 	}
-	for i, m := range mirrors {
-		gates[i] = m.gate.snapshot()
-		paths = append(paths, gates[i].last.blocker.Path, gates[i].aside.last.blocker.Path, gates[i].FailsAt)
+	for _, m := range mirrors {
+		paths = append(paths, m.gate.last.blocker.Path, m.gate.aside.last.blocker.Path, m.gate.FailsAt)
 	}
-	q.stored, err = s.waves.stored(paths)
+	q.stored, err = storedAt(s.o.Store, paths)
 	if err != nil {
-		return a, nil, nil, err
+		return a, nil, err
 	}
 	q.now = time.Now()
-	a, refuser = q.summarize(mirrors, gates)
-	return a, refuser, otherParts(q.change, mirrors, gates), nil
+	a, refuser = q.summarize(mirrors)
+	return a, refuser, nil
+}
+
+// weighOtherParts adds to the answer about a change what has become of its writes in the mirrors that have none of its paths.
+func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors []state, steps []string) (wave.Answer, error) {
+	others := slices.DeleteFunc(slices.Clone(mirrors), func(m state) bool {
+		return slices.ContainsFunc(m.files, func(f fileState) bool { return f.mirrored })
+	})
+	if slices.ContainsFunc(others, func(m state) bool { return m.gate.FailsAt != "" }) { // the change may have replaced its part of that write
+		skips, err := skippedBy(s.o.Store, change)
+		if err != nil {
+			return own, err
+		}
+		change = slices.Concat(change, skips)
+	}
+	parts, ownPaths := otherParts(change, others)
+	if len(parts) == 0 {
+		return own, nil
+	}
+	other, _, err := s.weigh(inquiry{change: parts, aside: true}, s.alike(steps, pathVersions(parts)))
+	other.Path, other.Obstacle.Path = ownPaths[other.Path], ownPaths[other.Obstacle.Path] // the asking host may not read the other ones
+	return withOtherParts(own, other), err
 }
 
 // output returns the end of what the command printed that failed.
@@ -152,65 +160,4 @@ func (s *state) output() string {
 		text = t.GetLastOutput()
 	}
 	return oneLine(text[max(0, len(text)-maxWaveText):])
-}
-
-// storedState is what the store of this host shows at a path.
-type storedState struct {
-	version record.Version
-	deleted bool
-}
-
-func (w *waves) stored(paths []string) (map[string]storedState, error) {
-	snap, err := w.Store.Files().Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close()
-	states := make(map[string]storedState, len(paths))
-	for _, path := range paths {
-		if record.CheckPath(path) != nil {
-			continue
-		}
-		shown, visible, err := snap.Shown(path)
-		if err != nil {
-			return nil, err
-		}
-		states[path] = storedState{shown, !visible}
-	}
-	return states, nil
-}
-
-// deletes returns the paths whose version is a delete that the store shows. A template cannot tell that from a value that has yet to come.
-func (w *waves) deletes(of []progress.PathVersion) map[string]bool {
-	deleted, paths := map[string]bool{}, make([]string, len(of))
-	for i, p := range of {
-		paths[i] = p.Path
-	}
-	stored, _ := w.stored(paths) // it fails only when the agent stops
-	for _, p := range of {
-		deleted[p.Path] = stored[p.Path] == storedState{p.Version, true}
-	}
-	return deleted
-}
-
-// state returns what waits at the gate, and why.
-func (g *waveGate) state() (map[string]record.Version, decision) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.queued, g.last
-}
-
-// snapshot returns all of the gate that answers depend on.
-func (g *waveGate) snapshot() gateState {
-	now := gateState{waveSettings: g.waveSettings}
-	now.queued, now.last = g.state()
-	if !g.isAside() {
-		now.aside = new(g.aside.snapshot())
-		now.aside.blame = blame{} // it is never told that the mirror works
-	}
-	g.memory.update(g.dir, func(m *gateMemory) bool {
-		now.blame, now.tried, now.hosts = m.blame, m.Tried, m.Hosts
-		return false
-	})
-	return now
 }

@@ -16,6 +16,7 @@ import (
 type asked struct {
 	inquiry
 	state
+	gate   *waveGate
 	memory *waveMemory
 }
 
@@ -30,7 +31,7 @@ func newAsked(t *testing.T) *asked {
 func askedAbout(t *testing.T, change []mirror.Planned) *asked {
 	a := &asked{memory: openWaveMemory(filepath.Join(t.TempDir(), "waves.json"), quiet())}
 	a.inquiry = inquiry{change: change, stored: map[string]storedState{}, tests: testsMirror | testsCommand, commands: map[string]bool{}, now: time.Now()}
-	a.gate = (&waves{memory: a.memory}).newGate("/d", waveSettings{Steps: wave.Steps{"1", "all"}, Tests: testsMirror | testsCommand | testsCheck})
+	a.gate = (&waves{memory: a.memory, claims: restoreClaims(a.memory)}).newGate("/d", waveSettings{Steps: wave.Steps{"1", "all"}, Tests: testsMirror | testsCommand | testsCheck})
 	a.status = &apiv1.Mirror{State: string(mirror.StateOK)}
 	for _, p := range change {
 		a.stored[p.Path], a.inquiry.commands[p.Path] = storedState{version: p.Version}, true
@@ -42,8 +43,14 @@ func askedAbout(t *testing.T, change []mirror.Planned) *asked {
 	return a
 }
 
+func (a *asked) states() []state {
+	a.state.gate = a.gate.snapshot()
+	a.gate.memory.complete(a.state.gate)
+	return []state{a.state}
+}
+
 func (a *asked) answer() wave.Answer {
-	answer, _ := a.summarize([]state{a.state}, []gateState{a.gate.snapshot()})
+	answer, _ := a.summarize(a.states())
 	return answerFrom(messageOf(answer), a.change)
 }
 
@@ -203,7 +210,7 @@ func TestNewMirrorLearnsWhatOthersRun(t *testing.T) {
 	a := newAsked(t)
 	a.status.Prefix, a.good = "/p", lastGood{a.change, true}
 	ask := func(mayRead func(string) bool) *apiv1.WaveAnswer {
-		return answerFill([]state{a.state}, &apiv1.WaveQuestion{Tests: testsMirror, Prefixes: []string{"/p"}}, mayRead)
+		return answerFill(a.states(), &apiv1.WaveQuestion{Tests: testsMirror, Prefixes: []string{"/p"}}, mayRead)
 	}
 	got := ask(func(path string) bool { return path != "/p/new" })
 	if got.GetKind() != apiv1.WaveAnswer_KIND_WELL || len(got.GetBehind()) != 1 || got.GetBehind()[0].GetHad() != at(1).String() {

@@ -10,9 +10,6 @@ import (
 	"time"
 	"unicode"
 
-	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/proto"
-
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/progress"
@@ -25,26 +22,22 @@ import (
 func (g *waveGate) askAll(ctx context.Context, ids []wave.ID, hosts map[wave.ID]p2p.PeerStatus, change []mirror.Planned) map[wave.ID]wave.Answer {
 	answers := map[wave.ID]wave.Answer{}
 	var mu sync.Mutex
-	var all errgroup.Group
-	all.SetLimit(wavesAtOnce)
-	for _, id := range ids {
-		all.Go(func() error {
-			answer, err := g.ask(ctx, hosts[id].Peer, change)
-			switch {
-			case err != nil && g.stopping.before(hosts[id].Peer, g.before, g.arrived):
-				answer, err = wave.Answer{Kind: wave.NotParticipating}, nil
-			case errors.Is(err, p2p.ErrNotConnected):
-				answer, err = wave.Answer{Kind: wave.Away}, nil
-			}
-			if err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				answers[id] = answer
-			}
-			return nil
-		})
-	}
-	_ = all.Wait() // none fails
+	inParallel(len(ids), func(i int) {
+		host := hosts[ids[i]].Peer
+		answer, err := g.ask(ctx, host, change)
+		switch {
+		case err == nil:
+		case g.stopping.before(host, g.before, g.arrived):
+			answer = wave.Answer{Kind: wave.NotParticipating}
+		case errors.Is(err, p2p.ErrNotConnected):
+			answer = wave.Answer{Kind: wave.Away}
+		default:
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		answers[ids[i]] = answer
+	})
 	return answers
 }
 
@@ -84,7 +77,7 @@ func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mi
 	ctx, cancel := context.WithTimeout(ctx, wavesAsked)
 	defer cancel()
 	question := g.question(page)
-	question.Aside = g.isAside()
+	question.Aside = g.aside == nil
 	if g.repeats {
 		withoutProof(question)
 	}
@@ -100,24 +93,6 @@ func (g *waveGate) askPage(ctx context.Context, host record.PublicKey, page []mi
 		g.outputs.Store(g.place(host), oneLine(output))
 	}
 	return answerFrom(report.GetWave(), page), report.GetWave().GetNoMirror(), nil
-}
-
-// send sends a question. The report of an earlier release has no answer in it.
-func (w *waves) send(ctx context.Context, host record.PublicKey, q *apiv1.WaveQuestion) (*apiv1.HostReport, error) {
-	q.Change = w.forOtherHosts(q.GetChange())
-	question, err := proto.Marshal(q)
-	if err != nil {
-		return nil, err
-	}
-	report := &apiv1.HostReport{}
-	answer, err := w.Ask(ctx, host, question)
-	switch {
-	case errors.Is(err, p2p.ErrNoReport):
-		return report, nil
-	case err != nil:
-		return nil, err
-	}
-	return report, proto.Unmarshal(answer, report)
 }
 
 // kinds are the codes of answers between hosts.

@@ -9,9 +9,9 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// A mirror that fails with a change may have failed without it, too. Then its refusal must stop nobody. Its gate therefore keeps track
-// of the change with which the trouble began. It settles that each time it lets a new change through, from the verdict on the one
-// before. The journal cannot: it knows the files, and not which values of the store other hosts wait for.
+// A mirror that fails with a change may have failed without it, too. Then its refusal must stop nobody. The journal says whether and how
+// a change has failed. It does not say with which versions of the store the trouble began: it forgets a verdict when the next change is
+// tried, and the services of earlier releases report none of that. So the gate notes these versions each time it lets a change through.
 
 // sinceFirstFill, as FailsAt, says that the mirror failed before its gate had let anything through.
 const sinceFirstFill = "/"
@@ -34,25 +34,6 @@ type blame struct {
 	Harmful savedChange `json:"harmful,omitempty"`
 }
 
-// note takes in the state of the mirror.
-func (g *waveGate) note(s *state) {
-	g.mu.Lock()
-	g.verdict, g.template, g.commands = s.last, s.template, s.commands
-	g.mu.Unlock()
-	refuses := len(s.refused) > 0 && s.word() != mirror.StateHeld // a first fill that is held looks like a refusal
-	g.claimRefused(s.refused, refuses)
-	if refuses && !s.failsInPlace() {
-		g.memory.update(g.dir, func(m *gateMemory) bool { return m.inherit(s.refused) })
-	}
-	switch {
-	case s.word() == mirror.StateOK && s.last.Result.Ended() && !s.failsInPlace():
-		g.announce(false)
-		g.memory.update(g.dir, (*gateMemory).works)
-	case (refuses || s.failsInPlace()) && s.word() != mirror.StateSyncing:
-		g.announce(true)
-	}
-}
-
 // inherit takes refused values for the change that the gate let through last, if nothing of that is among them. They were set aside
 // behind it, and have taken its place without a turn: it has passed or is gone, so the mirror does not fail because of it.
 func (g *gateMemory) inherit(refused []mirror.Planned) (changed bool) {
@@ -62,19 +43,6 @@ func (g *gateMemory) inherit(refused []mirror.Planned) (changed bool) {
 	g.Tried = savedChangeOf(remembered(refused))
 	g.blame = blame{Risked: g.Tried}
 	return true
-}
-
-// lastVerdict returns state.last as the gate has noted it.
-func (g *waveGate) lastVerdict() progress.Verdict {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.verdict
-}
-
-// isDeleted reports whether the store has no value at a path.
-func (w *waves) isDeleted(path string) bool {
-	stored, _ := w.stored([]string{path}) // it fails only when the agent stops
-	return stored[path].deleted
 }
 
 // conclude takes in the verdict on the last change, before the gate lets another one through.

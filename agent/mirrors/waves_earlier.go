@@ -21,9 +21,9 @@ import (
 const failingBefore = time.Hour
 
 // askEarlier asks a host that has sent its report in place of an answer. The report is empty if it is too old for that, too.
-func (w *waves) askEarlier(ctx context.Context, host record.PublicKey, change []mirror.Planned, report *apiv1.HostReport) (wave.Answer, error) {
+func (n *waveNetwork) askEarlier(ctx context.Context, host record.PublicKey, change []mirror.Planned, report *apiv1.HostReport) (wave.Answer, error) {
 	of := pathVersions(change)
-	p, err := w.Follow(ctx, host, of, progress.StageNone)
+	p, err := n.Follow(ctx, host, of, progress.StageNone)
 	if err != nil {
 		return wave.Answer{}, err
 	}

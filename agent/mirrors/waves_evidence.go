@@ -42,12 +42,21 @@ type inquiry struct {
 // gateState is the gate of a mirror at one moment.
 type gateState struct {
 	waveSettings
-	blame
+	dir    string
+	rounds int // of its waves in this network
 	queued map[string]record.Version
 	last   decision
-	tried  savedChange // see gateMemory
-	hosts  int
 	aside  *gateState // of its second gate
+
+	// See gateMemory. Only the states for an answer have these, since the memory may wait for the disk.
+	blame
+	tried savedChange
+	hosts int
+}
+
+// duration returns how long a good change takes until it is on all hosts.
+func (g *gateState) duration() time.Duration {
+	return time.Duration(g.rounds) * (g.hold() + wavesMargin)
 }
 
 // of returns the state of the gate that a version goes through.
@@ -89,11 +98,11 @@ type evidence struct {
 	hosts   int
 }
 
-// summarize returns the answer of this host, and the mirror that refused the change, if one did. Gates are those of the mirrors.
-func (q inquiry) summarize(mirrors []state, gates []gateState) (wave.Answer, *state) {
+// summarize returns the answer of this host, and the mirror that refused the change, if one did.
+func (q inquiry) summarize(mirrors []state) (wave.Answer, *state) {
 	e := evidence{inquiry: q, seen: map[outcome]bool{}, proves: map[string]bool{}}
 	for i := range mirrors {
-		e.add(&mirrors[i], &gates[i])
+		e.add(&mirrors[i])
 	}
 	a := wave.Answer{Kind: wave.NotParticipating}
 	switch {
@@ -119,8 +128,8 @@ func (q inquiry) summarize(mirrors []state, gates []gateState) (wave.Answer, *st
 }
 
 // add adds one mirror.
-func (e *evidence) add(m *state, g *gateState) {
-	found := e.findings(m, g)
+func (e *evidence) add(m *state) {
+	g, found := m.gate, e.findings(m)
 	oldest := oldestRefusal(e.change, found)
 	if oldest >= 0 {
 		p, f := e.change[oldest], &m.files[oldest]
@@ -130,7 +139,7 @@ func (e *evidence) add(m *state, g *gateState) {
 	}
 	for i, f := range found {
 		e.seen[f.outcome] = true
-		if path := e.change[i].Path; !m.files[i].Unchecked && e.counts(path, f, m, g) {
+		if path := e.change[i].Path; !m.files[i].Unchecked && e.counts(path, f, m) {
 			e.proves[path] = true
 		}
 		switch f.outcome {
@@ -144,8 +153,8 @@ func (e *evidence) add(m *state, g *gateState) {
 }
 
 // findings returns one for each path of the change.
-func (q inquiry) findings(m *state, first *gateState) []finding {
-	found := make([]finding, len(q.change))
+func (q inquiry) findings(m *state) []finding {
+	first, found := m.gate, make([]finding, len(q.change))
 	newest := map[*gateState]record.Version{first: first.tried.newest().Version, first.aside: first.aside.tried.newest().Version}
 	outdone := false // a part of the change came after the mirror had stopped
 	for i, p := range q.change {
@@ -167,18 +176,18 @@ func (q inquiry) findings(m *state, first *gateState) []finding {
 			found[i] = findingOf(&m.files[i], p.Version, q.stored[p.Path].deleted, letThrough)
 		}
 		if found[i].outcome == refused && m.files[i].Aside && !q.aside {
-			found[i].outcome = refusedAside(m, first)
+			found[i].outcome = refusedAside(m)
 		}
 	}
 	return found
 }
 
 // refusedAside returns the outcome of a version that a mirror has refused behind a stopped change, for a mirror that has set nothing aside.
-func refusedAside(m *state, g *gateState) outcome {
+func refusedAside(m *state) outcome {
 	switch {
-	case g.last.Held:
+	case m.gate.last.Held:
 		return refused
-	case m.last.Result == progress.ResultRefused && len(g.queued) == 0:
+	case m.last.Result == progress.ResultRefused && len(m.gate.queued) == 0:
 		return untested // if the asking mirror runs that change, this one may refuse everything
 	}
 	return trying // the change is being repaired, and the version is about to take its place
@@ -257,10 +266,10 @@ func (e *evidence) addRefusal(m *state, g *gateState, p mirror.Planned, v progre
 }
 
 // counts reports whether a finding is about the tests of the asking mirror. Only then does its success count.
-func (q inquiry) counts(path string, f finding, m *state, g *gateState) bool {
+func (q inquiry) counts(path string, f finding, m *state) bool {
 	sameTemplate := func(digest string) bool { return q.template == "" || digest == "" || digest == q.template }
 	switch {
-	case f.outcome == untested, f.outcome == unwritten, g.Tests&q.tests != q.tests:
+	case f.outcome == untested, f.outcome == unwritten, m.gate.Tests&q.tests != q.tests:
 		return false
 	case f.outcome != healthy:
 		return sameTemplate(m.template)

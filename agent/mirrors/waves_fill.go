@@ -34,7 +34,7 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 		x, y := g.place(a.Peer), g.place(b.Peer)
 		return bytes.Compare(y[:], x[:])
 	})
-	own, err := g.withStop(messageOf(wave.Answer{Kind: wave.NotParticipating}), g.fillQuestion(prefixes), func(string) bool { return true })
+	own, err := g.memory.withStop(g.Store, messageOf(wave.Answer{Kind: wave.NotParticipating}), g.fillQuestion(prefixes), func(string) bool { return true })
 	if err != nil {
 		return nil, false, err
 	}
@@ -42,7 +42,7 @@ func (g *waveGate) running(ctx context.Context, prefixes []string) (differs map[
 	var answers, ofFailing [][]mirror.Planned
 	var unsaid bool
 	var mu sync.Mutex
-	for some := range slices.Chunk(hosts, wavesAtOnce/2) {
+	for some := range slices.Chunk(hosts, atOnce/2) {
 		var all sync.WaitGroup
 		for _, host := range some {
 			all.Go(func() {
@@ -155,16 +155,10 @@ func answerFill(mirrors []state, q *apiv1.WaveQuestion, mayRead func(path string
 	m, waits := messageOf(wave.Answer{Kind: wave.NotParticipating}), false
 	for _, w := range mirrors {
 		overlaps := slices.ContainsFunc(q.GetPrefixes(), func(p string) bool { return mayRead(p) && overlap(p, w.scope()) })
-		w.gate.mu.Lock()
-		pending := w.gate.pending
-		w.gate.mu.Unlock()
-		if !w.good.known && len(pending) > 0 && w.status.GetFiles() > 0 && w.status.GetState() == string(mirror.StateHeld) {
-			w.good = lastGood{pending, true} // a service of an earlier release names only what waits
-		}
 		if !overlaps || !w.runs() || !w.good.known || q.GetTests()&kindOf(w.status.GetMode()) == 0 {
 			continue
 		}
-		waits = waits || len(pending) > 0
+		waits = waits || len(w.waiting) > 0
 		kind := apiv1.WaveAnswer_KIND_WELL
 		if w.failsInPlace() {
 			kind = apiv1.WaveAnswer_KIND_REFUSED
@@ -172,7 +166,8 @@ func answerFill(mirrors []state, q *apiv1.WaveQuestion, mayRead func(path string
 				continue
 			}
 		}
-		if proves := w.gate.Tests&q.GetTests() == q.GetTests() && w.status.GetUnchecked() == ""; !proves && len(w.good.behind) == 0 {
+		proves := w.gate.Tests&q.GetTests() == q.GetTests() && w.status.GetUnchecked() == ""
+		if !proves && len(w.good.behind) == 0 {
 			continue // it may run what the asking mirror would refuse
 		}
 		behind := slices.Clone(w.good.behind)

@@ -2,25 +2,21 @@ package mirrors
 
 import (
 	"cmp"
-	"encoding/json"
-	"errors"
-	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )
 
 const (
+	ofHost     = ""                  // names the memory that belongs to no gate
 	maxSuspect = 4 * wavesPaths      // versions of a stopped change that are remembered
 	memoryKept = 90 * 24 * time.Hour // after its last change: a mirror may have been removed
 )
@@ -49,7 +45,10 @@ type gateMemory struct {
 	Tried     savedChange `json:"tried,omitempty"`     // what the gate has let through since the mirror last worked
 	Hosts     int         `json:"hosts,omitempty"`     // that took part when it last let a change through
 	Announced savedChange `json:"announced,omitempty"` // what the members were told that it has stopped
-	Stops     []stop      `json:"stops,omitempty"`     // only under the name ofOthers
+
+	// Only the memory with the name ofHost has these.
+	Stops []stop              `json:"stops,omitempty"`
+	Held  map[string]writeSet `json:"held,omitempty"` // see claimKept
 }
 
 // savedChange has the versions of a change, by path.
@@ -82,12 +81,20 @@ func (c savedChange) stands(now map[string]record.Version) bool {
 	return len(c) > 0
 }
 
+// list returns the versions in no order. A damaged one is zero, and so matches nothing.
+func (c savedChange) list() (all []progress.PathVersion) {
+	for path, text := range c {
+		v, _, _ := record.ParseVersion(text)
+		all = append(all, progress.PathVersion{Path: path, Version: v})
+	}
+	return all
+}
+
 // newest returns the path with the newest version; the zero value for no change.
 func (c savedChange) newest() (newest progress.PathVersion) {
-	for path, text := range c {
-		v, _, _ := record.ParseVersion(text) // if it is damaged, it is none
-		if order := cmp.Or(v.Compare(newest.Version), strings.Compare(newest.Path, path)); order > 0 {
-			newest = progress.PathVersion{Path: path, Version: v}
+	for _, p := range c.list() {
+		if cmp.Or(p.Version.Compare(newest.Version), strings.Compare(newest.Path, p.Path)) > 0 {
+			newest = p
 		}
 	}
 	return newest
@@ -95,11 +102,8 @@ func (c savedChange) newest() (newest progress.PathVersion) {
 
 func openWaveMemory(file string, log *slog.Logger) *waveMemory {
 	m := &waveMemory{file: file, log: log}
-	text, err := os.ReadFile(file)
-	if err == nil {
-		err = json.Unmarshal(text, &m.gates)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err := readJSON(file, &m.gates)
+	if err != nil {
 		log.Warn("what this host knew of changes in waves is lost: it asks the others again", "file", file, "error", err)
 	}
 	if err != nil || m.gates == nil {
@@ -118,10 +122,7 @@ func (m *waveMemory) update(dir string, fn func(*gateMemory) (changed bool)) {
 		return
 	}
 	m.gates[dir], g.Changed = g, time.Now()
-	text, err := json.Marshal(m.gates)
-	if err == nil {
-		err = atomicfile.Write(m.file, text, 0o600)
-	}
+	err := writeJSON(m.file, m.gates)
 	if err != nil {
 		m.log.Error("cannot record the state of waves: after a restart one more host may try a change", "error", err)
 	}
@@ -148,13 +149,18 @@ func (m *waveMemory) took(dir string, change []mirror.Planned, hosts int, before
 	})
 }
 
-// lastTried returns the newest version that the gate of a mirror has let through.
-func (m *waveMemory) lastTried(dir string) (v record.Version) {
-	m.update(dir, func(g *gateMemory) bool {
-		v = g.Tried.newest().Version
-		return false
-	})
-	return v
+// get returns the memory of a gate. Its lists and maps are replaced, never changed.
+func (m *waveMemory) get(dir string) gateMemory {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return *cmp.Or(m.gates[dir], &gateMemory{})
+}
+
+// complete adds to the snapshot of a gate what is in the memory. The second gate has no blame: it is never told that the mirror works.
+func (m *waveMemory) complete(g *gateState) {
+	first, second := m.get(g.dir), m.get(g.aside.dir)
+	g.blame, g.tried, g.hosts = first.blame, first.Tried, first.Hosts
+	g.aside.tried, g.aside.hosts = second.Tried, second.Hosts
 }
 
 // waits records what a change waits for.
@@ -179,21 +185,19 @@ func (m *waveMemory) waits(dir, change string, awaited []mirror.Planned, o wave.
 // blocker returns what waits has recorded, if it was for this change, or names a host that refused an earlier one or may be lost with
 // it. Stands says that the change contains all versions that are under suspicion.
 func (m *waveMemory) blocker(dir, change string, versions map[string]record.Version) (o wave.Blocker, stands bool) {
-	m.update(dir, func(g *gateMemory) bool {
-		o, stands = g.Blocker, g.Suspect.stands(versions)
-		switch {
-		case g.Change == change:
-			o.Exposed = false
-		case o.Refused, o.Earlier:
-			o.Earlier, o.Refused = true, stands && g.Stopped
-			if !stands {
-				o.Replaces, o.Lost, o.Exposed = wave.ID{}, false, false
-			}
-		case !stands:
-			o = wave.Blocker{}
+	g := m.get(dir)
+	o, stands = g.Blocker, g.Suspect.stands(versions)
+	switch {
+	case g.Change == change:
+		o.Exposed = false
+	case o.Refused, o.Earlier:
+		o.Earlier, o.Refused = true, stands && g.Stopped
+		if !stands {
+			o.Replaces, o.Lost, o.Exposed = wave.ID{}, false, false
 		}
-		return false
-	})
+	case !stands:
+		o = wave.Blocker{}
+	}
 	return o, stands
 }
 

@@ -1,7 +1,6 @@
 package mirrors
 
 import (
-	"bytes"
 	"slices"
 
 	apiv1 "syncagent/agent/api/v1"
@@ -24,9 +23,9 @@ func pagesOf(change []mirror.Planned) [][]mirror.Planned {
 func (g *waveGate) question(change []mirror.Planned) *apiv1.WaveQuestion {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	q := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Template: g.template, Change: waitingValues(change)}
+	q := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Template: g.mirror.template, Change: waitingValues(change)}
 	for _, v := range q.GetChange() {
-		v.Command = below(g.commands, v.GetPath())
+		v.Command = below(g.mirror.commands, v.GetPath())
 	}
 	return q
 }
@@ -38,27 +37,4 @@ func withoutProof(q *apiv1.WaveQuestion) {
 	for _, v := range q.GetChange() {
 		v.Command = false
 	}
-}
-
-// onlyRepeats reports whether all values of a change equal those that the mirror has; false if the store cannot tell any more.
-func (w *waves) onlyRepeats(change []mirror.Planned) bool {
-	snap, err := w.Store.Snapshot()
-	if err != nil {
-		return false
-	}
-	defer snap.Close()
-	for _, p := range change {
-		had, err := snap.Version(p.Path, p.Had)
-		if err != nil || had.Deleted || had.Damaged || had.Awaited {
-			return false
-		}
-		next, err := snap.Version(p.Path, p.Version)
-		if err != nil || next.Deleted || next.Mode != had.Mode || next.Size != had.Size {
-			return false
-		}
-		if !bytes.Equal(next.Value, had.Value) || !slices.Equal(next.Chunks, had.Chunks) {
-			return false
-		}
-	}
-	return true
 }

@@ -58,7 +58,6 @@ func TestEqualPutIsRecognised(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := worldOf(t, 1, nil)
-		gates := &waves{Options: Options{Store: staging.Store{Store: w.store}}}
 		var had record.Version
 		for _, c := range []struct {
 			op   crdtstore.Op
@@ -73,7 +72,7 @@ func TestEqualPutIsRecognised(t *testing.T) {
 			c.op.Path = "/repeated"
 			v, err := w.store.Write(t.Context(), []crdtstore.Op{c.op})
 			w.must(err)
-			if got := gates.onlyRepeats([]mirror.Planned{{Path: c.op.Path, Version: v, Had: had}}); got != c.want {
+			if got := onlyRepeats(staging.Store{Store: w.store}, []mirror.Planned{{Path: c.op.Path, Version: v, Had: had}}); got != c.want {
 				t.Errorf("%+v repeats: %t", c.op, got)
 			}
 			had = v

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror"
@@ -26,24 +24,9 @@ const (
 
 // sayStops tells the connected members that this host takes no more changes, if it has any mirror with waves.
 func (s *Set) sayStops(ctx context.Context) {
-	inAgent := slices.ContainsFunc(s.current().list, func(one *Mirror) bool { return one.gate != nil })
-	inService := slices.ContainsFunc(s.services.states(nil), func(one state) bool { return one.gate != nil })
-	if !inAgent && !inService {
-		return
+	if slices.ContainsFunc(s.states(), func(one state) bool { return one.gate != nil }) {
+		s.waves.tellConnected(context.WithoutCancel(ctx), sayStopsWait, &apiv1.WaveQuestion{Stops: true}) // a member that misses it only waits for longer
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sayStopsWait)
-	defer cancel()
-	var all errgroup.Group
-	all.SetLimit(wavesAtOnce)
-	for _, p := range s.o.Peers() {
-		if p.Member && p.Connected {
-			all.Go(func() error {
-				_, err := s.waves.send(ctx, p.Peer, &apiv1.WaveQuestion{Stops: true})
-				return err
-			})
-		}
-	}
-	_ = all.Wait() // a member that misses it only waits for longer
 }
 
 // stopping has the hosts that have lately said that they stop. It is safe for concurrent use.

@@ -5,9 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/staging"
 	"syncagent/crdtstore/record"
 	"syncagent/p2p"
 	"syncagent/sync/wave"
@@ -17,10 +16,8 @@ import (
 // from the store, and in the second it must not. So a host that stops a change tells all members that may read it, and they tell a new
 // host: whichever member gave it the store can also say that the store has a stopped change.
 
-const (
-	maxStops = 16 // that a host remembers
-	ofOthers = "" // their name in the memory; no mirror has that directory
-)
+// maxStops is how many stops a host remembers.
+const maxStops = 16
 
 // stop says that a host has refused a change.
 type stop struct {
@@ -50,29 +47,23 @@ func (g *waveGate) announce(stopped bool) {
 		return
 	}
 	g.memory.noteStop(stop{Host: g.place(g.Store.Self()), Steps: g.Steps, Tests: g.Tests, Change: tried}, stopped)
-	g.start(func(ctx context.Context) {
-		var all errgroup.Group
-		all.SetLimit(wavesAtOnce)
-		for _, p := range g.Peers() {
-			all.Go(func() error { g.tell(ctx, p, tried, stopped); return nil })
-		}
-		_ = all.Wait() // none fails
+	g.start(func(ctx context.Context) { // one member that knows is enough
+		g.tell(ctx, func(host p2p.PeerStatus) *apiv1.WaveQuestion { return g.announcement(host.Peer, tried, stopped) })
 	})
 }
 
-// tell is announce for one host, and the part of the change that it may read.
-func (g *waveGate) tell(ctx context.Context, host p2p.PeerStatus, change savedChange, stopped bool) {
+// announcement returns the message for a host, with the part of the change that it may read; nil if that is none.
+func (g *waveGate) announcement(host record.PublicKey, change savedChange, stopped bool) *apiv1.WaveQuestion {
 	q, rights := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Stopped: stopped, Works: !stopped}, g.Store.Policy()
 	for path, v := range change {
-		if rights.MayReadPath(host.Peer, path) {
+		if rights.MayReadPath(host, path) {
 			q.Change = append(q.Change, &apiv1.WaitingValue{Path: path, Version: v})
 		}
 	}
-	if host.Member && len(q.GetChange()) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, wavesAsked)
-		defer cancel()
-		_, _ = g.send(ctx, host.Peer, q) // one member that knows is enough
+	if len(q.GetChange()) == 0 {
+		return nil
 	}
+	return q
 }
 
 // noteStop records that a host has stopped a change, or no longer does. That replaces what it said about these paths before.
@@ -80,9 +71,9 @@ func (m *waveMemory) noteStop(s stop, stopped bool) {
 	outdated := func(old stop) bool {
 		return old.Host == s.Host && old.Tests == s.Tests && slices.ContainsFunc(slices.Collect(maps.Keys(old.Change)), func(p string) bool { return s.Change[p] != "" })
 	}
-	m.update(ofOthers, func(g *gateMemory) bool {
+	m.update(ofHost, func(g *gateMemory) bool {
 		before := len(g.Stops)
-		g.Stops = slices.DeleteFunc(g.Stops, outdated)
+		g.Stops = slices.DeleteFunc(slices.Clone(g.Stops), outdated)
 		if !stopped || len(s.Change) == 0 {
 			return len(g.Stops) != before
 		}
@@ -92,19 +83,17 @@ func (m *waveMemory) noteStop(s stop, stopped bool) {
 }
 
 // withStop adds to the answer to a fill the host that has stopped a change which the store still shows, if no mirror could answer.
-func (w *waves) withStop(answer *apiv1.WaveAnswer, q *apiv1.WaveQuestion, mayRead func(path string) bool) (*apiv1.WaveAnswer, error) {
+func (m *waveMemory) withStop(store staging.Store, answer *apiv1.WaveAnswer, q *apiv1.WaveQuestion, mayRead func(path string) bool) (*apiv1.WaveAnswer, error) {
 	if answer.GetKind() != apiv1.WaveAnswer_KIND_APART {
 		return answer, nil
 	}
-	var stops []stop
-	w.memory.update(ofOthers, func(g *gateMemory) bool { stops = slices.Clone(g.Stops); return false })
-	for _, s := range slices.Backward(stops) {
+	for _, s := range slices.Backward(m.get(ofHost).Stops) {
 		paths := slices.Collect(maps.Keys(s.Change))
 		alike := slices.Equal(s.Steps, q.GetWaves()) && s.Tests&q.GetTests()&(testsMirror|testsTemplate) != 0
 		if !alike || !slices.ContainsFunc(paths, func(p string) bool { return below(q.GetPrefixes(), p) && mayRead(p) }) {
 			continue
 		}
-		stored, err := w.stored(paths)
+		stored, err := storedAt(store, paths)
 		if err != nil {
 			return nil, err
 		}

@@ -31,26 +31,16 @@ func (s *Set) whyWaiting(paths []string, mayRead func(path string) bool) string 
 		if w.gate == nil || !w.runs() {
 			continue
 		}
-		last, waits := w.gate.decisionOn(paths, mayRead)
-		if !waits {
-			continue
+		for _, g := range []*gateState{w.gate, w.gate.aside} {
+			if !slices.ContainsFunc(paths, func(p string) bool { return !g.queued[p].IsZero() && mayRead(p) }) {
+				continue
+			}
+			why := g.last.Why
+			if !mayRead(w.scope()) {
+				why = cmp.Or(g.last.brief, why) // without one it names no file
+			}
+			return "it waits for its turn: " + why
 		}
-		why := last.Why
-		if !mayRead(w.scope()) {
-			why = cmp.Or(last.brief, why) // without one it names no file
-		}
-		return "it waits for its turn: " + why
 	}
 	return ""
-}
-
-// decisionOn returns the last decision of the gate at which one of the paths waits; false if none does.
-func (g *waveGate) decisionOn(paths []string, mayRead func(path string) bool) (last decision, waits bool) {
-	for _, gate := range []*waveGate{g, g.aside} {
-		queued, last := gate.state()
-		if slices.ContainsFunc(paths, func(p string) bool { return !queued[p].IsZero() && mayRead(p) }) {
-			return last, true
-		}
-	}
-	return last, false
 }

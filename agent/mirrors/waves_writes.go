@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )
@@ -16,15 +17,32 @@ import (
 // so two things keep such a write whole. A host that is asked also answers for its other mirrors that have a part of the write. And the
 // gates of a waiting host hold a write for as long as one of them does.
 
-// claimKept is how long a claim counts without being repeated. The mirror may have been removed, or its service stopped.
+// claimKept is how long a claim counts without being repeated, unless it is held: the service may have stopped, or the mirror be paused.
+// One that is held lasts for as long as its mirror is known, also over restarts. That mirror still lacks its part of the write.
 const claimKept = time.Minute
+
+// heldByAbsent is the reason of a held claim that is not repeated any more.
+const heldByAbsent = "another mirror of this host lacks a stopped part of the write, and does not run"
 
 // claim is what one gate holds back by its own decision.
 type claim struct {
-	writes map[record.ID]bool
+	writes writeSet
 	ready  bool   // its waves would let them through
 	held   string // why it will not, without names of files; empty: it waits or is ready
 	at     time.Time
+}
+
+// writeSet has writes by their names. Nobody changes it.
+type writeSet map[string]bool
+
+func writesOf(change []mirror.Planned) writeSet {
+	writes := writeSet{}
+	for _, p := range change {
+		if !p.Version.IsZero() {
+			writes[p.Version.Write.String()] = true
+		}
+	}
+	return writes
 }
 
 // claims has those of all gates of a host. It is safe for concurrent use.
@@ -33,65 +51,69 @@ type claims struct {
 	byGate map[string]claim
 }
 
-func writesOf(change []mirror.Planned) map[record.ID]bool {
-	writes := map[record.ID]bool{}
-	for _, p := range change {
-		if !p.Version.IsZero() {
-			writes[p.Version.Write] = true
-		}
+// restoreClaims returns those that were held when the agent ended.
+func restoreClaims(memory *waveMemory) *claims {
+	all := &claims{byGate: map[string]claim{}}
+	for gate, writes := range memory.get(ofHost).Held {
+		all.byGate[gate] = claim{writes: writes, held: heldByAbsent}
 	}
-	return writes
-}
-
-// skippedBy returns the versions that a change has replaced before the mirror had them. Their writes are still incomplete on this host: if
-// a stopped site is replaced by another typo, its key must go on waiting. Values with a TTL are left out, for most of them are renewals.
-func (w *waves) skippedBy(change []mirror.Planned) (skipped []mirror.Planned, err error) {
-	snap, err := w.Store.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close()
-	for _, p := range change {
-		history, _ := snap.History(p.Path, false) // a damaged history must not hold the change
-		for _, item := range history {
-			between := item.Version.Compare(p.Had) > 0 && item.Version.Compare(p.Version) < 0
-			if between && item.Expires.IsZero() {
-				skipped = append(skipped, mirror.Planned{Path: p.Path, Version: item.Version, Had: p.Had})
-			}
-		}
-	}
-	return skipped, nil
-}
-
-// skipsOf returns what skippedBy has found for a change; false if the gate has another one.
-func (g *waveGate) skipsOf(change string) (skips []mirror.Planned, known bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.skips, change == g.change
+	return all
 }
 
 // set replaces the claim of a gate. One without writes is none.
 func (all *claims) set(gate string, c claim) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if all.byGate == nil {
-		all.byGate = map[string]claim{}
-	}
 	c.at = time.Now()
 	all.byGate[gate] = c
-	maps.DeleteFunc(all.byGate, func(_ string, c claim) bool { return len(c.writes) == 0 || time.Since(c.at) > claimKept })
+}
+
+// expire ends the claims that count no more, given the states of all mirrors. It returns the writes of those that are held, by gate.
+func (all *claims) expire(mirrors []state) (held map[string]writeSet) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	held = map[string]writeSet{}
+	for gate, c := range all.byGate {
+		known := slices.ContainsFunc(mirrors, func(m state) bool { return m.gate != nil && m.gate.dir == mirrorOf(gate) })
+		silent := time.Since(c.at) > claimKept
+		switch {
+		case len(c.writes) == 0, !known, silent && c.held == "":
+			delete(all.byGate, gate)
+		case c.held != "":
+			held[gate] = c.writes
+			if silent {
+				all.byGate[gate] = claim{writes: c.writes, held: heldByAbsent}
+			}
+		}
+	}
+	return held
+}
+
+// updateClaims ends the claims that count no more, and saves those that are held.
+func (s *Set) updateClaims() {
+	held := s.waves.claims.expire(s.states())
+	s.waves.memory.update(ofHost, func(m *gateMemory) bool {
+		changed := !maps.EqualFunc(m.Held, held, maps.Equal)
+		m.Held = held
+		return changed
+	})
+}
+
+// mirrorOf returns the name of the first gate of the mirror that a claim belongs to.
+func mirrorOf(claim string) string {
+	dir, _, _ := strings.Cut(claim, "\x00")
+	return dir
 }
 
 // blocking returns the claim of another gate that keeps a gate from taking its change, and a write of that change by which they are
 // linked. Gates are also linked through third ones. A claim that is held comes before one that waits.
-func (all *claims) blocking(gate string) (blocks claim, by record.ID, found bool) {
+func (all *claims) blocking(gate string) (blocks claim, by string, found bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	rest, linked := maps.Clone(all.byGate), map[record.ID]record.ID{} // write -> the gate's own write that leads to it
+	rest, linked := maps.Clone(all.byGate), map[string]string{} // write -> the gate's own write that leads to it
 	for write := range rest[gate].writes {
 		linked[write] = write
 	}
-	mirrorOf := func(name string) string { dir, _, _ := strings.Cut(name, "\x00"); return dir }
 	maps.DeleteFunc(rest, func(name string, _ claim) bool { return mirrorOf(name) == mirrorOf(gate) }) // a mirror splits no write itself
 	for grown := true; grown; {
 		grown = false
@@ -115,7 +137,7 @@ func (all *claims) blocking(gate string) (blocks claim, by record.ID, found bool
 	return blocks, by, found
 }
 
-func (c claim) linkIn(linked map[record.ID]record.ID) (own record.ID, shares bool) {
+func (c claim) linkIn(linked map[string]string) (own string, shares bool) {
 	for write := range c.writes {
 		if own, shares = linked[write]; shares {
 			break
@@ -127,12 +149,23 @@ func (c claim) linkIn(linked map[record.ID]record.ID) (own record.ID, shares boo
 // refusalSuffix makes the name of the claim on what a mirror has refused itself.
 const refusalSuffix = "\x00refused"
 
-// claimRefused has the other gates of the host hold the writes that this mirror has refused.
-func (g *waveGate) claimRefused(refused []mirror.Planned, refuses bool) {
-	if !refuses {
-		refused = nil
+// noteClaims has the other gates of the host hold the writes that this mirror has refused, and ends the claims on what waits no more. A
+// mirror that starts or does not run has not compared its files with the store, so its claims stay.
+func (g *waveGate) noteClaims(s *state, refuses bool) {
+	if !s.runs() || s.word() == mirror.StateStarting {
+		return
 	}
-	g.claims.set(g.dir+refusalSuffix, claim{writes: writesOf(refused), held: "another mirror of this host has refused a part of the write"})
+	var refusal claim
+	if refuses {
+		refusal = claim{writes: writesOf(s.refused), held: "another mirror of this host has refused a part of the write"}
+	}
+	g.claims.set(g.dir+refusalSuffix, refusal)
+	if len(s.waiting) == 0 {
+		g.claims.set(g.dir, claim{})
+	}
+	if len(s.aside) == 0 {
+		g.claims.set(g.aside.dir, claim{})
+	}
 }
 
 // withOtherGates returns the decision about a change, given the gate's own and its verdict. The first host waits for no other gate that
@@ -157,51 +190,68 @@ func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.P
 	return own
 }
 
-func pathOfWrite(change []mirror.Planned, write record.ID) string {
-	i := slices.IndexFunc(change, func(p mirror.Planned) bool { return p.Version.Write == write })
+func pathOfWrite(change []mirror.Planned, write string) string {
+	i := slices.IndexFunc(change, func(p mirror.Planned) bool { return p.Version.Write.String() == write })
 	if i < 0 {
 		return ""
 	}
 	return change[i].Path
 }
 
-// otherParts returns the versions with which the writes of a question have reached mirrors that have none of its paths, the newest first.
-// It leaves out mirrors that failed before: nothing tells whether the asking host runs what they fail with.
-func otherParts(change []mirror.Planned, mirrors []state, gates []gateState) (parts []mirror.Planned) {
-	writes, versions := writesOf(change), map[string]record.Version{}
-	for i, g := range gates {
-		if g.FailsAt != "" || slices.ContainsFunc(mirrors[i].files, func(f fileState) bool { return f.mirrored }) {
-			continue
-		}
-		for _, lane := range []*gateState{&g, g.aside} {
-			for path, text := range lane.tried {
-				versions[path], _ = optionalVersion(text) // if it is damaged, it matches nothing
-			}
-			maps.Copy(versions, lane.queued)
-		}
+// otherParts returns the versions that the writes of a change have led to in other mirrors, the newest first, and for each of their paths
+// a path of the change that came with the same write.
+func otherParts(change []mirror.Planned, others []state) (parts []mirror.Planned, ownPaths map[string]string) {
+	byWrite, ownPaths := map[record.ID]string{}, map[string]string{}
+	for _, p := range slices.Backward(change) {
+		byWrite[p.Version.Write] = p.Path
 	}
-	for path, v := range versions {
-		if writes[v.Write] {
-			parts = append(parts, mirror.Planned{Path: path, Version: v})
+	delete(byWrite, record.ID{})
+	for _, m := range others {
+		now := m.gate.versions()
+		for _, reached := range m.reachedBy(now) {
+			own, linked := byWrite[reached.Version.Write]
+			if linked && ownPaths[reached.Path] == "" && !now[reached.Path].IsZero() {
+				parts, ownPaths[reached.Path] = append(parts, mirror.Planned{Path: reached.Path, Version: now[reached.Path]}), own
+			}
 		}
 	}
 	sortNewestFirst(parts)
-	return remembered(parts)
+	return remembered(parts), ownPaths
+}
+
+// versions returns those that wait at the two gates of a mirror, and at other paths those that they have let through.
+func (g *gateState) versions() map[string]record.Version {
+	versions := map[string]record.Version{}
+	for _, lane := range []*gateState{g, g.aside} {
+		for _, p := range lane.tried.list() {
+			versions[p.Path] = p.Version
+		}
+		maps.Copy(versions, lane.queued)
+	}
+	return versions
+}
+
+// reachedBy returns the versions whose writes a mirror answers for, given those of its gates. A refused one counts until what has replaced it
+// passes. Of a mirror that has been failing, only the first such version counts: nothing tells whether other hosts run the later ones.
+func (s *state) reachedBy(now map[string]record.Version) (reached []progress.PathVersion) {
+	if s.gate.FailsAt != "" {
+		return savedChange{s.gate.FailsAt: s.gate.FailsVersion}.list()
+	}
+	for path, v := range now {
+		reached = append(reached, progress.PathVersion{Path: path, Version: v})
+	}
+	if s.last.Result == progress.ResultRefused {
+		reached = append(reached, s.gate.tried.list()...)
+	}
+	return reached
 }
 
 // withOtherParts returns the answer about a change, given the answer about the other parts of its writes.
-func withOtherParts(own wave.Answer, change []mirror.Planned, other wave.Answer, parts []mirror.Planned) wave.Answer {
-	ownPath := func(path string) string { // the asking host may not read the other one
-		i := slices.IndexFunc(parts, func(p mirror.Planned) bool { return p.Path == path })
-		return pathOfWrite(change, parts[max(i, 0)].Version.Write)
-	}
+func withOtherParts(own, other wave.Answer) wave.Answer {
 	switch {
 	case own.Kind == wave.Refused:
-	case other.Kind == wave.Refused:
-		other.Path, other.Partial = ownPath(other.Path), own.Partial
-		return other
-	case own.Kind == wave.Healthy && other.Obstacle.Refused:
-		other.Obstacle.Path, other.Partial = ownPath(other.Obstacle.Path), own.Partial
+	case other.Kind == wave.Refused, own.Kind == wave.Healthy && other.Obstacle.Refused:
+		other.Partial = own.Partial
 		return other
 	case own.Kind == wave.Healthy && (other.Kind == wave.Tries || other.Kind == wave.Waits):
 		return wave.Answer{Kind: wave.Tries, Partial: own.Partial}

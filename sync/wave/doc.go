@@ -12,7 +12,6 @@
 //
 // Nothing here reads a clock, a disk or the network, so nothing blocks but the question that the caller passes in.
 //
-// A version counts as run only if the host's own gate let it through, which the agent records in waves.json. Publishing, editing
-// or confirming a file proves nothing. A host that refuses a change tells all members once, so that any of them can warn a new
-// host.
+// A version counts as run only if the mirror's journal has a pass for it, after its turn. Publishing, editing or confirming a file proves
+// nothing. A host that refuses a change tells all members once, so that any of them can warn a new host.
 package wave

@@ -124,10 +124,9 @@ func (t *Turn) Look(now time.Time, change string, connected []ID, ask func([]ID)
 	t.recall(now, t.recalled)
 	t.replaced, t.repairs, t.recalled = false, false, Blocker{}
 
-	w := walk{t, now, ask}
-	v := w.run(false)
+	v := t.walk(now, ask, false)
 	if v.Take || t.last.Who != (ID{}) && v.Who != t.last.Who { // others may have got further, too
-		v = w.run(true)
+		v = t.walk(now, ask, true)
 	}
 	if waited := now.Sub(t.since); v.Take && waited < settle {
 		v = Verdict{Again: settle - waited, Why: "it has just come"}

@@ -1,0 +1,111 @@
+package mirrors
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore/record"
+	"syncagent/p2p"
+	"syncagent/sync/wave"
+)
+
+// waveNetwork is the way of the waves to the other hosts. It is safe for concurrent use.
+type waveNetwork struct {
+	Options
+	stopping stopping
+
+	mu    sync.Mutex
+	ctx   context.Context //nolint:containedctx // ends all that start has started; nil: the set does not run
+	calls sync.WaitGroup
+}
+
+// run lets start work until ctx ends, and waits for what that has started.
+func (n *waveNetwork) run(ctx context.Context) {
+	n.mu.Lock()
+	n.ctx = ctx
+	n.mu.Unlock()
+	<-ctx.Done()
+	n.mu.Lock()
+	n.ctx = nil
+	n.mu.Unlock()
+	n.calls.Wait()
+}
+
+// start talks to other hosts in the background; false if the set does not run.
+func (n *waveNetwork) start(talk func(context.Context)) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	ctx := n.ctx
+	if ctx != nil {
+		n.calls.Go(func() { talk(ctx) })
+	}
+	return ctx != nil
+}
+
+// place is the place of a host in the order of all.
+func (n *waveNetwork) place(host record.PublicKey) wave.ID {
+	return sha256.Sum256(slices.Concat(n.Network[:], host[:]))
+}
+
+// cannotAsk returns why the silence of other hosts means nothing at present; empty: they can be asked.
+func (n *waveNetwork) cannotAsk() string {
+	select {
+	case <-n.CatchUp.done:
+	default:
+		return "this host has just started, and looks for the others"
+	}
+	if n.Paused != nil && n.Paused() {
+		return "this host asks nobody until syncagent peers resume"
+	}
+	return ""
+}
+
+// send sends a question. The report of an earlier release has no answer in it.
+func (n *waveNetwork) send(ctx context.Context, host record.PublicKey, q *apiv1.WaveQuestion) (*apiv1.HostReport, error) {
+	q.Change = n.forOtherHosts(q.GetChange())
+	question, err := proto.Marshal(q)
+	if err != nil {
+		return nil, err
+	}
+	report := &apiv1.HostReport{}
+	answer, err := n.Ask(ctx, host, question)
+	switch {
+	case errors.Is(err, p2p.ErrNoReport):
+		return report, nil
+	case err != nil:
+		return nil, err
+	}
+	return report, proto.Unmarshal(answer, report)
+}
+
+// tell sends each member the message that is made for it, unless that is nil. It ignores answers and errors.
+func (n *waveNetwork) tell(ctx context.Context, message func(p2p.PeerStatus) *apiv1.WaveQuestion) {
+	peers := n.Peers()
+	inParallel(len(peers), func(i int) {
+		q := message(peers[i])
+		if peers[i].Member && q != nil {
+			ctx, cancel := context.WithTimeout(ctx, wavesAsked)
+			defer cancel()
+			_, _ = n.send(ctx, peers[i].Peer, q)
+		}
+	})
+}
+
+// tellConnected is tell for one message to all connected members. It gives up after a time.
+func (n *waveNetwork) tellConnected(ctx context.Context, within time.Duration, q *apiv1.WaveQuestion) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	n.tell(ctx, func(p p2p.PeerStatus) *apiv1.WaveQuestion {
+		if !p.Connected {
+			return nil
+		}
+		return proto.CloneOf(q)
+	})
+}

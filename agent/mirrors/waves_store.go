@@ -1,0 +1,132 @@
+package mirrors
+
+import (
+	"bytes"
+	"slices"
+
+	"syncagent/agent/staging"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/progress"
+	"syncagent/sync/mirror"
+)
+
+// This file has all that the waves read in the store.
+
+// awaitedOf returns those versions of a change in which other hosts can go first, the newest first. The others go live at once: what a
+// rollout shows or ends, for somebody looks after it; a return to an earlier version, since its author lost the right to write or a
+// rollout was taken back; and what somebody confirmed for all hosts.
+func awaitedOf(store staging.Store, change []mirror.Planned) (of []mirror.Planned, err error) {
+	if len(change) == 0 {
+		return nil, nil
+	}
+	snap, err := store.Files().Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	view := snap.(*staging.View)
+	for _, p := range change {
+		shown, _, err := snap.Shown(p.Path)
+		if err != nil {
+			return nil, err
+		}
+		if p.Version.IsZero() {
+			p.Version = shown // of the delete
+		}
+		byRollout, err := view.ByRollout(p.Path, p.Version)
+		if err != nil {
+			return nil, err
+		}
+		confirmed, _, err := snap.Shown(record.Confirmation(p.Path, p.Version))
+		if err != nil {
+			return nil, err
+		}
+		if !byRollout && p.Version.Compare(p.Had) > 0 && confirmed.IsZero() {
+			of = append(of, p)
+		}
+	}
+	sortNewestFirst(of)
+	return of, nil
+}
+
+// skippedBy returns the versions that a change has replaced before the mirror had them. Their writes are still incomplete on this host: if
+// a stopped site is replaced by another typo, its key must go on waiting. Values with a TTL are left out, for most of them are renewals.
+func skippedBy(store staging.Store, change []mirror.Planned) (skipped []mirror.Planned, err error) {
+	snap, err := store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	for _, p := range change {
+		history, _ := snap.History(p.Path, false) // a damaged history must not hold the change
+		for _, item := range history {
+			between := item.Version.Compare(p.Had) > 0 && item.Version.Compare(p.Version) < 0
+			if between && item.Expires.IsZero() {
+				skipped = append(skipped, mirror.Planned{Path: p.Path, Version: item.Version, Had: p.Had})
+			}
+		}
+	}
+	return skipped, nil
+}
+
+// onlyRepeats reports whether all values of a change equal those that the mirror has; false if the store cannot tell any more.
+func onlyRepeats(store staging.Store, change []mirror.Planned) bool {
+	snap, err := store.Snapshot()
+	if err != nil {
+		return false
+	}
+	defer snap.Close()
+	for _, p := range change {
+		had, err := snap.Version(p.Path, p.Had)
+		if err != nil || had.Deleted || had.Damaged || had.Awaited {
+			return false
+		}
+		next, err := snap.Version(p.Path, p.Version)
+		if err != nil || next.Deleted || next.Mode != had.Mode || next.Size != had.Size {
+			return false
+		}
+		if !bytes.Equal(next.Value, had.Value) || !slices.Equal(next.Chunks, had.Chunks) {
+			return false
+		}
+	}
+	return true
+}
+
+// storedState is what the store of this host shows at a path.
+type storedState struct {
+	version record.Version
+	deleted bool
+}
+
+func storedAt(store staging.Store, paths []string) (map[string]storedState, error) {
+	snap, err := store.Files().Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	states := make(map[string]storedState, len(paths))
+	for _, path := range paths {
+		if record.CheckPath(path) != nil {
+			continue
+		}
+		shown, visible, err := snap.Shown(path)
+		if err != nil {
+			return nil, err
+		}
+		states[path] = storedState{shown, !visible}
+	}
+	return states, nil
+}
+
+// deletesOf returns the paths whose version is a delete that the store shows. A template cannot tell that from a value that has yet to come.
+func deletesOf(store staging.Store, of []progress.PathVersion) map[string]bool {
+	deleted, paths := map[string]bool{}, make([]string, len(of))
+	for i, p := range of {
+		paths[i] = p.Path
+	}
+	stored, _ := storedAt(store, paths) // it fails only when the agent stops
+	for _, p := range of {
+		deleted[p.Path] = stored[p.Path] == storedState{p.Version, true}
+	}
+	return deleted
+}
