@@ -152,14 +152,15 @@ const refusalSuffix = "\x00refused"
 // noteClaims has the other gates of the host hold the writes that this mirror has refused, and ends the claims on what waits no more. A
 // mirror that starts or does not run has not compared its files with the store, so its claims stay.
 func (g *waveGate) noteClaims(s *state, refuses bool) {
+	if refuses {
+		g.claims.set(g.dir+refusalSuffix, claim{writes: writesOf(s.refused), held: "another mirror of this host has refused a part of the write"})
+	}
 	if !s.runs() || s.word() == mirror.StateStarting {
 		return
 	}
-	var refusal claim
-	if refuses {
-		refusal = claim{writes: writesOf(s.refused), held: "another mirror of this host has refused a part of the write"}
+	if !refuses {
+		g.claims.set(g.dir+refusalSuffix, claim{})
 	}
-	g.claims.set(g.dir+refusalSuffix, refusal)
 	if len(s.waiting) == 0 {
 		g.claims.set(g.dir, claim{})
 	}
