@@ -187,7 +187,7 @@ var guards = []guard{
 	{"a new directory waits for a stopped change", `s.Unsure = true`, `s.Unsure = false`, "TestG14_NewHostHoldsWhileNobodySaysWhatItRuns", "stopped a change"},
 	{"void files leave the last good state", `return c == Expired || c == Revoked`, `return false`,
 		"TestStepsApplyOnTopOfTheLastGoodState", ""},
-	{"a blind check proves nothing", `!m.files[i].Unchecked && e.counts(path, f, m, g) {`, `true {`, "TestG14_HostThatProvesNothingLetsNoBadFileThrough", "stopped it"},
+	{"a blind check proves nothing", `!m.files[i].Unchecked && e.counts(path, f, m) {`, `true {`, "TestG14_HostThatProvesNothingLetsNoBadFileThrough", "stopped it"},
 	{"an added file does not clear a stopped change", `o, stands = g.Blocker, g.Suspect.stands(versions)`, `o = g.Blocker`,
 		"TestG14_UnrelatedWritesTakeABadFileToOneMoreHostAtMost", "host 3 saw"},
 	{"two lost hosts hold a change", `case (room || t.have == 0) && len(t.lost) > max(1, t.healthy):`, `case false:`,

@@ -92,7 +92,7 @@ func (g *gateState) excuses(refused record.Version, v progress.Verdict, change [
 		return true
 	}
 	runs := savedChange{}
-	maps.Copy(runs, g.tried)
+	maps.Copy(runs, g.Tried)
 	for _, p := range change {
 		runs[p.Path] = p.Had.String()
 	}

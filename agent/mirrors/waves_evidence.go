@@ -48,10 +48,7 @@ type gateState struct {
 	last   decision
 	aside  *gateState // of its second gate
 
-	// See gateMemory. Only the states for an answer have these, since the memory may wait for the disk.
-	blame
-	tried savedChange
-	hosts int
+	gateMemory // only in the states for an answer, since the memory may wait for the disk
 }
 
 // duration returns how long a good change takes until it is on all hosts.
@@ -64,7 +61,7 @@ func (g *gateState) of(p mirror.Planned, f *fileState) *gateState {
 	if g.queued[p.Path] == p.Version {
 		return g
 	}
-	wasAside := g.aside.tried[p.Path] == p.Version.String() && g.tried[p.Path] != p.Version.String()
+	wasAside := g.aside.Tried[p.Path] == p.Version.String() && g.Tried[p.Path] != p.Version.String()
 	if f.Aside || wasAside || g.aside.queued[p.Path] == p.Version {
 		return g.aside
 	}
@@ -75,7 +72,7 @@ func (g *gateState) of(p mirror.Planned, f *fileState) *gateState {
 // the text as it is never comes to the gate, and must not end the refusal.
 func (g *gateState) refusedSameText(path string, f *fileState) bool {
 	clearly := f.Next.Result == progress.ResultRefused && f.Next.Failure != progress.FailureUnclear && !f.Next.Failure.WasDown()
-	return g.Tests&testsTemplate != 0 && g.tried[path] != "" && f.Fault != "" && !f.Kind.Holds() && clearly
+	return g.Tests&testsTemplate != 0 && g.Tried[path] != "" && f.Fault != "" && !f.Kind.Holds() && clearly
 }
 
 // finding is what one mirror has made of one path of the change.
@@ -155,7 +152,7 @@ func (e *evidence) add(m *state) {
 // findings returns one for each path of the change.
 func (q inquiry) findings(m *state) []finding {
 	first, found := m.gate, make([]finding, len(q.change))
-	newest := map[*gateState]record.Version{first: first.tried.newest().Version, first.aside: first.aside.tried.newest().Version}
+	newest := map[*gateState]record.Version{first: first.Tried.newest().Version, first.aside: first.aside.Tried.newest().Version}
 	outdone := false // a part of the change came after the mirror had stopped
 	for i, p := range q.change {
 		g := first.of(p, &m.files[i])
@@ -300,5 +297,5 @@ func (e *evidence) addPass(v progress.Verdict, g *gateState) {
 	if since.After(e.healthy) {
 		e.healthy = since
 	}
-	e.hosts = max(e.hosts, g.hosts)
+	e.hosts = max(e.hosts, g.Hosts)
 }

@@ -158,9 +158,8 @@ func (m *waveMemory) get(dir string) gateMemory {
 
 // complete adds to the snapshot of a gate what is in the memory. The second gate has no blame: it is never told that the mirror works.
 func (m *waveMemory) complete(g *gateState) {
-	first, second := m.get(g.dir), m.get(g.aside.dir)
-	g.blame, g.tried, g.hosts = first.blame, first.Tried, first.Hosts
-	g.aside.tried, g.aside.hosts = second.Tried, second.Hosts
+	g.gateMemory, g.aside.gateMemory = m.get(g.dir), m.get(g.aside.dir)
+	g.aside.blame = blame{}
 }
 
 // waits records what a change waits for.

@@ -224,7 +224,7 @@ func otherParts(change []mirror.Planned, others []state) (parts []mirror.Planned
 func (g *gateState) versions() map[string]record.Version {
 	versions := map[string]record.Version{}
 	for _, lane := range []*gateState{g, g.aside} {
-		for _, p := range lane.tried.list() {
+		for _, p := range lane.Tried.list() {
 			versions[p.Path] = p.Version
 		}
 		maps.Copy(versions, lane.queued)
@@ -242,7 +242,7 @@ func (s *state) reachedBy(now map[string]record.Version) (reached []progress.Pat
 		reached = append(reached, progress.PathVersion{Path: path, Version: v})
 	}
 	if s.last.Result == progress.ResultRefused {
-		reached = append(reached, s.gate.tried.list()...)
+		reached = append(reached, s.gate.Tried.list()...)
 	}
 	return reached
 }
