@@ -178,20 +178,43 @@ func Admit(text []byte, identityLine, group string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return edit(text, "admit "+id.Alias, func(f *File, d *document) error {
+	return AdmitAll(text, []Identity{id}, group)
+}
+
+// AdmitAll is Admit for identities that ParseIdentity has read. It parses the text twice, however many they are.
+func AdmitAll(text []byte, ids []Identity, group string) ([]byte, error) {
+	what := fmt.Sprintf("admit %d hosts", len(ids))
+	if len(ids) == 1 {
+		what = "admit " + ids[0].Alias
+	}
+	return edit(text, what, func(f *File, d *document) error {
 		if group != "" && !f.HasGroup(group) {
 			return fmt.Errorf("policy has no group %s: add a line `group %s`, and rules for it", quote(group), group)
 		}
-		present, err := f.admits(id)
-		if err != nil {
-			return err
+		at := d.endOfIdentities()
+		var members []string
+		for _, id := range ids {
+			present, err := f.admits(id)
+			if err != nil {
+				return err
+			}
+			if !present {
+				d.insert(at, id.String())
+				at++
+				id.Line = at
+				f.Identities = append(f.Identities, id) // a later one may have its name or its key
+			}
+			if group != "" && !f.lists(group, id.Alias) && !slices.Contains(members, id.Alias) {
+				members = append(members, id.Alias)
+			}
 		}
-		d.remove("former", id.Key.String())
-		if !present {
-			d.addIdentity(id)
+		for _, former := range f.Former {
+			if f.AliasOf(former.Key) != "" {
+				d.remove("former", former.Key.String())
+			}
 		}
-		if group != "" && !f.lists(group, id.Alias) {
-			d.addMember(group, id.Alias)
+		if len(members) > 0 {
+			d.addMember(group, strings.Join(members, " "))
 		}
 		return nil
 	})
@@ -227,16 +250,16 @@ func (f *File) lists(group, alias string) bool {
 	return slices.ContainsFunc(f.Groups, func(g Group) bool { return g.Name == group && slices.Contains(g.Members, alias) })
 }
 
-// addIdentity puts the line below the last of its kind, else below the header, in the style of the line above.
-func (d *document) addIdentity(id Identity) {
+// endOfIdentities returns the number of the line below the last identity, or else below the header.
+func (d *document) endOfIdentities() int {
 	at := d.last("identity", "")
 	if at < 0 {
 		at = max(d.last("syncagent-policy", ""), d.last("network", ""), d.last("serial", ""), d.last("format", ""))
 	}
-	d.insert(at+1, id.String())
+	return at + 1
 }
 
-// addMember adds the alias to the last line of the group, before its comment.
+// addMember adds one alias or several to the last line of the group, before its comment.
 func (d *document) addMember(group, alias string) {
 	i := d.last("group", group)
 	f := d.statement(i, "group")

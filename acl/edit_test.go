@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -128,5 +129,41 @@ func TestSetHeader(t *testing.T) {
 	}
 	if got := SetHeader([]byte("syncagent-policy 2\n"), testNetwork, 1); !strings.HasPrefix(string(got), "syncagent-policy 2\n") {
 		t.Error("a text of a later version is passed off as one of ours")
+	}
+}
+
+func TestAdmitAllIsAdmitOfEach(t *testing.T) {
+	var ids []Identity
+	for _, name := range []string{"c", "a", "back", "c", "b"} {
+		ids = append(ids, Identity{Alias: name, Key: key(name)})
+	}
+	text := []byte(fill("serial 1\nformer $back\nidentity a $a\nidentity b $b\nformer $gone\ngroup @g a # all\n@g peer"))
+	for _, group := range []string{"", "@g"} {
+		want := text
+		for _, id := range ids {
+			want, _ = Admit(want, id.String(), group) // after an error it is empty, and differs
+		}
+		if got, err := AdmitAll(text, ids, group); err != nil || string(got) != string(want) {
+			t.Errorf("group %q: %v, got\n%s\nwant\n%s", group, err, got, want)
+		}
+	}
+	for msg, twin := range map[string]Identity{"belongs to": {Alias: "c", Key: key("d")}, "is admitted as c (line 5)": {Alias: "d", Key: key("c")}} {
+		if _, err := AdmitAll(text, append(ids, twin), ""); err == nil || !strings.Contains(err.Error(), msg) {
+			t.Errorf("%v, want ...%s...", err, msg)
+		}
+	}
+}
+
+func BenchmarkAdmitTenThousand(b *testing.B) {
+	ids := make([]Identity, 10_000)
+	for i := range ids {
+		name := fmt.Sprint("host", i)
+		ids[i] = Identity{Alias: name, Key: key(name)}
+	}
+	text := InitialPolicy(testNetwork, "web1", key("web1"))
+	for b.Loop() {
+		if _, err := AdmitAll(text, ids, "@hosts"); err != nil {
+			b.Fatal(err)
+		}
 	}
 }

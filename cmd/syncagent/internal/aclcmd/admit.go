@@ -28,6 +28,7 @@ const (
 	admitWait  = 10 * time.Second // a host is listed, and says its name, some seconds after its start
 	admitRetry = 300 * time.Millisecond
 
+	identitiesHint   = "`syncagent acl show` lists the identities"
 	identityLineHint = "give the line that `syncagent join` printed there: syncagent acl admit 'identity NAME PEERID'"
 )
 
@@ -385,10 +386,24 @@ func admitText(env *cli.Env, now *cli.Policy, hosts []acl.Identity, o admitOptio
 		}
 		env.Note("%s is a new group; `syncagent acl apply` gives it rules", group)
 	}
+	var plain []acl.Identity // admitted in one edit, since each edit parses the whole text
 	for _, id := range hosts {
-		text, err = admitOne(env, now, text, id, group, o)
+		_, taken := now.All.KeyOf(id.Alias)
+		isNew := !taken && !now.All.HasKey(id.Key)
+		admitted := now.File.AliasOf(id.Key) == id.Alias && now.Live(id.Key)
+		if isNew || admitted {
+			plain = append(plain, id)
+			continue
+		}
+		text, err = admitOne(now, text, id, group, o)
 		if err != nil {
 			return nil, err
+		}
+	}
+	if len(plain) > 0 {
+		text, err = acl.AdmitAll(text, plain, group)
+		if err != nil {
+			return nil, cli.Usagef("%v", err).WithHint("%s", identitiesHint)
 		}
 	}
 	return unlessInForce(now, text), nil
@@ -404,10 +419,10 @@ func AdmitText(env *cli.Env, policy *acl.Signed, host acl.Identity, group string
 	return text, err
 }
 
-func admitOne(env *cli.Env, p *cli.Policy, text []byte, id acl.Identity, group string, o admitOptions) (_ []byte, err error) {
+func admitOne(p *cli.Policy, text []byte, id acl.Identity, group string, o admitOptions) (_ []byte, err error) {
 	old, taken := p.All.KeyOf(id.Alias)
 	taken = taken && old != id.Key
-	hint := "`syncagent acl show` lists the identities"
+	hint := identitiesHint
 	switch guest := p.All.AliasOf(id.Key); {
 	case slices.ContainsFunc(p.All.Revoked, func(k acl.KeyLine) bool { return k.Key == id.Key }):
 		return nil, cli.Usagef("%s is permanently revoked: the host needs a new identity", id.Key).WithHint("%s", hint)
