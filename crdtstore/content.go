@@ -45,15 +45,27 @@ func (c *content) Read(p []byte) (int, error) {
 		if len(c.left) == 0 {
 			return 0, io.EOF
 		}
-		data, err := c.s.chunks.Get(c.left[0], c.room)
+		ref := c.left[0]
+		seemedIntact := c.s.chunks.Has(ref.Path, ref.ID)
+		data, err := c.s.chunks.Get(ref, c.room)
+		if seemedIntact && errors.Is(err, chunks.ErrLost) {
+			c.checkRest()
+		}
 		if err != nil {
-			return 0, c.s.lost(&c.slot, c.left[0], err)
+			return 0, c.s.lost(&c.slot, ref, err)
 		}
 		c.buf, c.room, c.left = data, data, c.left[1:]
 	}
 	n := copy(p, c.buf)
 	c.buf = c.buf[n:]
 	return n, nil
+}
+
+// checkRest reads the chunks after a lost one, so that all damaged ones are fetched again at once, and not one with each read.
+func (c *content) checkRest() {
+	for _, ref := range c.left[1:] {
+		c.room, _ = c.s.chunks.Get(ref, c.room) // it sets a damaged one aside
+	}
 }
 
 // WriteTo spares io.Copy a buffer.

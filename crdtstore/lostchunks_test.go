@@ -154,24 +154,31 @@ func TestLostChunkIsFetchedAgain(t *testing.T) {
 	}
 }
 
-// TestOneFailedReadFindsAllLostChunks holds that a value whose files were all removed does not heal chunk by chunk.
+// TestOneFailedReadFindsAllLostChunks holds that a value whose files were all removed or damaged does not heal chunk by chunk.
 func TestOneFailedReadFindsAllLostChunks(t *testing.T) {
 	t.Parallel()
-	_, a, b, value := twoWithALargeValue(t, 5)
-	s, err := b.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	item, err := s.Get("/p/x", true)
-	s.Close()
-	for _, ref := range b.disk.chunks.refs() {
-		err = errors.Join(err, b.disk.chunks.Remove(ref))
-	}
-	if _, read := b.content(&item); err != nil || !errors.Is(read, ErrCorrupt) {
-		t.Fatalf("the read gives %v; %v", read, err)
-	}
-	if got := b.fetchChunks(a); got != 5 || b.get("/p/x") != value {
-		t.Errorf("%d of 5 chunks were fetched again", got)
+	for name, removed := range map[string]int{"all removed": 5, "all damaged": 0, "some of each": 3} {
+		t.Run(name, func(t *testing.T) {
+			_, a, b, value := twoWithALargeValue(t, 5)
+			s, err := b.Snapshot()
+			if err != nil {
+				t.Fatal(err)
+			}
+			item, err := s.Get("/p/x", true)
+			s.Close()
+			for i, ref := range b.disk.chunks.refs() {
+				b.disk.chunks.files[ref][7] ^= 1
+				if i < removed {
+					err = errors.Join(err, b.disk.chunks.Remove(ref))
+				}
+			}
+			if _, read := b.content(&item); err != nil || !errors.Is(read, ErrCorrupt) {
+				t.Fatalf("the read gives %v; %v", read, err)
+			}
+			if got := b.fetchChunks(a); got != 5 || b.get("/p/x") != value {
+				t.Errorf("%d of 5 chunks were fetched again", got)
+			}
+		})
 	}
 }
 
