@@ -1,11 +1,11 @@
 package p2p
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
 
-	"syncagent/crdtstore/record"
 	"syncagent/p2p/internal/codec"
 )
 
@@ -52,21 +52,14 @@ func (n *Node) divergence() string {
 		blocks := s.sameRounds >= sameRounds
 		shown := s.shownDiverged
 		s.mu.Unlock()
+		name := cmp.Or(rights.Alias(s.key), s.key.String())
 		switch {
 		case blocks:
-			found = append(found, nameOf(rights, s.key)+" has other blocks, although neither side reports a missing one")
+			found = append(found, name+" has other blocks, although neither side reports a missing one")
 		case shown:
-			found = append(found, nameOf(rights, s.key)+" shows other values, although blocks, policy and rights are the same")
+			found = append(found, name+" shows other values, although blocks, policy and rights are the same")
 		}
 	}
 	slices.Sort(found)
 	return strings.Join(found, "; ")
-}
-
-// nameOf returns the alias of a member, or else its key.
-func nameOf(rights record.Rights, k record.PublicKey) string {
-	if alias := rights.Alias(k); alias != "" {
-		return alias
-	}
-	return k.String()
 }

@@ -134,12 +134,7 @@ func (t *Transfer) Interruptible(resumable bool) bool {
 // Crowded reports whether another transfer of the lane is slow. This one should then ask for no more: by now the replica may want
 // again what the other one is bringing.
 func (t *Transfer) Crowded() bool {
-	for _, other := range t.lane.slow() {
-		if other != t {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(t.lane.slow(), func(other *Transfer) bool { return other != t })
 }
 
 // Full reports whether a transfer in the lane may be filling this host's line.
