@@ -281,14 +281,10 @@ func (b *BackupReader) maker(network record.NetworkID, admins []record.PublicKey
 		}
 	}
 	if len(b.view.Admins) > 0 {
-		admins = nil
-	}
-	for _, text := range b.view.Admins {
-		key, err := record.ParsePublicKey(text)
+		admins, err = acl.ParsePeerIDs(b.view.Admins)
 		if err != nil {
 			return m, fmt.Errorf("%w: head: %w", ErrBackup, err)
 		}
-		admins = append(admins, key)
 	}
 	for _, text := range b.Policies {
 		if p, err := acl.ParseSigned(text); err == nil && signedByOneOf(p, network, admins) {

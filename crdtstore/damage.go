@@ -25,12 +25,8 @@ func (s *Store) entryDamaged(sl *view.Slot) {
 func (n *Snapshot) standIn(path string, s *view.Slot) (Item, error) {
 	n.s.entryDamaged(s)
 	item := Item{Path: path, Version: s.Version, Author: s.Author, Entry: s.Entry}
-	row, ok, err := n.view.Get(schema.ShownKey(path))
-	if ok {
-		var shown schema.Shown
-		shown, err = schema.DecodeShown(row)
-		item.Deleted = shown.Version == s.Version && !shown.Visible
-	}
+	shown, ok, err := schema.ReadShown(n.view, path)
+	item.Deleted = ok && shown.Version == s.Version && !shown.Visible
 	if !item.Deleted {
 		item.Damaged, item.Chunks = true, []record.ID{s.Entry}
 	}

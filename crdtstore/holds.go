@@ -138,12 +138,8 @@ func (n *Snapshot) lacks(s *view.Slot) (bool, error) {
 // Shown returns the version that decides what a path shows, which may be a delete, or zero if there is none. visible is
 // false if the path shows nothing.
 func (n *Snapshot) Shown(path string) (v record.Version, visible bool, err error) {
-	raw, ok, err := n.view.Get(schema.ShownKey(path))
-	if err != nil || !ok {
-		return v, false, err
-	}
-	shown, err := schema.DecodeShown(raw)
-	if err != nil || !n.judge {
+	shown, ok, err := schema.ReadShown(n.view, path)
+	if !ok || !n.judge {
 		return shown.Version, shown.Visible, err
 	}
 	item, err := n.item(path, shown, false)

@@ -44,7 +44,7 @@ func (n *Snapshot) BeforeDelete(prefix string, fn func(Item) error) error {
 		}
 		first := deletion.Version // the oldest delete so far
 		for l.then != nil {
-			item, err := n.itemThen(l)
+			item, err := n.pastItem(l.path, l.then, true)
 			switch {
 			case err != nil:
 				return nil, err
@@ -94,7 +94,7 @@ func (n *Snapshot) Changed(prefix string, since time.Time, fn func(Item) error) 
 		if err != nil {
 			return nil, err
 		}
-		then, err := n.itemThen(l)
+		then, err := n.pastItem(l.path, l.then, true)
 		if err != nil || then.Deleted && now.Deleted || sameContent(&then, &now) {
 			return nil, err
 		}
@@ -155,12 +155,12 @@ func (n *Snapshot) findThen(l *listed, oldEnough func(record.Version) bool) ([]*
 	return slots, nil
 }
 
-// itemThen reads the version that findThen found. Its Size is -1 if the entry is no longer held.
-func (n *Snapshot) itemThen(l *listed) (Item, error) {
-	if s := l.then; s != nil && !s.Holds() {
-		return Item{Path: l.path, Version: s.Version, Author: s.Author, Entry: s.Entry, Size: -1}, nil
+// pastItem is itemOf for any version of a path. Its Size is -1 if the entry is not held.
+func (n *Snapshot) pastItem(path string, s *view.Slot, value bool) (Item, error) {
+	if s != nil && !s.Holds() {
+		return Item{Path: path, Version: s.Version, Author: s.Author, Entry: s.Entry, Size: -1}, nil
 	}
-	return n.itemOf(l.path, l.then, true)
+	return n.itemOf(path, s, value)
 }
 
 // sameContent reports whether files made of two versions are the same, and stay so: a value that was for good must not expire now.

@@ -78,16 +78,12 @@ func (n *Snapshot) runOf(number uint64) uint64 {
 // Get reads what one path shows. It fails with ErrNotFound, or ErrCorrupt if what is stored does not have its hash. A path that shows
 // nothing may still have a value on other hosts: ask Lookup before you act on that.
 func (n *Snapshot) Get(path string, value bool) (Item, error) {
-	row, ok, err := n.view.Get(schema.ShownKey(path))
+	shown, ok, err := schema.ReadShown(n.view, path)
 	if err != nil {
 		return Item{}, err
 	}
 	if !ok {
 		return Item{}, fmt.Errorf("%s: %w", path, ErrNotFound)
-	}
-	shown, err := schema.DecodeShown(row)
-	if err != nil {
-		return Item{}, err
 	}
 	item, err := intact(n.item(path, shown, value))
 	if err == nil && item.Deleted {
@@ -267,24 +263,23 @@ func (n *Snapshot) scan(prefix string, fn func(path string, shown schema.Shown) 
 
 // rows is scan with the rows of rollouts.
 func (n *Snapshot) rows(prefix string, fn func(path string, shown schema.Shown) error) error {
-	visit := func(k, value []byte) error {
-		shown, err := schema.DecodeShown(value)
-		if err != nil {
-			return err
-		}
-		return fn(string(k[1:]), shown)
-	}
 	if prefix == "/" {
 		prefix = ""
-	} else if row, ok, err := n.view.Get(schema.ShownKey(prefix)); err != nil {
-		return err
-	} else if ok {
-		if err := visit(schema.ShownKey(prefix), row); err != nil {
+	} else {
+		shown, ok, err := schema.ReadShown(n.view, prefix)
+		if ok {
+			err = fn(prefix, shown)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return n.view.Scan(schema.ShownKey(prefix+"/"), nil, false, func(k, value []byte) (bool, error) {
-		return true, visit(k, value)
+		shown, err := schema.DecodeShown(value)
+		if err != nil {
+			return false, err
+		}
+		return true, fn(string(k[1:]), shown)
 	})
 }
 
@@ -313,14 +308,11 @@ func (n *Snapshot) History(path string, values bool) ([]Item, error) {
 		if s.State == view.Void || !n.may(s) {
 			continue
 		}
-		item := Item{Path: path, Version: s.Version, Author: s.Author, Entry: s.Entry, Size: -1}
-		item.Awaited = n.s.loop.Wants.Awaits(s.PathKey(), s.Version)
-		if s.Holds() {
-			item, err = n.itemOf(path, s, values)
-			if err != nil {
-				return nil, err
-			}
+		item, err := n.pastItem(path, s, values)
+		if err != nil {
+			return nil, err
 		}
+		item.Awaited = !s.Holds() && n.s.loop.Wants.Awaits(s.PathKey(), s.Version)
 		items = append(items, item)
 	}
 	if len(items) == 0 {

@@ -185,12 +185,8 @@ func (w *watch) present(ctx context.Context, reset bool) error {
 	}
 	for i, p := range w.o.Prefixes {
 		err := n.List(p, w.o.Values, func(item Item) error {
-			for _, before := range w.o.Prefixes[:i] {
-				if record.Covers(before, item.Path) {
-					return ctx.Err() // reported already
-				}
-			}
-			if ctx.Err() != nil {
+			reported := slices.ContainsFunc(w.o.Prefixes[:i], func(before string) bool { return record.Covers(before, item.Path) })
+			if reported || ctx.Err() != nil {
 				return ctx.Err()
 			}
 			return w.fn(Event{Type: EventPut, Item: item})
@@ -323,8 +319,16 @@ func (w *watch) shown(n *Snapshot, i schema.FeedItem) (Event, bool, error) {
 		return Event{}, false, nil
 	}
 	s, err := schema.ReadSlot(n.view, i.Key, i.Version)
-	if err != nil || s == nil || !s.Holds() || i.Path == "" && !w.covers(s) || !n.may(s) {
+	if err != nil {
 		return Event{}, false, err
+	}
+	superseded := s == nil || !s.Holds()
+	if superseded {
+		return Event{}, false, nil
+	}
+	mayBeWanted := i.Path != "" || w.covers(s)
+	if !mayBeWanted || !n.may(s) {
+		return Event{}, false, nil
 	}
 	var item Item
 	switch c, err := s.Read(n.read); {

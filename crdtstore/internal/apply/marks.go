@@ -7,6 +7,7 @@ import (
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/record"
+	"syncagent/internal/pause"
 )
 
 // Compaction works by marks. From time to time an agent publishes the writes that are still needed again, unchanged, in a new
@@ -38,10 +39,7 @@ func (t *Turn) takeMarks(b *record.Block) {
 				t.loop.showsReplaced.Store(true)
 			}
 			t.loop.sweeping.outdated = true
-			select {
-			case t.loop.marked <- struct{}{}:
-			default:
-			}
+			pause.Wake(t.loop.marked)
 			if freed := t.loop.parked.Select(func(p *Parcel) bool { return chain.Of(p.Block) == id && p.Block.Seq <= m.Seq+1 }); len(freed) > 0 {
 				t.loop.Add(&Ingest{From: freed[0].From, Parcels: freed})
 			}

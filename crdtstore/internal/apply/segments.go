@@ -94,7 +94,10 @@ func (l *Loop) hasGarbage() bool {
 		return true
 	}
 	since := l.Clock.Milli() - g.passed
-	return (g.withdrawn || g.retired || g.stale && (l.full || since >= hour)) && (!g.left || since >= hour/60)
+	urgent := g.withdrawn || g.retired
+	due := g.stale && (l.full || since >= hour)
+	backingOff := g.left && since < hour/60
+	return (urgent || due) && !backingOff
 }
 
 // choose chooses the segments from which a pass moves what is left, those with the least first. A file goes with the last of its entries,

@@ -318,11 +318,8 @@ func (t *Turn) shownBefore(p *pathState, path string) (none schema.Shown, err er
 	if p.isNew || path == "" {
 		return none, nil
 	}
-	value, there, err := t.view.Get(schema.ShownKey(path))
-	if err != nil || !there {
-		return none, err
-	}
-	return schema.DecodeShown(value)
+	row, _, err := schema.ReadShown(t.view, path)
+	return row, err
 }
 
 // show updates the view row of a path to what is shown, and with it digest, count and feed.

@@ -60,6 +60,16 @@ func (r Shown) Encode() []byte {
 	return append(b, 0)
 }
 
+// ReadShown reads the row v of a path. Without one, it returns the zero value and false.
+func ReadShown(v disk.View, path string) (row Shown, ok bool, err error) {
+	value, ok, err := v.Get(ShownKey(path))
+	if err != nil || !ok {
+		return row, false, err
+	}
+	row, err = DecodeShown(value)
+	return row, err == nil, err
+}
+
 // DecodeShown reads a row v.
 func DecodeShown(b []byte) (r Shown, err error) {
 	if len(b) != record.VersionSize+1 {
