@@ -56,15 +56,21 @@ func (f *File) Lacks(from *File) (l Lasting) {
 		}
 		l.Retired = append(l.Retired, one)
 	}
+	l.Keeps = f.lackedKeeps(from.Keeps)
+	return l
+}
+
+// lackedKeeps returns those of the kept versions that the text does not have, each once and without its line number.
+func (f *File) lackedKeeps(keeps []Keep) (lacked []Keep) {
 	have := f.keepSet()
-	for _, k := range from.Keeps {
+	for _, k := range keeps {
 		k.Line = 0
 		if !have[k] {
 			have[k] = true
-			l.Keeps = append(l.Keeps, k)
+			lacked = append(lacked, k)
 		}
 	}
-	return l
+	return lacked
 }
 
 // Readmits returns the keys that another text has revoked or retired, and that can have rights or admit hosts by this one.

@@ -69,7 +69,7 @@ func Revoke(text []byte, key record.PublicKey, keeps []Keep) ([]byte, error) {
 func (d *document) revoke(f *File, key record.PublicKey) int {
 	alias := f.AliasOf(key)
 	line := "revoke   " + key.String() + formerNameComment(alias)
-	at := d.replace("identity", 2, key.String(), line)
+	at := d.replaceIdentity(key, line)
 	d.remove("former", key.String())
 	d.remove("retired", key.String())
 	if alias != "" {
@@ -153,7 +153,7 @@ func Replace(text []byte, id Identity, until time.Time) ([]byte, error) {
 			}
 		}
 		former := Identity{Alias: f.freeAlias(id.Alias), Key: old}
-		d.insert(d.replace("identity", 2, old.String(), former.String()), id.String())
+		d.insert(d.replaceIdentity(old, former.String()), id.String())
 		for _, g := range f.Groups {
 			if slices.Contains(g.Members, id.Alias) && !f.lists(g.Name, former.Alias) {
 				d.addMember(g.Name, former.Alias)
@@ -207,8 +207,7 @@ func KeepFormer(text []byte, before *File) ([]byte, error) {
 				d.revoke(f, k.Key)
 			}
 		}
-		var gone []Identity // without a name if it had none
-		gone = append(gone, before.Identities...)
+		gone := slices.Clone(before.Identities) // without a name if it had none
 		for _, k := range before.Former {
 			gone = append(gone, Identity{Key: k.Key})
 		}
@@ -231,11 +230,11 @@ func (d *document) append(line string) int {
 	return len(d.lines) - 1
 }
 
-// replace puts another statement in place of the one whose field number is value; a comment stays below as it was. It
-// returns the number of the line, -1 if there is none.
-func (d *document) replace(word string, field int, value, line string) int {
+// replaceIdentity puts another statement in place of the identity line of a key. It returns the number of the line, -1 if there is none.
+func (d *document) replaceIdentity(key record.PublicKey, line string) int {
+	id := key.String()
 	for i := range d.lines {
-		if f := d.statement(i, word); len(f) > field && f[field].text == value {
+		if f := d.statement(i, "identity"); len(f) > 2 && f[2].text == id {
 			d.lines[i] = line + d.end()
 			return i
 		}
@@ -278,14 +277,8 @@ func (d *document) removeTests(alias string) {
 
 // keep adds keep lines before the line number at, without those that are there.
 func (d *document) keep(f *File, at int, keeps []Keep) error {
-	have := f.keepSet()
 	var lines []string
-	for _, k := range keeps {
-		k.Line = 0
-		if have[k] {
-			continue
-		}
-		have[k] = true
+	for _, k := range f.lackedKeeps(keeps) {
 		lines = append(lines, "keep     "+k.String()+d.end())
 	}
 	if n := len(f.Keeps) + len(lines); n > MaxKeeps {
