@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -89,9 +90,7 @@ func New(c Config, o Options) (*Agent, error) {
 }
 
 func newAgent(c *config.Config, o Options) (*Agent, error) {
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if err := c.Check().Errors().Err(c.File); err != nil {
 		return nil, err
 	}

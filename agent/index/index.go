@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -184,9 +185,7 @@ func (x *index) has(number uint64) (has bool, next <-chan struct{}) {
 func (x *index) find(key string, number uint64) (paths []string, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for p := range x.paths[key] {
-		paths = append(paths, p)
-	}
+	paths = slices.Collect(maps.Keys(x.paths[key]))
 	for _, m := range x.moves {
 		if m.key == key && (m.number == 0 || m.number > number) {
 			paths = append(paths, m.path)

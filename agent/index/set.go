@@ -30,7 +30,7 @@ const (
 type Set struct {
 	store   Store
 	log     *slog.Logger
-	changed chan struct{} // the configuration did
+	changed pause.Signal // the configuration did
 
 	mu    sync.Mutex
 	lists []Config
@@ -50,7 +50,7 @@ type Snapshot interface {
 
 // New returns the indexes of a configuration whose names differ.
 func New(list []Config, s Store, log *slog.Logger) *Set {
-	set := &Set{store: s, log: log, changed: make(chan struct{}, 1), now: map[string]*index{}}
+	set := &Set{store: s, log: log, changed: pause.NewSignal(), now: map[string]*index{}}
 	set.Replace(list)
 	return set
 }
@@ -69,10 +69,7 @@ func (s *Set) Replace(list []Config) {
 			s.now[c.Name] = newIndex(c)
 		}
 	}
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
+	s.changed.Notify()
 }
 
 func (s *Set) current() map[string]*index {
@@ -86,12 +83,7 @@ func (s *Set) Run(ctx context.Context) error {
 	running := map[*index]context.CancelFunc{}
 	var done sync.WaitGroup
 	defer done.Wait()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil // those that run have contexts of ctx
-		case <-s.changed:
-		}
+	for s.changed.Wait(ctx) {
 		now := s.current()
 		for x, cancel := range running {
 			if now[x.config.Name] != x {
@@ -107,6 +99,7 @@ func (s *Set) Run(ctx context.Context) error {
 			}
 		}
 	}
+	return nil // those that run have contexts of ctx
 }
 
 func (s *Set) follow(ctx context.Context, x *index) {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -87,5 +86,3 @@ func hasUnknown(m protoreflect.Message) (unknown bool) {
 	})
 	return unknown
 }
-
-var _ connect.Codec = strictJSON{}

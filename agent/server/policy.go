@@ -116,16 +116,22 @@ func badPolicy(err error) error {
 	return &api.Error{Code: api.CodeBadPolicy, Message: err.Error(), Hint: api.CodeBadPolicy.Hint(), Err: err}
 }
 
+// storedTexts returns all texts that the store keeps, also those of admin keys that are no longer trusted.
+func (s *service) storedTexts() (texts []*acl.Signed) {
+	for _, stored := range s.Store.PolicyLog() {
+		if text, err := acl.ParseSigned(stored); err == nil { // the store parsed it before it kept it
+			texts = append(texts, text)
+		}
+	}
+	return texts
+}
+
 // Log lists the policy texts that the store keeps.
 func (s *service) Log(ctx context.Context, _ *connect.Request[apiv1.LogRequest]) (*connect.Response[apiv1.LogResponse], error) {
 	r := &apiv1.LogResponse{Trust: s.trust()}
 	p, in, texts := s.policyInForce()
 	forks := append(acl.Forks(in, texts), s.voidForks(in, texts)...)
-	for _, stored := range s.Store.PolicyLog() {
-		signed, err := acl.ParseSigned(stored)
-		if err != nil { // the store parsed it before it kept it
-			continue
-		}
+	for _, signed := range s.storedTexts() {
 		text := &apiv1.PolicyText{
 			Signed: signed.Encode(), Serial: signed.Serial, Hash: hex.EncodeToString(signed.Hash[:]),
 			InForce: p.Hash() == signed.Hash, Revokes: int64(len(signed.File.Revoked)), Untrusted: !s.Store.Admins().Signed(signed),

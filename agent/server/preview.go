@@ -94,15 +94,10 @@ func (s *service) Preview(ctx context.Context, r *connect.Request[apiv1.PreviewR
 // lastPolicy returns the policy that counted until other admin keys were pinned, or nil if there never was one. The first text of the
 // new keys loses what it does not allow of that one's values.
 func (s *service) lastPolicy() (*acl.Policy, error) {
-	var texts []*acl.Signed
+	texts := s.storedTexts()
 	var latest *acl.Signed // not the highest: a thief who was replaced earlier may have used up the serials
 	var taken time.Time
-	for _, stored := range s.Store.PolicyLog() {
-		text, err := acl.ParseSigned(stored)
-		if err != nil { // the store parsed it before it kept it
-			continue
-		}
-		texts = append(texts, text)
+	for _, text := range texts {
 		if t := s.Store.PolicyTaken(text.Hash); latest == nil || t.After(taken) {
 			latest, taken = text, t
 		}

@@ -37,10 +37,7 @@ func pathBelow(u *url.URL, prefix string) (string, error) {
 		return "", &api.Error{Code: api.CodeBadPath, Message: "the URL must begin with " + prefix + "/"}
 	}
 	var path strings.Builder
-	for i, segment := range strings.Split(escaped, "/") {
-		if i == 0 {
-			continue // before the first slash
-		}
+	for _, segment := range strings.Split(escaped, "/")[1:] { // nothing stands before the first slash
 		plain, err := url.PathUnescape(segment)
 		if err != nil {
 			return "", &api.Error{Code: api.CodeBadPath, Message: fmt.Sprintf("bad path: %v", err)}
@@ -89,9 +86,7 @@ func (s *Server) rawGet(w http.ResponseWriter, r *http.Request, path string) err
 	}
 	content := s.service.Store.Content(&item)
 	defer content.Close() //nolint:errcheck // read only
-	var l kv.Labels
-	l.Policy = s.service.Store.Policy()
-	e := l.Entry(&item)
+	e := kv.EntryOf(&item, s.service.Store.Policy())
 	h := w.Header()
 	h.Set("ETag", `"`+e.GetVersion()+`"`)
 	h.Set("Last-Modified", item.Version.HLC.Time().Format(http.TimeFormat))

@@ -16,6 +16,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/internal/kv"
+	"syncagent/internal/pause"
 )
 
 const (
@@ -163,25 +164,16 @@ func (l *eventLine) write(b []byte) error {
 
 // keepAlive shows that the watch is there while nothing happens. It calls dead when nobody takes that any more.
 func (l *eventLine) keepAlive(ctx context.Context, dead func()) {
-	timer := time.NewTimer(firstSignOfLife)
-	defer timer.Stop()
 	sign := "" // the header is enough at first
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for delay := firstSignOfLife; pause.For(ctx, delay); delay = signOfLife {
 		if l.events {
 			sign = ":\n\n"
 		}
-		err := l.write([]byte(sign))
-		sign = " " // may stand before the next line of JSON
-		if err != nil {
+		if l.write([]byte(sign)) != nil {
 			dead()
 			return
 		}
-		timer.Reset(signOfLife)
+		sign = " " // may stand before the next line of JSON
 	}
 }
 

@@ -278,7 +278,8 @@ func (p *statusPage) count() counted {
 	defer snap.Close()
 	rest := int64(0)
 	_ = snap.List("/", false, func(i crdtstore.Item) error {
-		first := firstSegment(i.Path)
+		first, _, _ := strings.Cut(i.Path[1:], "/")
+		first = "/" + first
 		switch n := len(c.prefixes); {
 		case record.Reserved(i.Path):
 		case n > 0 && c.prefixes[n-1].Prefix == first:
@@ -294,13 +295,6 @@ func (p *statusPage) count() counted {
 		c.prefixes = append(c.prefixes, pagePrefix{Prefix: "others", Count: rest})
 	}
 	return c
-}
-
-func firstSegment(path string) string {
-	if i := strings.IndexByte(path[1:], '/'); i >= 0 {
-		return path[:i+1]
-	}
-	return path
 }
 
 // diskUsed is what a directory takes on its disk: the store's files are made larger than what is in them. What cannot

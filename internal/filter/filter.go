@@ -168,12 +168,7 @@ func (f *Filter) LeavesOut(rel string, dir bool) bool {
 }
 
 func matchAny(patterns [][]string, segments []string) bool {
-	for _, p := range patterns {
-		if covers(p, segments) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(patterns, func(p []string) bool { return covers(p, segments) })
 }
 
 // Escape returns a pattern that matches only this name or path.

@@ -98,12 +98,10 @@ func (w *Writer) next() (line []byte, ok bool) {
 }
 
 func await(done <-chan struct{}, most time.Duration) bool {
-	timer := time.NewTimer(most)
-	defer timer.Stop()
 	select {
 	case <-done:
 		return true
-	case <-timer.C:
+	case <-time.After(most):
 		return false
 	}
 }

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -52,10 +53,7 @@ func (q *Querier) Compare(ctx context.Context, r *connect.Request[apiv1.CompareR
 	if err != nil {
 		return nil, kv.BadRequest("peer_id: %v", err)
 	}
-	limit := int(r.Msg.GetLimit())
-	if limit == 0 {
-		limit = defaultDifferences
-	}
+	limit := cmp.Or(int(r.Msg.GetLimit()), defaultDifferences)
 	if limit < 0 || limit > maxDifferences {
 		return nil, kv.BadRequest("limit: want at most %d", maxDifferences)
 	}

@@ -55,7 +55,8 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 		out.Fault = faultLeaving
 		return out
 	}
-	readable := slices.DeleteFunc(slices.Clone(list), func(p progress.PathVersion) bool { return asker != o.Self && !rights.MayReadPath(asker, p.Path) })
+	mayRead := func(prefix string) bool { return asker == o.Self || rights.MayReadPath(asker, prefix) }
+	readable := slices.DeleteFunc(slices.Clone(list), func(p progress.PathVersion) bool { return !mayRead(p.Path) })
 	if h, ok := o.Mirrors.(Hurrier); ok && want == progress.StageTriggered {
 		h.Hurry(readable)
 	} else {
@@ -66,13 +67,12 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 		return out // the agent stops
 	}
 	defer snap.Close()
-	mayRead := func(prefix string) bool { return asker == o.Self || rights.MayReadPath(asker, prefix) }
 	behind := sync.OnceValues(func() (time.Duration, bool) { return o.behind(asker) }) // it lists all peers
 	for i, placed := range list {
 		if record.Reserved(placed.Path) {
 			continue
 		}
-		if asker != o.Self && !rights.MayReadPath(asker, placed.Path) {
+		if !mayRead(placed.Path) {
 			out.Of[i] = o.forWriter(snap, rights, asker, placed)
 			continue
 		}

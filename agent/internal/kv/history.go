@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -19,11 +20,8 @@ const (
 
 // History serves the known versions of one path.
 func (s *Service) History(ctx context.Context, r *connect.Request[apiv1.HistoryRequest]) (*connect.Response[apiv1.HistoryResponse], error) {
-	limit := int(r.Msg.GetLimit())
-	switch {
-	case limit == 0:
-		limit = defaultHistory
-	case limit < 0 || limit > maxHistory:
+	limit := cmp.Or(int(r.Msg.GetLimit()), defaultHistory)
+	if limit < 0 || limit > maxHistory {
 		return nil, BadRequest("limit: want 1 to %d, not %d", maxHistory, limit)
 	}
 	only, err := PreconditionOf(r.Msg.GetVersion(), false)

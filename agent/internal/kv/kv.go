@@ -166,8 +166,7 @@ func (s *Service) Get(ctx context.Context, r *connect.Request[apiv1.GetRequest])
 	if item.Chunks != nil && !r.Msg.GetWithoutValue() {
 		return nil, tooLargeFor(&item)
 	}
-	l := Labels{Policy: s.Store.Policy()}
-	e := l.Entry(&item)
+	e := EntryOf(&item, s.Store.Policy())
 	if e.Value == nil && !r.Msg.GetWithoutValue() {
 		e.Value = []byte{} // an empty value is there, and says so
 	}

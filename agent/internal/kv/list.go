@@ -172,16 +172,15 @@ func (s *Service) List(ctx context.Context, r *connect.Request[apiv1.ListRequest
 
 // ListTo passes the answer to a request to send, in one message or more.
 func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*apiv1.ListResponse) error) error {
-	name, value := r.GetIndex(), r.GetIndexValue()
-	indexed := name != "" || value != ""
-	if indexed {
-		if err := s.Indexes.Wait(ctx, name); err != nil {
+	if isIndexed(r) {
+		if err := s.Indexes.Wait(ctx, r.GetIndex()); err != nil {
 			return err
 		}
 	}
 	since, after := r.GetChangedSince(), r.GetChangedAfter()
+	byPaths := len(r.GetPaths()) > 0 && since == 0
 	kinds := 0
-	for _, kind := range []bool{indexed, r.GetDeleted(), r.GetBeforeDelete(), since != 0, r.GetNames(), len(r.GetPaths()) > 0 && since == 0 || after != ""} {
+	for _, kind := range []bool{isIndexed(r), r.GetDeleted(), r.GetBeforeDelete(), since != 0, r.GetNames(), byPaths || after != ""} {
 		if kind {
 			kinds++
 		}
@@ -204,53 +203,18 @@ func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*a
 	defer b.Close()
 	l := Labels{Policy: s.Store.Policy()}
 	message, size := &apiv1.ListResponse{Cursor: cursorFor(access.CallerOf(ctx), b.Cursor()), Gaps: gaps}, 0
-	list, entry := b.Each, l.past
+	entry := l.past
 	switch {
 	case r.GetNames():
 		entry = func(i *crdtstore.Item) *apiv1.Entry { return &apiv1.Entry{Path: i.Path, Version: i.Version.String()} }
-		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
-			return b.Names(b.Prefix, b.seen(ctx, fn))
-		}
-	case after != "":
-		list = func(ctx context.Context, values bool, fn func(crdtstore.Item) error) error {
-			cursor, mark, _ := strings.Cut(after, ".")
-			if mark != access.CallerOf(ctx).Mark {
-				return errChangesUnknown
-			}
-			return b.changed(cursor, r.GetPaths(), values, b.seen(ctx, fn))
-		}
-	case since != 0 && len(r.GetPaths()) > 0:
-		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
-			return b.namedChanges(r.GetPaths(), time.UnixMilli(since), b.seen(ctx, fn))
-		}
-	case len(r.GetPaths()) > 0:
+	case byPaths && after == "":
 		entry = func(i *crdtstore.Item) *apiv1.Entry {
 			e := l.past(i)
 			e.Outdated = gaps.GetOutdated() > 0 && notArrived(lookupError(b.Snapshot, i.Path))
 			return e
 		}
-		list = func(ctx context.Context, values bool, fn func(crdtstore.Item) error) error {
-			return b.named(r.GetPaths(), values, b.seen(ctx, fn))
-		}
-	case r.GetDeleted():
-		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
-			return b.Deleted(b.Prefix, b.seen(ctx, fn))
-		}
-	case r.GetBeforeDelete():
-		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
-			return b.BeforeDelete(b.Prefix, b.seen(ctx, fn))
-		}
-	case since != 0:
-		list = func(ctx context.Context, _ bool, fn func(crdtstore.Item) error) error {
-			return b.Changed(b.Prefix, time.UnixMilli(since), b.seen(ctx, fn))
-		}
-	case indexed:
-		list = func(ctx context.Context, values bool, fn func(crdtstore.Item) error) error {
-			visible := func(path string) bool { return record.Covers(b.Prefix, path) && !b.hidden(path) }
-			return s.Indexes.List(ctx, name, value, b, visible, values, fn)
-		}
 	}
-	err = list(ctx, r.GetValues(), func(i crdtstore.Item) error {
+	err = s.list(ctx, b, r, func(i crdtstore.Item) error {
 		if size >= StreamBytes || len(message.Entries) >= StreamEntries {
 			if err := send(message); err != nil {
 				return err
@@ -269,4 +233,35 @@ func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*a
 		return streamError(ctx, err)
 	}
 	return send(message)
+}
+
+func isIndexed(r *apiv1.ListRequest) bool { return r.GetIndex() != "" || r.GetIndexValue() != "" }
+
+// list calls fn for each item that a valid request asks for, and that the caller sees.
+func (s *Service) list(ctx context.Context, b *Reading, r *apiv1.ListRequest, fn func(crdtstore.Item) error) error {
+	seen, since := b.seen(ctx, fn), r.GetChangedSince()
+	switch {
+	case r.GetNames():
+		return b.Names(b.Prefix, seen)
+	case r.GetChangedAfter() != "":
+		cursor, mark, _ := strings.Cut(r.GetChangedAfter(), ".")
+		if mark != access.CallerOf(ctx).Mark {
+			return errChangesUnknown
+		}
+		return b.changed(cursor, r.GetPaths(), r.GetValues(), seen)
+	case since != 0 && len(r.GetPaths()) > 0:
+		return b.namedChanges(r.GetPaths(), time.UnixMilli(since), seen)
+	case len(r.GetPaths()) > 0:
+		return b.named(r.GetPaths(), r.GetValues(), seen)
+	case r.GetDeleted():
+		return b.Deleted(b.Prefix, seen)
+	case r.GetBeforeDelete():
+		return b.BeforeDelete(b.Prefix, seen)
+	case since != 0:
+		return b.Changed(b.Prefix, time.UnixMilli(since), seen)
+	case isIndexed(r):
+		visible := func(path string) bool { return record.Covers(b.Prefix, path) && !b.hidden(path) }
+		return s.Indexes.List(ctx, r.GetIndex(), r.GetIndexValue(), b, visible, r.GetValues(), fn)
+	}
+	return b.Each(ctx, r.GetValues(), fn)
 }

@@ -151,8 +151,7 @@ func (s *Service) Download(ctx context.Context, r *connect.Request[apiv1.Downloa
 	defer cancel()
 	content := s.Store.Content(&item)
 	defer content.Close() //nolint:errcheck // read only
-	l := Labels{Policy: s.Store.Policy()}
-	message := &apiv1.DownloadResponse{Entry: l.Entry(&item)}
+	message := &apiv1.DownloadResponse{Entry: EntryOf(&item, s.Store.Policy())}
 	message.Entry.Value = nil
 	for ctx.Err() == nil {
 		message.Data, err = record.ReadChunk(content)

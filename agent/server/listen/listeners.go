@@ -30,6 +30,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
 	"syncagent/configs/usertext"
+	"syncagent/internal/pause"
 	"syncagent/internal/shell"
 	"syncagent/internal/stall"
 )
@@ -69,7 +70,7 @@ type Listeners struct {
 	credentials pool           // connections of unprivileged users that get a credential
 	answering   sync.WaitGroup // all that get one
 
-	changed      chan struct{}
+	changed      pause.Signal
 	interval     time.Duration // between two calls of Refresh
 	groupMissing bool          // the socket is not open to its group yet; owned by Open, then by Run
 }
@@ -104,7 +105,7 @@ func Open(c Config, o Options) (*Listeners, error) {
 
 func newListeners(o Options) *Listeners {
 	return &Listeners{options: o, metrics: newMetrics(o.Registerer), auth: &tlsAuth{options: o, now: time.Now},
-		changed: make(chan struct{}, 1), interval: refreshEvery, credentials: pool{limit: maxCredentialConns, rotate: true}}
+		changed: pause.NewSignal(), interval: refreshEvery, credentials: pool{limit: maxCredentialConns, rotate: true}}
 }
 
 // Socket is the listener on the unix socket.
@@ -194,12 +195,7 @@ func (l *Listeners) openToGroup() {
 }
 
 // Recheck has Run identify all callers again soon. It does not block.
-func (l *Listeners) Recheck() {
-	select {
-	case l.changed <- struct{}{}:
-	default:
-	}
-}
+func (l *Listeners) Recheck() { l.changed.Notify() }
 
 // Run keeps files and callers up to date until ctx ends.
 func (l *Listeners) Run(ctx context.Context) error {
