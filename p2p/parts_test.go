@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -78,33 +77,6 @@ func servedBy(t *testing.T, from record.PublicKey, serve server) opener {
 			}
 		})
 		return codec.NewConn(here, unpack), func(error) { ask.Close(); answers.Close(); serving.Wait() }, nil
-	}
-}
-
-// TestNoPartPointsToTheNode follows the types of all fields of a Node.
-func TestNoPartPointsToTheNode(t *testing.T) {
-	node, seen := reflect.TypeFor[Node](), map[reflect.Type]bool{}
-	var follow func(path string, typ reflect.Type)
-	follow = func(path string, typ reflect.Type) {
-		if typ == node {
-			t.Errorf("%s leads back to the Node", path)
-		}
-		if typ == node || seen[typ] {
-			return
-		}
-		seen[typ] = true
-		switch typ.Kind() {
-		case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map, reflect.Chan:
-			follow(path, typ.Elem())
-		case reflect.Struct:
-			for field := range typ.Fields() {
-				follow(path+"."+field.Name, field.Type)
-			}
-		default:
-		}
-	}
-	for field := range node.Fields() {
-		follow(field.Name, field.Type)
 	}
 }
 

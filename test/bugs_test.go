@@ -146,7 +146,7 @@ var bugs = []bug{
 
 	// Files and commands.
 	{"rename-before-journal", by("sync/mirror", "TestG8_G9_CrashAtEveryOperation"), []edit{
-		{"if err := a.j.Append(n); err != nil {\n\t\t\treturn errors.Join(err, a.dir.discard(files))\n\t\t}\n\t\tn = journal.Record{}", skipped},
+		{"if err := pl.j.Append(n); err != nil {\n\t\t\treturn errors.Join(err, pl.dir.discard(files))\n\t\t}\n\t\tn = journal.Record{}", skipped},
 	}},
 	{"forget-marks", by("sync/mirror", "TestG9_TriggerMarkSurvivesAStopBetweenFileAndRun"), []edit{
 		{`!slices.Contains(o.Due, t)`, notBug},

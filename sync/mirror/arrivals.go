@@ -3,21 +3,14 @@ package mirror
 import (
 	"sync/atomic"
 
-	"syncagent/internal/filter"
-	"syncagent/sync/mirror/internal/desired"
-	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
 )
 
 // arrivals has the changes of the source that no pass has taken yet. The goroutine of the watch calls receive, and nothing else.
 type arrivals struct {
-	o        *Options
-	j        *journal.Journal
-	filter   *filter.Filter
-	desired  *desired.State
+	site
 	renewals *renewals
-	once     bool
 
 	box     *inbox      // nil: the source is not watched yet, or at all
 	lasting atomic.Bool // the box has a change that is not Change.Expiring

@@ -22,15 +22,12 @@ import (
 // trial, but the journal does not call it live before the check has passed. So a crash takes it back, too. Once has no alarm and
 // no waves that could stand in for a check which cannot see staged files, and must not report a success: it checks them in place.
 type checker struct {
-	o           *Options
-	j           *journal.Journal
-	dir         *workdir
+	site
 	ledger      *ledger
 	commands    *commands
 	stepper     *step.Stepper
-	disk        fsys.FS
 	journalPath string
-	showBlind   func(*journal.Journal) // in the status
+	board       *board
 
 	fellBack bool // Once has found that the check cannot see staged files
 }
@@ -62,7 +59,7 @@ func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) 
 		return fmt.Errorf("show the staged files to the check: %w", err)
 	}
 	job := c.checkJob(p)
-	job.NeverBlind = c.stepper.Once
+	job.NeverBlind = c.once
 	r, blind := job.Staged(ctx, view)
 	if blind != "" && job.NeverBlind {
 		c.fellBack = true
@@ -113,7 +110,7 @@ func (c *checker) noteBlind(why string) error {
 			return err
 		}
 	}
-	c.showBlind(c.j)
+	c.board.showBlind(c.o, c.j)
 	return nil
 }
 
@@ -131,13 +128,13 @@ func (m *Mirror) forgetBlind(j *journal.Journal) error {
 }
 
 // showBlind sets Status.Unchecked.
-func (m *Mirror) showBlind(j *journal.Journal) {
+func (b *board) showBlind(o *Options, j *journal.Journal) {
 	why := ""
-	if b := j.Summary().Blind; b.Check == m.o.digestCheck() {
+	if blind := j.Summary().Blind; blind.Check == o.digestCheck() {
 		why = fmt.Sprintf("the check saw the old files in %s, as the new ones cannot be shown there: %s. Set check_in_place "+
-			"(--check-in-place), or let it read $SYNCAGENT_STAGED", m.o.Dir, b.Why)
+			"(--check-in-place), or let it read $SYNCAGENT_STAGED", o.Dir, blind.Why)
 	}
-	m.setStatus(func(s *Status) { s.Unchecked = why })
+	b.set(func(s *Status) { s.Unchecked = why })
 }
 
 // view describes the change for the sandbox.

@@ -2,25 +2,51 @@ package mirror
 
 import (
 	"context"
-	"sync/atomic"
+	"fmt"
+	"strings"
 	"time"
 
-	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/trigger"
+)
+
+const (
+	maxOutput = 1000 // bytes that are kept, from the end
+	// outputKept is how long an output is shown when the change is gone: a rollout takes it back before anybody can look.
+	outputKept = time.Hour
 )
 
 // commandLog is what the sessions of a mirror remember of its commands.
 type commandLog struct {
 	triggers *trigger.Runner
 
-	lastOutput check.Output // of the last refusal
-	ranAt      time.Time    // when Options.Trial last ran
-	ranFor     time.Duration
+	// Of the last refusal. What a command printed may contain secrets, so it is kept apart from the reason, and in memory only: reasons
+	// appear in logs, alarms and the journal, and are sent to other hosts.
+	why, printed string
+	refusedAt    time.Time
+
+	ranAt  time.Time // when Options.Trial last ran
+	ranFor time.Duration
 }
 
-// output returns that of the last refusal, if it is the reason of a failing path.
-func (l *commandLog) output(failing map[string]string) string { return l.lastOutput.Show(failing) }
+// refused keeps the end of what a command printed, as valid text, with the reason of its refusal.
+func (l *commandLog) refused(why string, output []byte) {
+	text := strings.ToValidUTF8(string(output[max(0, len(output)-maxOutput):]), "?")
+	l.why, l.printed, l.refusedAt = why, strings.TrimSpace(text), time.Now()
+}
+
+// output returns that of the last refusal, and the reason too if no path fails for it any more; empty if nothing was refused lately.
+func (l *commandLog) output(failing map[string]string) string {
+	for _, why := range failing {
+		if why == l.why {
+			return l.printed
+		}
+	}
+	if l.why == "" || time.Since(l.refusedAt) > outputKept {
+		return ""
+	}
+	return strings.TrimSpace(fmt.Sprintf("at %s a change was refused: %s\n%s", l.refusedAt.Format(time.TimeOnly), l.why, l.printed))
+}
 
 // ranAround reports whether a command of the mirror was running at this time, or is now.
 func (l *commandLog) ranAround(at time.Time) bool {
@@ -38,11 +64,10 @@ func (l *commandLog) ranAround(at time.Time) bool {
 
 // commands starts the check, the trial and the probe.
 type commands struct {
-	o      *Options
-	run    func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result
-	work   *stall.Timer
-	filled *atomic.Bool // see Mirror.Filled
-	log    *commandLog
+	site
+	run   func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result
+	board *board
+	*commandLog
 }
 
 func runCommand(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
@@ -60,18 +85,13 @@ func (c *commands) job(args, paths []string) check.Job {
 
 // try runs Options.Trial for changed paths.
 func (c *commands) try(ctx context.Context, paths []string) trigger.Result {
-	c.filled.Store(true) // the command may start a service that waits for that
-	c.log.ranAt = time.Now()
-	defer func() { c.log.ranFor = time.Since(c.log.ranAt) }()
+	c.board.filled.Store(true) // the command may start a service that waits for that
+	c.ranAt = time.Now()
+	defer func() { c.ranFor = time.Since(c.ranAt) }()
 	changes := make([]trigger.Change, len(paths))
 	for i, path := range paths {
 		changes[i].Path = c.o.absolute(path)
 	}
 	defer c.work.Pause()() // the triggers watch their commands
 	return c.o.Triggers.Try(ctx, trigger.Command{Args: c.o.Trial, Timeout: c.o.Timeout}, c.run, changes)
-}
-
-// refused keeps the output of a command that has refused a change.
-func (c *commands) refused(why string, output []byte) {
-	c.log.lastOutput = check.NewOutput(why, output)
 }

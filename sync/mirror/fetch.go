@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/record"
-	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
@@ -16,11 +15,7 @@ import (
 
 // fetcher reads from the source. Its exported methods are those of step.Directory, whose comments say what they do.
 type fetcher struct {
-	o    *Options
-	src  Source
-	work *stall.Timer
-	dir  *workdir
-	todo *worklist
+	site
 }
 
 // fetch calls fn for items with what the source has of their versions, and returns those that it does not have any more.
@@ -136,12 +131,4 @@ func (fe *fetcher) Lifetimes(ctx context.Context, versions map[string]record.Ver
 		found[path] = step.Lifetime(l)
 	}
 	return found, nil
-}
-
-// templateDigest returns that of a Templated source; empty for others.
-func (fe *fetcher) templateDigest() string {
-	if t, ok := fe.src.(Templated); ok {
-		return t.TemplateDigest()
-	}
-	return ""
 }

@@ -34,7 +34,7 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.close()) }()
+	defer func() { err = errors.Join(err, m.close(s)) }()
 	for passes := 1; ; passes++ {
 		if err := s.pass(ctx); err != nil {
 			return err
@@ -62,7 +62,7 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 		s.failing[p] = "it changes all the time"
 	}
 	err = s.result()
-	if output := s.m.commands.output(s.failing); err != nil && output != "" {
+	if output := s.commands.output(s.failing); err != nil && output != "" {
 		err = fmt.Errorf("%w: %s", err, output)
 	}
 	return err
@@ -83,7 +83,7 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 	if err != nil {
 		return false, err
 	}
-	defer func() { err = errors.Join(err, s.close()) }()
+	defer func() { err = errors.Join(err, m.close(s)) }()
 	ctx, cancel := context.WithCancel(ctx)
 	box := s.arrivals.open()
 	ended := make(chan error, 1)
@@ -97,10 +97,10 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 
 // follow passes over what is dirty, then waits for more, until the watch ends or a pass fails.
 func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (synced bool, err error) {
-	recheck := time.NewTimer(jitter(s.m.o.Recheck))
+	recheck := time.NewTimer(jitter(s.o.Recheck))
 	defer recheck.Stop()
-	if s.stepper.FillHeld != "" {
-		recheck.Reset(jitter(min(s.m.o.Recheck, fillAgain)))
+	if s.stepper.Standing().FillHeld != "" {
+		recheck.Reset(jitter(min(s.o.Recheck, fillAgain)))
 	}
 	s.watchLocal()
 	defer s.local.Close()
@@ -127,24 +127,25 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		var again <-chan time.Time // the pass has left work that is neither done nor failed
 		switch {
 		case s.settler.unsettled():
-			again = time.After(max(s.m.settle, watchWait))
+			again = time.After(max(s.settleFor, watchWait))
 		case s.outdated > 0 && waits == maxPasses:
 			return synced, fmt.Errorf("%w: the source does not have what it shows", ErrReset)
 		case s.outdated > 0:
 			waits++
 			again = time.After(watchWait)
-		case s.m.settings.undecided():
+		case s.settings.undecided():
 			waits, again = 0, time.After(watchWait)
 		default:
 			waits = 0
 		}
 		retryDue := retry.after(len(s.failing) > 0 || s.loader.lastFailure() != "")
 		var expired <-chan time.Time
-		if !s.stepper.NextExpiry.IsZero() {
-			expired = time.After(time.Until(s.stepper.NextExpiry))
+		now := s.stepper.Standing()
+		if !now.NextExpiry.IsZero() {
+			expired = time.After(time.Until(now.NextExpiry))
 		}
 	wait:
-		s.m.work.Allow(rootCheckEvery) // the check of the root ends the wait by then
+		s.work.Allow(rootCheckEvery) // the check of the root ends the wait by then
 		select {
 		case <-expired:
 		case <-pause.Beat(rootCheckEvery):
@@ -152,7 +153,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 				goto wait
 			}
 		case <-s.generations.unshareTime():
-			s.generations.unshareOld(func() bool { return ctx.Err() == nil && len(box.Wakes())+len(s.m.wake) == 0 })
+			s.generations.unshareOld(func() bool { return ctx.Err() == nil && len(box.Wakes())+len(s.wake) == 0 })
 			goto wait
 		case <-ctx.Done():
 			return synced, ctx.Err()
@@ -161,10 +162,10 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			if err == nil {
 				err = errors.New("it ended")
 			}
-			return synced, fmt.Errorf("watch %s: %w", s.m.o.Prefix, err)
+			return synced, fmt.Errorf("watch %s: %w", s.o.Prefix, err)
 		case <-box.Wakes():
 			box.Wake() // for the look below
-		case <-s.m.wake:
+		case <-s.wake:
 			// the next plan looks at what was confirmed, or has its turn
 		case <-s.local.Wake():
 			s.takeLocal()
@@ -178,14 +179,14 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			s.takeLocal()
 			s.retryFailed()
 		case <-recheck.C:
-			if s.stepper.Pinned || s.stepper.FillHeld != "" { // other hosts may have moved on
+			if now.Pinned || now.FillHeld != "" { // other hosts may have moved on
 				return synced, errStartAgain
 			}
-			s.m.findReplaced()
+			s.keeper.findReplaced()
 			s.local.Rescan()
 			s.takeLocal()
 			s.markAll()
-			recheck.Reset(jitter(s.m.o.Recheck))
+			recheck.Reset(jitter(s.o.Recheck))
 		}
 		// Whatever has ended the wait, such as the files of a rollback, the pass must not try a change that the source has replaced.
 		select {
@@ -193,13 +194,13 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		default:
 			continue
 		}
-		if s.stepper.Pinned || s.stepper.Unsure {
+		if now.Pinned || now.Unsure {
 			return synced, errStartAgain
 		}
-		s.m.o.Triggers.Changing(ctx)
+		s.o.Triggers.Changing(ctx)
 		s.take()
 		if !s.stepper.IsStopped() { // else a repair is a new state, and a value with a TTL must cause no retry
-			s.stepper.Retry = true
+			s.stepper.RetryNext()
 			retry.startOver()
 		}
 	}
@@ -207,7 +208,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 
 // retryFailed has the next pass try again what has failed.
 func (s *session) retryFailed() {
-	s.stepper.Retry = true
+	s.stepper.RetryNext()
 	for p := range s.failing {
 		s.mark(p)
 	}

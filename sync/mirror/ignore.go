@@ -7,19 +7,18 @@ import (
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
-	"syncagent/sync/mirror/internal/tree"
-	"syncagent/sync/mirror/internal/twins"
 )
 
 // A path is ignored if the patterns exclude it, a template renders its file, or it is a second name of another path's file (see
-// package twins). The plan neither writes, removes, publishes nor deletes such a path, and drops its base.
+// twins.go). The plan neither writes, removes, publishes nor deletes such a path, and drops its base.
 
 const whyTwin = "another path differs only in case, and the file system has one file for both: rename one of them"
 
 // excludes reports whether the patterns leave an item out. In ModeBoth a temporary name that the mirror has written stays its own,
 // so that a delete in the source removes the file.
 func (s *session) excludes(i plan.Item) bool {
-	return !s.m.filter.Takes(i.Path) || (s.m.o.Mode == ModePush || s.m.o.Mode == ModeBoth && !i.HasBase) && s.leavesOut(i.Path, false)
+	mayLeaveOut := s.o.Mode == ModePush || (s.o.Mode == ModeBoth && !i.HasBase)
+	return !s.filter.Takes(i.Path) || (mayLeaveOut && s.leavesOut(i.Path, false))
 }
 
 // examine looks at the file of an item, unless the item is ignored. It ignores the item if a template renders the file.
@@ -32,7 +31,7 @@ func (s *session) examine(i *plan.Item) error {
 	}
 	err := s.observe(i)
 	// A template makes its marker before its file. Looking in the other order cannot miss one that starts just now.
-	if !i.Unchanged() && s.m.isRendered(s.top, i.Path) {
+	if !i.Unchanged() && s.isRendered(i.Path) {
 		i.Ignored = true
 		if i.HasDesired {
 			s.taken[i.Path] = fmt.Sprintf("a template renders this file: delete or exclude the path; if the template is gone, remove the file "+
@@ -46,25 +45,17 @@ func (s *session) examine(i *plan.Item) error {
 
 // isRendered reports whether a file belongs to a mirror of that file alone, as a template is. A rendered secret outlives its template,
 // so a mirror that publishes goes by the marker. A mirror that pulls takes the name over once the template has stopped.
-func (m *Mirror) isRendered(root *tree.Tree, path string) bool {
-	if m.o.File != "" {
+func (s *session) isRendered(path string) bool {
+	if s.o.File != "" {
 		return false
 	}
-	dir, err := root.Open(layout.Parent(path))
+	dir, err := s.top.Open(layout.Parent(path))
 	if err != nil {
 		return false
 	}
 	marker := fsys.MarkerOf(layout.Name(path))
 	_, err = dir.Lstat(marker)
-	return err == nil && (m.sink != nil || fsys.Locked(dir, marker))
-}
-
-// twinFinder returns a finder for the dirty paths.
-func (s *session) twinFinder() *twins.Finder {
-	return &twins.Finder{
-		Files: s.tree, Root: s.top, Journal: s.j, Spellings: s.desired.Spellings, Dirty: s.dirty,
-		Desired: func(path string) bool { _, desired := s.desired.At(path); return desired },
-	}
+	return err == nil && (s.o.publishes() || fsys.Locked(dir, marker))
 }
 
 // release drops the bases of files that are not the mirror's. No trigger is notified, since no file changed.

@@ -6,7 +6,6 @@ import (
 
 	"syncagent/crdtstore/fault"
 	"syncagent/internal/progress"
-	"syncagent/sync/mirror/internal/desired"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -15,12 +14,7 @@ import (
 
 // ledger records in the journal what has become of files, and keeps those changes until the triggers are notified.
 type ledger struct {
-	o       *Options
-	j       *journal.Journal
-	dir     *workdir
-	todo    *worklist
-	desired *desired.State
-	guarded bool // see step.Options.Guarded
+	site
 
 	changes   []trigger.Change // in place, triggers not notified yet
 	withholds bool             // files move for a check in place, and no trigger may learn of it

@@ -14,8 +14,8 @@ import (
 // watchLocal watches the directory.
 func (s *session) watchLocal() {
 	s.local = dirwatch.Start(dirwatch.Options{
-		Dir: s.m.o.Dir, Off: s.m.o.NoWatch, Flat: s.m.o.File != "", Publishes: s.m.sink != nil, Concerns: s.m.concerns, Log: s.m.o.Log,
-		Delay: min(s.m.settle, settleTime), // nothing is published before
+		Dir: s.o.Dir, Off: s.o.NoWatch, Flat: s.o.File != "", Publishes: s.o.publishes(), Concerns: s.concerns, Log: s.o.Log,
+		Delay: min(s.settleFor, settleTime), // nothing is published before
 	})
 	s.settler.watch(s.local)
 	s.unwatched = s.local.Unwatched()
@@ -23,16 +23,16 @@ func (s *session) watchLocal() {
 
 // concerns reports whether a change of the path may matter to the mirror. What the source has under a name that LeftOut names
 // is left to the periodic check.
-func (m *Mirror) concerns(rel string, dir bool) bool {
+func (at *site) concerns(rel string, dir bool) bool {
 	switch {
 	case layout.CheckName(rel) != "":
 		return false
-	case m.o.File != "":
-		return rel == m.o.File
-	case dir && m.filter.SkipsDir(rel), !dir && !m.filter.Takes(rel):
+	case at.o.File != "":
+		return rel == at.o.File
+	case dir && at.filter.SkipsDir(rel), !dir && !at.filter.Takes(rel):
 		return false
 	}
-	return m.sink == nil || !m.filter.LeavesOut(rel, dir)
+	return !at.o.publishes() || !at.filter.LeavesOut(rel, dir)
 }
 
 // takeLocal marks what changed on disk.
@@ -67,14 +67,14 @@ func (s *session) takeLocal() {
 
 // noteSpecial records a symbolic link or a device: a mirror that pushes publishes regular files only.
 func (s *session) noteSpecial(path string) {
-	if s.m.filter.Takes(path) && !s.leavesOut(path, false) {
+	if s.filter.Takes(path) && !s.leavesOut(path, false) {
 		s.special[path] = true
 	}
 }
 
 // scan marks the files on disk, if all of them have to be compared.
 func (s *session) scan() error {
-	if !s.full || s.m.sink == nil {
+	if !s.full || !s.o.publishes() {
 		return nil
 	}
 	clear(s.special)
@@ -84,7 +84,7 @@ func (s *session) scan() error {
 // markBelow marks every file in the directory and below it, except the mirror's own and those that the patterns leave out.
 // It does not follow links.
 func (s *session) markBelow(dir string) error {
-	if dir != "." && (s.m.filter.SkipsDir(dir) || s.leavesOut(dir, true)) {
+	if dir != "." && (s.filter.SkipsDir(dir) || s.leavesOut(dir, true)) {
 		return nil
 	}
 	entries, err := s.tree.Entries(dir)
@@ -116,7 +116,7 @@ func (s *session) markBelow(dir string) error {
 
 // leavesOut reports whether a path is not published because of its name.
 func (s *session) leavesOut(rel string, dir bool) bool {
-	return s.m.filter.LeavesOut(rel, dir) && !s.desired.Has(filter.LeftOut(rel))
+	return s.filter.LeavesOut(rel, dir) && !s.desired.Has(filter.LeftOut(rel))
 }
 
 const whyMountChanged = "a file system above it was unmounted or mounted: undo that, or confirm to publish the directory as it is"

@@ -54,10 +54,8 @@
 //	journal    what the mirror has done, on disk
 //	rootdir    opens and locks the directory, and makes sure that it is the right one
 //	statedir   old files beside the journal
-//	twins      paths that share a file because the file system ignores case
 //	step       chooses what of a plan is carried out: all of it, or what applies on top of the last good state
 //	desired    what the source shows
-//	backup     the files before a change on trial
 //	savepoint  files and journal before a trial of new settings
 //	displaced  files of others that a rollout replaces
 //	dirwatch   reports local changes
@@ -65,14 +63,16 @@
 //	check      runs checks and probes, and says whether a check could see the change
 //
 // settings.go and savepoint.go try new settings and take them back. verdict.go reads the verdict on each change, waves.go has the
-// methods for waves, and ignore.go finds the paths that a mirror leaves alone. recover.go finishes what a crash interrupted, and
-// recover_adopt.go takes over a directory whose journal is lost.
+// methods for waves, and ignore.go and twins.go find the paths that a mirror leaves alone. recover.go finishes what a crash
+// interrupted, and recover_adopt.go takes over a directory whose journal is lost.
 //
 // # Parts
 //
-// A session is made of parts. Each gets what it needs in parts.go, and has no pointer to the session or the Mirror. A part uses only
-// those above it in this list; the stepper reaches the applier through step.Directory.
+// A session is made of parts. Each gets the site, which has settings, source, directory and journal, and the other parts that it needs;
+// see parts.go. No part points to the session, and nothing to the Mirror. A part uses only those above it in this list; the stepper
+// reaches the applier through step.Directory.
 //
+//	board        the status, and confirmations; it outlasts the session  board.go
 //	worklist     paths to compare, and why others are not as wanted      worklist.go
 //	workdir      the open root and its live generation                   workdir.go
 //	ownership    the numbers of owner and group                          owner.go
@@ -87,18 +87,17 @@
 //	loader       runs the trial, and the runs that are owed              owed.go
 //	directory    step.Directory; composition is step.Composer            step.go
 //	checker      has the check judge a change                            checker.go
-//	mover        renames and removes single files and directories        apply_replace.go
 //	keeper       saves the files of others before they are replaced      replaced.go
+//	placer       stages, places and removes files and directories        place*.go, remove.go
 //	generations  swaps directories                                       swap*.go
 //	prober       runs the probe                                          probe.go
 //	restorer     saves the files before a trial, and puts them back      restore.go
 //	rollback     decides whether a change on trial stays                 rollback.go
-//	applier      carries out the plan of a step                          apply*.go, check.go, remove.go
+//	applier      carries out the plan of a step                          apply.go
 //
 // The goroutine that calls Run, Once or Preview owns its session and all these parts, so they need no lock. The exceptions are renewals
 // and the inbox, which the goroutine of the watch fills: each has its own lock. The goroutine of Run or Once also owns runState, which
-// outlasts a session. Other goroutines use only shared, whose fields are safe for concurrent use or guarded by Mirror.mu, and the
-// journal, which has its own lock.
+// outlasts a session. Other goroutines use the board, the gate and the journal, which have their own locks.
 //
 // A file is staged when it is complete under a temporary name. A trial is the run of Options.Trial that decides whether a
 // change stays. A swap replaces the live generation. A turn is a host's place in the waves.
@@ -122,7 +121,6 @@ import (
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
-	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/rootdir"
 	"syncagent/sync/mirror/internal/statedir"
@@ -158,7 +156,20 @@ type Mirror struct {
 	run         func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result // of check, trial and probe
 
 	runState
-	shared
+
+	// Callers and Run hand each other the rest.
+	board    *board
+	gate     *step.Gate
+	wake     chan struct{}                // receives after Confirm, Decide, Reset and RetryNow
+	work     stall.Timer                  // runs while Run does, except while it waits for something to do
+	madeOf   atomic.Pointer[parsedValues] // see valuesIn
+	ids      atomic.Pointer[ids]          // the numbers that owner and group had at the last successful look-up
+	unmarked atomic.Uint64                // inode of a directory that the last session left because only the marker was gone
+	reset    atomic.Bool                  // somebody wants it to start anew
+
+	mu       sync.Mutex
+	journal  *journal.Journal // nil until it is open
+	identity Identity
 }
 
 // runState is what Run and Once know from one session to the next. Nobody else may use it.
@@ -170,27 +181,6 @@ type runState struct {
 	settings *settingsTrial // nil: they are not on trial
 	commands commandLog
 	yields   int // probes in a row that gave way to a later change
-}
-
-// shared is what callers and Run hand each other.
-type shared struct {
-	wake     chan struct{} // receives after Confirm, Decide, Reset and RetryNow
-	gate     *step.Gate
-	work     stall.Timer                  // runs while Run does, except while it waits for something to do
-	filled   atomic.Bool                  // a first change is live, although it may be on trial
-	probing  atomic.Bool                  // Options.Probe judges a change
-	madeOf   atomic.Pointer[parsedValues] // see valuesIn
-	ids      atomic.Pointer[ids]          // the numbers that owner and group had at the last successful look-up
-	unmarked atomic.Uint64                // inode of a directory that the last session left because only the marker was gone
-
-	mu        sync.Mutex
-	journal   *journal.Journal     // nil until it is open
-	faults    map[string]pathFault // path -> why it is not as wanted, after the last pass
-	status    Status
-	held      layout.Set // paths whose removal is held at present
-	confirmed layout.Set // paths whose removal somebody agreed to
-	reset     bool       // somebody wants it to start anew
-	identity  Identity
 }
 
 // State is one word about a mirror.
@@ -231,22 +221,13 @@ type Status struct {
 type Problem struct{ Path, Reason string }
 
 // Status returns the present status; the caller owns its slices.
-func (m *Mirror) Status() Status {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	s := m.status
-	s.Problems, s.Notes = slices.Clone(s.Problems), slices.Clone(s.Notes)
-	if m.probing.Load() {
-		s.Notes = append(s.Notes, "the probe runs")
-	}
-	return s
-}
+func (m *Mirror) Status() Status { return m.board.get() }
 
 // Stalled reports whether the mirror has had work for 30 seconds, and its disk, its source or its check has not answered.
 func (m *Mirror) Stalled() bool { return m.work.Stalled() }
 
 // Filled reports whether the directory has had all files since the start that it could have then.
-func (m *Mirror) Filled() bool { return m.filled.Load() }
+func (m *Mirror) Filled() bool { return m.board.filled.Load() }
 
 // Patterns returns what Options.Include and Options.Exclude were.
 func (m *Mirror) Patterns() (include, exclude []string) { return m.o.Include, m.o.Exclude }
@@ -254,17 +235,11 @@ func (m *Mirror) Patterns() (include, exclude []string) { return m.o.Include, m.
 // Confirm agrees to the removals that are held at this moment, and to no others; Run makes them soon. It returns their
 // number, 0 if none are held.
 func (m *Mirror) Confirm() int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if len(m.held) == 0 {
-		return 0
+	n := m.board.confirm()
+	if n > 0 {
+		pause.Wake(m.wake)
 	}
-	if m.confirmed == nil {
-		m.confirmed = layout.Set{}
-	}
-	maps.Copy(m.confirmed, m.held)
-	pause.Wake(m.wake)
-	return len(m.held)
+	return n
 }
 
 // RetryNow ends the delay before a failing mirror tries again.
@@ -272,22 +247,10 @@ func (m *Mirror) RetryNow() { pause.Wake(m.wake) }
 
 // Held returns the paths of the source whose removal is held at this moment, in no order.
 func (m *Mirror) Held() (paths []string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for p := range m.held {
-		paths = append(paths, record.Join(m.o.Prefix, p))
+	for p := range m.board.heldRemovals() {
+		paths = append(paths, m.o.absolute(p))
 	}
 	return paths
-}
-
-func (m *Mirror) setStatus(change func(*Status)) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	was := m.status.State
-	change(&m.status)
-	if is := m.status.State; is != was && is != StateSyncing && was != StateSyncing {
-		m.o.Log.Debug("mirror state", "dir", m.o.Dir, "was", string(was), "is", string(is))
-	}
 }
 
 // Run mirrors until ctx ends, and returns nil then. It reports errors by Status and the log, and tries again. It runs the
@@ -365,7 +328,7 @@ func (m *Mirror) begin(j *journal.Journal) {
 			m.o.Log.Warn("a failed trigger run could not be noted", "trigger", name, "error", err)
 		}
 	})
-	m.showBlind(j)
+	m.board.showBlind(&m.o, j)
 	identity := Identity{Journal: j.Summary().ID, Volume: m.volume()}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -451,7 +414,7 @@ func (m *Mirror) setError(err error) (state State, changed bool) {
 	case errors.Is(err, syscall.EROFS), errors.Is(err, syscall.EACCES):
 		why = cause.Denied
 	}
-	m.setStatus(func(s *Status) {
+	m.board.set(func(s *Status) {
 		changed = s.State != state || s.LastError != err.Error()
 		s.State, s.LastError, s.Cause = state, err.Error(), why
 	})
@@ -473,23 +436,4 @@ func (m *Mirror) backOff(ctx context.Context, failures int) bool {
 	case <-m.wake:
 	}
 	return true
-}
-
-// confirmedRemovals returns the removals that somebody agreed to and that are not done yet.
-func (m *Mirror) confirmedRemovals() layout.Set {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return maps.Clone(m.confirmed)
-}
-
-// endConfirmations ends the agreement to those of the removals that are done, or are none any more. It lasts for paths that have
-// to be compared again: a check may have refused the change, or the source may have moved on.
-func (s *session) endConfirmations(confirmed layout.Set) {
-	s.m.mu.Lock()
-	defer s.m.mu.Unlock()
-	for p := range confirmed {
-		if !s.isPending(p) {
-			delete(s.m.confirmed, p)
-		}
-	}
 }

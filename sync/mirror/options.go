@@ -115,11 +115,11 @@ func New(src Source, o Options) (*Mirror, error) {
 		runState: runState{
 			verified: map[string]plan.Fingerprint{}, tooLarge: map[string]refusedFile{},
 		},
-		shared: shared{wake: make(chan struct{}, 1)},
+		wake: make(chan struct{}, 1),
 	}
 	m.commands = commandLog{triggers: m.o.Triggers}
 	m.feedback = feedbacks{files: map[string]feedback{}, byCommand: m.commands.ranAround}
-	m.gate = step.NewGate(m.wake)
+	m.board, m.gate = newBoard(&m.o), step.NewGate(m.wake)
 	m.journalPath = statedir.JournalPath(o.StateDir, filepath.Join(o.Dir, o.File))
 	disk := fsys.OS{}
 	if o.File != "" {
@@ -151,7 +151,6 @@ func New(src Source, o Options) (*Mirror, error) {
 	if c := m.composer(); c != nil && m.o.canHoldBack() {
 		c.TrackValues()
 	}
-	m.status = Status{Prefix: o.Prefix, Dir: o.Dir, State: StateStarting}
 	return m, nil
 }
 

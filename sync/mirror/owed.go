@@ -19,8 +19,7 @@ const owedName = journal.Trial
 
 // loader runs Options.Trial, and keeps track of the runs that are owed.
 type loader struct {
-	o        *Options
-	j        *journal.Journal
+	site
 	commands *commands
 
 	failure   string // why the run that is owed failed; empty: none is owed, or none has run

@@ -1,12 +1,15 @@
 package mirror
 
 import (
+	"syncagent/internal/filter"
+	"syncagent/internal/stall"
 	"syncagent/sync/mirror/internal/desired"
 	"syncagent/sync/mirror/internal/displaced"
+	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
-	"syncagent/sync/mirror/internal/step"
+	"syncagent/sync/mirror/internal/statedir"
 )
 
 // purpose says what a session is for.
@@ -18,72 +21,77 @@ const (
 	forPreview // it may exist beside another session, and must not use runState
 )
 
+// site is what the parts of a session work on: settings, source, directory and journal. It does not change during the session.
+type site struct {
+	o       *Options
+	filter  *filter.Filter
+	once    bool // the session ends when everything is done
+	guarded bool // a change can wait or be refused
+
+	src     Source
+	desired *desired.State
+	disk    fsys.FS
+	dir     *workdir
+	state   statedir.State
+	j       *journal.Journal
+	todo    *worklist
+	work    *stall.Timer
+}
+
+// waves reports whether changes wait for their turn.
+func (at *site) waves() bool { return len(at.o.Waves) > 0 && !at.once }
+
 // newSession makes the parts of a session, lowest first. It touches neither source nor disk.
 func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
-	o, dir, todo, state := &m.o, &workdir{}, newWorklist(m.o.Prefix), m.state()
-	once, settleFor, openFor := use != forRun, m.settle, maxOpen
-	var settings *settingsTrial
-	switch use {
-	case forRun:
-		settings = m.settings
-	case forOnce:
-		settings, openFor = m.settings, plan.MaxSettling
-	case forPreview:
-		settleFor = 0
+	o := &m.o
+	at := site{
+		o: o, filter: m.filter, once: use != forRun, src: m.src, desired: desired.New(o.Prefix, m.filter),
+		disk: m.disk, dir: &workdir{}, state: m.state(), j: j, todo: newWorklist(o.Prefix), work: &m.work,
 	}
-	stepping := m.stepOptions(j, once)
+	at.guarded = at.waves() || o.canRefuse()
+	s := &session{site: at, workdir: at.dir, worklist: at.todo, board: m.board, gate: m.gate, wake: m.wake, special: layout.Set{}}
+	openFor := maxOpen
+	if use != forPreview {
+		s.series, s.settings, s.settleFor = &m.series, m.settings, m.settle
+	}
+	if use == forOnce {
+		openFor = plan.MaxSettling
+	}
 
-	s := &session{m: m, j: j, desired: desired.New(o.Prefix, m.filter), workdir: dir, worklist: todo, special: layout.Set{}}
 	s.renewals = newRenewals()
-	s.arrivals = &arrivals{o: o, j: j, filter: m.filter, desired: s.desired, renewals: s.renewals, once: once}
+	s.arrivals = &arrivals{site: at, renewals: s.renewals}
 	s.owner = newOwnership(o, m.lookUp, &m.ids)
-	s.ledger = &ledger{o: o, j: j, dir: dir, todo: todo, desired: s.desired, guarded: stepping.Guarded}
-	s.fetcher = &fetcher{o: o, src: m.src, work: &m.work, dir: dir, todo: todo}
-	s.settler = newSettler(dir, o.publishes(), settleFor, openFor)
-	s.commands = &commands{o: o, run: m.run, work: &m.work, filled: &m.filled, log: &m.commands}
-	s.loader = &loader{o: o, j: j, commands: s.commands}
+	s.ledger = &ledger{site: at}
+	s.fetcher = &fetcher{site: at}
+	s.settler = newSettler(at.dir, o.publishes(), s.settleFor, openFor)
+	s.commands = &commands{site: at, run: m.run, board: m.board, commandLog: &m.commands}
+	s.loader = &loader{site: at, commands: s.commands}
 	if o.publishes() {
 		s.mounts = &mountGuard{disk: m.disk, root: o.Dir, journal: j, takes: m.filter.Takes}
-		s.publisher = &publisher{
-			o: o, src: m.src, sink: m.sink, j: j, dir: dir, todo: todo, desired: s.desired, fetcher: s.fetcher, settler: s.settler,
-			feedback: &m.feedback, tooLarge: m.tooLarge,
-		}
+		s.publisher = &publisher{site: at, sink: m.sink, fetcher: s.fetcher, settler: s.settler, feedback: &m.feedback, tooLarge: m.tooLarge}
 	}
 
 	// The stepper calls the applier, whose parts ask it about the step that is under way.
-	target := &directory{fetcher: s.fetcher, desired: s.desired, todo: todo, beforeRetry: s.loader.beforeRetry}
-	stepping.Dir = target
-	if c := m.composer(); c != nil {
-		stepping.Composer = composition{o: o, source: c, observe: dir.observe}
-	}
-	s.stepper = step.New(stepping)
+	target := &directory{fetcher: s.fetcher, beforeRetry: s.loader.beforeRetry}
+	s.stepper = newStepper(at, m.gate, target)
 
-	checks := &checker{
-		o: o, j: j, dir: dir, ledger: s.ledger, commands: s.commands, stepper: s.stepper,
-		disk: m.disk, journalPath: m.journalPath, showBlind: m.showBlind,
-	}
-	moves := &mover{o: o, j: j, dir: dir, settler: s.settler}
-	swaps := &generations{o: o, j: j, dir: dir, todo: todo, ledger: s.ledger, state: state, mayTakeBack: checks.mayTakeBack}
-	probes := &prober{
-		o: o, j: j, ledger: s.ledger, commands: s.commands, overtake: s.arrivals.overtake, once: once,
-		filled: &m.filled, probing: &m.probing, yields: &m.yields,
-	}
+	checks := &checker{site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, board: m.board, journalPath: m.journalPath}
+	swaps, settings := &generations{site: at, ledger: s.ledger, grace: m.grace, mayTakeBack: checks.mayTakeBack}, s.settings
 	s.generations = swaps
-	s.restorer = &restorer{o: o, j: j, dir: dir, todo: todo, ledger: s.ledger, mover: moves, generations: swaps, state: state}
+	s.keeper = &keeper{site: at, fetcher: s.fetcher, board: m.board, displaced: displaced.Files{State: at.state}}
+	s.placer = &placer{site: at, ledger: s.ledger, fetcher: s.fetcher, settler: s.settler, keeper: s.keeper}
+	s.restorer = &restorer{site: at, ledger: s.ledger, placer: s.placer, generations: swaps}
 	s.rollback = &rollback{
-		o: o, j: j, dir: dir, todo: todo, ledger: s.ledger, commands: s.commands, stepper: s.stepper,
-		loader: s.loader, prober: probes, restorer: s.restorer,
+		site: at, ledger: s.ledger, commands: s.commands, stepper: s.stepper, loader: s.loader, restorer: s.restorer,
+		prober: &prober{site: at, ledger: s.ledger, commands: s.commands, board: m.board, overtake: s.arrivals.overtake, yields: &m.yields},
 		beforeProbe: func() {
 			swaps.unshareBeforeProbe()
 			settings.probeBegins()
 		},
 	}
 	s.applier = &applier{
-		o: o, j: j, dir: dir, todo: todo, desired: s.desired, ledger: s.ledger, fetcher: s.fetcher, mover: moves,
-		keeper: &keeper{o: o, j: j, dir: dir, todo: todo, state: state}, generations: swaps,
-		stepper: s.stepper, checker: checks, loader: s.loader, restorer: s.restorer, rollback: s.rollback,
-		settings: settings, displaced: displaced.Files{State: state},
-		changing: s.arrivals.changing, showReplaced: m.showReplaced,
+		site: at, ledger: s.ledger, keeper: s.keeper, placer: s.placer, generations: swaps, stepper: s.stepper, checker: checks,
+		loader: s.loader, restorer: s.restorer, rollback: s.rollback, settings: settings, changing: s.arrivals.changing,
 	}
 	target.apply = s.applier.applyStep
 	return s

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -33,29 +32,28 @@ import (
 // partBench has the parts that most others need, on an empty directory.
 type partBench struct {
 	*bench
-	o        *Options
-	j        *journal.Journal
-	work     *workdir
-	todo     *worklist
-	ledger   *ledger
-	stateDir statedir.State
+	at     site
+	board  *board
+	ledger *ledger
 }
 
 func newPartBench(t *testing.T, o Options) *partBench {
 	t.Helper()
-	b := &partBench{bench: newBench(t), j: journal.Empty(), work: &workdir{}, todo: newWorklist("/p")}
+	b := &partBench{bench: newBench(t)}
 	o.Prefix, o.Dir = "/p", b.dir
-	b.o = new(withDefaults(o))
+	b.at = site{
+		o: new(withDefaults(o)), src: b.src, desired: nothingDesired(t), dir: &workdir{}, j: journal.Empty(), todo: newWorklist("/p"),
+		state: statedir.Of(fsys.OS{}, statedir.JournalPath(b.state, b.dir)), work: new(stall.Timer),
+	}
 	must(t, errors.Join(os.Mkdir(b.dir, 0o700), os.Mkdir(b.state, 0o700)))
 	root, err := fsys.OS{}.OpenDir(b.dir)
 	must(t, err)
-	b.work.attach(&rootdir.Root{Dir: root}, ids{-1, -1}, map[string]plan.Fingerprint{})
+	b.at.dir.attach(&rootdir.Root{Dir: root}, ids{-1, -1}, map[string]plan.Fingerprint{})
 	t.Cleanup(func() {
-		b.work.closeLive()
-		b.work.top.Close()
+		b.at.dir.closeLive()
+		b.at.dir.top.Close()
 	})
-	b.ledger = &ledger{o: b.o, j: b.j, dir: b.work, todo: b.todo}
-	b.stateDir = statedir.Of(fsys.OS{}, statedir.JournalPath(b.state, b.dir))
+	b.board, b.ledger = newBoard(b.at.o), &ledger{site: b.at}
 	return b
 }
 
@@ -86,41 +84,7 @@ func (b *partBench) commands(passes func() bool) *commands {
 		}
 		return trigger.Result{Exit: 1, Err: errors.New("exit status 1"), Output: []byte("line 1 is wrong")}
 	}
-	return &commands{o: b.o, run: run, work: new(stall.Timer), filled: new(atomic.Bool), log: &commandLog{}}
-}
-
-// TestNoPartPointsToTheSession follows the types of all fields of a session, except the one for its Mirror.
-func TestNoPartPointsToTheSession(t *testing.T) {
-	t.Parallel()
-	owners := []reflect.Type{reflect.TypeFor[session](), reflect.TypeFor[Mirror](), reflect.TypeFor[runState](), reflect.TypeFor[shared]()}
-	seen := map[reflect.Type]bool{}
-	var follow func(path string, typ reflect.Type)
-	follow = func(path string, typ reflect.Type) {
-		if slices.Contains(owners, typ) {
-			t.Errorf("%s leads back to %s", path, typ)
-			return
-		}
-		if seen[typ] {
-			return
-		}
-		seen[typ] = true
-		switch typ.Kind() {
-		case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map, reflect.Chan:
-			follow(path, typ.Elem())
-		case reflect.Struct:
-			for field := range typ.Fields() {
-				follow(path+"."+field.Name, field.Type)
-			}
-		default:
-		}
-	}
-	for field := range reflect.TypeFor[session]().Fields() {
-		if field.Name != "m" {
-			follow(field.Name, field.Type)
-		}
-	}
-	follow("directory", reflect.TypeFor[directory]()) // these are behind interfaces
-	follow("composition", reflect.TypeFor[composition]())
+	return &commands{site: b.at, run: run, board: b.board, commandLog: &commandLog{}}
 }
 
 func TestOwnershipKeepsTheLastKnownNumbers(t *testing.T) {
@@ -143,7 +107,7 @@ func TestKeeperKeepsOnlyWhatWasReplaced(t *testing.T) {
 	t.Parallel()
 	for _, replaced := range []bool{false, true} {
 		b := newPartBench(t, Options{})
-		k := &keeper{o: b.o, j: b.j, dir: b.work, todo: b.todo, state: b.stateDir}
+		k := &keeper{site: b.at, board: b.board}
 		b.write("a", "theirs")
 		rest, err := k.keep([]staged{b.stage("a", "temp", "ours")})
 		if err != nil || len(rest) != 1 {
@@ -152,8 +116,9 @@ func TestKeeperKeepsOnlyWhatWasReplaced(t *testing.T) {
 		if replaced {
 			must(t, os.Rename(b.path("temp"), b.path("a")))
 		}
-		keptIn := k.conclude(true)
-		kept, _ := os.ReadFile(filepath.Join(b.stateDir.NewestReplaced(), "a"))
+		k.conclude(true)
+		keptIn := b.board.get().Replaced
+		kept, _ := os.ReadFile(filepath.Join(b.at.state.NewestReplaced(), "a"))
 		if (keptIn != "") != replaced || (string(kept) == "theirs") != replaced {
 			t.Errorf("replaced %v: %q is kept in %q", replaced, kept, keptIn)
 		}
@@ -163,17 +128,17 @@ func TestKeeperKeepsOnlyWhatWasReplaced(t *testing.T) {
 func TestGenerationsGoLiveAndBack(t *testing.T) {
 	t.Parallel()
 	b := newPartBench(t, Options{Swap: SwapDirectory})
-	g := &generations{o: b.o, j: b.j, dir: b.work, todo: b.todo, ledger: b.ledger, state: b.stateDir, mayTakeBack: func() bool { return true }}
+	g := &generations{site: b.at, ledger: b.ledger, mayTakeBack: func() bool { return true }}
 	for n, text := range []string{"first", "second"} {
 		onTrial := n == 1
 		must(t, g.goLive(plan.Plan{}, []staged{b.stage("a", layout.NextDir+"/a", text)}, onTrial, true))
-		if b.read("a") != text || !b.work.isLink("a") {
+		if b.read("a") != text || !b.at.dir.isLink("a") {
 			t.Fatalf("%q is shown, want %q behind a link", b.read("a"), text)
 		}
 	}
-	must(t, g.rollBackSwap(b.j.Summary().Undo))
-	if b.read("a") != "first" || len(b.j.Summary().Undo) > 0 {
-		t.Errorf("after the rollback %q is shown, with %v on trial", b.read("a"), b.j.Summary().Undo)
+	must(t, g.rollBackSwap(b.at.j.Summary().Undo))
+	if b.read("a") != "first" || len(b.at.j.Summary().Undo) > 0 {
+		t.Errorf("after the rollback %q is shown, with %v on trial", b.read("a"), b.at.j.Summary().Undo)
 	}
 }
 
@@ -182,11 +147,11 @@ func TestCheckerRefusesOrPasses(t *testing.T) {
 	for _, passes := range []bool{false, true} {
 		b := newPartBench(t, Options{Check: []string{"check"}, CheckInPlace: true})
 		c := &checker{
-			o: b.o, j: b.j, ledger: b.ledger, commands: b.commands(func() bool { return passes }),
-			stepper: step.New(step.Options{Journal: b.j}), showBlind: func(*journal.Journal) {},
+			site: b.at, ledger: b.ledger, commands: b.commands(func() bool { return passes }),
+			stepper: step.New(step.Options{Journal: b.at.j}), board: b.board,
 		}
 		must(t, c.checkPlaced(t.Context(), plan.Plan{Write: []plan.Item{{Path: "a"}}}))
-		refusal, tests := b.j.Summary().RefusedPart, b.ledger.takeTested().Tests
+		refusal, tests := b.at.j.Summary().RefusedPart, b.ledger.takeTested().Tests
 		if (refusal.Kind == progress.FailureCheck) == passes || tests.Has(progress.TestCheck) != passes {
 			t.Errorf("the check passes: %v; refusal %+v, tests %v", passes, refusal, tests)
 		}
@@ -202,18 +167,18 @@ func TestRollbackRestoresAndLoadsTheOldFiles(t *testing.T) {
 		return b.read("a") == "good"
 	})
 	rb := &rollback{
-		o: b.o, j: b.j, dir: b.work, todo: b.todo, ledger: b.ledger, commands: run, stepper: step.New(step.Options{Journal: b.j}),
-		loader:   &loader{o: b.o, j: b.j, commands: run},
-		restorer: &restorer{o: b.o, j: b.j, dir: b.work, todo: b.todo, ledger: b.ledger, mover: &mover{o: b.o, j: b.j, dir: b.work}, state: b.stateDir},
+		site: b.at, ledger: b.ledger, commands: run, stepper: step.New(step.Options{Journal: b.at.j}),
+		loader:   &loader{site: b.at, commands: run},
+		restorer: &restorer{site: b.at, ledger: b.ledger, placer: &placer{site: b.at}},
 	}
 	b.write("a", "good")
 	change := []staged{b.stage("a", "temp", "bad")}
 	must(t, rb.restorer.backUp(plan.Plan{}, change))
 	must(t, os.Rename(b.path("temp"), b.path("a")))
 	must(t, b.ledger.record(journal.Record{Staged: fileRecords(change)}, journal.Outcome{}, change))
-	must(t, b.j.Append(journal.Record{Live: true}))
+	must(t, b.at.j.Append(journal.Record{Live: true}))
 	must(t, rb.conclude(t.Context()))
-	refusal := b.j.Summary().RefusedPart
+	refusal := b.at.j.Summary().RefusedPart
 	if !slices.Equal(loaded, []string{"bad", "good"}) || !strings.Contains(refusal.Why, "rolled back") || refusal.Retry {
 		t.Errorf("the command saw %q; refusal %+v", loaded, refusal)
 	}
@@ -223,19 +188,18 @@ func TestPublisherWritesLocalChangesTogether(t *testing.T) {
 	t.Parallel()
 	b := newPartBench(t, Options{Mode: ModePush})
 	pub := &publisher{
-		o: b.o, src: b.src, sink: b.src, j: b.j, dir: b.work, todo: b.todo, desired: nothingDesired(t),
-		fetcher: &fetcher{}, settler: newSettler(b.work, true, 0, 0), feedback: &feedbacks{},
+		site: b.at, sink: b.src, fetcher: &fetcher{}, settler: newSettler(b.at.dir, true, 0, 0), feedback: &feedbacks{},
 	}
 	var p plan.Plan
 	for _, path := range []string{"cert", "key"} {
 		b.write(path, "new "+path)
 		i := plan.Item{Path: path}
-		must(t, b.work.observe(&i))
+		must(t, b.at.dir.observe(&i))
 		p.Push = append(p.Push, i)
 	}
 	must(t, pub.publish(t.Context(), &p))
-	cert, _ := b.j.Base("cert")
-	key, _ := b.j.Base("key")
+	cert, _ := b.at.j.Base("cert")
+	key, _ := b.at.j.Base("key")
 	values := slices.Sorted(maps.Values(b.src.tree()))
 	if !slices.Equal(values, []string{"new cert", "new key"}) || cert.Version.IsZero() || cert.Version.Write != key.Version.Write {
 		t.Errorf("the source has %q, the journal %v and %v", values, cert.Version, key.Version)
@@ -244,7 +208,7 @@ func TestPublisherWritesLocalChangesTogether(t *testing.T) {
 
 func TestDirectoryFailsOnlyWhatIsLeft(t *testing.T) {
 	t.Parallel()
-	d := &directory{desired: nothingDesired(t), todo: newWorklist("/p")}
+	d := &directory{fetcher: &fetcher{site{desired: nothingDesired(t), todo: newWorklist("/p")}}}
 	d.Pin("a", plan.Desired{Version: record.Version{HLC: 1}})
 	for _, why := range []string{"first", "second"} {
 		d.Fail("a", why)

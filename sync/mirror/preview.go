@@ -104,7 +104,7 @@ func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
 		add(Remove, i.Path, "")
 	}
-	able, err := s.applier.writable(p)
+	able, err := s.placer.writable(p)
 	if err != nil {
 		return nil, err
 	}
@@ -119,8 +119,8 @@ func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 	}
 	for _, i := range slices.Concat(p.Push, p.Conflict) {
 		switch {
-		case agreed[i.Path] && !i.ModeChanged(s.m.o.PreserveMode):
-		case !i.HasDesired || i.HasBase && !i.RemoteChange() || s.m.o.Mode == ModePush || i.LocalWins():
+		case agreed[i.Path] && !i.ModeChanged(s.o.PreserveMode):
+		case !i.HasDesired || i.HasBase && !i.RemoteChange() || s.o.Mode == ModePush || i.LocalWins():
 			add(Put, i.Path, "")
 		default:
 			add(Write, i.Path, "the edit in the store is the later one")
@@ -136,7 +136,7 @@ func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 		add(Hold, i.Path, s.retained[i.Path])
 	}
 	for _, i := range p.Drifted {
-		add(Keep, i.Path, driftReason(s.m.o.Mode, i))
+		add(Keep, i.Path, driftReason(s.o.Mode, i))
 	}
 	s.drifted = nil // they are steps already
 	reasons := s.reasons()

@@ -3,10 +3,8 @@ package mirror
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 
 	"syncagent/sync/mirror/internal/check"
-	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
@@ -23,15 +21,12 @@ const maxYields = 2
 
 // prober runs Options.Probe for a change.
 type prober struct {
-	o        *Options
-	j        *journal.Journal
+	site
 	ledger   *ledger
 	commands *commands
 	overtake func(gaveWay bool) (waits, mayRepair bool) // see arrivals.overtake
-	once     bool
-
-	filled, probing *atomic.Bool // see shared
-	yields          *int         // probes in a row that gave way to a later change, in any session
+	board    *board
+	yields   *int // probes in a row that gave way to a later change, in any session
 }
 
 // gaveWay counts a probe that was overtaken.
@@ -40,9 +35,9 @@ func (pr *prober) gaveWay() { *pr.yields++ }
 // probe lets the triggers see the files as they are, and has judge run the probe. Meanwhile no command waits for this mirror.
 func (pr *prober) probe(ctx context.Context, paths []string, judge func(*check.Probe, context.Context) trigger.Result) trigger.Result {
 	changed := layout.NewSet(paths...)
-	pr.filled.Store(true)
-	pr.probing.Store(true)
-	defer pr.probing.Store(false)
+	pr.board.filled.Store(true)
+	pr.board.probing.Store(true)
+	defer pr.board.probing.Store(false)
 	pr.ledger.notify()
 	pr.o.Triggers.Ignore()
 	defer pr.o.Triggers.Changing(ctx)

@@ -12,14 +12,14 @@ import (
 	"syncagent/sync/trigger"
 )
 
-// site is a service that serves the file "a" as it was at its last reload. Its probe fails if that has "500" in it.
-type site struct {
+// probedSite is a service that serves the file "a" as it was at its last reload. Its probe fails if that has "500" in it.
+type probedSite struct {
 	*bench
 	reload, served string
 }
 
-func newSite(t *testing.T) site {
-	s := site{bench: newBench(t)}
+func newSite(t *testing.T) probedSite {
+	s := probedSite{bench: newBench(t)}
 	s.served = s.dir + ".served"
 	s.reload = "cp '" + s.path("a") + "' '" + s.served + "'"
 	s.opt.Probe, s.opt.Hold = shell("! grep 500 '"+s.served+"' && test ! -e '"+s.served+".down'"), 100*time.Millisecond
@@ -27,13 +27,13 @@ func newSite(t *testing.T) site {
 	return s
 }
 
-func (s site) serves(want string) bool {
+func (s probedSite) serves(want string) bool {
 	got, _ := os.ReadFile(s.served)
 	return string(got) == want
 }
 
 // reloadByTrigger has a trigger reload the site, long after the hold.
-func (s site) reloadByTrigger(command string) {
+func (s probedSite) reloadByTrigger(command string) {
 	s.opt.Triggers = trigger.New(trigger.Options{
 		Specs: []trigger.Spec{{Name: "t", Path: "/p", Command: command, Timeout: time.Minute}}, DebounceMin: 300 * time.Millisecond,
 	})

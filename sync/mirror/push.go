@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
-	"syncagent/sync/mirror/internal/desired"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -25,13 +24,8 @@ const (
 
 // publisher writes local changes to the source, in ModePush and ModeBoth.
 type publisher struct {
-	o        *Options
-	src      Source
+	site
 	sink     Sink
-	j        *journal.Journal
-	dir      *workdir
-	todo     *worklist
-	desired  *desired.State
 	fetcher  *fetcher
 	settler  *settler
 	feedback *feedbacks

@@ -14,9 +14,7 @@ import (
 
 // recovery finishes the change that a crash interrupted, before the first pass of a session.
 type recovery struct {
-	o           *Options
-	j           *journal.Journal
-	dir         *workdir
+	site
 	ledger      *ledger
 	generations *generations
 }

@@ -18,21 +18,21 @@ func (s *session) begin() error {
 		return err
 	}
 	n := journal.Record{Mirror: &h}
-	if s.stepper.Guarded && s.j.Summary().Fill == journal.Filled {
+	if s.guarded && s.j.Summary().Fill == journal.Filled {
 		n.Fill = new(journal.FirstFill)
 	}
 	if s.root.HadMarker {
 		if err := s.adoptFiles(&n); err != nil {
 			return err
 		}
-		s.m.o.Log.Warn("the mirror has lost its journal and compares what is in the directory", "dir", s.m.o.Dir, "files", len(n.Base))
+		s.o.Log.Warn("the mirror has lost its journal and compares what is in the directory", "dir", s.o.Dir, "files", len(n.Base))
 	}
 	return s.j.Append(n)
 }
 
 // adoptFiles adds the files in the directory to the first line of the journal, and the live generation if the mirror swapped.
 func (s *session) adoptFiles(n *journal.Record) error {
-	if s.m.o.Mode == ModePush { // there, the directory decides
+	if s.o.Mode == ModePush { // there, the directory decides
 		return nil
 	}
 	if to, err := s.root.Dir.Readlink(layout.LiveLink); err == nil && layout.IsGeneration(to) {
@@ -46,16 +46,16 @@ func (s *session) adoptFiles(n *journal.Record) error {
 			defer s.lookInto(live)()
 		}
 	}
-	if s.m.o.swaps() && n.Swap == nil { // it never showed anything: files in the root are not its own
+	if s.o.swaps() && n.Swap == nil { // it never showed anything: files in the root are not its own
 		return nil
 	}
-	if s.m.o.File != "" {
-		s.mark(s.m.o.File)
+	if s.o.File != "" {
+		s.mark(s.o.File)
 	} else if err := s.markBelow("."); err != nil {
 		return err
 	}
 	for path := range s.dirty {
-		if !s.m.filter.Takes(path) {
+		if !s.filter.Takes(path) {
 			continue
 		}
 		i := plan.Item{Path: path}

@@ -13,7 +13,7 @@ import (
 
 // removeFiles removes files that the mirror wrote, forgets others, and removes directories that it made and that are
 // empty now.
-func (a *applier) removeFiles(remove, forget []plan.Item) error {
+func (pl *placer) removeFiles(remove, forget []plan.Item) error {
 	if len(remove)+len(forget) == 0 {
 		return nil
 	}
@@ -24,10 +24,10 @@ func (a *applier) removeFiles(remove, forget []plan.Item) error {
 		o.Gone = append(o.Gone, goneRecord(i))
 	}
 	for _, i := range remove {
-		err := a.mover.removeFile(i)
+		err := pl.removeFile(i)
 		if err == nil || errors.Is(err, fs.ErrNotExist) {
 			gone(i)
-		} else if general := a.todo.fail(i.Path, err); general != nil {
+		} else if general := pl.todo.fail(i.Path, err); general != nil {
 			return general
 		}
 	}
@@ -35,11 +35,11 @@ func (a *applier) removeFiles(remove, forget []plan.Item) error {
 	for _, i := range forget {
 		gone(i)
 	}
-	a.mover.removeDirs(a.idleAbove(paths), &o)
-	if err := a.dir.tree.Sync(); err != nil {
+	pl.removeDirs(pl.idleAbove(paths), &o)
+	if err := pl.dir.tree.Sync(); err != nil {
 		return err
 	}
-	return a.ledger.record(journal.Record{}, o, nil)
+	return pl.ledger.record(journal.Record{}, o, nil)
 }
 
 // goneRecord returns the journal's record of an item that was removed.
@@ -53,30 +53,30 @@ func goneRecord(i plan.Item) journal.Gone {
 
 // removeIdleDirs removes empty directories: those that were made for files that never came and, in a full pass, those that could not be
 // removed before because of a crash or of files of others in them.
-func (a *applier) removeIdleDirs(never []string) error {
-	idle := a.idleAbove(never)
-	if a.todo.full {
-		idle = a.j.Dirs()
-		maps.DeleteFunc(idle, func(d string, _ bool) bool { return a.desired.IsDir(d) })
+func (pl *placer) removeIdleDirs(never []string) error {
+	idle := pl.idleAbove(never)
+	if pl.todo.full {
+		idle = pl.j.Dirs()
+		maps.DeleteFunc(idle, func(d string, _ bool) bool { return pl.desired.IsDir(d) })
 	}
 	if len(idle) == 0 {
 		return nil
 	}
 	var o journal.Outcome
-	a.mover.removeDirs(idle, &o)
+	pl.removeDirs(idle, &o)
 	if len(o.Unmade) == 0 {
 		return nil
 	}
-	if err := a.dir.tree.Sync(); err != nil {
+	if err := pl.dir.tree.Sync(); err != nil {
 		return err
 	}
-	return a.ledger.record(journal.Record{}, o, nil)
+	return pl.ledger.record(journal.Record{}, o, nil)
 }
 
 // idleAbove returns the directories above what is gone in which nothing is wanted any more. In ModeBoth directories are
 // shared as files are, even if others made them; otherwise those that the mirror made.
-func (a *applier) idleAbove(gone []string) layout.Set {
-	mayGo := func(d string) bool { return !a.desired.IsDir(d) && (a.o.Mode == ModeBoth || a.j.MadeDir(d)) }
+func (pl *placer) idleAbove(gone []string) layout.Set {
+	mayGo := func(d string) bool { return !pl.desired.IsDir(d) && (pl.o.Mode == ModeBoth || pl.j.MadeDir(d)) }
 	idle := layout.Set{}
 	for _, p := range gone {
 		for d := layout.Parent(p); d != "." && mayGo(d); d = layout.Parent(d) {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,23 +9,23 @@ import (
 	"time"
 
 	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/displaced"
 	"syncagent/sync/mirror/internal/fsys"
-	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/statedir"
+	"syncagent/sync/mirror/internal/step"
 	"syncagent/sync/mirror/internal/tree"
 )
 
 // A mirror replaces files that it did not write if they differ from what is wanted, and keeps the old ones in its state directory.
 
-// keeper saves the files of others that a pass replaces.
+// keeper saves the files of others that a pass replaces, and the local edits that a rollout replaces.
 type keeper struct {
-	o     *Options
-	j     *journal.Journal
-	dir   *workdir
-	todo  *worklist
-	state statedir.State
+	site
+	fetcher   *fetcher
+	board     *board
+	displaced displaced.Files
 
 	// These are empty between passes.
 	name  string // name beside the journal; empty: none is made yet
@@ -113,25 +114,25 @@ func (k *keeper) openDir() (fsys.Dir, error) {
 	return k.state.Make(k.name)
 }
 
-// conclude returns where a pass has kept files, if it has. After a complete pass it first drops the copies of files that are still in place:
+// conclude says in the status where a pass has kept files, if it has. After a complete pass it first drops the copies of files that are still in place:
 // a change that fails again and again must not fill the disk with them.
-func (k *keeper) conclude(complete bool) (keptIn string) {
+func (k *keeper) conclude(complete bool) {
 	dir, files := k.name, k.files
 	k.name, k.files = "", nil
 	clear(k.saved)
 	if dir == "" {
-		return ""
+		return
 	}
 	if complete && !slices.ContainsFunc(files, k.isReplaced) {
 		if err := k.state.With(func(state fsys.Dir) error { return state.RemoveAll(dir) }); err != nil {
 			k.o.Log.Warn("copies of files that were not replaced cannot be removed", "dir", k.o.Dir, "error", err)
 		}
-		return ""
+		return
 	}
-	keptIn = k.state.Path(dir)
+	keptIn := k.state.Path(dir)
 	k.o.Log.Warn("files that the mirror did not write were replaced, the old ones are kept", "dir", k.o.Dir, "kept_in", keptIn,
 		"until", time.Now().Add(statedir.ReplacedFor).UTC().Format(time.DateOnly))
-	return keptIn
+	k.board.set(func(st *Status) { st.Replaced = keptIn })
 }
 
 // isReplaced reports whether the journal or the disk says that a saved file has left its path.
@@ -150,15 +151,45 @@ func (k *keeper) isReplaced(f savedFile) bool {
 	return now.Mode().IsRegular() && !now.ModTime().Equal(f.was.ModTime()) // a link that is put back has a new time
 }
 
-// findReplaced sets Status.Replaced to the newest directory of replaced files, after those are removed whose time is over.
-func (m *Mirror) findReplaced() {
-	if err := statedir.DropExpired(m.disk, m.o.StateDir, false); err != nil {
-		m.o.Log.Warn("replaced files that were kept for a month cannot be removed", "dir", m.o.Dir, "error", err)
+// saveDisplaced saves the files of others and the local edits that a rollout replaces.
+func (k *keeper) saveDisplaced(ctx context.Context, changes []plan.Item) error {
+	inTheWay, asked := []plan.Item{}, map[string]record.Version{}
+	for _, i := range changes {
+		if k.o.Mode == ModePull && k.displaces(i) {
+			inTheWay, asked[k.o.absolute(i.Path)] = append(inTheWay, i), record.Version{}
+		}
 	}
-	m.showReplaced(m.state().NewestReplaced())
+	causes, err := k.fetcher.Causes(ctx, asked)
+	if err != nil {
+		return err
+	}
+	byRollout := slices.DeleteFunc(inTheWay, func(i plan.Item) bool { return causes[k.o.absolute(i.Path)] != step.Rollout })
+	return k.displaced.Save(k.dir.trees(), byRollout)
 }
 
-func (m *Mirror) showReplaced(keptIn string) { m.setStatus(func(st *Status) { st.Replaced = keptIn }) }
+// displaces reports whether a change replaces something that the store cannot give back.
+func (k *keeper) displaces(i plan.Item) bool {
+	if !i.HasBase {
+		mayExist := i.OnDisk.Kind != plan.Absent || k.o.swaps()
+		return mayExist && displaced.InTheWay(k.dir.top, i.Path)
+	}
+	if !k.o.keepsEdits() || i.OnDisk.SameAsBase || i.Base.Left != nil {
+		return false
+	}
+	return i.OnDisk.Kind == plan.Absent || displaced.InTheWay(k.dir.tree, i.Path)
+}
+
+// restoreDisplaced puts back what a rollout has replaced that is taken back.
+func (k *keeper) restoreDisplaced() error { return k.displaced.Restore(k.dir.trees(), k.j) }
+
+// findReplaced sets Status.Replaced to the newest directory of replaced files, after those are removed whose time is over.
+func (k *keeper) findReplaced() {
+	if err := statedir.DropExpired(k.disk, k.o.StateDir, false); err != nil {
+		k.o.Log.Warn("replaced files that were kept for a month cannot be removed", "dir", k.o.Dir, "error", err)
+	}
+	keptIn := k.state.NewestReplaced()
+	k.board.set(func(st *Status) { st.Replaced = keptIn })
+}
 
 // DropReplaced removes what mirrors have kept for a month in a state directory, also those that are not configured any more.
 func DropReplaced(stateDir string) error { return statedir.DropExpired(fsys.OS{}, stateDir, true) }

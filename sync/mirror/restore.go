@@ -1,46 +1,83 @@
 package mirror
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 
 	"syncagent/crdtstore/fault"
-	"syncagent/sync/mirror/internal/backup"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
-	"syncagent/sync/mirror/internal/statedir"
 	"syncagent/sync/mirror/internal/tree"
 )
 
-// restorer saves the files that a change on trial replaces, and puts them back.
+// restorer saves the files that a change on trial replaces, and puts them back. They are beside the journal, so that no command
+// finds old files below the mirror's directory.
 type restorer struct {
-	o           *Options
-	j           *journal.Journal
-	dir         *workdir
-	todo        *worklist
+	site
 	ledger      *ledger
-	mover       *mover
+	placer      *placer
 	generations *generations
-	state       statedir.State
 }
 
 // clearBackup removes the previous files.
-func (rs *restorer) clearBackup() error { return backup.Clear(rs.dir.top, rs.state) }
+func (rs *restorer) clearBackup() error {
+	name := rs.state.Name(layout.PrevDir)
+	return errors.Join(rs.dir.top.ClearDir(layout.PrevDir), rs.state.With(func(d fsys.Dir) error {
+		if _, err := d.Lstat(name); errors.Is(err, fs.ErrNotExist) {
+			return nil // to remove it would be an error on a read-only disk
+		}
+		return d.RemoveAll(name)
+	}))
+}
+
+// openBackup returns the previous files, or none if somebody took them away. An earlier release kept them in the root.
+func (rs *restorer) openBackup() (*tree.Tree, error) {
+	dir, err := tree.OpenDir(rs.dir.top.Root, layout.PrevDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = rs.state.With(func(d fsys.Dir) error {
+			dir, err = d.OpenDir(rs.state.Name(layout.PrevDir))
+			return err
+		})
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		dir, err = nil, nil
+	}
+	return tree.New(dir, -1, -1, map[string]plan.Fingerprint{}), err
+}
+
+// save saves the entry at a path; false if there is none, or a directory.
+func (rs *restorer) save(path string, to *tree.Tree) (bool, error) {
+	info, err := rs.dir.tree.Lstat(path)
+	absent := errors.Is(err, fs.ErrNotExist) || tree.IsObstacle(err)
+	if absent || (err == nil && info.IsDir()) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	return true, rs.dir.tree.Save(path, to, path)
+}
 
 // backUp saves every file that the change replaces or removes, and records in the journal that the change is on trial. A path
 // whose file cannot be saved fails.
 func (rs *restorer) backUp(p plan.Plan, files []staged) error {
-	saved, err := backup.Make(rs.dir.top, rs.state)
+	if err := rs.clearBackup(); err != nil {
+		return err
+	}
+	dir, err := rs.state.Make(rs.state.Name(layout.PrevDir))
 	if err != nil {
 		return err
 	}
+	saved := tree.New(dir, -1, -1, map[string]plan.Fingerprint{})
 	defer saved.Close()
 	paths := visiblePaths(p, files)
 	trial, failed := rs.j.Undos(paths), false
 	for n, path := range paths {
-		trial[n].Saved, err = saved.Save(rs.dir.tree, path)
+		trial[n].Saved, err = rs.save(path, saved)
 		if err == nil {
 			continue
 		}
@@ -85,18 +122,14 @@ func (rs *restorer) undo(trial []journal.Undo) (err error) {
 // rollBack removes what the change added, and puts everything back that it replaced or removed. After a crash a part of that
 // may have been done.
 func (rs *restorer) rollBack(trial []journal.Undo) error {
-	saved, err := backup.Open(rs.dir.top, rs.state)
+	saved, err := rs.openBackup()
 	if err != nil {
 		return err
 	}
 	defer saved.Close()
 	left, idle := layout.Set{}, layout.Set{}
-	to := backup.Target{
-		Tree: rs.dir.tree, Journal: rs.j, KeepsEdits: rs.o.keepsEdits(), Remove: rs.mover.removeFile,
-		Put: func(i plan.Item, temp string) error { return rs.mover.putInPlace(staged{item: i, temp: temp}) },
-	}
 	restore := func(t journal.Undo) error {
-		err := saved.Restore(t, to)
+		err := rs.restore(t, saved)
 		if err == nil || fsys.AffectsAll(err) {
 			return err
 		}
@@ -131,7 +164,7 @@ func (rs *restorer) rollBack(trial []journal.Undo) error {
 		}
 	}
 	var o journal.Outcome
-	rs.mover.removeDirs(idle, &o)
+	rs.placer.removeDirs(idle, &o)
 	if err := rs.makeOldDirs(kept); err != nil {
 		return err
 	}
@@ -150,7 +183,7 @@ func (rs *restorer) rollBack(trial []journal.Undo) error {
 	back := slices.Clone(trial)
 	for n, t := range back {
 		wasRemoved := !t.Saved && t.Old != nil && t.Old.Left == nil
-		if wasRemoved && to.KeepsEdits { // that is an edit, and counts
+		if wasRemoved && rs.o.keepsEdits() { // that is an edit, and counts
 			back[n].Old = nil
 		}
 	}
@@ -162,9 +195,52 @@ func (rs *restorer) rollBack(trial []journal.Undo) error {
 	return rs.ledger.record(journal.Record{Decided: true, Staged: fileRecords(files)}, o, files)
 }
 
+var errLost = errors.New("its backup is lost")
+
+// restore makes one path what it was before the change, or returns why it is not. After a crash that may have been done already.
+func (rs *restorer) restore(t journal.Undo, saved *tree.Tree) error {
+	i, old, kept := plan.Item{Path: t.Path}, plan.Item{Path: t.Path}, plan.Item{Path: t.Path}
+	i.Base, i.HasBase = rs.j.Base(t.Path)
+	if t.Old != nil {
+		base, err := t.Old.Base()
+		if err != nil {
+			return err
+		}
+		old.Base, old.HasBase, kept.Base, kept.HasBase = base, true, base, true
+	}
+	if err := errors.Join(rs.dir.tree.Observe(&i), rs.dir.tree.Observe(&old), saved.Observe(&kept)); err != nil {
+		return err
+	}
+	backAlready := old.OnDisk.SameAsBase && !kept.OnDisk.SameAsBase && !i.OnDisk.SameAsBase
+	switch {
+	case t.Saved && kept.OnDisk.Kind == plan.Absent && !old.OnDisk.SameAsBase:
+		return errLost
+	case t.Saved && (kept.SameFileAs(&i) || backAlready): // it was never replaced, or put back before a crash
+		rs.dir.tree.MarkUnsynced(layout.Parent(t.Path))
+		return nil
+	case rs.o.keepsEdits() && i.Edited():
+		return tree.ErrChanged
+	case !t.Saved && i.OnDisk.Kind == plan.Absent:
+		return nil
+	case !t.Saved:
+		return rs.placer.removeFile(i)
+	case i.OnDisk.Kind == plan.Directory:
+		return tree.ErrDirInWay
+	}
+	temp := layout.Join(layout.Parent(t.Path), layout.TempName())
+	err := saved.Save(t.Path, rs.dir.tree, temp)
+	if err == nil {
+		err = rs.placer.putInPlace(staged{item: i, temp: temp})
+	}
+	if err != nil {
+		_ = rs.dir.tree.Discard(temp) // the sweep will find it
+	}
+	return err
+}
+
 // makeOldDirs makes the directories of the files that are put back.
 func (rs *restorer) makeOldDirs(kept []string) error {
-	unmade, err := rs.mover.makeDirsOf(kept)
+	unmade, err := rs.placer.makeDirsOf(kept)
 	if err != nil {
 		return err
 	}

@@ -24,10 +24,7 @@ import (
 
 // rollback decides whether a change on trial stays, and has the previous files restored if it does not.
 type rollback struct {
-	o           *Options
-	j           *journal.Journal
-	dir         *workdir
-	todo        *worklist
+	site
 	ledger      *ledger
 	commands    *commands
 	stepper     *step.Stepper
@@ -204,7 +201,7 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 // may wait for these files before it starts.
 func (rb *rollback) probes(trial []journal.Undo) bool {
 	replaces := slices.ContainsFunc(trial, func(t journal.Undo) bool { return t.Saved })
-	fillsEmpty := rb.stepper.Fills() && !rb.stepper.Once && !replaces
+	fillsEmpty := rb.stepper.Fills() && !rb.once && !replaces
 	return len(rb.o.Probe) > 0 && !fillsEmpty
 }
 

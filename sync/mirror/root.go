@@ -94,10 +94,7 @@ func (m *Mirror) rootOptions(j *journal.Journal) rootdir.Options {
 
 // openRoot opens the mirror's directory. If the mirror is to start anew, it forgets first what it wrote.
 func (m *Mirror) openRoot(j *journal.Journal, owner ids) (*rootdir.Root, error) {
-	m.mu.Lock()
-	asked := m.reset
-	m.reset = false
-	m.mu.Unlock()
+	asked := m.reset.Swap(false)
 	how := m.continuation(j)
 	if asked || j.Removed() || how == startsOver {
 		m.o.Log.Info("the mirror starts anew, as the owner of nothing in its directory", "dir", m.o.Dir, "asked", asked)
@@ -122,14 +119,14 @@ func (s *session) header() (h journal.Header, err error) {
 		return h, fmt.Errorf("open mirror: %w", err)
 	}
 	h = journal.Header{
-		Format: journal.Format, ID: s.root.ID, Prefix: s.m.o.Prefix, Dir: s.m.o.Dir, Mount: s.m.disk.MountPoint(s.m.o.Dir),
-		Real: fsys.Resolve(s.m.o.Dir), Inode: fsys.Inode(info),
+		Format: journal.Format, ID: s.root.ID, Prefix: s.o.Prefix, Dir: s.o.Dir, Mount: s.disk.MountPoint(s.o.Dir),
+		Real: fsys.Resolve(s.o.Dir), Inode: fsys.Inode(info),
 	}
-	if isName(s.m.o.Owner) {
-		h.User, h.UID = s.m.o.Owner, s.ids.user
+	if isName(s.o.Owner) {
+		h.User, h.UID = s.o.Owner, s.ids.user
 	}
-	if isName(s.m.o.Group) {
-		h.Group, h.GID = s.m.o.Group, s.ids.group
+	if isName(s.o.Group) {
+		h.Group, h.GID = s.o.Group, s.ids.group
 	}
 	return h, nil
 }
@@ -153,12 +150,10 @@ func (m *Mirror) PreviewReset(ctx context.Context) ([]Step, error) {
 // it writes the files of the source there, or puts those of the directory; it removes nothing on either side. It reports
 // whether the mirror was halted; if not, nothing happens.
 func (m *Mirror) Reset() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.status.State != StateHalted {
+	if m.Status().State != StateHalted {
 		return false
 	}
-	m.reset = true
+	m.reset.Store(true)
 	pause.Wake(m.wake)
 	return true
 }

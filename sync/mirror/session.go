@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/sync/mirror/internal/desired"
 	"syncagent/sync/mirror/internal/dirwatch"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -23,11 +22,17 @@ import (
 // session is the work on one open root, from a list of the source until an error or the end. It plans the passes and reports their
 // results. Its parts do the rest; parts.go makes them.
 type session struct {
-	m       *Mirror
-	j       *journal.Journal
-	desired *desired.State
+	site
 	*workdir
 	*worklist
+
+	// These outlast the session. A preview has no series, settings and delay.
+	board     *board
+	gate      *step.Gate
+	wake      <-chan struct{} // receives when a caller wants a pass
+	series    *series
+	settings  *settingsTrial
+	settleFor time.Duration // how long a local change must have been left alone
 
 	retired   bool            // there may be old generations to remove
 	before    int             // see plan.Rules.OwnedBefore
@@ -45,6 +50,8 @@ type session struct {
 	stepper     *step.Stepper
 	publisher   *publisher // nil: the mirror pulls
 	generations *generations
+	keeper      *keeper
+	placer      *placer
 	loader      *loader
 	restorer    *restorer
 	rollback    *rollback
@@ -78,7 +85,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	}
 	for _, next := range []func() error{
 		s.generations.openLive,
-		recovery{o: &m.o, j: j, dir: s.workdir, ledger: s.ledger, generations: s.generations}.run,
+		recovery{site: s.site, ledger: s.ledger, generations: s.generations}.run,
 		func() error { return s.applier.endStep(s.rollback.resume(ctx)) },
 		s.generations.convert,
 		s.generations.retireOthers,
@@ -89,42 +96,42 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		}
 	}
 	if err == nil {
-		m.findReplaced()
+		s.keeper.findReplaced()
 		s.markAll() // what was finished may not be wanted any more
 		err = s.sweep()
 	}
 	if err != nil {
 		s.ledger.notify() // of what was finished: the next session does not know of it
-		return nil, "", errors.Join(err, s.close())
+		return nil, "", errors.Join(err, m.close(s))
 	}
 	return s, cursor, nil
 }
 
-func (s *session) close() error {
+func (m *Mirror) close(s *session) error {
 	s.closeDirs()
 	s.closeLive()
-	s.m.unmarked.Store(s.root.Unmarked)
+	m.unmarked.Store(s.root.Unmarked)
 	return errors.Join(s.saveExpiries(), s.root.Close())
 }
 
 // list reads the state of the source and marks every path.
 func (s *session) list(ctx context.Context) (cursor string, err error) {
 	s.desired.Clear()
-	cursor, err = s.m.src.List(ctx, s.m.o.Prefix, func(f File) error {
-		s.m.work.Step()
+	cursor, err = s.src.List(ctx, s.o.Prefix, func(f File) error {
+		s.work.Step()
 		s.renewals.absorb(Change{File: f})
 		s.show(f, s.mark)
 		return nil
 	})
 	if err != nil {
-		return "", fmt.Errorf("list %s: %w", s.m.o.Prefix, err)
+		return "", fmt.Errorf("list %s: %w", s.o.Prefix, err)
 	}
 	s.markAll()
 	return cursor, nil
 }
 
 // show adds a file of the source to the desired ones.
-func (s *session) show(f File, dirty func(string)) { s.desired.Put(f.Path, s.m.o.desiredOf(f), dirty) }
+func (s *session) show(f File, dirty func(string)) { s.desired.Put(f.Path, s.o.desiredOf(f), dirty) }
 
 // desiredOf returns what is desired of a file that the source has.
 func (o *Options) desiredOf(f File) plan.Desired {
@@ -152,7 +159,7 @@ func (s *session) sweep() error {
 	made := s.j.Dirs()
 	dirs := maps.Clone(made)
 	dirs["."] = true
-	if !s.m.o.swaps() {
+	if !s.o.swaps() {
 		swept := layout.Set{".": true}
 		for p := range s.dirty {
 			for d := layout.Parent(p); !swept[d]; d = layout.Parent(d) { // staging directories are born in any of them
@@ -165,7 +172,7 @@ func (s *session) sweep() error {
 			if fsys.AffectsAll(err) {
 				return fmt.Errorf("sweep %s: %w", d, err)
 			}
-			s.m.o.Log.Warn("cannot look for temporary files", "dir", s.m.o.Dir, "path", d, "error", err)
+			s.o.Log.Warn("cannot look for temporary files", "dir", s.o.Dir, "path", d, "error", err)
 		}
 	}
 	return nil
@@ -180,18 +187,18 @@ func (s *session) pass(ctx context.Context) (err error) {
 	if err := errors.Join(s.root.Check(), s.generations.checkLive()); err != nil {
 		return err
 	}
-	confirmed := s.m.confirmedRemovals()
+	confirmed := s.board.confirmedRemovals()
 	if err := errors.Join(s.owner.check(), s.compareMounts(confirmed), s.scan(), s.adoptRenewals(ctx)); err != nil {
 		return err
 	}
 	all := len(s.dirty)
-	s.m.setStatus(func(st *Status) {
+	s.board.set(func(st *Status) {
 		st.Pending = all
 		if st.State == StateOK && all > 0 {
 			st.State = StateSyncing
 		}
 	})
-	s.before = max(s.m.series.filesBefore(), s.j.FileCount())
+	s.before = max(s.series.filesBefore(), s.j.FileCount())
 	s.stepper.BeginPass(confirmed)
 	for more := true; more; {
 		p, err := s.plan(ctx, confirmed)
@@ -204,16 +211,16 @@ func (s *session) pass(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		s.m.series.note(&p, s.before, confirmed)
+		s.series.note(&p, s.before, confirmed)
 	}
-	if err := s.loader.afterPass(ctx, s.stepper.Retry || s.ledger.hasChanges()); err != nil {
+	if err := s.loader.afterPass(ctx, s.stepper.Retries() || s.ledger.hasChanges()); err != nil {
 		return err
 	}
-	s.endConfirmations(confirmed)
-	s.retired = s.m.o.swaps() || s.full // a mirror that has stopped swapping has old generations for a while
+	s.board.endConfirmations(confirmed, s.isPending)
+	s.retired = s.o.swaps() || s.full // a mirror that has stopped swapping has old generations for a while
 	s.full = false
-	if s.stepper.Pinned { // LastGood must not take these files for those of the source
-		s.m.setStatus(func(st *Status) { st.State = StateStarting })
+	if s.stepper.Standing().Pinned { // LastGood must not take these files for those of the source
+		s.board.set(func(st *Status) { st.State = StateStarting })
 	}
 	again, err := s.stepper.EndPass()
 	if again && err == nil {
@@ -227,7 +234,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 func (s *session) tidy() error {
 	err := s.j.Flush()
 	if s.retired {
-		s.m.dropRetired(s.j, s.root.Dir, s.m.grace)
+		s.generations.dropRetired(s.root.Dir)
 	}
 	return err
 }
@@ -235,7 +242,7 @@ func (s *session) tidy() error {
 // settle carries out all of a plan except the changes of the directory.
 func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 	if len(p.Delete)+len(p.Push)+len(p.Conflict) > 0 && s.mounts.Moved() {
-		return fmt.Errorf("a file system below %s was mounted or unmounted: %w", s.m.o.Dir, errStartAgain)
+		return fmt.Errorf("a file system below %s was mounted or unmounted: %w", s.o.Dir, errStartAgain)
 	}
 	if err := s.release(p.Foreign); err != nil {
 		return err
@@ -251,18 +258,18 @@ func (s *session) settle(ctx context.Context, p *plan.Plan) error {
 	}
 	for _, i := range p.Drifted {
 		delete(s.dirty, i.Path)
-		if s.m.o.Drift == DriftReport {
-			s.drifted[i.Path] = driftReason(s.m.o.Mode, i)
+		if s.o.Drift == DriftReport {
+			s.drifted[i.Path] = driftReason(s.o.Mode, i)
 		}
 	}
 	s.rollback.noteEdited(p.Edited)
-	if s.stepper.Guarded { // these files are gone already, whatever becomes of the change
-		if err := s.applier.removeFiles(nil, p.Forget); err != nil {
+	if s.guarded { // these files are gone already, whatever becomes of the change
+		if err := s.placer.removeFiles(nil, p.Forget); err != nil {
 			return err
 		}
 		p.Forget = nil
 	}
-	if s.m.sink == nil || s.stepper.Pinned { // a pinned session does not know what the source shows
+	if !s.o.publishes() || s.stepper.Standing().Pinned { // a pinned session does not know what the source shows
 		return nil
 	}
 	return s.publisher.publish(ctx, p)
@@ -276,7 +283,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	for _, i := range s.emptied { // a new file ends that
 		s.mark(i.Path)
 	}
-	if s.stepper.Guarded { // a change is all that is pending
+	if s.guarded { // a change is all that is pending
 		for p := range s.failing {
 			s.mark(p)
 		}
@@ -284,7 +291,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	for _, p := range s.settler.waiting() { // one may be gone on both sides by now, and must not hold up the others
 		s.mark(p)
 	}
-	twinned, err := s.twinFinder().Merge()
+	twinned, err := (&twinFinder{site: s.site}).merge()
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -297,7 +304,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 	missing := map[string]time.Time{}
 	p := plan.Make(func(yield func(plan.Item) bool) {
 		for _, path := range paths {
-			s.m.work.Step()
+			s.work.Step()
 			i := plan.Item{Path: path, ChangedBy: s.dirty[path]}
 			i.Desired, i.HasDesired = s.desired.At(path)
 			i.Base, i.HasBase = s.j.Base(path)
@@ -305,7 +312,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 			i.Waited = s.settler.endWait(path)
 			s.forget(path)
 			i.Ignored, i.MountChanged = twinned[path] || s.excludes(i), s.mounts.Holds(path)
-			if !i.HasDesired && !i.HasBase && (s.m.sink == nil || i.Ignored) {
+			if !i.HasDesired && !i.HasBase && (!s.o.publishes() || i.Ignored) {
 				none = append(none, path)
 				delete(s.dirty, path)
 				continue
@@ -317,7 +324,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 				}
 				continue
 			}
-			if s.m.sink != nil && i.OnDisk.SameAsBase && i.Base.Mode == 0 {
+			if s.o.publishes() && i.OnDisk.SameAsBase && i.Base.Mode == 0 {
 				s.j.LearnMode(path, i.OnDisk.Mode)
 			}
 			i.RecentlyModified = s.settler.isRecent(i, missing)
@@ -326,8 +333,8 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 			}
 		}
 	}, plan.Rules{
-		Direction: s.m.o.Mode.direction(), PreserveMode: s.m.o.PreserveMode, RestoreDrift: s.m.o.Drift == DriftRestore, Guarded: s.stepper.Guarded,
-		Owned: s.j.FileCount(), MaxDelete: s.m.o.MaxDelete, Confirmed: confirmed, OwnedBefore: s.before, BeingWritten: s.settler.beingWritten,
+		Direction: s.o.Mode.direction(), PreserveMode: s.o.PreserveMode, RestoreDrift: s.o.Drift == DriftRestore, Guarded: s.guarded,
+		Owned: s.j.FileCount(), MaxDelete: s.o.MaxDelete, Confirmed: confirmed, OwnedBefore: s.before, BeingWritten: s.settler.beingWritten,
 	})
 	p.Unmanaged = none
 	s.settler.setMissing(missing)

@@ -178,7 +178,7 @@ func (t *settingsTrial) note(f finding) error {
 
 // trySettings takes the trial as far as it can after a pass, and records the verdict.
 func (s *session) trySettings(ctx context.Context) error {
-	t := s.m.settings
+	t := s.settings
 	if !t.undecided() || time.Now().Before(t.next) {
 		return nil
 	}
@@ -194,7 +194,7 @@ func (s *session) trySettings(ctx context.Context) error {
 
 // testSettings runs the tests that are missing.
 func (s *session) testSettings(ctx context.Context) (finding, error) {
-	t, o, paths := s.m.settings, &s.m.o, filesOf(s.j)
+	t, o, paths := s.settings, s.o, filesOf(s.j)
 	if f, lacks := s.lacksFiles(); lacks {
 		return f, nil
 	}
@@ -242,7 +242,7 @@ const (
 // testWithoutFiles runs only the commands that are new. A check that runs and fails says that the application needs files: then they wait for
 // the first ones. A probe has nothing to ask for yet.
 func (s *session) testWithoutFiles(ctx context.Context) finding {
-	t, o := s.m.settings, &s.m.o
+	t, o := s.settings, s.o
 	if !t.record.Load {
 		return t.pass()
 	}
@@ -282,13 +282,13 @@ func (s *session) testWithoutFiles(ctx context.Context) finding {
 // lacksFiles says why the directory is not ready for the tests. The settings are not at fault for local edits, for changes that wait, or
 // for a change that was refused before the trial. They are tested on the last good state then.
 func (s *session) lacksFiles() (f finding, lacks bool) {
-	status, refusal := s.m.Status(), s.j.Summary().Refused
-	excused := refusal.Change != "" && refusal.Change == s.m.settings.record.Excused && status.Files > 0
+	status, refusal := s.board.get(), s.j.Summary().Refused
+	excused := refusal.Change != "" && refusal.Change == s.settings.record.Excused && status.Files > 0
 	detail := status.LastError + "\n" + status.LastOutput
 	for path, why := range s.fileReasons() {
 		_, edited := s.drifted[path]
 		switch {
-		case edited, strings.HasPrefix(why, HeldBack), why == refusal.Why && excused:
+		case edited, s.stepper.HoldsBack(path), why == refusal.Why && excused:
 		case why == refusal.Why:
 			failed, _, _ := strings.Cut(why, "; ") // the rest is about the earlier files and retries, which the manager replaces
 			return refusalOf(failed, refusal.Kind, detail), true
@@ -297,7 +297,7 @@ func (s *session) lacksFiles() (f finding, lacks bool) {
 		}
 	}
 	switch {
-	case s.outdated > 0, s.stepper.Pinned, s.settler.unsettled(), status.Files == 0 && status.State == StateSyncing:
+	case s.outdated > 0, s.stepper.Standing().Pinned, s.settler.unsettled(), status.Files == 0 && status.State == StateSyncing:
 		return stillOpen, true
 	case status.Files == 0 && status.State == StateHeld:
 		return refusalOf("it is held", 0, detail), true
@@ -307,7 +307,7 @@ func (s *session) lacksFiles() (f finding, lacks bool) {
 
 // loadOnce has the commands run for all files, unless a change has made them run already.
 func (s *session) loadOnce(ctx context.Context, paths []string) error {
-	if len(s.m.o.Trial) > 0 && !s.m.settings.passed.Has(progress.TestCommand) {
+	if len(s.o.Trial) > 0 && !s.settings.passed.Has(progress.TestCommand) {
 		if err := s.j.Append(s.loader.owe(paths)); err != nil {
 			return err
 		}
@@ -316,7 +316,7 @@ func (s *session) loadOnce(ctx context.Context, paths []string) error {
 		}
 	}
 	seq := s.j.Summary().Seq
-	for _, t := range s.m.o.Triggers.Status() {
+	for _, t := range s.o.Triggers.Status() {
 		if t.Runs > 0 || t.Pending {
 			continue
 		}
@@ -328,7 +328,7 @@ func (s *session) loadOnce(ctx context.Context, paths []string) error {
 		for n, path := range covered {
 			changes[n].Path = s.desired.Absolute(path)
 		}
-		s.m.o.Triggers.Restore(t.Name, seq, changes)
+		s.o.Triggers.Restore(t.Name, seq, changes)
 	}
 	return nil
 }
@@ -336,7 +336,7 @@ func (s *session) loadOnce(ctx context.Context, paths []string) error {
 // lacksRuns reads from the journal's verdicts whether all commands have succeeded for the files in place.
 func (s *session) lacksRuns() (f finding, lacks bool) {
 	output := s.loader.lastOutput()
-	for _, t := range s.m.o.Triggers.Status() {
+	for _, t := range s.o.Triggers.Status() {
 		if t.Pending && t.Runs == 0 { // a failure in the journal is that of the earlier settings
 			return stillOpen, true
 		}
@@ -357,11 +357,11 @@ func (s *session) lacksRuns() (f finding, lacks bool) {
 
 // probeSettings runs the probe on files that no change has had probed. A long hold is meant for waves, and would delay every host.
 func (s *session) probeSettings(ctx context.Context, paths []string) trigger.Result {
-	_ = s.m.settings.note(stillOpen) // the next verdict meets the same error
-	s.m.probing.Store(true)
-	defer s.m.probing.Store(false)
+	_ = s.settings.note(stillOpen) // the next verdict meets the same error
+	s.board.probing.Store(true)
+	defer s.board.probing.Store(false)
 	probe := check.Probe{
-		Job: s.commands.job(s.m.o.Probe, paths), Hold: min(s.m.o.Hold, DefaultHold),
+		Job: s.commands.job(s.o.Probe, paths), Hold: min(s.o.Hold, DefaultHold),
 		Loaded: func() (bool, error) { return true, nil }, Overtaken: func() (waits, mayRepair bool) { return false, false },
 	}
 	return probe.Holds(ctx)

@@ -25,20 +25,20 @@ const maxProblems = 20
 func (s *session) result() error {
 	var err error
 	if len(s.held) > 0 {
-		err = fmt.Errorf("mirror %s: %w: %d", s.m.o.Dir, ErrHeld, len(s.held))
+		err = fmt.Errorf("mirror %s: %w: %d", s.o.Dir, ErrHeld, len(s.held))
 	}
 	if len(s.emptied) > 0 {
 		err = fmt.Errorf("%w, which are all files of the mirror", err)
 	}
 	if left := s.j.Left(maps.Keys(s.failing)); len(left) > 0 {
-		err = errors.Join(err, fmt.Errorf("mirror %s: after a rollback %d files are not back, first %s", s.m.o.Dir, len(left), s.desired.Absolute(left[0])))
+		err = errors.Join(err, fmt.Errorf("mirror %s: after a rollback %d files are not back, first %s", s.o.Dir, len(left), s.desired.Absolute(left[0])))
 	}
 	for _, left := range []struct {
 		kind    error
 		reasons map[string]string
 	}{{ErrRetained, s.retained}, {ErrIncomplete, s.reasons()}} {
 		for _, first := range s.problems(left.reasons, 1) {
-			err = errors.Join(err, fmt.Errorf("mirror %s: %w: %d, first %s: %s", s.m.o.Dir, left.kind, len(left.reasons), first.Path, first.Reason))
+			err = errors.Join(err, fmt.Errorf("mirror %s: %w: %d, first %s: %s", s.o.Dir, left.kind, len(left.reasons), first.Path, first.Reason))
 		}
 	}
 	return err
@@ -67,13 +67,13 @@ func (s *session) fileReasons() map[string]string {
 	}
 	maps.Copy(reasons, s.drifted)
 	if why := s.sourceFault(); why != "" {
-		reasons[s.m.o.File] = why
+		reasons[s.o.File] = why
 	}
 	return reasons
 }
 
 // sourceFault returns File.Fault, which only the source of a single file sets.
-func (s *session) sourceFault() string { return s.desired.Files[s.m.o.File].Fault }
+func (s *session) sourceFault() string { return s.desired.Files[s.o.File].Fault }
 
 func owedFails(why string) string {
 	return "the command after its change failed, and is tried again: " + why
@@ -101,6 +101,7 @@ const WaitsForTurn = "a change waits for its turn: "
 
 // pathFaults returns the reasons for Progress. It leaves out files that somebody changed after they had been put in place.
 func (s *session) pathFaults() map[string]pathFault {
+	now := s.stepper.Standing()
 	reasons := s.fileReasons()
 	faults := make(map[string]pathFault, len(reasons)+len(s.held))
 	for p, why := range reasons {
@@ -109,9 +110,9 @@ func (s *session) pathFaults() map[string]pathFault {
 		}
 	}
 	if why := s.sourceFault(); why != "" { // it keeps any later value out
-		faults[s.m.o.File] = pathFault{reason: why}
+		faults[s.o.File] = pathFault{reason: why}
 	}
-	for p := range s.stepper.Pending.Files {
+	for p := range now.Pending.Files {
 		if f, fails := faults[p]; fails && s.stepper.Held() != "" {
 			faults[p] = pathFault{f.reason, f.version, progress.FaultHeld}
 		}
@@ -122,9 +123,9 @@ func (s *session) pathFaults() map[string]pathFault {
 	for p := range s.held {
 		faults[p] = pathFault{reason: "its removal is held, with too many others"}
 	}
-	for p := range s.stepper.Pending.Waiting() {
-		if s.stepper.Pending.Decision.Held {
-			faults[p] = pathFault{HeldBack + s.stepper.Pending.Decision.Why, s.desired.Files[p].Version, progress.FaultStopped}
+	for p := range now.Pending.Waiting() {
+		if now.Pending.Decision.Held {
+			faults[p] = pathFault{HeldBack + now.Pending.Decision.Why, s.desired.Files[p].Version, progress.FaultStopped}
 		}
 	}
 	return faults
@@ -132,6 +133,7 @@ func (s *session) pathFaults() map[string]pathFault {
 
 // report brings the status up to date after a pass.
 func (s *session) report() {
+	now := s.stepper.Standing()
 	verdict := s.result()
 	state, why := StateOK, ""
 	if verdict != nil {
@@ -140,7 +142,7 @@ func (s *session) report() {
 	if len(s.held)+len(s.retained) > 0 {
 		state = StateHeld
 	}
-	waiting, turn := len(s.stepper.Pending.Waiting()), s.stepper.Pending.Decision
+	waiting, turn := len(now.Pending.Waiting()), now.Pending.Decision
 	if waiting > 0 && turn.Held {
 		state, why = StateHeld, strings.TrimPrefix(why+"; ", "; ")+HeldBack+turn.Why
 	}
@@ -151,34 +153,34 @@ func (s *session) report() {
 	if s.outdated > 0 || s.settler.unsettled() || waiting > 0 && state == StateOK {
 		state = StateSyncing
 	}
-	if s.stepper.Pinned && verdict == nil { // it has not compared its files with the source yet
+	if now.Pinned && verdict == nil { // it has not compared its files with the source yet
 		state = StateStarting
 	}
 	reasons := s.reasons()
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults()
 	changed, mainCause := s.ledger.hasChanges(), s.mainCause(waiting > 0 && turn.Held || held != "", len(reasons))
 	files, notes := s.j.FileCount(), s.notes()
-	stopped := slices.AppendSeq(s.stepper.RefusedWithTTL(), maps.Keys(s.m.gate.StoppedAside()))
+	stopped := slices.AppendSeq(s.stepper.RefusedWithTTL(), maps.Keys(s.gate.StoppedAside()))
 	slices.Sort(stopped)
-	if s.stepper.FillHeld == "" {
-		s.m.filled.Store(true)
+	if now.FillHeld == "" {
+		s.board.filled.Store(true)
 	}
-	s.m.setStatus(func(st *Status) {
+	removals := maps.Clone(s.held)
+	for p := range s.retained {
+		removals[p] = true
+	}
+	s.board.post(faults, removals, func(st *Status) {
 		if why != "" && why != st.LastError {
-			s.m.o.Log.Warn("mirror is not equal to its prefix", "dir", s.m.o.Dir, "state", string(state), "error", why)
+			s.o.Log.Warn("mirror is not equal to its prefix", "dir", s.o.Dir, "state", string(state), "error", why)
 		}
 		st.Cause, st.Stopped = mainCause, stopped
-		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.m.commands.output(s.failing), problems
+		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.commands.output(s.failing), problems
 		for _, n := range notes {
 			if !slices.Contains(st.Notes, n) {
-				s.m.o.Log.Warn("mirror", "dir", s.m.o.Dir, "note", n)
+				s.o.Log.Warn("mirror", "dir", s.o.Dir, "note", n)
 			}
 		}
-		st.Notes, st.Waits, s.m.faults = notes, "", faults
-		s.m.held = maps.Clone(s.held)
-		for p := range s.retained {
-			s.m.held[p] = true
-		}
+		st.Notes, st.Waits = notes, ""
 		if waiting > 0 && !turn.Held {
 			st.Waits = cmp.Or(turn.Why, "it has just come")
 			st.Notes = append(st.Notes, WaitsForTurn+turn.Why)
@@ -202,7 +204,7 @@ func (s *session) mainCause(stopped bool, incomplete int) string {
 		return cause.Stopped
 	case incomplete == 0:
 		return ""
-	case s.stepper.Pending.Refused, s.loader.lastFailure() != "":
+	case s.stepper.Standing().Pending.Refused, s.loader.lastFailure() != "":
 		return cause.Refused
 	case len(s.drifted) == incomplete:
 		return cause.Drifted
@@ -212,20 +214,21 @@ func (s *session) mainCause(stopped bool, incomplete int) string {
 
 // notes returns what the operator has to know, although nothing failed.
 func (s *session) notes() (notes []string) {
+	now := s.stepper.Standing()
 	if n := len(s.special); n > 0 {
 		first := slices.Min(slices.Collect(maps.Keys(s.special)))
 		notes = append(notes, fmt.Sprintf("%d symbolic links or devices are not published, first %s: publish the files that they lead to, "+
 			"or exclude them", n, first))
 	}
-	if s.stepper.FillHeld != "" && !s.stepper.Unsure {
-		notes = append(notes, "the directory stays empty until the present values may go live: "+s.stepper.FillHeld)
+	if now.FillHeld != "" && !now.Unsure {
+		notes = append(notes, "the directory stays empty until the present values may go live: "+now.FillHeld)
 	}
 	paths, retried := s.stepper.RefusedWithTTL(), s.j.Summary().Refused.Retry
 	if len(paths) > 0 && !retried {
 		notes = append(notes, fmt.Sprintf("%d values with a TTL are in the refused change, first %s: renewals do not try it again; "+
 			"delete such a value, and its next put does", len(paths), paths[0]))
 	}
-	if stopped := s.m.gate.StoppedAside(); len(stopped) > 0 {
+	if stopped := s.gate.StoppedAside(); len(stopped) > 0 {
 		first := slices.Min(slices.Collect(maps.Keys(stopped)))
 		notes = append(notes, fmt.Sprintf("%d later values with a TTL are stopped, too, first %s: %s", len(stopped), first, stopped[first]))
 	}
@@ -240,7 +243,7 @@ func (s *session) notes() (notes []string) {
 	if len(s.loose) > 0 {
 		notes = append(notes, "the file system does not keep the modes of files: mirror nothing private to it")
 	}
-	if o := &s.m.o; o.Group != "" && o.Group != o.Owner && o.FileMode&0o040 != 0 && len(s.desired.NoGroup) > 0 {
+	if o := s.o; o.Group != "" && o.Group != o.Owner && o.FileMode&0o040 != 0 && len(s.desired.NoGroup) > 0 {
 		notes = append(notes, fmt.Sprintf("the group %s cannot read %d files, first %s, because a stored mode wins over file_mode: "+
 			"always write them with mode 0640, or render them by a template that has file_mode",
 			o.Group, len(s.desired.NoGroup), slices.Min(slices.Collect(maps.Keys(s.desired.NoGroup)))))
@@ -248,7 +251,7 @@ func (s *session) notes() (notes []string) {
 	if err := s.owner.lookUpError(); err != nil {
 		notes = append(notes, fmt.Sprintf("files keep their previous owner and group: %v", err))
 	}
-	if why := s.m.Status().Unchecked; why != "" {
+	if why := s.board.get().Unchecked; why != "" {
 		notes = append(notes, why)
 	}
 	return notes
@@ -302,11 +305,9 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	if !m.Takes(path) {
 		return p, false
 	}
-	m.mu.Lock()
-	j, known, state := m.journal, m.faults[rel], m.status.State
-	p.Unchecked = m.status.Unchecked != ""
-	m.mu.Unlock()
-	p.Fault, p.FaultOf, p.Kind = known.reason, known.version, known.kind
+	j := m.opened()
+	known, state, unchecked := m.board.fault(rel)
+	p.Fault, p.FaultOf, p.Kind, p.Unchecked = known.reason, known.version, known.kind, unchecked
 	switch {
 	case p.Fault != "":
 	case layout.CheckName(rel) != "":

@@ -7,32 +7,32 @@ import (
 	"slices"
 
 	"syncagent/crdtstore/record"
-	"syncagent/sync/mirror/internal/desired"
-	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
 )
 
-// stepOptions returns the settings of a session's Stepper; once is that of Once.
-func (m *Mirror) stepOptions(j *journal.Journal, once bool) step.Options {
-	waves := len(m.o.Waves) > 0 && !once
-	return step.Options{
-		Journal: j, Gate: m.gate,
-		Prefix: m.o.Prefix, File: m.o.File, Direction: m.o.Mode.direction(), RestoreDrift: m.o.Drift == DriftRestore,
-		Waves: waves, Guarded: waves || m.o.canRefuse(), Once: once, Running: m.o.Running, Work: &m.work,
-		Commands: fmt.Sprintf("%s %q %q", m.o.digestCheck(), m.o.Trial, m.o.Probe),
+// newStepper returns the Stepper of a session.
+func newStepper(at site, gate *step.Gate, dir step.Directory) *step.Stepper {
+	o := at.o
+	stepping := step.Options{
+		Dir: dir, Journal: at.j, Gate: gate,
+		Prefix: o.Prefix, File: o.File, Direction: o.Mode.direction(), RestoreDrift: o.Drift == DriftRestore,
+		Waves: at.waves(), Guarded: at.guarded, Once: at.once, Running: o.Running, Work: at.work,
+		Commands: fmt.Sprintf("%s %q %q", o.digestCheck(), o.Trial, o.Probe),
 		Takes: func(path string) bool { // other hosts name these paths
-			return layout.CheckName(path) == "" && m.filter.Takes(path) && !record.Reserved(m.o.absolute(path))
+			return layout.CheckName(path) == "" && at.filter.Takes(path) && !record.Reserved(o.absolute(path))
 		},
 	}
+	if c, ok := at.src.(Composer); ok {
+		stepping.Composer = composition{at, c}
+	}
+	return step.New(stepping)
 }
 
 // directory implements step.Directory, whose comments say what the methods do.
 type directory struct {
 	*fetcher
-	desired     *desired.State
-	todo        *worklist
 	apply       func(context.Context, plan.Plan) error
 	beforeRetry func(context.Context) error
 }
@@ -62,9 +62,8 @@ func (d *directory) Fail(path, why string) {
 
 // composition is a Composer as a step.Composer.
 type composition struct {
-	o       *Options
-	source  Composer
-	observe func(*plan.Item) error
+	site
+	source Composer
 }
 
 func (c composition) Explain(ctx context.Context, versions map[string]record.Version) (map[string]step.Cause, error) {
@@ -76,7 +75,7 @@ func (c composition) Compose(ctx context.Context, values Values) (plan.Desired, 
 	f, ok, err := c.source.Compose(ctx, values)
 	i := plan.Item{Path: c.o.File, Desired: c.o.desiredOf(f)}
 	if ok && err == nil {
-		_ = c.observe(&i) // it finds the mode; the plan reports a file that cannot be looked at
+		_ = c.dir.observe(&i) // it finds the mode; the plan reports a file that cannot be looked at
 	}
 	return i.Desired, ok, err
 }

@@ -13,7 +13,6 @@ import (
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
-	"syncagent/sync/mirror/internal/statedir"
 	"syncagent/sync/mirror/internal/tree"
 )
 
@@ -42,13 +41,10 @@ const (
 
 // generations keeps the files of a mirror with SwapDirectory.
 type generations struct {
-	o           *Options
-	j           *journal.Journal
-	dir         *workdir
-	todo        *worklist
+	site
 	ledger      *ledger
-	state       statedir.State
-	mayTakeBack func() bool // a rollback may need the generation before the live one
+	grace       time.Duration // see generationGrace
+	mayTakeBack func() bool   // a rollback may need the generation before the live one
 
 	unshareDue <-chan time.Time // receives when it is time for unshareOld; nil: nothing is left to it
 }

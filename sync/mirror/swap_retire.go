@@ -67,15 +67,15 @@ func (g *generations) retireOthers() error {
 	return nil
 }
 
-// dropRetired removes the generations that were replaced more than grace ago, beside the journal and in the root, if that is not nil.
-func (m *Mirror) dropRetired(j *journal.Journal, root fsys.Dir, grace time.Duration) {
-	now := j.Summary()
+// dropRetired removes the generations that were replaced more than g.grace ago, beside the journal and in the root, if that is not nil.
+func (g *generations) dropRetired(root fsys.Dir) {
+	now := g.j.Summary()
 	needed := layout.NewSet(now.Generation)
 	if now.Swap != nil || len(now.Undo) > 0 { // the next start finishes that change, or rolls it back
 		needed[now.PrevGeneration] = true
 	}
-	if err := m.state().DropGenerations(root, grace, needed); err != nil {
-		m.o.Log.Warn("an old generation cannot be removed", "dir", m.o.Dir, "error", err)
+	if err := g.state.DropGenerations(root, g.grace, needed); err != nil {
+		g.o.Log.Warn("an old generation cannot be removed", "dir", g.o.Dir, "error", err)
 	}
 }
 
@@ -89,7 +89,8 @@ func (m *Mirror) dropRetiredAlone(j *journal.Journal, grace time.Duration) {
 			dir = root.Dir
 		}
 	}
-	m.dropRetired(j, dir, grace)
+	alone := generations{site: site{o: &m.o, state: m.state(), j: j}, grace: grace}
+	alone.dropRetired(dir)
 }
 
 // DropGenerations removes the old generations that the mirror of dir has left there and in its state directory, and the files of a change

@@ -112,9 +112,7 @@ func (m *Mirror) WithAside(path string, p Progress) Progress {
 // state; a zero version is no file. A version is good once the trial and all triggers have succeeded with it. For a Composer it
 // returns all values of the last good text instead. It returns false if the mirror has no such state, or does not follow the source.
 func (m *Mirror) LastGood() (versions map[string]record.Version, known bool) {
-	m.mu.Lock()
-	j, state := m.journal, m.status.State
-	m.mu.Unlock()
+	j, state := m.opened(), m.Status().State
 	if j == nil || j.Summary().Fill != journal.Filled || state == StateStarting || state == StateFailing || state == StateHalted {
 		return nil, false
 	}

@@ -26,12 +26,15 @@ const (
 type Round struct {
 	mu       sync.Mutex
 	changed  chan struct{}        // closed and replaced when something below has changed
-	mirrors  map[*Runner]progress // those that commands wait for
+	mirrors  map[*mirror]progress // those that commands wait for
 	state    uint64               // the last one that changed files: commands wait until each mirror has it
 	triggers []*state             // of all mirrors that run
 	commands map[string]bool      // keys of those that are under way, and names of Spec.Alone; false: it waits for files
 	started  time.Time            // when the last of them did
 }
+
+// mirror stands for a Runner in the Round. It has the values of the variables that differ between mirrors.
+type mirror struct{ prefix, dir string }
 
 // progress is how far the files of a mirror are.
 type progress struct {
@@ -44,14 +47,14 @@ var changing = progress{changing: true, changed: true}
 
 // NewRound returns a Round without mirrors.
 func NewRound() *Round {
-	return &Round{changed: make(chan struct{}), mirrors: map[*Runner]progress{}, commands: map[string]bool{}}
+	return &Round{changed: make(chan struct{}), mirrors: map[*mirror]progress{}, commands: map[string]bool{}}
 }
 
 // Changing says that the files of this mirror are about to change: no command starts before they are complete again. It waits
 // a moment for commands that have just started.
 func (r *Runner) Changing(ctx context.Context) {
 	round := r.o.Round
-	change := func() { round.mirrors[r] = changing }
+	change := func() { round.mirrors[r.mirror] = changing }
 	round.mu.Lock()
 	left := filesWait - time.Since(round.started)
 	round.mu.Unlock()
@@ -72,17 +75,17 @@ func (r *Runner) Changing(ctx context.Context) {
 func (r *Runner) Complete(state uint64) {
 	round := r.o.Round
 	round.change(func() {
-		changed := round.mirrors[r].changed
+		changed := round.mirrors[r.mirror].changed
 		if changed && state > 0 {
 			round.state, changed = max(round.state, state), false
 		}
-		round.mirrors[r] = progress{state: state, changed: changed}
+		round.mirrors[r.mirror] = progress{state: state, changed: changed}
 	})
 }
 
 // Ignore says that no command waits for the files of this mirror, until Changing or Complete is called.
 func (r *Runner) Ignore() {
-	r.o.Round.change(func() { delete(r.o.Round.mirrors, r) })
+	r.o.Round.change(func() { delete(r.o.Round.mirrors, r.mirror) })
 }
 
 // start waits until all files are complete and no other run of the same command is under way. It returns the triggers that the
@@ -92,8 +95,8 @@ func (r *Round) start(ctx context.Context, t *state, runs int) (all []*state, en
 	// A command that asks for which mirror it runs has a run for each. Finding that out searches PATH and reads scripts, so it is
 	// only done if another mirror has the same command.
 	perMirror := sync.OnceValue(t.spec.command().readsMirrorVariables)
-	apart := func(other *state) bool { return other.runner.mirror() != t.runner.mirror() && perMirror() }
-	own := []string{t.key + t.runner.mirror()}
+	apart := func(other *state) bool { return *other.mirror != *t.mirror && perMirror() }
+	own := []string{t.key + "\x00" + t.mirror.prefix + "\x00" + t.mirror.dir}
 	if !slices.ContainsFunc(r.sameCommand(t), apart) {
 		own = append(own, t.key)
 	}
@@ -122,10 +125,10 @@ func (r *Round) start(ctx context.Context, t *state, runs int) (all []*state, en
 		end()
 		return nil, nil
 	}
-	behind := func(_ *Runner, p progress) bool { return p.changing || p.state > 0 && p.state < r.state }
+	behind := func(_ *mirror, p progress) bool { return p.changing || p.state > 0 && p.state < r.state }
 	begin := func() bool {
-		for mirror, p := range r.mirrors {
-			if behind(mirror, p) {
+		for m, p := range r.mirrors {
+			if behind(m, p) {
 				return false
 			}
 		}
@@ -158,9 +161,6 @@ func (r *Round) sameCommand(t *state) (others []*state) {
 	}
 	return others
 }
-
-// mirror returns the values of the variables that differ between mirrors.
-func (r *Runner) mirror() string { return "\x00" + r.o.Prefix + "\x00" + r.o.Dir }
 
 // await calls try until it returns true, and reports false if ctx ends or the time is over before. Try has mu.
 func (r *Round) await(ctx context.Context, atMost time.Duration, try func() bool) bool {

@@ -129,7 +129,7 @@ func (r *Runner) runOnce(ctx context.Context, t *state, runs int, limitAttempts 
 	stopped := ctx.Err() != nil
 	for i, one := range all {
 		if one.trial { // its mirror continues with its files
-			r.o.Round.change(func() { r.o.Round.mirrors[one.runner] = changing })
+			r.o.Round.change(func() { r.o.Round.mirrors[one.mirror] = changing })
 		}
 		one.finish(parts[i], res, stopped, limitAttempts)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"log/slog"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"syncagent/crdtstore/record"
@@ -48,8 +47,7 @@ type Runner struct {
 	o        Options
 	triggers []*state
 	slots    chan struct{}
-	failed   atomic.Pointer[Failed] // see OnFailure
-	atOnce   atomic.Bool            // see SkipDelays
+	mirror   *mirror
 
 	// defaultDebounce reports whether Options set no debounce.
 	defaultDebounce bool
@@ -63,7 +61,13 @@ type Done func(name string, seq uint64)
 type Failed func(name string, seq uint64, why string)
 
 // OnFailure has fn called from now on, but only while Run or RunPending runs with a Done.
-func (r *Runner) OnFailure(fn Failed) { r.failed.Store(&fn) }
+func (r *Runner) OnFailure(fn Failed) {
+	for _, t := range r.triggers {
+		t.doneMu.Lock()
+		t.onFailure = fn
+		t.doneMu.Unlock()
+	}
+}
 
 // DefaultDebounceMin is how long nothing must have changed before commands run, unless they are told otherwise.
 const DefaultDebounceMin = 100 * time.Millisecond
@@ -81,7 +85,7 @@ func New(o Options) *Runner {
 	if o.Round == nil {
 		o.Round = NewRound()
 	}
-	r := &Runner{o: o, slots: make(chan struct{}, maxParallel), defaultDebounce: defaultDebounce}
+	r := &Runner{o: o, mirror: &mirror{o.Prefix, o.Dir}, slots: make(chan struct{}, maxParallel), defaultDebounce: defaultDebounce}
 	for _, s := range o.Specs {
 		r.triggers = append(r.triggers, r.newState(s))
 	}
@@ -129,7 +133,13 @@ func (r *Runner) Hurry(write string) {
 }
 
 // SkipDelays has commands start without debounce and splay from now on, or with them again. The delay after a failure stays.
-func (r *Runner) SkipDelays(skip bool) { r.atOnce.Store(skip) }
+func (r *Runner) SkipDelays(skip bool) {
+	for _, t := range r.triggers {
+		t.mu.Lock()
+		t.atOnce = skip
+		t.mu.Unlock()
+	}
+}
 
 // Restore reports changes to one trigger that none of its finished runs had seen before the last stop.
 func (r *Runner) Restore(name string, seq uint64, changes []Change) {

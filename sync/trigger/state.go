@@ -19,7 +19,7 @@ import (
 
 // state is one trigger and what it has not seen yet.
 type state struct {
-	runner *Runner
+	mirror *mirror
 	spec   Spec
 	key    string // see Spec.key
 	run    func(ctx context.Context, stdin []byte, env ...string) Result
@@ -27,12 +27,15 @@ type state struct {
 	wake   chan struct{} // receives when something was added
 	work   stall.Timer   // of its command
 
-	hurries bool // it has the default debounce
+	hurries            bool // it has the default debounce
+	retryMin, retryMax time.Duration
 
-	doneMu sync.Mutex // held while done runs
-	done   Done       // nil: nobody wants to know
+	doneMu    sync.Mutex // held while done runs
+	done      Done       // nil: nobody wants to know
+	onFailure Failed     // the same
 
 	mu          sync.Mutex
+	atOnce      bool // see Runner.SkipDelays
 	waiting     batch
 	first, last time.Time     // of the changes that wait
 	complete    []string      // the last writes that Hurry named
@@ -55,8 +58,8 @@ func (r *Runner) newState(s Spec) *state {
 	s.DebounceMax = max(s.DebounceMin, cmp.Or(s.DebounceMax, r.o.DebounceMax))
 	s.Splay = cmp.Or(s.Splay, r.o.Splay)
 	return &state{
-		runner: r, spec: s, run: s.command().Run, wake: make(chan struct{}, 1), waiting: batch{paths: map[string]string{}},
-		key: s.key(), hurries: hurries,
+		mirror: r.mirror, spec: s, run: s.command().Run, wake: make(chan struct{}, 1), waiting: batch{paths: map[string]string{}},
+		key: s.key(), hurries: hurries, retryMin: r.o.RetryMin, retryMax: r.o.RetryMax,
 		status: Status{Name: s.Name, Path: s.Path, Command: s.title(), Splay: s.Splay},
 	}
 }
@@ -129,7 +132,7 @@ func (t *state) due(minimum, maximum time.Duration) (time.Time, bool) {
 		minimum = 0
 	}
 	at := runAt(t.first, t.last, minimum, maximum).Add(t.splay)
-	if t.runner.atOnce.Load() {
+	if t.atOnce {
 		at = t.first
 	}
 	if at.Before(t.notBefore) {
@@ -157,14 +160,13 @@ func (t *state) finish(b batch, res Result, stopped, limitAttempts bool) {
 	}
 	t.doneMu.Lock()
 	defer t.doneMu.Unlock()
-	failed := t.runner.failed.Load()
 	switch {
 	case t.done == nil:
 	case seen:
 		t.done(t.spec.Name, b.seq)
 		fault.Point("trigger.noted")
-	case failed != nil && !stopped:
-		(*failed)(t.spec.Name, b.seq, res.Err.Error())
+	case t.onFailure != nil && !stopped:
+		t.onFailure(t.spec.Name, b.seq, res.Err.Error())
 	}
 }
 
@@ -192,7 +194,7 @@ func (t *state) record(b batch, res Result, stopped, limitAttempts bool) (seen b
 		t.failures, t.gaveUp = 0, true
 		return true
 	}
-	t.notBefore = now.Add(backoff(t.failures, t.runner.o.RetryMin, t.runner.o.RetryMax))
+	t.notBefore = now.Add(backoff(t.failures, t.retryMin, t.retryMax))
 	if len(t.waiting.paths) == 0 {
 		t.first, t.last, t.splay = now, now, 0
 	}

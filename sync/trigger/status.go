@@ -36,7 +36,7 @@ func (r *Runner) Stalled() bool {
 	round := r.o.Round
 	round.mu.Lock()
 	defer round.mu.Unlock()
-	return slices.ContainsFunc(round.triggers, func(t *state) bool { return t.runner == r && t.work.Stalled() })
+	return slices.ContainsFunc(round.triggers, func(t *state) bool { return t.mirror == r.mirror && t.work.Stalled() })
 }
 
 // Failed returns why the last run of a trigger failed that saw this change of a path, or a later one; empty: none failed.

@@ -8,7 +8,6 @@ import (
 	"syncagent/internal/filter"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
-	"syncagent/sync/mirror/internal/twins"
 )
 
 // State holds everything that the source shows, by relative path. Every method that changes it calls dirty for the paths
@@ -24,7 +23,7 @@ type State struct {
 	Shadowed  layout.Set        // files that cannot be, since there are paths below them
 	NoGroup   layout.Set        // files whose stored mode does not let their group read them
 	Refused   map[string]string // path -> why no file can have this name
-	Spellings twins.Spellings   // of files
+	Spellings Spellings         // of files
 }
 
 // New returns an empty State.
@@ -32,7 +31,7 @@ func New(prefix string, f *filter.Filter) *State {
 	return &State{
 		Prefix: prefix, filter: f,
 		Files: map[string]plan.Desired{}, below: map[string]int{}, Shadowed: layout.Set{}, Refused: map[string]string{},
-		Spellings: twins.Spellings{}, NoGroup: layout.Set{},
+		Spellings: Spellings{}, NoGroup: layout.Set{},
 	}
 }
 

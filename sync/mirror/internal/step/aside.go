@@ -43,14 +43,14 @@ func (s *Stepper) itemDifferences(items []plan.Item) (all []difference) {
 }
 
 // IsStopped reports whether a change is stopped.
-func (s *Stepper) IsStopped() bool { return s.Journal.Stop().On }
+func (s *Stepper) IsStopped() bool { return s.o.Journal.Stop().On }
 
 // RefusedWithTTL returns the paths of the values with a TTL in a change that this mirror has refused, in ascending order.
 func (s *Stepper) RefusedWithTTL() (paths []string) {
-	if !s.Pending.Refused {
+	if !s.now.Pending.Refused {
 		return nil
 	}
-	for path, v := range s.Journal.Stop().Values {
+	for path, v := range s.o.Journal.Stop().Values {
 		if v == (journal.StoppedValue{}) {
 			paths = append(paths, path)
 		}
@@ -61,7 +61,7 @@ func (s *Stepper) RefusedWithTTL() (paths []string) {
 
 // noteStop records that the change is stopped, if that is new. It reports whether that may set values aside.
 func (s *Stepper) noteStop(all parts, whole step, turn Turn) (setsAside bool, err error) {
-	if s.Once || s.fills || s.FillHeld != "" || len(all.differences) == 0 || s.IsStopped() {
+	if s.o.Once || s.fills || s.now.FillHeld != "" || len(all.differences) == 0 || s.IsStopped() {
 		return false, nil
 	}
 	_, refused := s.recordedRefusal(whole)
@@ -85,7 +85,7 @@ func (s *Stepper) noteStop(all parts, whole step, turn Turn) (setsAside bool, er
 	if refused && len(aside) > 0 {
 		return true, s.blameWithout(stop, stopped, aside)
 	}
-	return len(stopped) < len(all.differences), s.Journal.SetStop(stop)
+	return len(stopped) < len(all.differences), s.o.Journal.SetStop(stop)
 }
 
 // blameWithout leaves a refusal to the change without the backends that came at the same time. Their own try shows whether that is right,
@@ -94,9 +94,9 @@ func (s *Stepper) blameWithout(stop journal.Stop, stopped, backends []difference
 	for _, d := range backends {
 		stop.Values[d.Path] = journal.StoppedValue{Suspect: true}
 	}
-	refusal := s.Journal.Summary().Refused
+	refusal := s.o.Journal.Summary().Refused
 	refusal.Change = s.digestChange(stopped)
-	return s.Journal.Refuse(refusal, journal.Record{Stop: &stop})
+	return s.o.Journal.Refuse(refusal, journal.Record{Stop: &stop})
 }
 
 // writeOf returns the differences that came with one write with a path; all if the path is not among them.
@@ -155,12 +155,12 @@ func stoppedAlone(stop journal.Stop, d difference) (journal.StoppedValue, bool) 
 
 // setAside takes the values out of the change that do not wait for it.
 func (s *Stepper) setAside(ctx context.Context, all *parts) error {
-	stop := s.Journal.Stop()
+	stop := s.o.Journal.Stop()
 	if !stop.On {
 		return nil
 	}
-	if !s.mayStayBehind() || s.Once || s.fills || s.FillHeld != "" {
-		return s.Journal.SetStop(journal.Stop{})
+	if !s.mayStayBehind() || s.o.Once || s.fills || s.now.FillHeld != "" {
+		return s.o.Journal.SetStop(journal.Stop{})
 	}
 	stopped, aside := separate(all.differences, stop)
 	if len(stopped) == 0 {
@@ -169,11 +169,11 @@ func (s *Stepper) setAside(ctx context.Context, all *parts) error {
 	}
 	current := pathsOf(all.differences)
 	maps.DeleteFunc(stop.Values, func(path string, _ journal.StoppedValue) bool { return !current[path] })
-	if err := s.Journal.SetStop(stop); err != nil || !stop.On || len(aside) == 0 {
+	if err := s.o.Journal.SetStop(stop); err != nil || !stop.On || len(aside) == 0 {
 		return err
 	}
-	if s.Composer != nil {
-		f, ok, err := s.Composer.Compose(ctx, all.valuesWithout(ParseValues(all.change[0].Desired.MadeOf), aside))
+	if s.o.Composer != nil {
+		f, ok, err := s.o.Composer.Compose(ctx, all.valuesWithout(ParseValues(all.change[0].Desired.MadeOf), aside))
 		if err != nil || !ok { // the store lacks an earlier version, so all is one change
 			return err
 		}
@@ -243,7 +243,7 @@ func (s *Stepper) wholeStep(p plan.Plan, all parts) step {
 	if len(all.aside) == 0 {
 		return whole
 	}
-	if s.Composer != nil {
+	if s.o.Composer != nil {
 		whole.items[0].Desired, whole.values = all.text, ParseValues(all.text.MadeOf)
 		return whole
 	}
@@ -255,13 +255,13 @@ func (s *Stepper) wholeStep(p plan.Plan, all parts) step {
 // asideStep returns the step that adds values to the last good state; false if no such text can be made.
 func (s *Stepper) asideStep(ctx context.Context, all parts, duties step, values []difference) (st step, ok bool, err error) {
 	st = step{aside: true, change: s.digestChange(values)}
-	if s.Composer != nil {
+	if s.o.Composer != nil {
 		next := maps.Clone(all.top)
 		for _, d := range values {
 			next[d.Path] = d.Version
 		}
 		i := all.change[0]
-		i.Desired, ok, err = s.Composer.Compose(ctx, next)
+		i.Desired, ok, err = s.o.Composer.Compose(ctx, next)
 		st.items = []plan.Item{i}
 		return st, ok, err
 	}
@@ -275,13 +275,13 @@ func (s *Stepper) asideStep(ctx context.Context, all parts, duties step, values 
 
 // nextAside returns those of the values that are tried next, and whether they are stopped and that is a retry.
 func (s *Stepper) nextAside(aside []difference) (values []difference, retry bool) {
-	stop := s.Journal.Stop()
+	stop := s.o.Journal.Stop()
 	stopped, values := partition(aside, func(d difference) bool { _, ok := stoppedAlone(stop, d); return ok })
 	apart, _ := partition(values, func(d difference) bool { return stop.Values[d.Path].Apart })
 	switch {
 	case len(apart) > 0:
 		values, _ = oneWrite(apart, 0)
-	case len(values) == 0 && s.Retry && s.tried.aside == "":
+	case len(values) == 0 && s.retry && s.tried.aside == "":
 		values, _ = partition(stopped, func(d difference) bool { return stop.Values[d.Path].Refusal.Retry })
 		values, _ = oneWrite(values, s.retries)
 		s.retries++
@@ -292,11 +292,11 @@ func (s *Stepper) nextAside(aside []difference) (values []difference, retry bool
 
 // tryApart records that the writes of some values are to be tried one by one.
 func (s *Stepper) tryApart(values []difference) error {
-	stop := s.Journal.Stop()
+	stop := s.o.Journal.Stop()
 	for _, d := range values {
 		stop.Values[d.Path] = journal.StoppedValue{Apart: true, Suspect: stop.Values[d.Path].Suspect}
 	}
-	return s.Journal.SetStop(stop)
+	return s.o.Journal.SetStop(stop)
 }
 
 // advanceAside tries the values that are set aside, if it is their turn. It reports whether it has changed anything.
@@ -306,7 +306,7 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 	for _, d := range values {
 		files[d.Path] = d.Planned
 	}
-	turn, _ := s.Gate.Aside.ask(files, false, Turn{Take: retry || !s.Waves})
+	turn, _ := s.o.Gate.Aside.ask(files, false, Turn{Take: retry || !s.o.Waves})
 	switch {
 	case len(values) == 0:
 		return false, nil
@@ -315,7 +315,7 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 	case !turn.Take, s.tried.aside == s.digestChange(values):
 		return false, nil
 	case s.tried.aside != "": // the next pass tries them, after it has taken in what has come meanwhile
-		s.Gate.wake()
+		s.o.Gate.wake()
 		return false, nil
 	}
 	s.tried.aside = s.digestChange(values)
@@ -324,31 +324,31 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 		return false, err
 	}
 	if _, refused := s.recordedRefusal(st); retry || !refused { // else a crash came before stopAlone
-		if err := s.applyPart(ctx, p, st); err != nil || s.Refused == "" {
+		if err := s.applyPart(ctx, p, st); err != nil || s.refusal == "" {
 			return true, err
 		}
 	}
 	if _, others := oneWrite(values, 0); len(others) > 0 {
 		return true, s.tryApart(values)
 	}
-	refusal := s.Journal.Summary().RefusedPart
+	refusal := s.o.Journal.Summary().RefusedPart
 	refusal.Commands = s.digestCommands()
 	return true, s.stopAlone(values, journal.StoppedValue{Refusal: refusal})
 }
 
 // stopAlone records that values which were set aside are stopped, too. If the change was refused beside one of them, it gets another try.
 func (s *Stepper) stopAlone(values []difference, why journal.StoppedValue) error {
-	stop, suspect := s.Journal.Stop(), false
+	stop, suspect := s.o.Journal.Stop(), false
 	for _, d := range values {
 		suspect = suspect || stop.Values[d.Path].Suspect
 		why.Version = d.Version.String()
 		stop.Values[d.Path] = why
 	}
 	if !suspect {
-		return s.Journal.SetStop(stop)
+		return s.o.Journal.SetStop(stop)
 	}
 	s.tried.refusal, s.tried.whole = "", false
-	return s.Journal.Reopen(journal.Record{Stop: &stop})
+	return s.o.Journal.Reopen(journal.Record{Stop: &stop})
 }
 
 // Aside is a value that does not wait for the stopped change, and is not live yet.
@@ -370,7 +370,7 @@ func (g *Gate) StoppedAside() map[string]string {
 
 // publishAside tells the gate what is set aside.
 func (s *Stepper) publishAside(aside []difference) {
-	stop, all := s.Journal.Stop(), make(map[string]Aside, len(aside))
+	stop, all := s.o.Journal.Stop(), make(map[string]Aside, len(aside))
 	for _, d := range aside {
 		a := Aside{Planned: d.Planned}
 		if v, stopped := stoppedAlone(stop, d); stopped {
@@ -378,19 +378,19 @@ func (s *Stepper) publishAside(aside []difference) {
 		}
 		all[d.Path] = a
 	}
-	s.Gate.setAside(all)
+	s.o.Gate.setAside(all)
 }
 
 // leaveAside is leaveBehind for the files that are set aside.
 func (s *Stepper) leaveAside(items []plan.Item) {
-	aside := s.Gate.SetAside()
+	aside := s.o.Gate.SetAside()
 	for _, i := range items {
 		s.expectExpiry(i.Base.Expires)
 		switch a := aside[s.absolute(i.Path)]; {
 		case a.Held != "":
-			s.Dir.Fail(i.Path, HeldBack+a.Held)
+			s.o.Dir.Fail(i.Path, HeldBack+a.Held)
 		case a.Refusal.Why != "":
-			s.Dir.Fail(i.Path, a.Refusal.Why)
+			s.o.Dir.Fail(i.Path, a.Refusal.Why)
 		}
 	}
 }

@@ -54,26 +54,26 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 	all := s.mayStayBehind() && !s.fills
 	versions, ending := map[string]record.Version{}, map[string]record.Version{}
 	for _, path := range paths {
-		b, based := s.Journal.Base(path)
-		w, wanted := s.Dir.Desired(path)
+		b, based := s.o.Journal.Base(path)
+		w, wanted := s.o.Dir.Desired(path)
 		goesBack := based && (!wanted || b.Adopted() || w.Version.Compare(b.Version) < 0)
 		changes := wanted && w.Version != b.Version
 		if !goesBack && !(all && changes) {
 			continue
 		}
 		versions[s.absolute(path)] = b.Version
-		expires := s.Direction != plan.Push && !b.Expires.IsZero()
+		expires := s.o.Direction != plan.Push && !b.Expires.IsZero()
 		if expires || (all && !wanted) {
 			ending[s.absolute(path)] = b.Version
 		}
 	}
 	var err error
-	s.lifetimes, err = s.Dir.Lifetimes(ctx, ending)
+	s.lifetimes, err = s.o.Dir.Lifetimes(ctx, ending)
 	if err != nil {
 		return err
 	}
-	absences, err := s.Dir.Causes(ctx, versions)
-	if err == nil && s.Composer == nil {
+	absences, err := s.o.Dir.Causes(ctx, versions)
+	if err == nil && s.o.Composer == nil {
 		err = s.noteRollouts(ctx, absences)
 	}
 	causes := make(map[string]Cause, len(absences))
@@ -93,13 +93,13 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 func (s *Stepper) overdue(files map[string]record.Version) (paths []string) {
 	for abs, v := range files {
 		path := s.relative(abs)
-		b, _ := s.Journal.Base(path)
+		b, _ := s.o.Journal.Base(path)
 		if b.Expires.IsZero() {
 			continue
 		}
 		if last := s.lifetimes[abs].Expires; last.After(b.Expires) {
 			b.Expires = last
-			s.Journal.Renew(path, v, last)
+			s.o.Journal.Renew(path, v, last)
 		}
 		if !b.Expires.After(time.Now()) {
 			paths = append(paths, path)
@@ -110,8 +110,8 @@ func (s *Stepper) overdue(files map[string]record.Version) (paths []string) {
 
 // expectExpiry has the next pass come when a value in the last good state expires.
 func (s *Stepper) expectExpiry(at time.Time) {
-	if at.After(time.Now()) && (s.NextExpiry.IsZero() || at.Before(s.NextExpiry)) {
-		s.NextExpiry = at
+	if at.After(time.Now()) && (s.now.NextExpiry.IsZero() || at.Before(s.now.NextExpiry)) {
+		s.now.NextExpiry = at
 	}
 }
 
@@ -120,8 +120,8 @@ func (s *Stepper) expectExpiry(at time.Time) {
 func (s *Stepper) Learn(inSync []string) error {
 	var n journal.Record
 	for _, path := range inSync {
-		b, based := s.Journal.Base(path)
-		w, wanted := s.Dir.Desired(path)
+		b, based := s.o.Journal.Base(path)
+		w, wanted := s.o.Dir.Desired(path)
 		if based && wanted && w.Version == b.Version && (w.Expires.UnixMilli() != b.Expires.UnixMilli() || w.MadeOf != b.MadeOf) {
 			b.Expires, b.MadeOf = w.Expires, w.MadeOf
 			n.Base = append(n.Base, journal.NewFile(path, "", b))
@@ -130,5 +130,5 @@ func (s *Stepper) Learn(inSync []string) error {
 	if len(n.Base) == 0 {
 		return nil
 	}
-	return s.Journal.Append(n)
+	return s.o.Journal.Append(n)
 }

@@ -111,13 +111,13 @@ type onTop struct {
 
 // onTopOf returns what applies on top of the values had.
 func (s *Stepper) onTopOf(ctx context.Context, had Values) (onTop, error) {
-	now := ParseValues(s.desired(s.File).MadeOf)
+	now := ParseValues(s.desired(s.o.File).MadeOf)
 	top, err := s.valuesOnTopOf(ctx, had, now)
 	edited := now.Edition() != had.Edition() && !had.Edition().IsZero()
 	if err != nil || !edited {
 		return top, err
 	}
-	_, kept, err := s.Composer.Compose(ctx, top.values)
+	_, kept, err := s.o.Composer.Compose(ctx, top.values)
 	if kept && !now.Edition().IsZero() { // the edit waits like a value without a TTL
 		top.rest = append(top.rest, difference{Planned: Planned{edition, now.Edition(), had.Edition()}, by: now.Edition()})
 	} else {
@@ -132,11 +132,11 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 	if len(differs) == 0 {
 		return onTop{values: had}, nil
 	}
-	causes, err := s.Composer.Explain(ctx, differs)
+	causes, err := s.o.Composer.Explain(ctx, differs)
 	if err != nil {
 		return top, fmt.Errorf("ask why values have changed: %w", err)
 	}
-	lifetimes, err := s.Dir.Lifetimes(ctx, Values(differs).Shown())
+	lifetimes, err := s.o.Dir.Lifetimes(ctx, Values(differs).Shown())
 	if err != nil {
 		return top, err
 	}
@@ -184,7 +184,7 @@ func (s *Stepper) findTTLs(ctx context.Context, all []difference) error {
 	for _, d := range all {
 		next[d.Path] = d.Version
 	}
-	lifetimes, err := s.Dir.Lifetimes(ctx, next.Shown())
+	lifetimes, err := s.o.Dir.Lifetimes(ctx, next.Shown())
 	for i, d := range all {
 		if !lifetimes[d.Path].Expires.IsZero() {
 			all[i].expires = true
@@ -208,7 +208,7 @@ func (s *Stepper) divideComposed(ctx context.Context, all *parts) error {
 	if err != nil || !top.moved && !top.expired && !s.isLost(i) {
 		return err
 	}
-	f, ok, err := s.Composer.Compose(ctx, top.values)
+	f, ok, err := s.o.Composer.Compose(ctx, top.values)
 	switch {
 	case err != nil || !ok:
 	case f.Version == i.Desired.Version:
@@ -229,14 +229,14 @@ func (s *Stepper) pinComposed(ctx context.Context, had Values) error {
 	if err != nil {
 		return err
 	}
-	f, ok, err := s.Composer.Compose(ctx, top.values)
+	f, ok, err := s.o.Composer.Compose(ctx, top.values)
 	switch {
 	case err != nil:
 	case !ok:
 		s.holdFill("its last good text cannot be made of the values that the store still has")
-	case f.Version != s.desired(s.File).Version:
-		s.Dir.Pin(s.File, f)
-		s.Pinned = true
+	case f.Version != s.desired(s.o.File).Version:
+		s.o.Dir.Pin(s.o.File, f)
+		s.now.Pinned = true
 	}
 	return err
 }

@@ -23,18 +23,18 @@ import (
 
 // BeginFill chooses the state for a first fill, if the directory needs one.
 func (s *Stepper) BeginFill(ctx context.Context) error {
-	now := s.Journal.Summary()
+	now := s.o.Journal.Summary()
 	s.fills = now.Fill != journal.Filled
-	if !s.fills || s.Once || !s.Guarded {
+	if !s.fills || s.o.Once || !s.o.Guarded {
 		return nil
 	}
-	if s.Waves && s.Running != nil {
-		resume := s.Work.Pause() // each host that is asked has a timeout
-		differs, known, err := s.Running(ctx)
+	if s.o.Waves && s.o.Running != nil {
+		resume := s.o.Work.Pause() // each host that is asked has a timeout
+		differs, known, err := s.o.Running(ctx)
 		resume()
 		if err != nil && now.Fill != journal.Refill {
 			s.holdFill(err.Error())
-			s.Unsure = true
+			s.now.Unsure = true
 			return ctx.Err()
 		}
 		if err == nil && known {
@@ -42,7 +42,7 @@ func (s *Stepper) BeginFill(ctx context.Context) error {
 		}
 	}
 	s.mayGoBack = now.Fill == journal.Refill
-	if s.mayGoBack && (s.Waves || now.Refuses()) {
+	if s.mayGoBack && (s.o.Waves || now.Refuses()) {
 		s.mayGoBack = false
 		return s.pinOwn(ctx)
 	}
@@ -54,14 +54,14 @@ func (s *Stepper) pinOthers(ctx context.Context, differs map[string]record.Versi
 	if len(differs) == 0 {
 		return nil
 	}
-	if s.Composer != nil {
-		values := ParseValues(s.desired(s.File).MadeOf)
+	if s.o.Composer != nil {
+		values := ParseValues(s.desired(s.o.File).MadeOf)
 		maps.Copy(values, differs)
 		return s.pinComposed(ctx, values)
 	}
 	versions := map[string]record.Version{}
 	for path, v := range differs {
-		if rel := s.relative(path); record.Covers(s.Prefix, path) && s.Takes(rel) {
+		if rel := s.relative(path); record.Covers(s.o.Prefix, path) && s.o.Takes(rel) {
 			versions[rel] = v
 		}
 	}
@@ -70,19 +70,19 @@ func (s *Stepper) pinOthers(ctx context.Context, differs map[string]record.Versi
 
 // pinOwn pins the session to the state that the directory had before it was lost.
 func (s *Stepper) pinOwn(ctx context.Context) error {
-	good := s.Journal.LastGood()
-	if s.Composer != nil {
-		if madeOf := good[s.File].MadeOf; madeOf != "" {
+	good := s.o.Journal.LastGood()
+	if s.o.Composer != nil {
+		if madeOf := good[s.o.File].MadeOf; madeOf != "" {
 			return s.pinComposed(ctx, ParseValues(madeOf))
 		}
 		return nil
 	}
 	versions := map[string]record.Version{}
-	for _, path := range s.Dir.DesiredPaths() {
+	for _, path := range s.o.Dir.DesiredPaths() {
 		versions[path] = record.Version{}
 	}
 	for path, g := range good {
-		if s.Takes(path) {
+		if s.o.Takes(path) {
 			versions[path] = g.Version
 		}
 	}
@@ -97,7 +97,7 @@ func (s *Stepper) pin(ctx context.Context, versions map[string]record.Version) e
 			asked[s.absolute(path)] = v
 		}
 	}
-	causes, err := s.Dir.Causes(ctx, asked)
+	causes, err := s.o.Dir.Causes(ctx, asked)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (s *Stepper) pin(ctx context.Context, versions map[string]record.Version) e
 			earlier[path] = v
 		}
 	}
-	files, err := s.Dir.Describe(ctx, earlier)
+	files, err := s.o.Dir.Describe(ctx, earlier)
 	if err != nil {
 		return err
 	}
@@ -124,26 +124,26 @@ func (s *Stepper) pin(ctx context.Context, versions map[string]record.Version) e
 		}
 	}
 	for _, path := range without {
-		s.Dir.Pin(path, plan.Desired{})
+		s.o.Dir.Pin(path, plan.Desired{})
 	}
 	for path, d := range files {
-		s.Dir.Pin(path, d)
+		s.o.Dir.Pin(path, d)
 	}
-	s.Pinned = len(without)+len(files) > 0
+	s.now.Pinned = len(without)+len(files) > 0
 	return nil
 }
 
 // holdFill has the first fill wait for its turn like a change.
-func (s *Stepper) holdFill(why string) { s.fills, s.FillHeld = false, why }
+func (s *Stepper) holdFill(why string) { s.fills, s.now.FillHeld = false, why }
 
 // endFill records after a pass that the directory is filled.
 func (s *Stepper) endFill() (again bool, err error) {
 	switch {
-	case s.Journal.Summary().Fill == journal.Filled, s.Dir.Outdated(), len(s.Pending.Waiting()) > 0, s.tried.stopped && (s.Pinned || s.Unsure):
+	case s.o.Journal.Summary().Fill == journal.Filled, s.o.Dir.Outdated(), len(s.now.Pending.Waiting()) > 0, s.tried.stopped && (s.now.Pinned || s.now.Unsure):
 		return false, nil
 	case s.tried.stopped && s.mayGoBack:
 		return true, nil
 	}
-	s.fills, s.FillHeld, s.Unsure = false, "", false
-	return s.Pinned, s.Journal.Append(journal.Record{Fill: new(journal.Filled)})
+	s.fills, s.now.FillHeld, s.now.Unsure = false, "", false
+	return s.now.Pinned, s.o.Journal.Append(journal.Record{Fill: new(journal.Filled)})
 }

@@ -100,7 +100,7 @@ func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err
 	case len(back) > 0:
 		all.back, all.moves = step{forced: true, items: append(back, all.duties...)}, true
 	case !s.mayStayBehind(), s.fills:
-	case s.Composer != nil:
+	case s.o.Composer != nil:
 		err = s.divideComposed(ctx, &all)
 	default:
 		all.lastGood, err = s.keepLastGood(ctx, slices.Concat(all.change, all.exempt))
@@ -119,7 +119,7 @@ func nextVersion(i plan.Item) record.Version {
 // isLost reports whether the file of an item is gone or changed, or a rollback has left it, and the mirror has to bring it back.
 func (s *Stepper) isLost(i plan.Item) bool {
 	intact := i.OnDisk.Kind == plan.Regular && i.OnDisk.SameAsBase
-	return i.Base.Left != nil || i.HasBase && !i.Base.Adopted() && !intact && s.Direction == plan.Pull && s.RestoreDrift
+	return i.Base.Left != nil || i.HasBase && !i.Base.Adopted() && !intact && s.o.Direction == plan.Pull && s.o.RestoreDrift
 }
 
 // keepLastGood returns the duties for paths whose next version may not go live. A file whose version expired or was revoked goes,
@@ -133,13 +133,13 @@ func (s *Stepper) keepLastGood(ctx context.Context, items []plan.Item) (duties [
 		case i.Base.Left != nil && (i.Base.Version.IsZero() || s.causes[i.Path].void()): // the last good state has no file there
 			i.HasDesired = false
 			duties = append(duties, i)
-		case s.causes[i.Path].void() && i.OnDisk.Kind == plan.Regular && (i.OnDisk.SameAsBase || s.Direction == plan.Pull):
+		case s.causes[i.Path].void() && i.OnDisk.Kind == plan.Regular && (i.OnDisk.SameAsBase || s.o.Direction == plan.Pull):
 			void = append(void, i)
 		case s.isLost(i):
 			lost[i.Path] = i.Base.Version
 		}
 	}
-	same, err := s.Dir.SameContent(ctx, void)
+	same, err := s.o.Dir.SameContent(ctx, void)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ func (s *Stepper) keepLastGood(ctx context.Context, items []plan.Item) (duties [
 		i.HasDesired = same[i.Path]
 		duties = append(duties, i)
 	}
-	had, err := s.Dir.Describe(ctx, lost)
+	had, err := s.o.Dir.Describe(ctx, lost)
 	for _, i := range items {
 		if f, ok := had[i.Path]; ok {
 			i.Desired, i.HasDesired = f, true

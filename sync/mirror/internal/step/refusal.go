@@ -26,7 +26,7 @@ func (d *digest) toggle(path string, v record.Version) {
 
 // digestState names the state that the directory has after these writes and removals.
 func (s *Stepper) digestState(items []plan.Item) string {
-	d := digest(sha256.Sum256([]byte(s.Commands)))
+	d := digest(sha256.Sum256([]byte(s.o.Commands)))
 	next := make(map[string]bool, len(items))
 	for _, i := range items {
 		next[i.Path] = true
@@ -34,7 +34,7 @@ func (s *Stepper) digestState(items []plan.Item) string {
 			d.toggle(i.Path, i.Desired.Version)
 		}
 	}
-	s.Journal.EachBase(func(path string, b plan.Base) {
+	s.o.Journal.EachBase(func(path string, b plan.Base) {
 		if v := b.Written(); !next[path] && (b.Left == nil || !v.IsZero()) {
 			d.toggle(path, v)
 		}
@@ -50,7 +50,7 @@ func (s *Stepper) digestChange(change []difference) string {
 	var d digest
 	for _, c := range change {
 		path := c.Path
-		if s.Composer == nil || path == s.absolute(s.File) { // as in the journals of all releases
+		if s.o.Composer == nil || path == s.absolute(s.o.File) { // as in the journals of all releases
 			path = s.relative(path)
 		}
 		d.toggle(path, c.Version)
@@ -63,12 +63,12 @@ func digestText(text string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func (s *Stepper) digestCommands() string { return digestText(s.Commands) }
+func (s *Stepper) digestCommands() string { return digestText(s.o.Commands) }
 
 // keepRefusal moves the refusal of the change to the state that the whole step leads to now, if that differs only by values with a TTL.
 // Otherwise each backend that comes or goes would have the service load the refused files again.
 func (s *Stepper) keepRefusal(all parts, whole step) error {
-	before := s.Journal.Summary().Refused
+	before := s.o.Journal.Summary().Refused
 	r := before
 	if all.inherited.Why != "" {
 		r, r.Change = all.inherited, whole.change
@@ -77,11 +77,11 @@ func (s *Stepper) keepRefusal(all parts, whole step) error {
 		return nil
 	}
 	state, madeOf := s.digestState(whole.items), ""
-	if s.Composer != nil {
+	if s.o.Composer != nil {
 		madeOf = digestText(whole.items[0].Desired.MadeOf)
 	}
 	sameChange := r.Change == whole.change && r.Commands == s.digestCommands() && !all.moves
-	edited := s.Composer != nil && r.MadeOf == madeOf // the same values give another text
+	edited := s.o.Composer != nil && r.MadeOf == madeOf // the same values give another text
 	next := before
 	if r.State == state || sameChange && !edited {
 		next = r
@@ -93,12 +93,12 @@ func (s *Stepper) keepRefusal(all parts, whole step) error {
 	if next == before {
 		return nil
 	}
-	return s.Journal.Refuse(next, journal.Record{})
+	return s.o.Journal.Refuse(next, journal.Record{})
 }
 
 // recordedRefusal returns the refusal of the state that a step leads to; false if there is none.
 func (s *Stepper) recordedRefusal(st step) (journal.Refusal, bool) {
-	all := s.Journal.Summary()
+	all := s.o.Journal.Summary()
 	if !all.Refuses() || len(st.items) == 0 {
 		return journal.Refusal{}, false
 	}
@@ -112,7 +112,7 @@ func (s *Stepper) recordedRefusal(st step) (journal.Refusal, bool) {
 // refusalOf returns why a step is not to be taken in this pass; empty if it may be.
 func (s *Stepper) refusalOf(st step) string {
 	r, refused := s.recordedRefusal(st)
-	if !refused || r.Retry && s.Retry && !s.refusedNow[r.State] {
+	if !refused || r.Retry && s.retry && !s.refusedNow[r.State] {
 		return ""
 	}
 	return r.Why
@@ -121,14 +121,14 @@ func (s *Stepper) refusalOf(st step) string {
 // NoteAttempt records the step under way before it is tried in waves, and whether the service is down already. Then a refusal says
 // nothing about the change, and must not stop other hosts.
 func (s *Stepper) NoteAttempt(isDown func() bool) error {
-	if !s.Waves || s.step.forced {
+	if !s.o.Waves || s.step.forced {
 		return nil
 	}
 	s.step.down = s.step.aside && isDown()
 	if s.step.change == "" || s.step.aside || s.fills {
-		return s.Journal.TryOther()
+		return s.o.Journal.TryOther()
 	}
-	return s.Journal.Try(journal.Attempt{Change: s.step.change, Down: downBefore(s.step.change, s.Journal.Summary(), isDown), Last: true})
+	return s.o.Journal.Try(journal.Attempt{Change: s.step.change, Down: downBefore(s.step.change, s.o.Journal.Summary(), isDown), Last: true})
 }
 
 // downBefore returns Attempt.Down for a change. If it has found the service working once, that stays: it may have taken it down.
@@ -150,14 +150,14 @@ func (s *Stepper) NewRefusal(why string, kind progress.FailureKind) journal.Refu
 	if s.Incomplete() { // the files that are missing may be what the command wants
 		kind = progress.FailureUnclear
 	}
-	if a := s.Journal.Summary().Attempt; a.Change == s.step.change && a.Down.WasDown() {
+	if a := s.o.Journal.Summary().Attempt; a.Change == s.step.change && a.Down.WasDown() {
 		kind = a.Down
 	}
 	if s.step.down {
 		kind = progress.FailureDownBefore
 	}
 	r := journal.Refusal{State: s.digestState(s.step.items), Change: s.step.change, Why: why, Retry: true, Kind: kind}
-	if before := s.Journal.Summary().Refused; before.State == r.State { // a retry needs no new record
+	if before := s.o.Journal.Summary().Refused; before.State == r.State { // a retry needs no new record
 		r.Commands, r.MadeOf = before.Commands, before.MadeOf
 	}
 	return r
@@ -165,18 +165,18 @@ func (s *Stepper) NewRefusal(why string, kind progress.FailureKind) journal.Refu
 
 // Refuse records that the step under way was refused, in one line with n.
 func (s *Stepper) Refuse(r journal.Refusal, n journal.Record) error {
-	s.Refused, s.refusedNow[r.State] = r.Why, true
+	s.refusal, s.refusedNow[r.State] = r.Why, true
 	if s.step.whole {
-		return s.Journal.Refuse(r, n)
+		return s.o.Journal.Refuse(r, n)
 	}
-	return s.Journal.RefusePart(r, n)
+	return s.o.Journal.RefusePart(r, n)
 }
 
 // clearRefusals forgets what was refused. Values that were stopped on their own stay so: the next plan makes them the change.
 func (s *Stepper) clearRefusals() error {
 	var n journal.Record
-	if s.IsStopped() && len(s.Gate.SetAside()) == 0 {
+	if s.IsStopped() && len(s.o.Gate.SetAside()) == 0 {
 		n.Stop = &journal.Stop{}
 	}
-	return s.Journal.ForgetRefusals(n)
+	return s.o.Journal.ForgetRefusals(n)
 }

@@ -20,12 +20,12 @@ var ErrStartAgain = errors.New("the mirror has to start again")
 
 // versions returns functions for what the directory has at a path, and for what is desired there.
 func (s *Stepper) versions() (had, next func(path string) record.Version) {
-	if s.Composer != nil {
-		b, _ := s.Journal.Base(s.File)
-		return ParseValues(b.MadeOf).at, ParseValues(s.desired(s.File).MadeOf).at
+	if s.o.Composer != nil {
+		b, _ := s.o.Journal.Base(s.o.File)
+		return ParseValues(b.MadeOf).at, ParseValues(s.desired(s.o.File).MadeOf).at
 	}
 	had = func(path string) record.Version {
-		b, _ := s.Journal.Base(s.relative(path))
+		b, _ := s.o.Journal.Base(s.relative(path))
 		return b.Version
 	}
 	return had, func(path string) record.Version { return s.desired(s.relative(path)).Version }
@@ -33,10 +33,10 @@ func (s *Stepper) versions() (had, next func(path string) record.Version) {
 
 // askSource returns why the source does not show some versions.
 func (s *Stepper) askSource(ctx context.Context, versions map[string]record.Version) (map[string]Cause, error) {
-	if s.Composer != nil && len(versions) > 0 {
-		return s.Composer.Explain(ctx, versions)
+	if s.o.Composer != nil && len(versions) > 0 {
+		return s.o.Composer.Explain(ctx, versions)
 	}
-	return s.Dir.Causes(ctx, versions)
+	return s.o.Dir.Causes(ctx, versions)
 }
 
 // verify returns ErrStartAgain unless the source still shows what is desired at these paths. Causes are of a later state than the
@@ -51,7 +51,7 @@ func (s *Stepper) verify(ctx context.Context, paths []string) error {
 	}
 	_, next := s.versions()
 	for _, path := range paths {
-		taken := s.Composer != nil || s.Takes(s.relative(path)) // else it is never desired, and to start again would not help
+		taken := s.o.Composer != nil || s.o.Takes(s.relative(path)) // else it is never desired, and to start again would not help
 		if taken && now[path] != next(path) {
 			return ErrStartAgain
 		}
@@ -61,21 +61,21 @@ func (s *Stepper) verify(ctx context.Context, paths []string) error {
 
 // present asks the source what it shows now.
 func (s *Stepper) present(ctx context.Context) (Values, error) {
-	if s.Composer == nil {
-		return s.Dir.Present(ctx)
+	if s.o.Composer == nil {
+		return s.o.Dir.Present(ctx)
 	}
-	f, _, err := s.Composer.Compose(ctx, Values{})
-	return ParseValues(cmp.Or(f.MadeOf, s.desired(s.File).MadeOf)), err // a store without history composes nothing
+	f, _, err := s.o.Composer.Compose(ctx, Values{})
+	return ParseValues(cmp.Or(f.MadeOf, s.desired(s.o.File).MadeOf)), err // a store without history composes nothing
 }
 
 // noteRollouts records what rollouts are about to replace. It adds the cause TakenBack for paths that a rollout had removed: the source
 // cannot tell their return from a new path.
 func (s *Stepper) noteRollouts(ctx context.Context, causes map[string]Cause) error {
-	if !s.Guarded || s.fills {
+	if !s.o.Guarded || s.fills {
 		return nil
 	}
 	had, next := s.versions()
-	all := s.Journal.Rollouts()
+	all := s.o.Journal.Rollouts()
 	done := false // the rollout has ended well, since one of its values was replaced without being taken back
 	for path, r := range all {
 		done = done || !r.During.IsZero() && had(path) == r.During && next(path).Compare(r.During) > 0 && causes[path] != TakenBack
@@ -96,25 +96,25 @@ func (s *Stepper) noteRollouts(ctx context.Context, causes map[string]Cause) err
 		}
 		reached = append(reached, path)
 		if r, noted := all[path]; !noted || r.During != next(path) {
-			all[path] = journal.Rollout{Before: had(path), During: next(path), Hides: s.Gate.behind[path]}
+			all[path] = journal.Rollout{Before: had(path), During: next(path), Hides: s.o.Gate.behind[path]}
 		}
 	}
 	if err := s.verify(ctx, reached); err != nil {
 		return err
 	}
-	return s.Journal.SetRollouts(all)
+	return s.o.Journal.SetRollouts(all)
 }
 
 // noteBehind remembers the paths of the pending change, for the session in which a rollout replaces some of them.
 func (s *Stepper) noteBehind() {
-	s.Gate.behind = make(map[string]bool, len(s.Pending.Files))
-	for _, p := range s.Pending.Files {
-		s.Gate.behind[p.Path] = true
+	s.o.Gate.behind = make(map[string]bool, len(s.now.Pending.Files))
+	for _, p := range s.now.Pending.Files {
+		s.o.Gate.behind[p.Path] = true
 	}
-	if s.Composer != nil && len(s.Gate.behind) > 0 {
-		b, _ := s.Journal.Base(s.File)
-		for path := range ParseValues(b.MadeOf).differ(ParseValues(s.desired(s.File).MadeOf)) {
-			s.Gate.behind[path] = true
+	if s.o.Composer != nil && len(s.o.Gate.behind) > 0 {
+		b, _ := s.o.Journal.Base(s.o.File)
+		for path := range ParseValues(b.MadeOf).differ(ParseValues(s.desired(s.o.File).MadeOf)) {
+			s.o.Gate.behind[path] = true
 		}
 	}
 }
@@ -122,7 +122,7 @@ func (s *Stepper) noteBehind() {
 // hidesPartOfChange reports whether a rollout has replaced a part of a change that was pending. The rest alone would be a state that the
 // store never had, and would stay if the rollout is taken back.
 func (s *Stepper) hidesPartOfChange() bool {
-	all := s.Journal.Rollouts()
+	all := s.o.Journal.Rollouts()
 	if len(all) == 0 {
 		return false
 	}
@@ -137,7 +137,7 @@ func (s *Stepper) hidesPartOfChange() bool {
 
 // forgetRollouts drops the notes of rollouts that have ended.
 func (s *Stepper) forgetRollouts(ctx context.Context) error {
-	all := s.Journal.Rollouts()
+	all := s.o.Journal.Rollouts()
 	if len(all) == 0 || s.fills {
 		return nil
 	}
@@ -164,13 +164,13 @@ func (s *Stepper) forgetRollouts(ctx context.Context) error {
 	if err := s.verify(ctx, stored); err != nil {
 		return err
 	}
-	return s.Journal.SetRollouts(all)
+	return s.o.Journal.SetRollouts(all)
 }
 
 // beforeRollouts returns what paths had before a rollout that was taken back, where that is not what the source shows.
 func (s *Stepper) beforeRollouts(cause func(path string) Cause) map[string]record.Version {
 	before := map[string]record.Version{}
-	all := s.Journal.Rollouts()
+	all := s.o.Journal.Rollouts()
 	if len(all) == 0 {
 		return before
 	}
@@ -191,7 +191,7 @@ func (s *Stepper) undo(ctx context.Context, items []plan.Item, before map[string
 			wanted[s.relative(path)] = v
 		}
 	}
-	files, err := s.Dir.Describe(ctx, wanted)
+	files, err := s.o.Dir.Describe(ctx, wanted)
 	for _, i := range items {
 		v, undone := before[s.absolute(i.Path)]
 		i.Desired, i.HasDesired = files[i.Path]

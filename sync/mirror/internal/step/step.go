@@ -82,17 +82,22 @@ type Options struct {
 	Running func(ctx context.Context) (differs map[string]record.Version, known bool, err error)
 }
 
-// Stepper chooses and takes the steps of one session. A pass is BeginPass, then FindCauses and Advance until no more follows, then
-// EndPass.
-type Stepper struct {
-	Options
-	Retry      bool      // this pass tries again what failed for a cause outside the files; the caller sets it
-	Refused    string    // why the last step was refused; empty: it was not
+// Standing is where the steps so far have left the directory.
+type Standing struct {
 	Pending    Pending   // as of the last plan
 	NextExpiry time.Time // of a file that stays at its last good version; zero: none
 	Pinned     bool      // the desired files are not those of the source, see fill.go
 	FillHeld   string    // why the first fill waits for its turn; empty: it does not
 	Unsure     bool      // with FillHeld: the source may show a stopped change, and only a confirmation lets it through
+}
+
+// Stepper chooses and takes the steps of one session. A pass is BeginPass, then FindCauses and Advance until no more follows, then
+// EndPass.
+type Stepper struct {
+	o       Options
+	now     Standing
+	retry   bool   // this pass tries again what failed for a cause outside the files
+	refusal string // why the last step was refused; empty: it was not
 
 	fills     bool // the next step is the first fill, and waits for no turn
 	mayGoBack bool // the journal has a last good state, which is tried if the source's is refused
@@ -111,7 +116,7 @@ type Stepper struct {
 
 // New returns a Stepper whose first pass is a retry. A step that was on trial when the last session ended is still under way.
 func New(o Options) *Stepper {
-	s := &Stepper{Options: o, Retry: true, refusedNow: map[string]bool{}}
+	s := &Stepper{o: o, retry: true, refusedNow: map[string]bool{}}
 	if now := o.Journal.Summary(); len(now.Undo) > 0 && now.Attempt.Last {
 		s.step = step{whole: true, change: now.Attempt.Change}
 	}
@@ -120,36 +125,50 @@ func New(o Options) *Stepper {
 
 // BeginPass starts a pass, with the removals that an operator has agreed to.
 func (s *Stepper) BeginPass(confirmed layout.Set) {
-	s.confirmed, s.tried, s.NextExpiry = confirmed, attempts{}, time.Time{}
+	s.confirmed, s.tried, s.now.NextExpiry = confirmed, attempts{}, time.Time{}
 }
 
 // EndPass ends a pass. With again, the next step needs a new session: its desired files are other ones.
 func (s *Stepper) EndPass() (again bool, err error) {
-	s.Retry = false
+	s.retry = false
 	clear(s.refusedNow)
 	return s.endFill()
 }
+
+// Standing returns the result of the steps so far.
+func (s *Stepper) Standing() Standing { return s.now }
+
+// RetryNext makes the next pass a retry.
+func (s *Stepper) RetryNext() { s.retry = true }
+
+// Retries reports whether this pass is a retry.
+func (s *Stepper) Retries() bool { return s.retry }
+
+// Refused reports whether a command has refused the step that is under way.
+func (s *Stepper) Refused() bool { return s.refusal != "" }
 
 // Forced reports whether no command may refuse the step that is under way.
 func (s *Stepper) Forced() bool { return s.step.forced }
 
 // Incomplete reports whether some files of the step under way cannot be written, so that commands see another state.
 func (s *Stepper) Incomplete() bool {
-	return slices.ContainsFunc(s.step.items, func(i plan.Item) bool { return s.Dir.Failure(i.Path) != "" })
+	return slices.ContainsFunc(s.step.items, func(i plan.Item) bool { return s.o.Dir.Failure(i.Path) != "" })
 }
 
 // InTurn reports whether the step that is under way has a change that has waited for its turn.
-func (s *Stepper) InTurn() bool { return s.Waves && s.step.change != "" && !s.step.forced && !s.fills }
+func (s *Stepper) InTurn() bool {
+	return s.o.Waves && s.step.change != "" && !s.step.forced && !s.fills
+}
 
 // Fills reports whether the step that is under way is the first fill, and has waited for no turn.
 func (s *Stepper) Fills() bool { return s.fills }
 
-func (s *Stepper) absolute(path string) string { return record.Join(s.Prefix, path) }
-func (s *Stepper) relative(path string) string { return record.Relative(s.Prefix, path) }
+func (s *Stepper) absolute(path string) string { return record.Join(s.o.Prefix, path) }
+func (s *Stepper) relative(path string) string { return record.Relative(s.o.Prefix, path) }
 
 // desired returns what the source shows at a path; the zero value for no file.
 func (s *Stepper) desired(path string) plan.Desired {
-	d, _ := s.Dir.Desired(path)
+	d, _ := s.o.Dir.Desired(path)
 	return d
 }
 
@@ -175,13 +194,13 @@ type attempts struct {
 
 // mayStayBehind reports whether the next step may be less than the whole plan. Only then is the source asked why paths have changed.
 func (s *Stepper) mayStayBehind() bool {
-	return s.Waves || s.Guarded && s.Journal.Summary().Refuses()
+	return s.o.Waves || s.o.Guarded && s.o.Journal.Summary().Refuses()
 }
 
 // Advance takes the next step of a plan. It reports whether another step may follow, which needs a new plan.
 func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err error) {
 	tried := &s.tried
-	if !s.Guarded {
+	if !s.o.Guarded {
 		return false, s.applyStep(ctx, p, step{items: p.Changes()})
 	}
 	all, err := s.divide(ctx, p.Changes())
@@ -216,10 +235,10 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	whole.forced = turn.Confirmed || len(all.change)+len(all.exempt) == 0
 	goes := whole.forced || turn.Take && refusal == "" && !tried.whole
 
-	exempt, duties := all.partialSteps(s.Composer != nil)
+	exempt, duties := all.partialSteps(s.o.Composer != nil)
 	// After a refusal the whole step is likely to fail again, and a rollout must not be blamed for that.
-	first := !goes || !whole.forced && s.Journal.Summary().Refuses()
-	onTop := len(all.change) > 0 && s.Journal.FileCount() > 0 // an empty directory has no state to add to
+	first := !goes || !whole.forced && s.o.Journal.Summary().Refuses()
+	onTop := len(all.change) > 0 && s.o.Journal.FileCount() > 0 // an empty directory has no state to add to
 	if len(exempt.items) > 0 && onTop && first && !tried.exempt && s.refusalOf(exempt) == "" {
 		tried.exempt = true
 		return true, s.applyPart(ctx, p, exempt)
@@ -244,21 +263,21 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 // applyWhole brings the directory to the state of the source. It returns why a command refused that.
 func (s *Stepper) applyWhole(ctx context.Context, p plan.Plan, whole step) (refusal string, err error) {
 	if _, again := s.recordedRefusal(whole); again && !whole.forced {
-		if err := s.Dir.BeforeRetry(ctx); err != nil {
+		if err := s.o.Dir.BeforeRetry(ctx); err != nil {
 			return "", err
 		}
 	}
 	apply := s.applyStep
-	if len(s.Gate.SetAside()) > 0 {
+	if len(s.o.Gate.SetAside()) > 0 {
 		apply = s.applyPart
 	}
-	if err := apply(ctx, p, whole); err != nil || s.Refused != "" {
-		return s.Refused, err
+	if err := apply(ctx, p, whole); err != nil || s.refusal != "" {
+		return s.refusal, err
 	}
-	s.Pending = Pending{}
-	s.Gate.clear()
+	s.now.Pending = Pending{}
+	s.o.Gate.clear()
 	s.returnTurn(whole.items)
-	if s.Pinned || s.Dir.Outdated() || len(p.Edited) > 0 { // the edit keeps a refused change out of the plan
+	if s.now.Pinned || s.o.Dir.Outdated() || len(p.Edited) > 0 { // the edit keeps a refused change out of the plan
 		return "", nil
 	}
 	return "", s.clearRefusals()
@@ -270,21 +289,21 @@ func (s *Stepper) applyPart(ctx context.Context, p plan.Plan, st step) error {
 	p.SetChanges(st.items)
 	err := s.applyStep(ctx, p, st)
 	for _, i := range all {
-		if b, _ := s.Journal.Base(i.Path); b.Version != nextVersion(i) {
-			s.Dir.Mark(i.Path)
+		if b, _ := s.o.Journal.Base(i.Path); b.Version != nextVersion(i) {
+			s.o.Dir.Mark(i.Path)
 		}
 	}
 	return err
 }
 
-// applyStep carries out a plan, which has the items of the step. It sets s.Refused.
+// applyStep carries out a plan, which has the items of the step. It sets s.refusal.
 func (s *Stepper) applyStep(ctx context.Context, p plan.Plan, st step) error {
-	s.step, s.Refused = st, ""
+	s.step, s.refusal = st, ""
 	defer func() { s.step = step{} }()
-	if st.values != nil && len(s.Gate.SetAside()) > 0 { // the source has only the text that it composed last
-		if _, _, err := s.Composer.Compose(ctx, st.values); err != nil {
+	if st.values != nil && len(s.o.Gate.SetAside()) > 0 { // the source has only the text that it composed last
+		if _, _, err := s.o.Composer.Compose(ctx, st.values); err != nil {
 			return err
 		}
 	}
-	return s.Dir.Apply(ctx, p)
+	return s.o.Dir.Apply(ctx, p)
 }

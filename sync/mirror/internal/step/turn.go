@@ -11,12 +11,18 @@ import (
 // Held returns why only a confirmation lets the change through, although no host has refused it; empty if that is not so.
 func (s *Stepper) Held() string {
 	switch {
-	case s.Unsure:
-		return s.FillHeld
+	case s.now.Unsure:
+		return s.now.FillHeld
 	case s.split:
 		return "a rollout has replaced a part of the change, so the rest waits for its end"
 	}
 	return ""
+}
+
+// HoldsBack reports whether a file stays behind because of Held, or because another host has stopped its value with a TTL.
+func (s *Stepper) HoldsBack(path string) bool {
+	_, pending := s.now.Pending.Files[path]
+	return (pending && s.Held() != "") || s.o.Gate.SetAside()[s.absolute(path)].Held != ""
 }
 
 // leaveBehind records why paths stay at their last good state, and when the first of their files expires. Paths that only wait for
@@ -27,7 +33,7 @@ func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
 			return
 		}
 		for _, i := range items {
-			s.Dir.Fail(i.Path, why)
+			s.o.Dir.Fail(i.Path, why)
 			s.tried.stopped = true
 		}
 	}
@@ -36,8 +42,8 @@ func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
 	}
 	refuse(slices.Concat(all.change, all.exempt), refusal)
 	for _, i := range all.change {
-		if why := s.unwritten[s.planned(i)]; why != "" && !s.Pending.Decision.Held {
-			s.Dir.Fail(i.Path, why)
+		if why := s.unwritten[s.planned(i)]; why != "" && !s.now.Pending.Decision.Held {
+			s.o.Dir.Fail(i.Path, why)
 		}
 	}
 	for _, i := range slices.Concat(all.change, all.exempt) {
@@ -49,7 +55,7 @@ func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
 	}
 	for _, i := range all.change {
 		if s.isLost(i) && !restored[i.Path] && !s.causes[i.Path].void() {
-			s.Dir.Fail(i.Path, "the file is lost, its last good version is not in the store any more, and the next one has to wait")
+			s.o.Dir.Fail(i.Path, "the file is lost, its last good version is not in the store any more, and the next one has to wait")
 		}
 	}
 }
@@ -60,16 +66,16 @@ func (s *Stepper) turn(all parts, digest string, refused bool) (t Turn) {
 	for _, i := range all.change {
 		files[i.Path] = s.planned(i)
 	}
-	if s.Composer != nil && len(all.aside) > 0 {
-		files[s.File] = all.textWithoutAside(files[s.File], digest)
+	if s.o.Composer != nil && len(all.aside) > 0 {
+		files[s.o.File] = all.textWithoutAside(files[s.o.File], digest)
 	}
 	switch {
 	case all.accepted():
 		t = Turn{Take: true, Confirmed: true}
-	case !s.Waves, s.fills, s.Journal.Summary().Refused.Change == digest:
+	case !s.o.Waves, s.fills, s.o.Journal.Summary().Refused.Change == digest:
 		t = Turn{Take: true}
 	}
-	t, s.Pending = s.Gate.ask(files, refused, t)
+	t, s.now.Pending = s.o.Gate.ask(files, refused, t)
 	return t
 }
 
@@ -80,14 +86,14 @@ func (s *Stepper) planned(i plan.Item) Planned {
 // returnTurn has the items of a step that could not be written wait for another turn, and keeps their faults for that time. Other hosts
 // do not wait for them, so by the next try one of these may have refused the change, or be trying it.
 func (s *Stepper) returnTurn(items []plan.Item) {
-	if !s.Waves {
+	if !s.o.Waves {
 		return
 	}
 	s.unwritten = map[Planned]string{}
 	for _, i := range items {
-		if why := s.Dir.Failure(i.Path); why != "" {
+		if why := s.o.Dir.Failure(i.Path); why != "" {
 			s.unwritten[s.planned(i)] = why
 		}
 	}
-	s.Gate.endTurn(len(s.unwritten) > 0)
+	s.o.Gate.endTurn(len(s.unwritten) > 0)
 }

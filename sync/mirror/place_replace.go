@@ -13,60 +13,52 @@ import (
 	"syncagent/sync/mirror/internal/tree"
 )
 
-// mover renames and removes single files, and makes and removes directories, for changes and for their rollbacks.
-type mover struct {
-	o       *Options
-	j       *journal.Journal
-	dir     *workdir
-	settler *settler
-}
-
 // In ModeBoth somebody may edit a file after the plan was made and before it is carried out. So a file is not overwritten:
 // it is renamed, compared with what the plan rests on, and put back if it differs.
 
 // putInPlace renames a staged file to its path.
-func (mv *mover) putInPlace(f staged) error {
+func (pl *placer) putInPlace(f staged) error {
 	var err error
 	if f.item.OnDisk.Kind == plan.Directory {
-		err = mv.dir.tree.RemoveEmptyDirs(f.item.Path)
+		err = pl.dir.tree.RemoveEmptyDirs(f.item.Path)
 	}
 	switch {
 	case err != nil:
 		return err
-	case mv.o.Mode != ModeBoth:
-		return mv.dir.tree.Move(f.temp, f.item.Path)
+	case pl.o.Mode != ModeBoth:
+		return pl.dir.tree.Move(f.temp, f.item.Path)
 	case f.item.OnDisk.Kind == plan.Directory:
 		err = tree.ErrChanged // what is there now was not seen yet
 	default:
-		err = mv.dir.tree.ReplaceObserved(f.item, f.temp)
+		err = pl.dir.tree.ReplaceObserved(f.item, f.temp)
 	}
 	if errors.Is(err, tree.ErrChanged) {
-		mv.settler.wait(f.item.Path, 0) // an edit: look again
+		pl.settler.wait(f.item.Path, 0) // an edit: look again
 	}
 	return err
 }
 
 // removeFile removes a file that is not wanted any more.
-func (mv *mover) removeFile(i plan.Item) error {
+func (pl *placer) removeFile(i plan.Item) error {
 	if i.OnDisk.Kind == plan.Absent || i.OnDisk.Kind == plan.Directory {
 		return nil // it is gone already, and only its trial was missing
 	}
-	if mv.o.Mode != ModeBoth {
-		return mv.dir.tree.Remove(i.Path)
+	if pl.o.Mode != ModeBoth {
+		return pl.dir.tree.Remove(i.Path)
 	}
-	err := mv.dir.tree.RemoveObserved(i)
+	err := pl.dir.tree.RemoveObserved(i)
 	if errors.Is(err, tree.ErrChanged) {
-		mv.settler.wait(i.Path, 0)
+		pl.settler.wait(i.Path, 0)
 	}
 	return err
 }
 
 // makeDirsOf makes the directories above paths that are missing. Unmade says why some cannot be made.
-func (mv *mover) makeDirsOf(paths []string) (unmade map[string]error, err error) {
+func (pl *placer) makeDirsOf(paths []string) (unmade map[string]error, err error) {
 	missing, unmade := layout.Set{}, map[string]error{}
 	for _, path := range paths {
 		for d := layout.Parent(path); d != "."; d = layout.Parent(d) {
-			if _, err := mv.dir.tree.Open(d); !errors.Is(err, fs.ErrNotExist) {
+			if _, err := pl.dir.tree.Open(d); !errors.Is(err, fs.ErrNotExist) {
 				break
 			}
 			missing[d] = true
@@ -77,12 +69,12 @@ func (mv *mover) makeDirsOf(paths []string) (unmade map[string]error, err error)
 	}
 	dirs := slices.Sorted(maps.Keys(missing)) // parents first
 	// The journal names them before they exist, so that we know after a crash which directories are ours.
-	if err := mv.j.Append(journal.Record{Made: dirs}); err != nil {
+	if err := pl.j.Append(journal.Record{Made: dirs}); err != nil {
 		return nil, err
 	}
 	fault.Point("mirror.directories-noted")
 	for _, d := range dirs {
-		err := mv.dir.tree.MakeDir(d)
+		err := pl.dir.tree.MakeDir(d)
 		if err != nil && unmade[layout.Parent(d)] != nil {
 			err = unmade[layout.Parent(d)]
 		}
@@ -94,13 +86,13 @@ func (mv *mover) makeDirsOf(paths []string) (unmade map[string]error, err error)
 }
 
 // removeDirs removes those of the directories that are empty.
-func (mv *mover) removeDirs(idle layout.Set, o *journal.Outcome) {
+func (pl *placer) removeDirs(idle layout.Set, o *journal.Outcome) {
 	dirs := slices.Sorted(maps.Keys(idle))
 	slices.Reverse(dirs) // children first
 	for _, d := range dirs {
-		gone, err := mv.dir.tree.RemoveDir(d)
+		gone, err := pl.dir.tree.RemoveDir(d)
 		if err != nil {
-			mv.o.Log.Warn("an empty directory cannot be removed", "dir", mv.o.Dir, "path", d, "error", err)
+			pl.o.Log.Warn("an empty directory cannot be removed", "dir", pl.o.Dir, "path", d, "error", err)
 		}
 		if gone {
 			o.Unmade = append(o.Unmade, d)

@@ -1,0 +1,94 @@
+package mirror
+
+import (
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"syncagent/sync/mirror/internal/layout"
+)
+
+// board is where sessions post their results, and callers their confirmations. It is safe for concurrent use.
+type board struct {
+	log     *slog.Logger
+	filled  atomic.Bool // a first change is live, although it may be on trial
+	probing atomic.Bool // Options.Probe judges a change
+
+	mu        sync.Mutex
+	status    Status
+	faults    map[string]pathFault // path -> why it is not as wanted, after the last pass
+	held      layout.Set           // paths whose removal is held at present; replaced, never changed
+	confirmed layout.Set           // paths whose removal somebody agreed to
+}
+
+func newBoard(o *Options) *board {
+	return &board{log: o.Log, status: Status{Prefix: o.Prefix, Dir: o.Dir, State: StateStarting}, confirmed: layout.Set{}}
+}
+
+// get returns a copy of the status.
+func (b *board) get() Status {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s := b.status
+	s.Problems, s.Notes = slices.Clone(s.Problems), slices.Clone(s.Notes)
+	if b.probing.Load() {
+		s.Notes = append(s.Notes, "the probe runs")
+	}
+	return s
+}
+
+func (b *board) set(change func(*Status)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	was := b.status.State
+	change(&b.status)
+	if is := b.status.State; is != was && is != StateSyncing && was != StateSyncing {
+		b.log.Debug("mirror state", "dir", b.status.Dir, "was", string(was), "is", string(is))
+	}
+}
+
+// post is set for the result of a pass.
+func (b *board) post(faults map[string]pathFault, held layout.Set, change func(*Status)) {
+	b.set(func(s *Status) {
+		b.faults, b.held = faults, held
+		change(s)
+	})
+}
+
+// fault returns why a path is not as wanted, with the state of that moment.
+func (b *board) fault(path string) (f pathFault, state State, unchecked bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.faults[path], b.status.State, b.status.Unchecked != ""
+}
+
+func (b *board) heldRemovals() layout.Set {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.held
+}
+
+// confirm agrees to the removals that are held, and returns their number.
+func (b *board) confirm() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.Copy(b.confirmed, b.held)
+	return len(b.held)
+}
+
+// confirmedRemovals returns the removals that somebody agreed to and that are not done yet.
+func (b *board) confirmedRemovals() layout.Set {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return maps.Clone(b.confirmed)
+}
+
+// endConfirmations ends the agreement to those of the removals that are done, or are none any more. It lasts for paths that have
+// to be compared again: a check may have refused the change, or the source may have moved on.
+func (b *board) endConfirmations(confirmed layout.Set, isPending func(path string) bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.DeleteFunc(b.confirmed, func(path string, _ bool) bool { return confirmed[path] && !isPending(path) })
+}

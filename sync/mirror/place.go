@@ -1,0 +1,440 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"syncagent/crdtstore/fault"
+	"syncagent/crdtstore/record"
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/mirror/internal/plan"
+	"syncagent/sync/mirror/internal/tree"
+)
+
+// chunkFiles is how many files are staged and renamed together, more only if one write has more.
+const chunkFiles = 1024
+
+// placer stages, places and removes files and directories, for changes and for their rollbacks.
+type placer struct {
+	site
+	ledger  *ledger
+	fetcher *fetcher
+	settler *settler
+	keeper  *keeper
+}
+
+// apply carries out a plan piece by piece. It records paths that fail; an error that it returns concerns all of them.
+func (pl *placer) apply(ctx context.Context, p plan.Plan) error {
+	if err := pl.removeFiles(p.RemoveFirst, nil); err != nil {
+		return err
+	}
+	if err := pl.removeIdleDirs(p.Unmanaged); err != nil {
+		return err
+	}
+	for chunk := range plan.Chunks(p.Write, chunkFiles) {
+		items, err := pl.makeDirs(chunk)
+		if err != nil {
+			return err
+		}
+		files, err := pl.stageFiles(ctx, items, false)
+		if err != nil {
+			return err
+		}
+		if err := pl.place(files); err != nil { // all of them within one short moment
+			return err
+		}
+	}
+	return pl.removeFiles(p.Remove, p.Forget)
+}
+
+// staged is a file written beside its target.
+type staged struct {
+	item plan.Item
+	temp string // its path until then; empty: the same file was found in place
+	base plan.Base
+	seen bool // the triggers have seen the content
+}
+
+// inPlaceAs is a file that is at its path already, for an outcome.
+func inPlaceAs(path string, b plan.Base) staged {
+	return staged{item: plan.Item{Path: path, Desired: plan.Desired{Version: b.Version}}, base: b}
+}
+
+// isOwn reports whether the mirror has written the file of an item.
+func isOwn(i plan.Item) bool { return i.HasBase && !i.Base.Adopted() }
+
+// place puts staged files where they belong.
+func (pl *placer) place(files []staged) error {
+	files, err := pl.keeper.keep(files)
+	if err != nil || len(files) == 0 {
+		return err
+	}
+	n := journal.Record{Staged: fileRecords(files), Made: pl.takenOverDirs(files)}
+	renames := slices.ContainsFunc(files, func(f staged) bool { return f.temp != "" })
+	var o journal.Outcome
+	if renames {
+		fault.Point("mirror.staged")
+		// From here on a crash finishes forward: recovery renames what is still beside its target.
+		if err := pl.j.Append(n); err != nil {
+			return errors.Join(err, pl.dir.discard(files))
+		}
+		n = journal.Record{}
+		fault.Point("mirror.noted")
+		for _, f := range files {
+			if f.temp == "" {
+				continue
+			}
+			if err := pl.putInPlace(f); err != nil {
+				o.Failed = append(o.Failed, f.item.Path)
+				if general := pl.todo.fail(f.item.Path, err); general != nil {
+					return general
+				}
+				_ = pl.dir.tree.Discard(f.temp) // the next sweep will find it
+			}
+			fault.Point("mirror.renamed")
+		}
+		if err := pl.dir.tree.Sync(); err != nil {
+			return err
+		}
+		fault.Point("mirror.in-place")
+	}
+	allRenamed := renames && len(o.Failed) == 0
+	plainPull := !pl.o.publishes() && !pl.o.allOrNothing()
+	if allRenamed && plainPull {
+		// Commands need not wait for this sync. The files and the record that names them are durable, so if a power cut takes the
+		// outcome, recovery finds them in place and records it again, with the runs that are due. Edits and trials need more.
+		return pl.ledger.recordBy(pl.j.AppendUnsynced, n, o, files)
+	}
+	return pl.ledger.record(n, o, files)
+}
+
+// takenOverDirs returns the directories in which the mirror found its own files before it had written any, as in a copy from another
+// host. They become its own, and go with their last file as they do there. A directory with settings of its own stays.
+func (pl *placer) takenOverDirs(files []staged) (dirs []string) {
+	if pl.o.swaps() {
+		return nil
+	}
+	seen := layout.NewSet(".")
+	for _, f := range files {
+		if f.temp != "" || isOwn(f.item) {
+			continue
+		}
+		for d := layout.Parent(f.item.Path); !seen[d]; d = layout.Parent(d) {
+			seen[d] = true
+			if !pl.j.MadeDir(d) && pl.dir.tree.IsPlainDir(d) {
+				dirs = append(dirs, d)
+			}
+		}
+	}
+	return dirs
+}
+
+func fileRecords(files []staged) []journal.File {
+	lines := make([]journal.File, 0, len(files))
+	for _, f := range files {
+		lines = append(lines, journal.NewFile(f.item.Path, f.temp, f.base))
+	}
+	return lines
+}
+
+// makeDirs makes the directories of items that are missing, and returns the items that can be written.
+func (pl *placer) makeDirs(items []plan.Item) ([]plan.Item, error) {
+	paths := make([]string, len(items))
+	for n, i := range items {
+		paths[n] = i.Path
+	}
+	unmade, err := pl.makeDirsOf(paths)
+	if err != nil {
+		return nil, err
+	}
+	return pl.filterItems(items, func(i plan.Item) error {
+		err := pl.blocked(i, nil)
+		if why := unmade[layout.Parent(i.Path)]; err != nil && why != nil {
+			return why
+		}
+		return err
+	})
+}
+
+// blocked returns why no file can be put at the item's path, though the files in leaving go. fs.ErrNotExist: its directory is not there.
+func (pl *placer) blocked(i plan.Item, leaving layout.Set) error {
+	d, err := pl.dir.tree.Open(layout.Parent(i.Path))
+	if errors.Is(err, tree.ErrFileInWay) && leaving.HasAncestorOf(i.Path) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	info, err := d.Lstat(layout.Name(i.Path))
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && !info.IsDir()) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if pl.dir.tree.Walk(i.Path, func(path string) error {
+		if leaving[path] {
+			return nil
+		}
+		return tree.ErrDirInWay
+	}) != nil {
+		return tree.ErrDirInWay
+	}
+	return nil
+}
+
+// filterItems returns the items for which check finds nothing. The others fail.
+func (pl *placer) filterItems(items []plan.Item, check func(plan.Item) error) (able []plan.Item, err error) {
+	for _, i := range items {
+		if err := check(i); err == nil {
+			able = append(able, i)
+		} else if general := pl.todo.fail(i.Path, err); general != nil {
+			return nil, general
+		}
+	}
+	return able, nil
+}
+
+// stageAll stages items in pieces, the newest first: the source soon forgets the versions of a path that changes all the time.
+func (pl *placer) stageAll(ctx context.Context, items []plan.Item, onTrial bool) (files []staged, err error) {
+	items = slices.SortedStableFunc(slices.Values(items), func(a, b plan.Item) int { return b.Desired.Version.Compare(a.Desired.Version) })
+	for chunk := range plan.Chunks(items, chunkFiles) {
+		more, err := pl.stageFiles(ctx, chunk, onTrial)
+		if err != nil {
+			return nil, err
+		}
+		files = append(more, files...) // they appear in the order of their versions
+	}
+	return files, nil
+}
+
+// stageFiles fetches the items' contents and writes them beside their targets, durably. What the source does not have any more is
+// left out, together with all others of the same write. After an error nothing is left beside the targets.
+func (pl *placer) stageFiles(ctx context.Context, items []plan.Item, onTrial bool) ([]staged, error) {
+	var files []staged
+	pool := fsys.NewSyncPool(len(items))
+	gone, err := pl.fetcher.fetch(ctx, items, func(i plan.Item, f File, r io.Reader) error {
+		got, err := pl.stageFile(i, r, pool, onTrial)
+		if err != nil {
+			return pl.todo.fail(i.Path, err)
+		}
+		got.seen = f.Repeats && got.temp == ""
+		files = append(files, got)
+		return nil
+	})
+	files, syncErr := pl.dropUnsynced(files, pool.Wait())
+	err = errors.Join(err, syncErr)
+	if err != nil {
+		return nil, errors.Join(err, pl.dir.discard(files))
+	}
+	return pl.dropIncompleteWrites(files, gone)
+}
+
+// dropUnsynced returns the files that could be synced to disk.
+func (pl *placer) dropUnsynced(files []staged, failed map[string]error) (whole []staged, err error) {
+	for _, f := range files {
+		why := failed[f.item.Path]
+		if why == nil || f.temp == "" {
+			whole = append(whole, f)
+			continue
+		}
+		_ = pl.dir.top.Discard(f.temp) // the sweep will find it
+		err = errors.Join(err, pl.todo.fail(f.item.Path, why))
+	}
+	return whole, err
+}
+
+// dropIncompleteWrites discards the files of writes of which something is gone: they wait for the watch, which is about to say so.
+func (pl *placer) dropIncompleteWrites(files []staged, gone map[string]plan.Item) ([]staged, error) {
+	incomplete := map[record.ID]bool{}
+	for _, i := range gone {
+		incomplete[i.Desired.Version.Write] = true
+	}
+	pl.todo.outdate(len(incomplete))
+	var stay, out []staged
+	for _, f := range files {
+		if incomplete[f.item.Desired.Version.Write] {
+			out = append(out, f)
+		} else {
+			stay = append(stay, f)
+		}
+	}
+	if err := pl.dir.discard(out); err != nil {
+		return nil, errors.Join(err, pl.dir.discard(stay))
+	}
+	// Fetch returns them in any order; they appear in that of their versions.
+	slices.SortFunc(stay, func(a, b staged) int { return plan.ByVersion(a.item, b.item) })
+	return stay, nil
+}
+
+// stageFile writes one file beside its target, unless the target is the same already.
+func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTrial bool) (staged, error) {
+	at := i.Path
+	if pl.o.allOrNothing() {
+		at = layout.NextDir + "/" + i.Path
+		if err := pl.dir.top.MakeStagingDirs(layout.Parent(i.Path), pl.dir.tree, pl.o.swaps()); err != nil {
+			return staged{}, err
+		}
+	}
+	temp := layout.Join(layout.Parent(at), layout.TempName())
+	f, b, err := pl.dir.top.Stage(temp, i.Desired, r)
+	if err != nil {
+		return staged{}, err
+	}
+	err = pl.inherit(i, f)
+	if err == nil {
+		b.Forced, err = pl.dir.top.Forced(temp, i.Desired.Mode)
+	}
+	if err == nil && pl.o.allOrNothing() { // a program that searches all directories finds no part of a file under its name
+		err = pl.dir.top.Move(temp, at)
+	}
+	if err != nil {
+		return staged{}, errors.Join(err, f.Close(), pl.dir.top.Discard(temp))
+	}
+	if pl.o.allOrNothing() {
+		temp = at
+	}
+	b.Version, b.Expires, b.MadeOf = i.Desired.Version, i.Desired.Expires, i.Desired.MadeOf
+	if pl.o.publishes() {
+		b.Mode = i.Desired.Mode
+	}
+	if pl.inPlace(i, b, onTrial) {
+		_ = f.Close() // it is removed
+		pl.setModTime(i)
+		return staged{item: i, base: b}, pl.dir.top.Discard(temp)
+	}
+	pool.Sync(i.Path, f)
+	return staged{item: i, temp: temp, base: b}, nil
+}
+
+// inherit gives a staged file the extended attributes of the one that it replaces, and records those that are lost. In a mirror of
+// one file it also gives the owner and group, where the mirror has none.
+func (pl *placer) inherit(i plan.Item, staged fsys.File) error {
+	delete(pl.todo.lostAttributes, i.Path)
+	if info, err := pl.dir.tree.Lstat(i.Path); err != nil || !info.Mode().IsRegular() {
+		return nil //nolint:nilerr // there is none
+	}
+	if pl.o.File != "" {
+		if err := pl.dir.tree.KeepOwner(i.Path, staged, i.Desired.Mode); err != nil {
+			return err
+		}
+	}
+	old, err := pl.dir.tree.OpenFile(i.Path)
+	if err != nil {
+		return nil //nolint:nilerr // it is gone meanwhile, or not ours to read
+	}
+	defer old.Close() //nolint:errcheck // read only
+	if lost := fsys.KeepAttributes(old, staged, i.Desired.Mode); len(lost) > 0 {
+		pl.todo.lostAttributes[i.Path] = strings.Join(lost, ", ")
+	}
+	return nil
+}
+
+// setModTime gives a file that was found in place the time of its version, as it has on other hosts. In a mirror that publishes, the
+// time is that of an edit.
+func (pl *placer) setModTime(i plan.Item) {
+	at := i.Desired.Version.HLC.Time()
+	if pl.o.publishes() || i.Desired.Version.HLC == 0 || i.OnDisk.ModTime.Equal(at) {
+		return
+	}
+	if d, err := pl.dir.tree.Open(layout.Parent(i.Path)); err == nil {
+		_ = d.Touch(layout.Name(i.Path), at) // the file of another user keeps its time
+	}
+}
+
+// inPlace reports whether the file on disk is what was just staged, and needs no trial. A file of the mirror that has its next content
+// already does need one: a rollback has left it there, or somebody has edited it.
+func (pl *placer) inPlace(i plan.Item, b plan.Base, onTrial bool) bool {
+	if pl.dir.observe(&i) != nil || i.Base.Left != nil {
+		return false
+	}
+	looksSame := i.OnDisk.Kind == plan.Regular && i.OnDisk.Size == b.Size && i.OnDisk.AttrsOK
+	if !looksSame {
+		return false
+	}
+	if i.HasBase && i.OnDisk.SameAsBase {
+		return i.Base.Hash == b.Hash
+	}
+	if isOwn(i) && pl.o.Mode == ModePull && onTrial {
+		return false
+	}
+	i.Base, i.HasBase = b, true
+	err := pl.dir.observe(&i)
+	return err == nil && i.OnDisk.Kind == plan.Regular && i.OnDisk.SameAsBase && i.OnDisk.AttrsOK
+}
+
+// writable returns the writes that can be done once p.RemoveFirst is gone.
+func (pl *placer) writable(p plan.Plan) ([]plan.Item, error) {
+	leaving := make(layout.Set, len(p.RemoveFirst))
+	for _, i := range p.RemoveFirst {
+		leaving[i.Path] = true
+	}
+	return pl.filterItems(p.Write, func(i plan.Item) error {
+		err := pl.blocked(i, leaving)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // else the directory will be made
+			return err
+		}
+		if pl.dir.live != nil { // the name in the root becomes a link
+			if info, err := pl.dir.root.Dir.Lstat(layout.First(i.Path)); err == nil && info.IsDir() {
+				return tree.ErrDirInWay
+			}
+		}
+		return nil
+	})
+}
+
+// replace makes the change visible.
+func (pl *placer) replace(p plan.Plan, files []staged) error {
+	if err := pl.removeFiles(p.RemoveFirst, nil); err != nil {
+		return err
+	}
+	items := make([]plan.Item, 0, len(files))
+	for _, f := range files {
+		items = append(items, f.item)
+	}
+	if _, err := pl.makeDirs(items); err != nil {
+		return err
+	}
+	files = slices.DeleteFunc(files, func(f staged) bool { _, failed := pl.todo.failure(f.item.Path); return failed })
+	if err := pl.place(files); err != nil {
+		return err
+	}
+	return pl.removeFiles(p.Remove, p.Forget)
+}
+
+func (pl *placer) clearNext() {
+	if err := pl.dir.top.ClearDir(layout.NextDir); err != nil {
+		pl.o.Log.Warn("cannot remove staged files", "dir", pl.o.Dir, "error", err)
+	}
+}
+
+// withoutFailedWrites returns the plan without the writes of which a path failed. It is for changes that become visible as a
+// whole. All paths of a failed write wait, and so do removals of which the write is not known. Dropped reports whether
+// anything was left out.
+func (pl *placer) withoutFailedWrites(p plan.Plan) (rest plan.Plan, dropped bool) {
+	why, last := map[record.ID]string{}, ""
+	for _, i := range p.Changes() {
+		if reason, failed := pl.todo.failure(i.Path); failed {
+			last = "it waits for " + pl.o.absolute(i.Path) + ", which cannot be written: " + reason
+			why[i.WriteID()] = last
+		}
+	}
+	if last == "" {
+		return p, false
+	}
+	why[record.ID{}] = last
+	p.DropChanges(func(i plan.Item) bool {
+		reason, yes := why[i.WriteID()]
+		if _, failed := pl.todo.failure(i.Path); yes && !failed {
+			pl.todo.setFailing(i.Path, reason)
+		}
+		return yes
+	})
+	return p, true
+}
