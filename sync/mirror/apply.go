@@ -91,7 +91,7 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if err != nil {
 		return err
 	}
-	if len(p.Write)+len(p.RemoveFirst)+len(p.Remove) == 0 {
+	if len(p.Changes()) == 0 {
 		return a.placer.removeFiles(nil, p.Forget)
 	}
 	if err := a.dir.top.ClearDir(layout.NextDir); err != nil {
@@ -113,7 +113,7 @@ func (a *applier) applyAllOrNothing(ctx context.Context, p plan.Plan) error {
 	if rest, dropped := a.placer.withoutFailedWrites(p); dropped {
 		return a.applyAllOrNothing(ctx, rest)
 	}
-	if !slices.ContainsFunc(files, func(f staged) bool { return f.temp != "" }) && len(p.RemoveFirst)+len(p.Remove) == 0 {
+	if len(visiblePaths(p, files)) == 0 {
 		return a.placer.replace(p, files) // nothing that anybody could see changes
 	}
 	if err := a.completeNext(p, files); err != nil {

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"syncagent/internal/progress"
-	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
@@ -40,15 +39,6 @@ func (c *checker) runs() bool    { return len(c.o.Check) > 0 && !c.stepper.Force
 // mayTakeBack reports whether the session may take a change back when its files are in place.
 func (c *checker) mayTakeBack() bool { return c.o.rollsBack() || c.fellBack }
 
-// checkJob returns the check of a plan.
-func (c *checker) checkJob(p plan.Plan) check.Job {
-	var paths []string
-	for _, i := range p.Changes() {
-		paths = append(paths, i.Path)
-	}
-	return c.commands.job(c.o.Check, paths)
-}
-
 // checkStaged checks a change before anything of it is visible. If that fails, the step is refused.
 func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) error {
 	if !c.staged() {
@@ -58,7 +48,7 @@ func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) 
 	if err != nil {
 		return fmt.Errorf("show the staged files to the check: %w", err)
 	}
-	job := c.checkJob(p)
+	job := c.commands.job(c.o.Check, plan.Paths(p.Changes()))
 	job.NeverBlind = c.once
 	r, blind := job.Staged(ctx, view)
 	if blind != "" && job.NeverBlind {
@@ -70,7 +60,7 @@ func (c *checker) checkStaged(ctx context.Context, p plan.Plan, files []staged) 
 
 // checkPlaced checks a change whose files are in place. If that fails, the step is refused.
 func (c *checker) checkPlaced(ctx context.Context, p plan.Plan) error {
-	job := c.checkJob(p)
+	job := c.commands.job(c.o.Check, plan.Paths(p.Changes()))
 	return c.judge(ctx, job.On(ctx, filepath.Join(c.o.Dir, c.j.Summary().Generation)), "")
 }
 
@@ -147,9 +137,7 @@ func (c *checker) view(p plan.Plan, files []staged) (v sandbox.Spec, err error) 
 	if err != nil {
 		return v, err
 	}
-	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
-		v.Gone = append(v.Gone, i.Path)
-	}
+	v.Gone = plan.Paths(p.Removals())
 	if v.Live == "" {
 		v.Put = visiblePaths(plan.Plan{}, files)
 		return v, nil

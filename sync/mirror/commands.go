@@ -88,10 +88,14 @@ func (c *commands) try(ctx context.Context, paths []string) trigger.Result {
 	c.board.filled.Store(true) // the command may start a service that waits for that
 	c.ranAt = time.Now()
 	defer func() { c.ranFor = time.Since(c.ranAt) }()
-	changes := make([]trigger.Change, len(paths))
-	for i, path := range paths {
-		changes[i].Path = c.o.absolute(path)
-	}
 	defer c.work.Pause()() // the triggers watch their commands
-	return c.o.Triggers.Try(ctx, trigger.Command{Args: c.o.Trial, Timeout: c.o.Timeout}, c.run, changes)
+	return c.o.Triggers.Try(ctx, trigger.Command{Args: c.o.Trial, Timeout: c.o.Timeout}, c.run, c.o.changesOf(paths))
+}
+
+// changesOf returns relative paths as changes whose writes are not known.
+func (o *Options) changesOf(paths []string) (changes []trigger.Change) {
+	for _, path := range paths {
+		changes = append(changes, trigger.Change{Path: o.absolute(path)})
+	}
+	return changes
 }

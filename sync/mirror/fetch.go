@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"syncagent/crdtstore/record"
@@ -76,15 +77,9 @@ func (fe *fetcher) Causes(ctx context.Context, versions map[string]record.Versio
 	if err != nil {
 		return nil, fmt.Errorf("ask for what is gone below %s: %w", fe.o.Prefix, err)
 	}
-	return causesOf(absences), nil
-}
-
-func causesOf(absences map[string]Absence) map[string]step.Cause {
-	causes := make(map[string]step.Cause, len(absences))
-	for path, why := range absences {
-		causes[path] = step.Cause(why)
-	}
-	return causes
+	causes := make(map[string]Absence, len(absences)) // the caller may add to it
+	maps.Copy(causes, absences)
+	return causes, nil
 }
 
 func (fe *fetcher) Present(ctx context.Context) (step.Values, error) {
@@ -118,17 +113,13 @@ func (fe *fetcher) Describe(ctx context.Context, versions map[string]record.Vers
 }
 
 func (fe *fetcher) Lifetimes(ctx context.Context, versions map[string]record.Version) (map[string]step.Lifetime, error) {
-	found := map[string]step.Lifetime{}
 	source, ok := fe.src.(Renewer)
 	if !ok || len(versions) == 0 {
-		return found, nil
+		return map[string]Lifetime{}, nil
 	}
 	lifetimes, err := source.Lifetimes(ctx, versions)
 	if err != nil {
 		return nil, fmt.Errorf("ask when values expire: %w", err)
 	}
-	for path, l := range lifetimes {
-		found[path] = step.Lifetime(l)
-	}
-	return found, nil
+	return lifetimes, nil
 }

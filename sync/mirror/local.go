@@ -123,7 +123,7 @@ const whyMountChanged = "a file system above it was unmounted or mounted: undo t
 
 // compareMounts marks all paths if other mount points hold files back than in the last pass.
 func (s *session) compareMounts(confirmed layout.Set) error {
-	differs, err := s.mounts.Compare(s.tree, confirmed)
+	differs, err := s.mounts.Compare(confirmed)
 	if differs {
 		s.markAll()
 	}

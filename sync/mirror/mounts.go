@@ -4,11 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
-	"syncagent/sync/mirror/internal/tree"
 )
 
 // A mirror must not publish the effects of a mount. When a file system below the root is unmounted, its files seem to be removed, or to
@@ -19,11 +17,7 @@ import (
 
 // mountGuard follows the mount points below one root. A nil one holds nothing back.
 type mountGuard struct {
-	disk    fsys.FS
-	root    string
-	journal *journal.Journal
-	takes   func(path string) bool // selects the files of the journal
-
+	site
 	now     layout.Set // at the last Compare; nil: not known
 	changed layout.Set // came or went, and took files along
 }
@@ -33,7 +27,7 @@ func (g *mountGuard) Holds(path string) bool { return g != nil && g.changed.Cove
 
 // Compare finds the mount points that came or went and took files along, and reports whether these differ from the last time. It
 // records all other changes in the journal, and those below which a path is confirmed.
-func (g *mountGuard) Compare(files *tree.Tree, confirmed layout.Set) (differs bool, err error) {
+func (g *mountGuard) Compare(confirmed layout.Set) (differs bool, err error) {
 	if g == nil {
 		return false, nil
 	}
@@ -41,10 +35,10 @@ func (g *mountGuard) Compare(files *tree.Tree, confirmed layout.Set) (differs bo
 	if g.now == nil {
 		return false, nil
 	}
-	recorded := layout.NewSet(g.journal.Summary().Mounts...)
+	recorded := layout.NewSet(g.j.Summary().Mounts...)
 	next, changed := maps.Clone(g.now), layout.Set{}
-	for _, mount := range slices.Concat(g.journal.Summary().Mounts, slices.Collect(maps.Keys(g.now))) {
-		if recorded[mount] == g.now[mount] || !g.tookFiles(files, mount, recorded[mount], confirmed) {
+	for _, mount := range slices.Concat(g.j.Summary().Mounts, slices.Collect(maps.Keys(g.now))) {
+		if recorded[mount] == g.now[mount] || !g.tookFiles(mount, recorded[mount], confirmed) {
 			continue
 		}
 		changed[mount] = true
@@ -59,12 +53,12 @@ func (g *mountGuard) Compare(files *tree.Tree, confirmed layout.Set) (differs bo
 		return differs, nil
 	}
 	list := slices.AppendSeq([]string{}, maps.Keys(next))
-	return differs, g.journal.Append(journal.Record{Mounts: &list})
+	return differs, g.j.Append(journal.Record{Mounts: &list})
 }
 
 // read returns the mount points below the root; nil if they are not known.
 func (g *mountGuard) read() layout.Set {
-	mounts, err := g.disk.MountsBelow(g.root)
+	mounts, err := g.disk.MountsBelow(g.o.Dir)
 	if err != nil {
 		return nil
 	}
@@ -76,7 +70,7 @@ func (g *mountGuard) Moved() bool { return g != nil && !maps.Equal(g.now, g.read
 
 // tookFiles reports whether files of the mirror are missing below a mount point, and no operator has agreed to that. After an unmount
 // other content counts, too: the directory may hold copies from before the file system was added.
-func (g *mountGuard) tookFiles(files *tree.Tree, mount string, unmounted bool, confirmed layout.Set) bool {
+func (g *mountGuard) tookFiles(mount string, unmounted bool, confirmed layout.Set) bool {
 	below := layout.NewSet(mount)
 	for path := range confirmed {
 		if below.Covers(path) {
@@ -84,15 +78,15 @@ func (g *mountGuard) tookFiles(files *tree.Tree, mount string, unmounted bool, c
 		}
 	}
 	var paths []string
-	g.journal.EachFile(func(path string) {
-		if below.Covers(path) && g.takes(path) {
+	g.j.EachFile(func(path string) {
+		if below.Covers(path) && g.filter.Takes(path) {
 			paths = append(paths, path)
 		}
 	})
 	return slices.ContainsFunc(paths, func(path string) bool {
 		i := plan.Item{Path: path}
-		i.Base, i.HasBase = g.journal.Base(path)
-		missing := files.Observe(&i) != nil || i.OnDisk.Kind != plan.Regular
+		i.Base, i.HasBase = g.j.Base(path)
+		missing := g.dir.tree.Observe(&i) != nil || i.OnDisk.Kind != plan.Regular
 		return missing || (unmounted && !i.OnDisk.SameAsBase)
 	})
 }

@@ -121,9 +121,7 @@ func New(src Source, o Options) (*Mirror, error) {
 	m.feedback = feedbacks{files: map[string]feedback{}, byCommand: m.commands.ranAround}
 	m.board, m.gate = newBoard(&m.o), step.NewGate(m.wake)
 	m.journalPath = statedir.JournalPath(o.StateDir, filepath.Join(o.Dir, o.File))
-	disk := fsys.OS{}
 	if o.File != "" {
-		disk = fsys.SharedOS(o.File)
 		m.filter = filter.Only(o.File)
 	} else {
 		m.filter, err = filter.New(o.Include, o.Exclude, o.Prefix, o.Dir)
@@ -131,6 +129,7 @@ func New(src Source, o Options) (*Mirror, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mirror %s: %w", o.Dir, err)
 	}
+	disk := fsys.SharedOS(o.File)
 	disk.Work = &m.work
 	m.disk = disk
 	if err := m.o.check(); err != nil {

@@ -67,7 +67,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.commands = &commands{site: at, run: m.run, board: m.board, commandLog: &m.commands}
 	s.loader = &loader{site: at, commands: s.commands}
 	if o.publishes() {
-		s.mounts = &mountGuard{disk: m.disk, root: o.Dir, journal: j, takes: m.filter.Takes}
+		s.mounts = &mountGuard{site: at}
 		s.publisher = &publisher{site: at, sink: m.sink, fetcher: s.fetcher, settler: s.settler, feedback: &m.feedback, tooLarge: m.tooLarge}
 	}
 

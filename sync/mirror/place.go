@@ -145,11 +145,7 @@ func fileRecords(files []staged) []journal.File {
 
 // makeDirs makes the directories of items that are missing, and returns the items that can be written.
 func (pl *placer) makeDirs(items []plan.Item) ([]plan.Item, error) {
-	paths := make([]string, len(items))
-	for n, i := range items {
-		paths[n] = i.Path
-	}
-	unmade, err := pl.makeDirsOf(paths)
+	unmade, err := pl.makeDirsOf(plan.Paths(items))
 	if err != nil {
 		return nil, err
 	}
@@ -282,7 +278,7 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 			return staged{}, err
 		}
 	}
-	temp := layout.Join(layout.Parent(at), layout.TempName())
+	temp := layout.TempBeside(at)
 	f, b, err := pl.dir.top.Stage(temp, i.Desired, r)
 	if err != nil {
 		return staged{}, err
@@ -371,10 +367,7 @@ func (pl *placer) inPlace(i plan.Item, b plan.Base, onTrial bool) bool {
 
 // writable returns the writes that can be done once p.RemoveFirst is gone.
 func (pl *placer) writable(p plan.Plan) ([]plan.Item, error) {
-	leaving := make(layout.Set, len(p.RemoveFirst))
-	for _, i := range p.RemoveFirst {
-		leaving[i.Path] = true
-	}
+	leaving := layout.NewSet(plan.Paths(p.RemoveFirst)...)
 	return pl.filterItems(p.Write, func(i plan.Item) error {
 		err := pl.blocked(i, leaving)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // else the directory will be made

@@ -101,7 +101,7 @@ func (s *session) steps(ctx context.Context, p plan.Plan) ([]Step, error) {
 	}
 	var steps []Step
 	add := func(v Verb, path, reason string) { steps = append(steps, Step{v, s.desired.Absolute(path), reason}) }
-	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
+	for _, i := range p.Removals() {
 		add(Remove, i.Path, "")
 	}
 	able, err := s.placer.writable(p)

@@ -3,10 +3,10 @@ package mirror
 import (
 	"context"
 	"sync"
-	"time"
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/step"
 )
 
 // The source recognises renewals, and the mirror compares no bytes for that. The source reports one as a change to the version that it
@@ -19,14 +19,9 @@ type Renewer interface {
 	Lifetimes(ctx context.Context, versions map[string]record.Version) (map[string]Lifetime, error)
 }
 
-// Lifetime says how a version ends. The zero value of a field is none, or not known.
-type Lifetime struct {
-	Expires time.Time // with all its renewals
-	// RenewedAs is the version that the path shows, if that has a TTL and the bytes and mode of this one. The source could not keep
-	// the earlier version for it: the path had other bytes in between, or none. For a file that still has that, it is a renewal.
-	RenewedAs record.Version
-	Deleted   record.Version // the delete that the path shows
-}
+// Lifetime says how a version ends. Its fields are Expires (with all renewals), RenewedAs (the version that the path shows, if that has
+// a TTL and the same bytes and mode) and Deleted (the delete that the path shows). The zero value of each is none, or not known.
+type Lifetime = step.Lifetime
 
 // renewals sorts the renewals out of what a source shows. It is safe for concurrent use.
 type renewals struct {

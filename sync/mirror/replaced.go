@@ -43,7 +43,7 @@ type savedFile struct {
 
 // keep keeps the files of others that are about to be replaced. It returns the staged files that may replace them.
 func (k *keeper) keep(files []staged) (rest []staged, err error) {
-	kept := tree.New(nil, -1, -1, nil)
+	kept := tree.Of(nil)
 	defer kept.Close()
 	for _, f := range files {
 		err := k.keepForeign(f, kept)

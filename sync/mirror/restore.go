@@ -46,7 +46,7 @@ func (rs *restorer) openBackup() (*tree.Tree, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		dir, err = nil, nil
 	}
-	return tree.New(dir, -1, -1, map[string]plan.Fingerprint{}), err
+	return tree.Of(dir), err
 }
 
 // save saves the entry at a path; false if there is none, or a directory.
@@ -72,7 +72,7 @@ func (rs *restorer) backUp(p plan.Plan, files []staged) error {
 	if err != nil {
 		return err
 	}
-	saved := tree.New(dir, -1, -1, map[string]plan.Fingerprint{})
+	saved := tree.Of(dir)
 	defer saved.Close()
 	paths := visiblePaths(p, files)
 	trial, failed := rs.j.Undos(paths), false
@@ -227,7 +227,7 @@ func (rs *restorer) restore(t journal.Undo, saved *tree.Tree) error {
 	case i.OnDisk.Kind == plan.Directory:
 		return tree.ErrDirInWay
 	}
-	temp := layout.Join(layout.Parent(t.Path), layout.TempName())
+	temp := layout.TempBeside(t.Path)
 	err := saved.Save(t.Path, rs.dir.tree, temp)
 	if err == nil {
 		err = rs.placer.putInPlace(staged{item: i, temp: temp})

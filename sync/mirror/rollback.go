@@ -53,10 +53,8 @@ func undoPaths(trial []journal.Undo) []string {
 }
 
 // visiblePaths returns the paths whose files a change replaces, adds or removes.
-func visiblePaths(p plan.Plan, files []staged) (paths []string) {
-	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
-		paths = append(paths, i.Path)
-	}
+func visiblePaths(p plan.Plan, files []staged) []string {
+	paths := plan.Paths(p.Removals())
 	for _, f := range files {
 		if f.temp != "" {
 			paths = append(paths, f.item.Path)

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"errors"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -212,18 +211,10 @@ func (d StateDir) endLeftovers(goes func(path string, expires bool) bool, end le
 
 func endUnedited(j *journal.Journal, root savepoint.Root, paths []string, end leftoverEnd) error {
 	now := j.Summary()
-	disk := fsys.OS{}
-	if root.File != "" {
-		disk = fsys.SharedOS(root.File) // a restore knows temporary files by its mark
-	}
-	dir, err := disk.OpenDir(root.Dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
+	top, err := root.Open() // a restore knows temporary files by its mark
+	if err != nil || top.Root == nil {
 		return err
 	}
-	top := tree.New(dir, -1, -1, map[string]plan.Fingerprint{})
 	defer top.Close()
 	var o journal.Outcome
 	for _, path := range slices.Sorted(slices.Values(paths)) {

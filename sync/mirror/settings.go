@@ -87,11 +87,7 @@ func (t *settingsTrial) keepChanges(p plan.Plan) error {
 	if t == nil || t.point == nil {
 		return nil
 	}
-	var paths []string
-	for _, i := range p.Changes() {
-		paths = append(paths, i.Path)
-	}
-	return t.keep(paths)
+	return t.keep(plan.Paths(p.Changes()))
 }
 
 func (t *settingsTrial) keep(paths []string) error {
@@ -324,11 +320,7 @@ func (s *session) loadOnce(ctx context.Context, paths []string) error {
 		if err := s.j.Append(journal.Record{Due: journal.NewMarks(t.Name, covered, seq)}); err != nil {
 			return err
 		}
-		changes := make([]trigger.Change, len(covered))
-		for n, path := range covered {
-			changes[n].Path = s.desired.Absolute(path)
-		}
-		s.o.Triggers.Restore(t.Name, seq, changes)
+		s.o.Triggers.Restore(t.Name, seq, s.o.changesOf(covered))
 	}
 	return nil
 }

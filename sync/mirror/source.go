@@ -131,7 +131,7 @@ type Sink interface {
 }
 
 // Absence says why a source does not show a version that a mirror has.
-type Absence uint8
+type Absence = step.Cause
 
 // The reasons.
 const (
@@ -139,14 +139,14 @@ const (
 	Late      = Absence(plan.Late)      // the source is behind and may still show it: its store was lost, or another agent was asked
 	Withdrawn = Absence(plan.Withdrawn) // nobody deleted it, but this host may not read the path any more
 	Never     = Absence(plan.Never)     // only of the zero version: nothing was ever written at the path
-	Confirmed = Absence(step.Confirmed) // Gone, and somebody confirmed for all hosts that the file goes, however many others go with it
+	Confirmed = step.Confirmed          // Gone, and somebody confirmed for all hosts that the file goes, however many others go with it
 	// The others are Gone with a cause, which decides whether the step from the version may be held back.
-	Expired   = Absence(step.Expired)   // its time is over
-	Revoked   = Absence(step.Revoked)   // the policy does not allow it any more
-	Rollout   = Absence(step.Rollout)   // the path shows something else because of a rollout
-	TakenBack = Absence(step.TakenBack) // Confirmed: it was the version of a rollout, which was taken back
-	Accepted  = Absence(step.Accepted)  // Confirmed, and all hosts are to take what the path shows, whatever their commands say
-	Renewed   = Absence(step.Renewed)   // only of Composer.Explain: see Lifetime.RenewedAs
+	Expired   = step.Expired   // its time is over
+	Revoked   = step.Revoked   // the policy does not allow it any more
+	Rollout   = step.Rollout   // the path shows something else because of a rollout
+	TakenBack = step.TakenBack // Confirmed: it was the version of a rollout, which was taken back
+	Accepted  = step.Accepted  // Confirmed, and all hosts are to take what the path shows, whatever their commands say
+	Renewed   = step.Renewed   // only of Composer.Explain: see Lifetime.RenewedAs
 )
 
 // Composer is a Source with one file, Options.File, that is made of values of a store: a template. The file's version tells nothing

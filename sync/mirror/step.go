@@ -63,16 +63,11 @@ func (d *directory) Fail(path, why string) {
 // composition is a Composer as a step.Composer.
 type composition struct {
 	site
-	source Composer
-}
-
-func (c composition) Explain(ctx context.Context, versions map[string]record.Version) (map[string]step.Cause, error) {
-	absences, err := c.source.Explain(ctx, versions)
-	return causesOf(absences), err
+	Composer
 }
 
 func (c composition) Compose(ctx context.Context, values Values) (plan.Desired, bool, error) {
-	f, ok, err := c.source.Compose(ctx, values)
+	f, ok, err := c.Composer.Compose(ctx, values)
 	i := plan.Item{Path: c.o.File, Desired: c.o.desiredOf(f)}
 	if ok && err == nil {
 		_ = c.dir.observe(&i) // it finds the mode; the plan reports a file that cannot be looked at

@@ -88,7 +88,8 @@ func (g *generations) checkLive() error {
 // goLive makes a generation of what is staged, and shows it. A change on trial counts as live at once if it is checked already.
 func (g *generations) goLive(p plan.Plan, files []staged, onTrial, checked bool) error {
 	var o journal.Outcome
-	for _, i := range slices.Concat(p.RemoveFirst, p.Remove, p.Forget) {
+	gone := slices.Concat(p.Removals(), p.Forget)
+	for _, i := range gone {
 		o.Gone = append(o.Gone, goneRecord(i))
 	}
 	dir, err := g.promote()
@@ -97,10 +98,7 @@ func (g *generations) goLive(p plan.Plan, files []staged, onTrial, checked bool)
 	}
 	n := journal.Record{Swap: &journal.Swap{Dir: dir}}
 	if onTrial {
-		var paths []string
-		for _, g := range o.Gone {
-			paths = append(paths, g.Path)
-		}
+		paths := plan.Paths(gone)
 		for _, f := range files {
 			paths = append(paths, f.item.Path)
 		}
@@ -115,7 +113,7 @@ func (g *generations) remainingFiles(p plan.Plan) (layout.Set, error) {
 	if err := g.dir.tree.Walk(".", func(path string) error { stay[path] = true; return nil }); err != nil {
 		return nil, fmt.Errorf("list the files shown: %w", err)
 	}
-	for _, i := range slices.Concat(p.RemoveFirst, p.Remove) {
+	for _, i := range p.Removals() {
 		delete(stay, i.Path)
 	}
 	return stay, nil
@@ -228,7 +226,7 @@ func (g *generations) rollBackSwap(trial []journal.Undo) error {
 	if err != nil {
 		return err
 	}
-	old, left := tree.New(dir, -1, -1, nil), layout.Set{}
+	old, left := tree.Of(dir), layout.Set{}
 	defer old.Close()
 	for _, t := range trial {
 		_, err := old.Lstat(t.Path)

@@ -87,7 +87,7 @@ func (f *Files) Save(from Trees, changes []plan.Item) error {
 	if err != nil {
 		return fmt.Errorf("save files before a rollout: %w", err)
 	}
-	saved := tree.New(dir, -1, -1, nil)
+	saved := tree.Of(dir)
 	defer saved.Close()
 	for _, i := range changes {
 		l := labelOf(i)
@@ -134,7 +134,7 @@ func (f *Files) Restore(to Trees, j *journal.Journal) error {
 		if err != nil {
 			return err
 		}
-		saved := tree.New(dir, -1, -1, map[string]plan.Fingerprint{})
+		saved := tree.Of(dir)
 		defer saved.Close()
 		err = saved.Walk(".", func(at string) error {
 			text, path, _ := strings.Cut(at, "/")
@@ -191,7 +191,7 @@ func redoEdit(saved *tree.Tree, at string, own *tree.Tree, i plan.Item, gone boo
 }
 
 func place(saved *tree.Tree, at string, to *tree.Tree, path string) error {
-	temp := layout.Join(layout.Parent(path), layout.TempName())
+	temp := layout.TempBeside(path)
 	if err := saved.Save(at, to, temp); err != nil {
 		return err
 	}

@@ -82,8 +82,11 @@ type OS struct {
 	Work *stall.Timer // each operation on an open directory is a step of it; may be nil
 }
 
-// SharedOS returns the file system for a mirror of one file, which shares its directory.
+// SharedOS returns the file system for a mirror of one file, which shares its directory. Without a file it is the plain one.
 func SharedOS(file string) OS {
+	if file == "" {
+		return OS{}
+	}
 	sum := sha256.Sum256([]byte(file))
 	return OS{mark: layout.OwnPrefix + "." + hex.EncodeToString(sum[:4])}
 }

@@ -40,6 +40,9 @@ const (
 // TempName returns a new temporary name. The next start removes what a crash leaves under such a name.
 func TempName() string { return tempPrefix + RandomHex(nameBytes) + tempSuffix }
 
+// TempBeside returns a new temporary path in the directory of another one.
+func TempBeside(path string) string { return Join(Parent(path), TempName()) }
+
 // IsTemp reports whether a name is one of TempName or RemovedName.
 func IsTemp(entry string) bool {
 	entry, ok := strings.CutSuffix(entry, tempSuffix)

@@ -57,6 +57,17 @@ type Plan struct {
 // Changes returns the items whose files the plan writes or removes.
 func (p *Plan) Changes() []Item { return slices.Concat(p.RemoveFirst, p.Write, p.Remove) }
 
+// Paths returns those of items.
+func Paths(items []Item) (paths []string) {
+	for _, i := range items {
+		paths = append(paths, i.Path)
+	}
+	return paths
+}
+
+// Removals returns the items whose files the plan removes.
+func (p *Plan) Removals() []Item { return slices.Concat(p.RemoveFirst, p.Remove) }
+
 // DropChanges removes the items for which drop returns true from the lists of Changes.
 func (p *Plan) DropChanges(drop func(Item) bool) {
 	p.RemoveFirst, p.Write, p.Remove = slices.DeleteFunc(p.RemoveFirst, drop), slices.DeleteFunc(p.Write, drop), slices.DeleteFunc(p.Remove, drop)

@@ -144,7 +144,9 @@ func Open(o Options) (*Root, error) {
 	}
 	r := &Root{Options: o, Dir: top}
 	err = r.openMarker()
-	if o.TakeOver && errors.Is(err, errForeign) || o.Renew && (errors.Is(err, fs.ErrNotExist) || err == nil && r.ID != o.Header.ID) {
+	foreign := errors.Is(err, errForeign)
+	outdated := errors.Is(err, fs.ErrNotExist) || (err == nil && r.ID != o.Header.ID)
+	if (o.TakeOver && foreign) || (o.Renew && outdated) {
 		err = r.replaceMarker()
 	}
 	r.HadMarker = r.HadMarker && !o.TakeOver // after a reset the files that are there count as edits

@@ -9,7 +9,6 @@ import (
 
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
-	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/tree"
 )
 
@@ -19,23 +18,14 @@ type Root struct {
 	File string `json:"file,omitempty"` // see mirror.Options.File
 }
 
-func (r Root) disk() fsys.OS {
-	if r.File != "" {
-		return fsys.SharedOS(r.File)
-	}
-	return fsys.OS{}
-}
-
-// open returns an empty tree for a directory that does not exist.
-func (r Root) open() (*tree.Tree, error) {
-	dir, err := r.disk().OpenDir(r.Dir)
+// Open returns an empty tree for a directory that does not exist.
+func (r Root) Open() (*tree.Tree, error) {
+	dir, err := fsys.SharedOS(r.File).OpenDir(r.Dir)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
-		return newTree(nil), nil
+		return tree.Of(nil), nil
 	}
-	return newTree(dir), err
+	return tree.Of(dir), err
 }
-
-func newTree(dir fsys.Dir) *tree.Tree { return tree.New(dir, -1, -1, map[string]plan.Fingerprint{}) }
 
 // kind says what a path was.
 type kind string
@@ -70,7 +60,7 @@ func (e entry) key() string {
 	if e.Path == "." {
 		return e.Dir + "/"
 	}
-	return filepath.Join(e.Dir, e.disk().NameOnDisk(e.Path))
+	return filepath.Join(e.Dir, fsys.SharedOS(e.File).NameOnDisk(e.Path))
 }
 
 func isOwn(name string) bool { return strings.HasPrefix(name, layout.OwnPrefix+"-") }
@@ -82,7 +72,7 @@ func (p *Point) add(e entry) {
 // keepState keeps everything in the state directory.
 func (p *Point) keepState(stateDir string) error {
 	r := Root{Dir: stateDir}
-	t, err := r.open()
+	t, err := r.Open()
 	if err != nil {
 		return err
 	}
@@ -107,7 +97,7 @@ func (p *Point) keepState(stateDir string) error {
 // mirror's own entries, such as its marker and its generations, or notes that the root is missing. A path that is kept already costs
 // no I/O.
 func (p *Point) Keep(r Root, paths []string) error {
-	t, err := r.open()
+	t, err := r.Open()
 	if err != nil {
 		return err
 	}

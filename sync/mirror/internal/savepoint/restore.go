@@ -70,7 +70,7 @@ func (r *restorer) tree(root Root) (*tree.Tree, error) {
 	if t, opened := r.trees[root]; opened {
 		return t, nil
 	}
-	t, err := root.open()
+	t, err := root.Open()
 	if err == nil {
 		r.trees[root] = t
 	}
@@ -159,7 +159,7 @@ func (r *restorer) putBack(t *tree.Tree, e entry) (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	temp := layout.Join(layout.Parent(e.Path), layout.TempName())
+	temp := layout.TempBeside(e.Path)
 	if e.Kind == copied {
 		err = files.CopyTo(e.Saved, above, layout.Name(temp), true)
 	} else {

@@ -81,7 +81,7 @@ func open(dir string) (*Point, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Point{dir: dir, entries: map[string]entry{}, files: newTree(files)}
+	p := &Point{dir: dir, entries: map[string]entry{}, files: tree.Of(files)}
 	if err := p.readLog(); err != nil {
 		p.Close()
 		return nil, fmt.Errorf("read the savepoint %s: %w", dir, err)

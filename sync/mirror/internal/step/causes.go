@@ -9,7 +9,7 @@ import (
 	"syncagent/sync/mirror/internal/plan"
 )
 
-// Cause says why the source does not show a version. The numbers are those of mirror.Absence, whose comments say what they mean.
+// Cause says why the source does not show a version. It is mirror.Absence, whose constants say what the causes mean.
 type Cause uint8
 
 // The causes.
@@ -25,10 +25,13 @@ const (
 	Renewed   = Confirmed + 6
 )
 
-// Lifetime is mirror.Lifetime.
+// Lifetime says how a version ends. The zero value of a field is none, or not known.
 type Lifetime struct {
-	Expires            time.Time
-	RenewedAs, Deleted record.Version
+	Expires time.Time // with all its renewals
+	// RenewedAs is the version that the path shows, if that has a TTL and the bytes and mode of this one. The source could not keep
+	// the earlier version for it: the path had other bytes in between, or none. For a file that still has that, it is a renewal.
+	RenewedAs record.Version
+	Deleted   record.Version // the delete that the path shows
 }
 
 // void reports whether the version must not stay on any disk.

@@ -132,10 +132,12 @@ func (s *Stepper) valuesOnTopOf(ctx context.Context, had, now Values) (top onTop
 	if len(differs) == 0 {
 		return onTop{values: had}, nil
 	}
-	causes, err := s.o.Composer.Explain(ctx, differs)
+	causes := map[string]Cause{}
+	explained, err := s.o.Composer.Explain(ctx, differs)
 	if err != nil {
 		return top, fmt.Errorf("ask why values have changed: %w", err)
 	}
+	maps.Copy(causes, explained)
 	lifetimes, err := s.o.Dir.Lifetimes(ctx, Values(differs).Shown())
 	if err != nil {
 		return top, err

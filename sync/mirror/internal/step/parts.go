@@ -6,6 +6,7 @@ import (
 
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )
 
@@ -64,10 +65,7 @@ func (all *parts) partialSteps(composed bool) (exempt, duties step) {
 	if len(all.exempt) == 0 {
 		return step{}, duties
 	}
-	moves := make(map[string]bool, len(all.exempt))
-	for _, i := range all.exempt {
-		moves[i.Path] = true
-	}
+	moves := layout.NewSet(plan.Paths(all.exempt)...)
 	others := slices.DeleteFunc(slices.Clone(duties.items), func(i plan.Item) bool { return moves[i.Path] })
 	return step{items: append(others, all.exempt...)}, duties
 }
@@ -80,8 +78,10 @@ func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err
 		if _, stopped := before[s.absolute(i.Path)]; stopped {
 			in = partChange
 		}
+		sameVersion := i.HasBase && i.Base.Version == nextVersion(i)
+		repairs := sameVersion && (i.HasDesired || i.Base.Left != nil)
 		switch {
-		case i.HasBase && i.Base.Version == nextVersion(i) && (i.HasDesired || i.Base.Left != nil), in == partDuty:
+		case repairs, in == partDuty:
 			all.duties = append(all.duties, i)
 			all.moves = all.moves || in == partDuty && s.causes[i.Path] != Expired
 		case in == partExempt, s.confirmed[i.Path]:

@@ -3,6 +3,7 @@ package step
 import (
 	"slices"
 
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )
 
@@ -49,10 +50,7 @@ func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
 	for _, i := range slices.Concat(all.change, all.exempt) {
 		s.expectExpiry(i.Base.Expires)
 	}
-	restored := make(map[string]bool, len(all.lastGood))
-	for _, i := range all.lastGood {
-		restored[i.Path] = true
-	}
+	restored := layout.NewSet(plan.Paths(all.lastGood)...)
 	for _, i := range all.change {
 		if s.isLost(i) && !restored[i.Path] && !s.causes[i.Path].void() {
 			s.o.Dir.Fail(i.Path, "the file is lost, its last good version is not in the store any more, and the next one has to wait")

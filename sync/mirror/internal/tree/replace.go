@@ -59,7 +59,7 @@ func (t *Tree) Rewrite(path string, content []byte) error {
 	if !listed {
 		mode = info.Mode().Perm()
 	}
-	temp := layout.Join(layout.Parent(path), layout.TempName())
+	temp := layout.TempBeside(path)
 	staged, _, err := t.Stage(temp, plan.Desired{Mode: mode}, bytes.NewReader(content))
 	if err != nil {
 		return err

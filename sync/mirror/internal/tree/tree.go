@@ -60,6 +60,9 @@ func New(root fsys.Dir, owner, group int, verified map[string]plan.Fingerprint) 
 	}
 }
 
+// Of returns a tree that leaves owners to the process, and has a cache of its own.
+func Of(root fsys.Dir) *Tree { return New(root, -1, -1, map[string]plan.Fingerprint{}) }
+
 // CloseDirs closes the open directories. The next operations open them again.
 func (t *Tree) CloseDirs() {
 	for _, d := range t.dirs {

@@ -34,7 +34,7 @@ func (t *Tree) UnshareFew(dir string, durable bool) (many bool, err error) {
 // with start.
 func UnshareGenerations(up fsys.Dir, start, live string, durable bool, idle func() bool) error {
 	entries, err := up.Entries()
-	t := New(up, -1, -1, nil)
+	t := Of(up)
 	defer t.CloseDirs()
 	for _, e := range entries {
 		dir, own := strings.CutPrefix(e.Name(), start)
