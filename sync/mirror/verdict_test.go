@@ -65,9 +65,10 @@ func TestG14_VerdictFollowsATriggerThatIsRepeated(t *testing.T) {
 	if v := verdictOn(t, b, m, Turn{Take: true}, "/p/other", "1"); v.Result != progress.ResultPassed || v.Tests != 0 {
 		t.Errorf("no trigger covers the file: %+v", v)
 	}
-	if last, unsettled := m.Verdicts(); last.Result != progress.ResultRefused || len(unsettled) != 1 {
-		t.Errorf("the mirror as a whole: %+v, %+v", last, unsettled)
-	}
+	eventually(t, "the refusal counts for the mirror as a whole", func() bool { // the attempt ends just after the verdict on its file
+		last, unsettled := m.Verdicts()
+		return last.Result == progress.ResultRefused && len(unsettled) == 1
+	})
 	if err := os.WriteFile(works, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
