@@ -11,6 +11,7 @@ package alarm
 import (
 	"cmp"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -128,10 +129,7 @@ func (a *Alarms) SetClosed(key string, err error) {
 // List returns the active alarms, the oldest first.
 func (a *Alarms) List() []Alarm {
 	a.mu.Lock()
-	list := make([]Alarm, 0, len(a.active))
-	for _, alarm := range a.active {
-		list = append(list, alarm)
-	}
+	list := slices.AppendSeq(make([]Alarm, 0, len(a.active)), maps.Values(a.active))
 	a.mu.Unlock()
 	slices.SortFunc(list, func(x, y Alarm) int {
 		return cmp.Or(x.Since.Compare(y.Since), cmp.Compare(x.Code, y.Code), cmp.Compare(x.Subject, y.Subject))

@@ -13,6 +13,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/pause"
 )
 
 const (
@@ -60,10 +61,8 @@ func (c *Client) Follow(ctx context.Context, r *apiv1.WatchRequest, fn func(*api
 		case f.received:
 			wait = followRetry
 		}
-		select {
-		case <-ctx.Done():
+		if !pause.For(ctx, wait/2+rand.N(wait/2)) {
 			return ctx.Err()
-		case <-time.After(wait/2 + rand.N(wait/2)):
 		}
 	}
 }

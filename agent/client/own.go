@@ -94,7 +94,7 @@ func (s signing) write(ctx context.Context, ops []*apiv1.Op, complete bool, plai
 	}
 	drafts[0].complete = complete
 	w, err := s.relay(ctx, drafts)
-	if err != nil && s.file != "" && (api.ErrorOf(err).Message == api.UnknownField || connect.CodeOf(err) == connect.CodeUnimplemented) {
+	if err != nil && s.file != "" && tooOld(err) {
 		return plain()
 	}
 	if err != nil {

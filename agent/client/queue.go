@@ -188,23 +188,14 @@ func (w *queued) take(results []*apiv1.WriteResult, i int) {
 // contextOfAll returns a context that ends when those of all callers have.
 func contextOfAll(batch []*queued) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.Background())
-	var mu sync.Mutex
-	left := 0
-	stops := make([]func() bool, len(batch))
-	for i, w := range batch {
-		stops[i] = context.AfterFunc(w.ctx, func() {
-			mu.Lock()
-			defer mu.Unlock()
-			left++
-			if left == len(batch) {
-				cancel()
+	go func() {
+		defer cancel()
+		for _, w := range batch {
+			select {
+			case <-w.ctx.Done():
+			case <-ctx.Done():
 			}
-		})
-	}
-	return ctx, func() {
-		for _, stop := range stops {
-			stop()
 		}
-		cancel()
-	}
+	}()
+	return ctx, cancel
 }

@@ -119,39 +119,22 @@ func (c *Client) Put(ctx context.Context, path string, value []byte, options ...
 	if len(value) > wire.MaxInlineValue {
 		return c.PutFrom(ctx, path, bytes.NewReader(value), options...)
 	}
-	op := Put(path, value, options...)
-	if op.err != nil {
-		return "", op.err
-	}
-	return c.write(ctx, nil, false, op)
+	return c.write(ctx, nil, false, Put(path, value, options...))
 }
 
 // PutFrom is Put of what r returns until io.EOF, a piece at a time. If r fails, nothing is written.
 func (c *Client) PutFrom(ctx context.Context, path string, r io.Reader, options ...Option) (version string, err error) {
-	op := Put(path, nil, options...)
-	if op.err != nil {
-		return "", op.err
-	}
-	return c.write(ctx, r, false, op)
+	return c.write(ctx, r, false, Put(path, nil, options...))
 }
 
 // Delete deletes a path.
 func (c *Client) Delete(ctx context.Context, path string, options ...Option) (version string, err error) {
-	op := Delete(path, options...)
-	if op.err != nil {
-		return "", op.err
-	}
-	return c.write(ctx, nil, false, op)
+	return c.write(ctx, nil, false, Delete(path, options...))
 }
 
 // Batch makes up to 1024 changes of different paths as one atomic write: every agent shows all of it or nothing. The write is
 // complete, see WritePart.
 func (c *Client) Batch(ctx context.Context, ops ...Op) (version string, err error) {
-	for _, op := range ops {
-		if op.err != nil {
-			return "", op.err
-		}
-	}
 	return c.write(ctx, nil, true, ops...)
 }
 
@@ -179,6 +162,9 @@ func (c *Client) WritePart(ctx context.Context, ops []*apiv1.Op, content io.Read
 func (c *Client) write(ctx context.Context, content io.Reader, last bool, ops ...Op) (version string, err error) {
 	messages := make([]*apiv1.Op, len(ops))
 	for i, op := range ops {
+		if op.err != nil {
+			return "", op.err
+		}
 		if op.put != nil {
 			messages[i] = &apiv1.Op{Op: &apiv1.Op_Put{Put: op.put}}
 		} else {
@@ -274,4 +260,31 @@ func eachChunk(r io.Reader, fn func([]byte) error) error {
 			return err
 		}
 	}
+}
+
+// CheckWrite returns ErrDenied if the client may not write one of up to 1,024 paths. It writes nothing. An agent of an earlier release
+// may be unable to tell, which counts as allowed.
+func (c *Client) CheckWrite(ctx context.Context, paths []string) error {
+	request := &apiv1.ClockRequest{Paths: paths, CheckRights: true}
+	s, signs := c.KV.(signing)
+	if signs {
+		s, signs = s.loaded()
+	}
+	if signs { // the rights are those of the key
+		at, err := s.clock(ctx, paths...)
+		if err != nil {
+			return failed(err)
+		}
+		request = &apiv1.ClockRequest{Paths: paths, Permit: at.permit(s.key, paths...)}
+	}
+	_, err := c.KV.Clock(ctx, connect.NewRequest(request))
+	if err == nil || tooOld(err) {
+		return nil
+	}
+	return failed(err)
+}
+
+// tooOld reports whether the agent does not know a call, or one of its fields.
+func tooOld(err error) bool {
+	return api.ErrorOf(err).Message == api.UnknownField || connect.CodeOf(err) == connect.CodeUnimplemented
 }

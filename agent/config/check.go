@@ -236,10 +236,8 @@ func (f Fault) String() string {
 	if f.Line > 0 {
 		fmt.Fprintf(&b, "[%d:%d] ", f.Line, f.Column)
 	}
-	if f.Source != "" {
-		fmt.Fprintf(&b, "%s: ", f.Source)
-	} else if f.Key != "" {
-		fmt.Fprintf(&b, "%s: ", f.Key)
+	if where := cmp.Or(f.Source, f.Key); where != "" {
+		fmt.Fprintf(&b, "%s: ", where)
 	}
 	b.WriteString(secret.HideInvitations(f.Message)) // one may have slipped into any setting
 	return b.String()
@@ -267,37 +265,29 @@ func (fs Faults) closed() string {
 	return ""
 }
 
-func (fs Faults) sort() {
-	slices.SortStableFunc(fs, func(a, b Fault) int {
-		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
-	})
-}
+const hintExample = "/usr/share/doc/syncagent/syncagent.yaml shows every key and its default"
 
 // Err returns all faults as one error, one a line; nil if there are none.
 func (fs Faults) Err(file string) error {
+	if file == "" {
+		return fs.withHint("configuration", hintExample)
+	}
+	return fs.withHint(file, "syncagent config check --config "+shell.Quote(file)+" tests it; "+hintExample)
+}
+
+func (fs Faults) withHint(file, hint string) error {
 	if len(fs) == 0 {
 		return nil
 	}
-	fs.sort()
-	named := file != ""
-	if !named {
-		file = "configuration"
-	}
-	e := &api.Error{Code: api.CodeBadConfig, Hint: "/usr/share/doc/syncagent/syncagent.yaml shows every key and its default"}
-	if named {
-		e.Hint = "syncagent config check --config " + shell.Quote(file) + " tests it; " + e.Hint
-	}
 	if len(fs) == 1 {
-		e.Message = fmt.Sprintf("%s: %s", file, fs[0])
-		return e
+		return api.Errorf(api.CodeBadConfig, "%s: %s", file, fs[0]).WithHint("%s", hint)
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %d faults", file, len(fs))
+	slices.SortStableFunc(fs, func(a, b Fault) int { return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column)) })
+	var lines strings.Builder
 	for _, f := range fs {
-		fmt.Fprintf(&b, "\n  %s", f)
+		fmt.Fprintf(&lines, "\n  %s", f)
 	}
-	e.Message = b.String()
-	return e
+	return api.Errorf(api.CodeBadConfig, "%s: %d faults%s", file, len(fs), &lines).WithHint("%s", hint)
 }
 
 // MissingParts lists the parts of an agent that could not start on this host now, because a file or an address is missing or has the

@@ -65,7 +65,7 @@ func Check(file string) (Config, error) {
 	if len(r.faults.Errors()) == 0 {
 		r.faults = append(r.faults, r.config.triggerFaults()...)
 	}
-	return r.config, r.faults.Err(file)
+	return r.config, r.faults.withHint(file, hintExample)
 }
 
 // Setting is one setting in force, as text, and what set it: a place in the file, a variable, or "default".

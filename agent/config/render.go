@@ -128,32 +128,22 @@ func (s setting) text() string {
 		}
 		return "[" + strings.Join(quoted, ", ") + "]"
 	}
-	if m, ok := s.value.Interface().(encoding.TextMarshaler); ok {
-		text, err := m.MarshalText()
-		if err != nil {
-			panic(err) // ours never fail
-		}
-		return yamlQuote(string(text))
+	if _, isText := s.value.Interface().(encoding.TextMarshaler); isText || s.value.Kind() == reflect.String {
+		return yamlQuote(s.word())
 	}
-	if s.value.Kind() == reflect.String {
-		return yamlQuote(s.value.String())
-	}
-	return fmt.Sprint(s.value.Interface())
+	return s.word()
 }
+
+var (
+	// plainWord has only characters that YAML takes literally in these places. A leading 0 could make it octal.
+	plainWord = regexp.MustCompile(`^[A-Za-z1-9/._]([\w/.:-]*[\w/.-])?$`)
+	yamlWords = strings.Fields("true false yes no on off null y n inf .inf .nan nan")
+)
 
 // yamlQuote quotes a string unless every reader takes it for the same plain word.
 func yamlQuote(s string) string {
-	plain := s != "" && strings.IndexFunc(s, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("/._-:", r))
-	}) < 0 && !strings.HasSuffix(s, ":") && !strings.HasPrefix(s, "-") && !strings.HasPrefix(s, ":")
-	if _, err := strconv.ParseFloat(s, 64); err == nil || strings.HasPrefix(s, "0") {
-		plain = false
-	}
-	switch strings.ToLower(s) {
-	case "true", "false", "yes", "no", "on", "off", "null", "y", "n", "inf", ".inf", ".nan", "nan":
-		plain = false
-	}
-	if plain {
+	_, noNumber := strconv.ParseFloat(s, 64)
+	if plainWord.MatchString(s) && noNumber != nil && !slices.Contains(yamlWords, strings.ToLower(s)) {
 		return s
 	}
 	return strconv.Quote(s)

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"syncagent/configs/usertext"
 )
 
 // schema is the part of JSON Schema that the configuration needs.
@@ -100,7 +102,7 @@ func defaultOf(of reflect.Type, text string) json.RawMessage {
 	case reflect.TypeFor[bool](), reflect.TypeFor[int]():
 		encoded = []byte(text)
 	case words:
-		encoded, _ = json.Marshal(ParseList(text)) // texts
+		encoded, _ = json.Marshal(usertext.List(text)) // texts
 	}
 	return encoded
 }

@@ -8,8 +8,6 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
-
-	"syncagent/agent/api"
 )
 
 // Group has the mirrors and templates that the hosts of one group run as services. All have a name.
@@ -91,8 +89,5 @@ func nameAfter(path string) string {
 
 // ServicesErr is Err for the file of ParseServices.
 func (fs Faults) ServicesErr(file string) error {
-	if len(fs) == 0 {
-		return nil
-	}
-	return api.ErrorOf(fs.Err(file)).WithHint("/usr/share/doc/syncagent/syncagent.yaml shows every key of mirrors and templates")
+	return fs.withHint(cmp.Or(file, "configuration"), "/usr/share/doc/syncagent/syncagent.yaml shows every key of mirrors and templates")
 }

@@ -24,8 +24,12 @@ func (r *reader) yaml(text []byte) {
 // document returns the only document of a file; nil if it has none, or a fault.
 func (r *reader) document(text []byte) (body ast.Node) {
 	file, err := parser.ParseBytes(text, 0, parser.AllowDuplicateMapKey())
+	if y, ok := errors.AsType[yaml.Error](err); ok {
+		r.faultAt(y.GetToken(), Fault{Message: y.GetMessage()})
+		return nil
+	}
 	if err != nil {
-		r.syntax(err)
+		r.faultAt(nil, Fault{Message: err.Error()})
 		return nil
 	}
 	for _, doc := range file.Docs {
@@ -41,20 +45,12 @@ func (r *reader) document(text []byte) (body ast.Node) {
 	return body
 }
 
-func (r *reader) syntax(err error) {
-	f := Fault{Message: err.Error()}
-	if y, ok := errors.AsType[yaml.Error](err); ok {
-		f.Message = y.GetMessage()
-		if t := y.GetToken(); t != nil && t.Position != nil {
-			f.Line, f.Column = t.Position.Line, t.Position.Column
-		}
-	}
-	r.faults = append(r.faults, f)
+func (r *reader) fault(at ast.Node, key, format string, args ...any) {
+	r.faultAt(at.GetToken(), Fault{Key: key, Message: fmt.Sprintf(format, args...)})
 }
 
-func (r *reader) fault(at ast.Node, key, format string, args ...any) {
-	f := Fault{Key: key, Message: fmt.Sprintf(format, args...)}
-	if t := at.GetToken(); t != nil && t.Position != nil {
+func (r *reader) faultAt(t *token.Token, f Fault) {
+	if t != nil && t.Position != nil {
 		f.Line, f.Column = t.Position.Line, t.Position.Column
 	}
 	r.faults = append(r.faults, f)

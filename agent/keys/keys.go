@@ -2,6 +2,7 @@
 package keys
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
@@ -209,13 +210,7 @@ func CreateFile(file string, content []byte, mode fs.FileMode) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.Remove(temp.Name())) }()
 	_, err = temp.Write(content)
-	if err == nil {
-		err = temp.Chmod(mode)
-	}
-	if err == nil {
-		err = temp.Sync()
-	}
-	err = errors.Join(err, temp.Close())
+	err = cmp.Or(err, temp.Chmod(mode), temp.Sync(), temp.Close())
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package aclcmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -33,8 +34,9 @@ type change struct {
 	confirms  bool // the command asks the members itself whether they have the text
 	fresh     bool // the text has no parent: it comes with a handover, and goes back to an earlier one
 
-	text     []byte   // unsigned, without a parent
-	warnings []string // to show before it is signed
+	text     []byte    // unsigned, without a parent
+	next     *acl.File // the same, parsed
+	warnings []string  // to show before it is signed
 }
 
 // mergeMode says which forks a change ends.
@@ -100,21 +102,28 @@ func (p *change) set(text []byte) error {
 			p.serial = max(p.serial, fork.Serial+1)
 		}
 	}
-	p.text = acl.SetHeader(text, p.network, p.serial)
+	text = acl.SetHeader(text, p.network, p.serial)
 	for _, other := range p.others {
 		from := other.File
 		if !slices.Contains(p.forks, other) {
 			from = &acl.File{Revoked: from.Revoked}
 		}
-		with, taken, err := acl.Inherit(p.text, from)
+		with, taken, err := acl.Inherit(text, from)
 		if err != nil { // a revocation must not fail for that
 			p.warn(fmt.Sprintf("cannot take over the lines of %s", nameOf(other)), []string{err.Error()})
 			continue
 		}
-		p.text = with
+		text = with
 		p.warn("this takes over from "+nameOf(other), taken.Describe())
 	}
-	return nil
+	return p.replace(text)
+}
+
+// replace takes a text that has its header. An invalid one is kept too, so that no earlier text is signed in its place.
+func (p *change) replace(text []byte) error {
+	file, err := acl.Parse(text)
+	p.text, p.next = text, cmp.Or(file, p.next)
+	return err
 }
 
 // warn notes a warning that lists lines, if there are any.
@@ -137,13 +146,9 @@ func nameOf(text *acl.Signed) string {
 // listForeignLines lists the revocations, retirements and kept versions that an admin key would sign for the first time, and those
 // of untrusted keys that the text leaves out. Only the admin can tell which of them are a thief's.
 func (p *change) listForeignLines(ctx context.Context, env *cli.Env, admin record.PublicKey) error {
-	file, err := acl.Parse(p.text)
-	if err != nil {
-		return err
-	}
 	var left []string
 	for _, text := range p.untrusted {
-		left = append(left, file.Lacks(text.File).Describe()...)
+		left = append(left, p.next.Lacks(text.File).Describe()...)
 	}
 	slices.Sort(left)
 	p.warn("these lines are void, because no trusted key has signed them; repeat those that you want with `acl revoke` and `acl retire`", slices.Compact(left))
@@ -164,7 +169,7 @@ func (p *change) listForeignLines(ctx context.Context, env *cli.Env, admin recor
 	}
 	from := p.now.File
 	if p.fresh {
-		from = file
+		from = p.next
 	}
 	p.warn("this key signs for the first time what another admin key has added", own.Lacks(from).Describe())
 	return nil
@@ -222,15 +227,11 @@ func (p *change) merges(ctx context.Context, env *cli.Env, fork *acl.Signed) (bo
 	if p.merge == mergeNone && !replaced {
 		return false, nil
 	}
-	file, err := acl.Parse(p.text)
-	if err != nil {
-		return false, err
-	}
 	log, err := askLog(ctx, env)
 	if err != nil {
 		return false, err
 	}
-	missing := missingChanges(file, p.now.Signed, fork, log)
+	missing := missingChanges(p.next, p.now.Signed, fork, log)
 	if len(missing) > 0 {
 		env.Warn("%s", cli.Listed("this lacks changes of "+nameOf(fork), missing))
 	}

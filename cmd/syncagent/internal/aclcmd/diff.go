@@ -36,20 +36,17 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := hostcmd.CheckPolicy(args[0], text); err != nil {
+	file, err := hostcmd.CheckPolicy(args[0], text)
+	if err != nil {
 		return err
 	}
 	now, err := env.Policy(ctx)
 	if err != nil {
 		return err
 	}
-	p := &change{network: now.Network}
+	p := &change{network: now.Network, origin: file}
 	p.startFrom(now)
-	p.origin, err = acl.Parse(acl.Unsigned(text))
-	if err != nil {
-		return err
-	}
-	text, err = p.complete(args[0], text, p.origin)
+	text, err = p.complete(args[0], text, file)
 	if err != nil {
 		return err
 	}
@@ -91,11 +88,7 @@ func runDiff(ctx context.Context, env *cli.Env, args []string) error {
 		env.Show(map[string]any{"type": "readers", "subjects": l.Who, "path": l.Prefix, "paths": l.Paths, "unseen": l.Unseen}, func() {}) // people get warnings
 	}
 	env.Note("%d paths would change here, %d of them would lose their value", len(changes), lost)
-	next, err := acl.Parse(p.text)
-	if err != nil {
-		return err
-	}
-	for _, line := range slices.Concat(p.takeWarnings(), e.undeletedLines(), e.displacingLines(), e.stranded(), exposures(p, next, e), lossLines(e.reads, 0)) {
+	for _, line := range slices.Concat(p.takeWarnings(), e.undeletedLines(), e.displacingLines(), e.stranded(), exposures(p, e), lossLines(e.reads, 0)) {
 		env.Warn("%s", line)
 	}
 	return nil

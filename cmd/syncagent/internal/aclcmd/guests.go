@@ -55,7 +55,7 @@ func (p *change) complete(name string, text []byte, file *acl.File) (_ []byte, e
 	if len(added) > 0 {
 		text = fmt.Appendf(nil, "%s\n%s\n", bytes.TrimSuffix(text, []byte("\n")), strings.Join(added, "\n"))
 	}
-	return p.keepFormer(text)
+	return acl.KeepFormer(text, p.file())
 }
 
 func hasIdentity(file *acl.File, name string) bool {

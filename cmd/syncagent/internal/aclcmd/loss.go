@@ -53,11 +53,7 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 		case err != nil && !o.drop && (o.keep || !o.admits):
 			return err
 		}
-		file, parseErr := acl.Parse(p.text)
-		if parseErr != nil {
-			return parseErr
-		}
-		if err := acceptLosses(env, o, e, exposures(p, file, e)); err != nil {
+		if err := acceptLosses(env, o, e, exposures(p, e)); err != nil {
 			return err
 		}
 		warnings := append(p.takeWarnings(), e.revivedLines()...)
@@ -67,12 +63,14 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 		if o.admits {
 			return env.WarnAndAsk(o.yes || e.revived.count+e.displacing.count+len(e.stranded()) == 0, warnings, "", "put this policy in force")
 		}
-		warnings = slices.Concat(warnings, returningKeys(p.file(), file), lossLines(e.reads, 5))
+		warnings = slices.Concat(warnings, returningKeys(p.file(), p.next), lossLines(e.reads, 5))
 		if len(warnings) == 0 {
 			return nil
 		}
 		hint := ""
-		if lasting := p.file().Lacks(file); p.now != nil && !p.handsOver && len(lasting.Revoked)+len(lasting.Retired)+len(e.stranded()) == 0 {
+		lasting := p.file().Lacks(p.next)
+		irreversible := p.handsOver || len(lasting.Revoked)+len(lasting.Retired)+len(e.stranded()) > 0
+		if p.now != nil && !irreversible {
 			hint = fmt.Sprintf("`syncagent acl revert %d` undoes this", p.now.Serial)
 			if e.lost.older+e.undeleted.count+e.revived.count+e.displacing.count > 0 {
 				hint += ", with --drop"
@@ -111,7 +109,7 @@ func acceptLosses(env *cli.Env, o lossOptions, e *effect, exposed []string) erro
 }
 
 // exposures describes the retired keys that could read again, and the ended invitations that would admit hosts again.
-func exposures(p *change, next *acl.File, e *effect) (lines []string) {
+func exposures(p *change, e *effect) (lines []string) {
 	if p.now == nil || p.fresh { // with --from, the admin has asked to drop later retirements
 		return nil
 	}
@@ -123,7 +121,7 @@ func exposures(p *change, next *acl.File, e *effect) (lines []string) {
 		ended[i.Key] = i.Ended(now)
 	}
 	var reopened []string
-	for _, i := range next.Invitations() {
+	for _, i := range p.next.Invitations() {
 		if ended[i.Key] && !i.Ended(now) {
 			reopened = append(reopened, i.Name)
 		}

@@ -3,7 +3,7 @@ package aclcmd
 import (
 	"context"
 	"math/rand/v2"
-	"slices"
+	"strings"
 	"time"
 
 	"syncagent/acl"
@@ -129,9 +129,6 @@ func (p *change) draft(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, 
 	return err
 }
 
-// keepFormer adds the keys that the text in force names and this one does not.
-func (p *change) keepFormer(text []byte) ([]byte, error) { return acl.KeepFormer(text, p.file()) }
-
 // putInForce signs the text. It fails with CodePrecondition if another text has replaced the one that the change started from.
 func putInForce(ctx context.Context, env *cli.Env, admin *hostcmd.Admin, p *change) error {
 	text, open, err := p.withParent(ctx, env)
@@ -172,7 +169,8 @@ func findKey(p *cli.Policy, word string) (record.PublicKey, error) {
 
 // isInvitation reports whether a key is that of an invitation.
 func isInvitation(p *cli.Policy, key record.PublicKey) bool {
-	return slices.ContainsFunc(p.File.Invitations(), func(i acl.Invitation) bool { return i.Key == key })
+	_, is := p.File.Invitation(key)
+	return is
 }
 
 // textToEdit returns the text in force for a change of one host. A host that came by an invitation has lines of its own in it, so that it
@@ -191,4 +189,26 @@ func unlessInForce(p *cli.Policy, text []byte) []byte {
 		return nil
 	}
 	return text
+}
+
+// AddRules appends rules to the policy in force, for a command that needs them. They must not break its tests.
+func AddRules(ctx context.Context, env *cli.Env, adminKey string, rules []string) error {
+	if len(rules) == 0 {
+		return nil
+	}
+	format := env.Format
+	env.Format = "" // the caller has a result of its own to print
+	defer func() { env.Format = format }()
+	err := editPolicy(ctx, env, adminKey, nil, func(p *change) ([]byte, error) {
+		text := append(acl.Unsigned(p.now.Text), strings.Join(rules, "\n")+"\n"...)
+		_, err := checkDraft(ctx, env, "the policy with "+strings.Join(rules, ", "), text)
+		return text, err
+	})
+	if err != nil {
+		return err
+	}
+	for _, rule := range rules {
+		env.Note("added to the policy: %s", rule)
+	}
+	return nil
 }

@@ -67,7 +67,7 @@ func preview(ctx context.Context, env *cli.Env, p *change, o previewOptions) (*e
 		return e.add(r)
 	})
 	if err == nil && p.now != nil && p.now.Branch == "" {
-		err = e.completeForOldAgent(env, p, live)
+		e.completeForOldAgent(env, p, live)
 	}
 	return e, err
 }
@@ -126,15 +126,10 @@ func (e *effect) add(r *apiv1.PreviewResponse) error {
 }
 
 // completeForOldAgent works out the rights, which agents of earlier releases do not.
-func (e *effect) completeForOldAgent(env *cli.Env, p *change, live map[string]acl.Live) error {
-	file, err := acl.Parse(p.text)
-	if err != nil {
-		return err
-	}
-	c := p.now.CompareForOldAgent(file, live)
+func (e *effect) completeForOldAgent(env *cli.Env, p *change, live map[string]acl.Live) {
+	c := p.now.CompareForOldAgent(p.next, live)
 	e.rights, e.reads, e.returning = c.Rights, c.ReadLosses, c.ReturningReaders
 	if len(live) == 0 && slices.ContainsFunc(e.rights, func(r acl.RightChange) bool { return r.Lost&acl.Read != 0 }) {
 		env.Warn("some hosts would lose read rights; this agent is too old to count the paths: `syncagent acl diff` lists the rights")
 	}
-	return nil
 }

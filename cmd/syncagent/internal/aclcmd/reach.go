@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -130,13 +129,10 @@ func namesOf(members []member) string {
 		members = running
 	}
 	var names []string
-	for _, m := range members[:min(len(members), hostsNamed)] {
+	for _, m := range members {
 		names = append(names, m.GetName())
 	}
-	if more := len(members) - len(names); more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
-	}
-	return strings.Join(names, ", ")
+	return cli.Some(names)
 }
 
 func withoutStopped(members []member) []member {

@@ -59,7 +59,7 @@ func runRevert(ctx context.Context, env *cli.Env, args []string, o applyOptions)
 		if err != nil {
 			return nil, err
 		}
-		return p.keepFormer(text)
+		return acl.KeepFormer(text, p.file())
 	})
 	if err != nil {
 		return err

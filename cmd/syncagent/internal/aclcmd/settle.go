@@ -26,10 +26,13 @@ func settle(ctx context.Context, env *cli.Env, p *change, keep bool, options pre
 		}
 		var text []byte
 		text, err = step(env, p, e)
-		if err == nil && text != nil {
-			p.text = text
-			e, err = preview(ctx, env, p, options)
+		if err != nil || text == nil {
+			continue
 		}
+		if err := p.replace(text); err != nil {
+			return e, err
+		}
+		e, err = preview(ctx, env, p, options)
 	}
 	return e, err
 }

@@ -71,16 +71,28 @@ func checkEmpty(cmd *cobra.Command, words []string) error {
 			return f.WithHint("usage: %s", cmd.UseLine())
 		}
 	}
-	var err error
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+	for _, f := range flagsOf(cmd) {
 		none := f.Name == "output" || f.Name == "group" // the usual output; no group
 		// --server= and the like take back a variable for one command.
-		none = none || cmd.Root().PersistentFlags().Lookup(f.Name) == f && os.Getenv(VariableOf(cmd, f)) != ""
-		if err == nil && f.Changed && !none && isEmpty(f.Value) {
-			err = Usagef("--%s is empty: is the variable for it set?", f.Name).WithHint("leave the flag out if it is to have no value")
+		takesBack := isGlobal(cmd, f) && os.Getenv(VariableOf(cmd, f)) != ""
+		if none || takesBack {
+			continue
 		}
-	})
-	return err
+		if f.Changed && isEmpty(f.Value) {
+			return Usagef("--%s is empty: is the variable for it set?", f.Name).WithHint("leave the flag out if it is to have no value")
+		}
+	}
+	return nil
+}
+
+// flagsOf returns the flags of a command. Once it runs, they include the global ones.
+func flagsOf(cmd *cobra.Command) (all []*pflag.Flag) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { all = append(all, f) })
+	return all
+}
+
+func isGlobal(cmd *cobra.Command, f *pflag.Flag) bool {
+	return cmd.Root().PersistentFlags().Lookup(f.Name) == f
 }
 
 func isEmpty(v pflag.Value) bool {
@@ -103,17 +115,16 @@ func checkNoKeys(cmd *cobra.Command, words []string) error {
 			return Usagef("%s: %w", name, err).WithHint(hint)
 		}
 	}
-	var failed error
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+	for _, f := range flagsOf(cmd) {
 		kind, _ := pflag.UnquoteUsage(f)
-		if failed != nil || !namesFile(kind) && kind != "PATH" {
-			return
+		if !namesFile(kind) && kind != "PATH" {
+			continue
 		}
 		if err := secret.CheckFileName(f.Value.String()); err != nil {
-			failed = Usagef("--%s (or %s): %w", f.Name, VariableOf(cmd, f), err).WithHint(hint)
+			return Usagef("--%s (or %s): %w", f.Name, VariableOf(cmd, f), err).WithHint(hint)
 		}
-	})
-	return failed
+	}
+	return nil
 }
 
 // isStorePath reports whether an argument is a path of the store, which may have any name.
@@ -145,21 +156,21 @@ func checkFiles(cmd *cobra.Command, words []string) error {
 			}
 		}
 	}
-	var failed error
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+	for _, f := range flagsOf(cmd) {
 		kind, _ := pflag.UnquoteUsage(f)
-		if !f.Changed || failed != nil || !namesFile(kind) && kind != "PATH" {
-			return
+		isFile := namesFile(kind) || kind == "PATH"
+		if !f.Changed || !isFile {
+			continue
 		}
 		if f.Value.Type() == "string" {
-			failed = f.Value.Set(userfile.ExpandHome(f.Value.String())) // shells leave the ~ in --dir=~/x
-		}
-		if err := usertext.CheckFile("", f.Value.String()); err != nil && namesFile(kind) {
-			failed = Usagef("--%s %q: %v", f.Name, f.Value, err)
+			_ = f.Value.Set(userfile.ExpandHome(f.Value.String())) // shells leave the ~ in --dir=~/x; a string takes any text
 		}
 		if kind == "DIR" && f.Name != "from" && isNoDirectory(f.Value.String()) { // --from takes a file, too
-			failed = Usagef("--%s %s: it is no directory", f.Name, f.Value)
+			return Usagef("--%s %s: it is no directory", f.Name, f.Value)
 		}
-	})
-	return failed
+		if err := usertext.CheckFile("", f.Value.String()); err != nil && namesFile(kind) {
+			return Usagef("--%s %q: %v", f.Name, f.Value, err)
+		}
+	}
+	return nil
 }

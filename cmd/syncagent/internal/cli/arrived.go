@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 )
 
@@ -24,4 +25,23 @@ func (env *Env) Gaps(ctx context.Context, r *apiv1.ListRequest) (lacks *apiv1.Ga
 		return errEnough
 	}, func(*apiv1.Entry) error { return errEnough })
 	return lacks
+}
+
+// CheckArrived returns an error unless the newest versions at and below a prefix are here, or those of some paths.
+func (env *Env) CheckArrived(ctx context.Context, prefix string, paths ...string) error {
+	awaited := env.Awaited(ctx, prefix, paths...)
+	return api.NotArrivedError(prefix, awaited.GetNotArrived()+awaited.GetOutdated())
+}
+
+// Newest returns the entry of a path without its value, or nil if the path has none. Unlike a plain read, it fails if the agent shows
+// an older version because the newest has not arrived.
+func (env *Env) Newest(ctx context.Context, path string) (*apiv1.Entry, error) {
+	if err := env.CheckArrived(ctx, path, path); err != nil {
+		return nil, err
+	}
+	r, err := Ask(ctx, env, env.Agent().KV.Get, &apiv1.GetRequest{Path: path, WithoutValue: true})
+	if api.CodeOf(err) == api.CodeNotFound {
+		return nil, nil
+	}
+	return r.GetEntry(), err
 }

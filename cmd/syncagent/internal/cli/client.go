@@ -3,12 +3,14 @@ package cli
 import (
 	"cmp"
 	"context"
+	"io"
 	"net/http"
 	"strings"
 	"time"
 
 	"connectrpc.com/connect"
 
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 )
 
@@ -92,6 +94,18 @@ func Receive[Q, A any](ctx context.Context, env *Env, call func(context.Context,
 		}
 	}
 	return stream.Err()
+}
+
+// Download calls read with a version of a path and its content, of any size. The empty version is the current one. It ends after --timeout.
+func (env *Env) Download(ctx context.Context, path, version string, read func(*apiv1.Entry, io.Reader) error) error {
+	ctx, cancel := env.WithStreamTimeout(ctx)
+	defer cancel()
+	e, content, err := env.Agent().Download(ctx, path, version)
+	if err != nil {
+		return err
+	}
+	defer content.Close() //nolint:errcheck // read only
+	return read(e, content)
 }
 
 // ShortTimeout is how long a short request may take without --timeout.

@@ -162,7 +162,7 @@ func flagFailure(cmd *cobra.Command, err error) error {
 	if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok && (!secret || bad.GetFlag().NoOptDefVal == "") {
 		why := wanted(err).Error()
 		if secret {
-			why, _, _ = strings.Cut(why, ", not ")
+			why = "want " + cmp.Or(wantedFor[bad.GetFlag().Value.Type()], "another value")
 		}
 		f.Message = fmt.Sprintf("--%s: %s", bad.GetFlag().Name, why)
 		return f

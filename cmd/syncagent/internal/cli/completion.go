@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -81,9 +82,7 @@ func (env *Env) completePath(cmd *cobra.Command, given []string, typed string) (
 
 // nextSegments returns the completions of typed up to the next slash. More reports whether any of them has paths below it.
 func (env *Env) nextSegments(ctx context.Context, typed string) (words []string, more bool) {
-	if typed == "" {
-		typed = "/"
-	}
+	typed = cmp.Or(typed, "/")
 	prefix, err := record.CleanPrefix(typed[:strings.LastIndexByte(typed, '/')+1])
 	if err != nil {
 		return nil, false

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -11,12 +13,17 @@ import (
 )
 
 // TimeOf returns the time of an HLC reading, or "-" if it is invalid.
-func TimeOf(hlc string) string {
+func TimeOf(hlc string) string { return formatHLC(hlc, time.RFC3339) }
+
+// ExactTimeOf is TimeOf with milliseconds.
+func ExactTimeOf(hlc string) string { return formatHLC(hlc, withMillis) }
+
+func formatHLC(hlc, layout string) string {
 	h, err := record.ParseHLC(hlc)
 	if err != nil {
 		return "-"
 	}
-	return h.Time().UTC().Format(time.RFC3339)
+	return h.Time().UTC().Format(layout)
 }
 
 // AuthorOf returns the author's alias, or the end of the key.
@@ -50,17 +57,15 @@ func ShortVersion(v string) string { return v[:min(25, len(v))] }
 func ByteCount(n int64) string { return api.ByteCount(uint64(max(0, n))) }
 
 // OrDash returns s, or "-" for an empty cell of a table.
-func OrDash(s string) string {
-	if s == "" {
-		return "-"
+func OrDash(s string) string { return cmp.Or(s, "-") }
+
+// maxNamed is how many paths or hosts one line of a message names.
+const maxNamed = 10
+
+// Some names the first of a list, and counts the rest.
+func Some(all []string) string {
+	if len(all) <= maxNamed {
+		return strings.Join(all, ", ")
 	}
-	return s
-}
-
-// PathBelow returns the path of a relative name below a prefix.
-func PathBelow(prefix, name string) string { return strings.TrimSuffix(prefix, "/") + "/" + name }
-
-// NameBelow is the reverse of PathBelow. The name of the prefix itself is empty.
-func NameBelow(prefix, path string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(path, prefix), "/")
+	return fmt.Sprintf("%s and %d more", strings.Join(all[:maxNamed], ", "), len(all)-maxNamed)
 }

@@ -14,7 +14,7 @@ import (
 func (env *Env) noteGiven(cmd *cobra.Command) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		env.given = append(env.given, f.Name)
-		if cmd.Root().PersistentFlags().Lookup(f.Name) != f {
+		if !isGlobal(cmd, f) {
 			env.givenOwn = append(env.givenOwn, f.Name)
 		}
 	})

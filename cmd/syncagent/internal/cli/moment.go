@@ -5,7 +5,6 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/crdtstore/record"
 )
 
 // A time that a command prints selects the same version when it is typed back. Versions are dated to the millisecond, so a whole
@@ -21,11 +20,11 @@ var wholeSecond = regexp.MustCompile(`:\d\d:\d\d($|[^.,])`)
 // datedAhead is how far the version that a host shows may be dated in its future, by an author whose clock is ahead.
 const datedAhead = 10 * time.Minute
 
-// ParseAt is ParseMoment for a flag that selects the state at a time: a whole second includes its writes.
-func ParseAt(what, s string, now time.Time) (time.Time, error) {
+// ParseAt is ParseMoment for the flag --at, which selects the state at a time: a whole second includes its writes.
+func ParseAt(s string, now time.Time) (time.Time, error) {
 	t, err := time.Parse(time.RFC3339, s)
 	if err != nil || t.After(now.Add(datedAhead)) {
-		t, err = ParseMoment(what, s, now)
+		t, err = ParseMoment("--at", s, now)
 	}
 	if err == nil && wholeSecond.MatchString(s) {
 		t = t.Add(endOfSecond)
@@ -39,15 +38,6 @@ func FormatAt(t time.Time) string {
 		return t.UTC().Format(time.RFC3339)
 	}
 	return t.UTC().Format(withMillis)
-}
-
-// ExactTimeOf is TimeOf with milliseconds.
-func ExactTimeOf(hlc string) string {
-	h, err := record.ParseHLC(hlc)
-	if err != nil {
-		return "-"
-	}
-	return h.Time().UTC().Format(withMillis)
 }
 
 // TimesOf returns TimeOf for the rows of a table of versions. Where several times fall into one second, they have milliseconds.

@@ -21,7 +21,7 @@ func TestParseAt(t *testing.T) {
 		"2026-03-04T05:07:07Z":      time.Minute + endOfSecond, // by a clock that is ahead
 		"0s":                        500 * time.Millisecond,
 	} {
-		got, err := ParseAt("--at", text, someSecond.Add(500*time.Millisecond))
+		got, err := ParseAt(text, someSecond.Add(500*time.Millisecond))
 		if err != nil || got.Sub(someSecond) != want {
 			t.Errorf("%s: %v, %v", text, got, err)
 		}
@@ -32,7 +32,7 @@ func TestFormatAtIsReadBack(t *testing.T) {
 	t.Parallel()
 	for ms := range 1000 {
 		at := someSecond.Add(time.Duration(ms)*time.Millisecond + time.Microsecond)
-		got, err := ParseAt("--at", FormatAt(at), someSecond.Add(time.Hour))
+		got, err := ParseAt(FormatAt(at), someSecond.Add(time.Hour))
 		if err != nil || got.UnixMilli() != at.UnixMilli() {
 			t.Fatalf("%s is read as %v, %v", FormatAt(at), got, err)
 		}

@@ -20,7 +20,7 @@ import (
 // own.
 func VariableOf(cmd *cobra.Command, f *pflag.Flag) string {
 	words := []string{cmd.Root().Name(), f.Name}
-	if cmd.Root().PersistentFlags().Lookup(f.Name) != f {
+	if !isGlobal(cmd, f) {
 		words = append(strings.Fields(cmd.CommandPath()), f.Name)
 	}
 	return strings.ToUpper(strings.ReplaceAll(strings.Join(words, "_"), "-", "_"))
@@ -66,17 +66,19 @@ func setFromText(cmd *cobra.Command, f *pflag.Flag, text string) error {
 	return list.Replace(words)
 }
 
+// wantedFor says what flags take, by their type.
+var wantedFor = map[string]string{
+	"bool": "true or false", "int": "a whole number", "duration": "a duration such as 500ms, 30s, 12h or 7d",
+}
+
 // wanted returns what is wrong with the value of a flag, without the flag: the caller names what set it.
 func wanted(err error) error {
 	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {
 		return err
 	}
-	switch kind := bad.GetFlag().Value.Type(); kind {
-	case "bool":
-		return fmt.Errorf("want true or false, not %q", bad.GetValue())
-	case "int", "int32", "uint32":
-		return fmt.Errorf("want a whole number, not %q", bad.GetValue())
+	if want := wantedFor[bad.GetFlag().Value.Type()]; want != "" {
+		return fmt.Errorf("want %s, not %q", want, bad.GetValue())
 	}
 	return bad.Unwrap()
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"regexp"
 	"strings"
 
@@ -132,8 +133,6 @@ func (p *pairs) object(o *kubeObject, below string) error {
 			values[key] = text
 		}
 	}
-	for key, text := range plain { // as the API does, stringData counts before data
-		values[key] = text
-	}
+	maps.Copy(values, plain) // as the API does, stringData counts before data
 	return p.addAll(below, "the "+o.Kind+" "+of, values)
 }

@@ -104,7 +104,7 @@ func member(t *tar.Reader, h *tar.Header) *Value {
 		return v
 	}
 	content := bufio.NewReader(t)
-	v.Content = part{content, "tar"}
+	v.Content = part{content}
 	if strings.HasPrefix(path.Base(v.Name), "._") {
 		if magic, _ := content.Peek(4); string(magic) == "\x00\x05\x16\x07" {
 			v.Remark = "files ._NAME, in which tar on a Mac keeps attributes of files"
@@ -143,16 +143,13 @@ func (c *counter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// part is a value in a larger input. If it cannot be read, the whole input is invalid.
-type part struct {
-	io.Reader
-	of string
-}
+// part is a value in an archive. If it cannot be read, the whole input is invalid.
+type part struct{ io.Reader }
 
 func (v part) Read(p []byte) (int, error) {
 	n, err := v.Reader.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		err = at(v.of, err)
+		err = at("tar", err)
 	}
 	return n, err
 }

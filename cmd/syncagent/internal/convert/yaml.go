@@ -9,6 +9,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -98,7 +99,7 @@ func parseJSON(text []byte) ([]*yaml.Node, error) {
 		case json.Number:
 			n.Tag, n.Value = "!!float", token.String()
 		case bool:
-			n.Tag, n.Value = "!!bool", map[bool]string{true: "true", false: "false"}[token]
+			n.Tag, n.Value = "!!bool", strconv.FormatBool(token)
 		default:
 			n.Tag = "!!null"
 		}

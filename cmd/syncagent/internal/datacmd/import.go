@@ -1,9 +1,11 @@
 package datacmd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -209,7 +211,7 @@ func badImport(bad *api.Error, file, prefix string) *api.Error {
 		return f
 	}
 	f.Message = file + ": " + f.Message
-	at, quotedFile := shell.Quote(cli.PathBelow(prefix, filepath.Base(file))), shell.Quote(file)
+	at, quotedFile := shell.Quote(record.Join(prefix, filepath.Base(file))), shell.Quote(file)
 	f.Hint = strings.NewReplacer("PATH @FILE", at+" @"+quotedFile, "FILE", quotedFile, "PREFIX", shell.Quote(prefix)).Replace(f.Hint)
 	return f
 }
@@ -218,4 +220,32 @@ func badImport(bad *api.Error, file, prefix string) *api.Error {
 func oneOf(words []string) string {
 	last := len(words) - 1
 	return strings.Join(words[:last], ", ") + " or " + words[last]
+}
+
+// maxKeptStream is how much of a stream an import keeps in order to read it twice. It stays in memory, because it may have secrets.
+const maxKeptStream = 256 << 20
+
+// keptStream is a stream that can be read again from its beginning, after keep has succeeded.
+type keptStream struct {
+	kept []byte
+	rest io.Reader
+}
+
+// keep reads ahead, and reports whether that has reached the end.
+func (s *keptStream) keep() bool {
+	var err error
+	s.kept, err = io.ReadAll(io.LimitReader(s.rest, maxKeptStream+1))
+	whole := err == nil && len(s.kept) <= maxKeptStream
+	if whole {
+		s.rest = nil
+	}
+	return whole
+}
+
+// reader returns the stream. It must not be called after keep has failed.
+func (s *keptStream) reader() io.Reader {
+	if s.rest == nil {
+		return bytes.NewReader(s.kept)
+	}
+	return s.rest
 }

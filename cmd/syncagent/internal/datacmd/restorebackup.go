@@ -89,9 +89,6 @@ func runRestoreBackup(ctx context.Context, env *cli.Env, args []string, o restor
 	}
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
-	if o.identity == keys.Stdin && o.adminKey == keys.Stdin {
-		return cli.Usagef("the admin key and the age identity cannot both come from standard input").WithHint("give the identity as <(COMMAND)")
-	}
 	b, err := openBackup(env, args[0], o.identity)
 	if err != nil {
 		return err
@@ -165,7 +162,7 @@ func decrypted(env *cli.Env, file io.Reader, identityFile string) (io.Reader, er
 		return nil, cli.Usagef("%s has no age identity", identityFile).WithHint("use a file from age-keygen, with a line that begins with AGE-SECRET-KEY-")
 	}
 	out, err := age.Decrypt(from, identities...)
-	if noMatch := new(age.NoIdentityMatchError); errors.As(err, &noMatch) {
+	if _, noMatch := errors.AsType[*age.NoIdentityMatchError](err); noMatch {
 		return nil, cli.Usagef("the identity in %s cannot decrypt this backup", identityFile).WithHint("use the identity of a recipient for whom the backup was encrypted")
 	}
 	if err != nil {

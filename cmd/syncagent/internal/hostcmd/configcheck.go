@@ -4,7 +4,6 @@ package hostcmd
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"time"
 
@@ -53,11 +52,6 @@ the host itself.`,
 
 func runConfigCheck(ctx context.Context, env *cli.Env, _ []string, o configCheckOptions) error {
 	cfg, err := config.Check(config.Find(env.ConfigFile))
-	if bad, ok := errors.AsType[*api.Error](err); ok {
-		if _, rest, ok := strings.Cut(bad.Hint, " tests it; "); ok { // before that it names this command
-			err = bad.WithHint("%s", rest)
-		}
-	}
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -80,9 +81,9 @@ func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
 	case s.leftovers != nil:
 		return s.leftovers.refuseInit(s.layout, o.name)
 	}
-	pinned, err := o.otherAdmins()
+	pinned, err := acl.ParsePeerIDs(o.admins)
 	if err != nil {
-		return err
+		return cli.Usagef("--admin: %v", err)
 	}
 	kept := userfile.Existing(s.cfg.IdentityFile(), s.cfg.AdminKeyFile())
 	identity, err := s.makeFiles()
@@ -93,8 +94,16 @@ func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
 	if err != nil {
 		return err
 	}
-	token, err := writeNetwork(ctx, env, &s.cfg, newGenesis(admin, pinned), admin, record.KeyOf(identity))
+	g := newGenesis(admin, pinned)
+	signed := acl.Sign(acl.InitialPolicy(g.ID(), s.cfg.Name, record.KeyOf(identity)), g.ID(), admin)
+	_, token, err := found(&s.cfg, g, admin, signed, tokenAddresses(ctx, env, hostConfig{&s.cfg}, nil), DefaultTokenLife)
 	if err != nil {
+		return err
+	}
+	if err := userfile.Write(s.cfg.PolicyFile(), signed, 0o644); err != nil {
+		return err
+	}
+	if err := token.save(s.cfg); err != nil {
 		return err
 	}
 	if err := saveConfig(s.old, s.cfg); err != nil { // last: without a configuration the next init starts over
@@ -115,18 +124,6 @@ func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
 	return nil
 }
 
-// otherAdmins returns the keys of --admin.
-func (o *initOptions) otherAdmins() (pinned []record.PublicKey, err error) {
-	for _, text := range o.admins {
-		key, err := record.ParsePublicKey(text)
-		if err != nil {
-			return nil, cli.Usagef("--admin: %v", err)
-		}
-		pinned = append(pinned, key)
-	}
-	return pinned, nil
-}
-
 func initialisedAlready(ctx context.Context, env *cli.Env, s setup, o setupOptions) error {
 	cfg := s.old
 	env.Note("%s is part of network %s already: nothing changed", cfg.AgentName(), cfg.Network)
@@ -142,27 +139,17 @@ func initialisedAlready(ctx context.Context, env *cli.Env, s setup, o setupOptio
 	return printToken(ctx, env, n, "", DefaultTokenLife)
 }
 
-// writeNetwork writes the first policy and the token of a new network beside the configuration, and returns the token.
-func writeNetwork(ctx context.Context, env *cli.Env, cfg *config.Config, g record.Genesis, admin ed25519.PrivateKey, host record.PublicKey) (SignedToken, error) {
-	network := g.ID()
-	cfg.Network = network.String()
-	for _, k := range g.Admins {
-		cfg.Admins = append(cfg.Admins, k.String())
-	}
-	signed := acl.Sign(acl.InitialPolicy(network, cfg.Name, host), network, admin)
-	if err := userfile.Write(cfg.PolicyFile(), signed, 0o644); err != nil {
-		return SignedToken{}, err
-	}
+// found names a new network in a configuration. It returns the first policy, parsed, and a token with these addresses.
+func found(cfg *config.Config, g record.Genesis, key ed25519.PrivateKey, signed []byte, addresses []string, life time.Duration) (*acl.Signed, SignedToken, error) {
 	policy, err := acl.ParseSigned(signed)
 	if err != nil {
-		return SignedToken{}, err
+		return nil, SignedToken{}, err
 	}
-	first := Admin{Network: &Network{ID: network, Admins: acl.Pin(network, g.Admins), policy: policy}, Key: admin}
-	token, err := first.signToken(g, tokenAddresses(ctx, env, hostConfig{cfg}, nil), DefaultTokenLife)
-	if err != nil {
-		return token, err
-	}
-	return token, token.save(*cfg)
+	network := g.ID()
+	cfg.Network, cfg.Admins = network.String(), append(cfg.Admins, acl.PeerIDs(g.Admins)...)
+	admin := Admin{Network: &Network{ID: network, Admins: acl.Pin(network, g.Admins), policy: policy}, Key: key}
+	token, err := admin.signToken(g, addresses, life)
+	return policy, token, err
 }
 
 // newGenesis returns a new genesis, from whose hash the network gets its ID.

@@ -71,9 +71,9 @@ func initFleet(env *cli.Env, o initOptions) error {
 	if _, err := os.Lstat(cfg.File); !errors.Is(err, fs.ErrNotExist) {
 		return fleetExists(env, cfg.File)
 	}
-	pinned, err := o.otherAdmins()
+	pinned, err := acl.ParsePeerIDs(o.admins)
 	if err != nil {
-		return err
+		return cli.Usagef("--admin: %v", err)
 	}
 	plan, err := o.fleet.plan(time.Now())
 	if err != nil {
@@ -194,25 +194,16 @@ func (o *fleetOptions) readPolicy() (text []byte, file *acl.File, err error) {
 
 // sign fills in the settings of the network, and returns its first policy.
 func (p *fleetPlan) sign(cfg *config.Config, g record.Genesis, key ed25519.PrivateKey) (*acl.Signed, error) {
-	network := g.ID()
-	signed := acl.Sign(acl.SetHeader(p.text, network, 1), network, key)
-	first, err := acl.ParseSigned(signed)
-	if err != nil {
-		return nil, err
-	}
+	signed := acl.Sign(acl.SetHeader(p.text, g.ID(), 1), g.ID(), key)
 	life := DefaultTokenLife
 	if p.secret != nil {
 		life = time.Until(p.invitation.Until)
 	}
-	admin := Admin{Network: &Network{ID: network, Admins: acl.Pin(network, g.Admins), policy: first}, Key: key}
-	token, err := admin.signToken(g, p.bootstrap, life)
+	first, token, err := found(cfg, g, key, signed, p.bootstrap, life)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Network, cfg.Bootstrap, cfg.NetworkToken, cfg.FirstPolicy = network.String(), p.bootstrap, token.Text, string(signed)
-	for _, k := range g.Admins {
-		cfg.Admins = append(cfg.Admins, k.String())
-	}
+	cfg.Bootstrap, cfg.NetworkToken, cfg.FirstPolicy = p.bootstrap, token.Text, string(signed)
 	if p.secret != nil {
 		cfg.Invitation = acl.InvitationText(token.Text, p.secret)
 	}

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
+	"strings"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -107,4 +109,33 @@ func (cfg hostConfig) tokenAddresses(ctx context.Context, env *cli.Env, given []
 		members = id.GetMembers()
 	}
 	return shareRoom(given, own, members, cfg.Bootstrap)
+}
+
+// configuredID reads the identity from the files of an agent that does not run. Why says so.
+func configuredID(env *cli.Env, why error) (*apiv1.IDResponse, error) {
+	cfg, err := env.LoadConfig(nil)
+	if err != nil {
+		return nil, errors.Join(why, err)
+	}
+	key, err := keys.Load(cfg.IdentityFile())
+	if err != nil {
+		return nil, err
+	}
+	id := &apiv1.IDResponse{Name: configuredName(cfg, record.KeyOf(key)), PeerId: record.KeyOf(key).String()}
+	for _, a := range cfg.Listen {
+		id.Addrs = append(id.Addrs, strings.TrimSuffix(a, "/")+"/p2p/"+id.GetPeerId())
+	}
+	return id, nil
+}
+
+// configuredName returns the name of a host whose agent does not run. An invited one has its name in the policy.
+func configuredName(cfg config.Config, self record.PublicKey) string {
+	saved, _ := os.ReadFile(cfg.AliasFile()) // the agent writes it once it has joined
+	if words := strings.Fields(string(saved)); len(words) == 3 && words[2] == self.String() && acl.CheckAlias(words[1]) == nil {
+		return words[1]
+	}
+	if cfg.SetsInvitation() || userfile.IsRegular(cfg.InvitationFile()) {
+		return acl.GuestAlias(cfg.AgentName(), self)
+	}
+	return cfg.AgentName()
 }

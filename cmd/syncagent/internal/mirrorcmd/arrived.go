@@ -13,12 +13,6 @@ import (
 
 // A mirror or template that keeps running gets a value when it arrives. A command that ends does not, so it must not succeed without it.
 
-// checkArrived returns an error unless the newest versions at and below a prefix are here, or those of some paths.
-func checkArrived(ctx context.Context, env *cli.Env, prefix string, paths ...string) error {
-	awaited := env.Awaited(ctx, prefix, paths...)
-	return api.NotArrivedError(prefix, awaited.GetNotArrived()+awaited.GetOutdated())
-}
-
 // incompleteDirectory returns the result of a mirror below whose prefix values are missing. Their paths are not known yet, so patterns
 // that select files may leave them out anyway.
 func incompleteDirectory(env *cli.Env, missing error, selects bool) error {
@@ -32,19 +26,19 @@ func incompleteDirectory(env *cli.Env, missing error, selects bool) error {
 
 // checkRendering returns an error if a template reads a path, or lists a prefix, whose newest version has not arrived.
 func checkRendering(ctx context.Context, env *cli.Env, t *config.TemplateConfig, store mirrors.Source) error {
-	if checkArrived(ctx, env, t.Prefix) == nil {
+	if env.CheckArrived(ctx, t.Prefix) == nil {
 		return nil
 	}
 	reads := &recordedReads{Store: store}
 	_, _ = mirrors.TemplateSource(t, t.Destination, reads, "").Render(ctx) // the rendering that counts reports what is wrong
 	for paths := range slices.Chunk(reads.paths, api.MaxListed) {
-		if err := checkArrived(ctx, env, "/", paths...); err != nil {
+		if err := env.CheckArrived(ctx, "/", paths...); err != nil {
 			return err
 		}
 	}
 	slices.Sort(reads.prefixes)
 	for _, prefix := range slices.Compact(reads.prefixes) {
-		if err := checkArrived(ctx, env, prefix); err != nil {
+		if err := env.CheckArrived(ctx, prefix); err != nil {
 			return err
 		}
 	}

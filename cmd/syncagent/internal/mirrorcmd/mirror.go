@@ -147,7 +147,7 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	done := env.Busy("updating the files")
 	var missing error
 	if f.settings.Mode != string(mirror.ModePush) {
-		missing = checkArrived(ctx, env, prefix)
+		missing = env.CheckArrived(ctx, prefix)
 	}
 	err = m.Once(ctx)
 	done()

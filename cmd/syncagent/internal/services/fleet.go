@@ -15,6 +15,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/crdtstore/record"
+	"syncagent/internal/inforce"
 )
 
 // InUse returns the groups for which the store shows services that the caller may read. It verifies nothing, so it is only for notes.
@@ -82,4 +84,28 @@ func NotRunning(ctx context.Context, env *cli.Env, timeout time.Duration) (map[s
 		}
 	}
 	return why, nil
+}
+
+// Host is a member of the network with its groups.
+type Host struct {
+	acl.Identity
+	Groups []string
+}
+
+// HostsOf returns the members by the policy in force, in its order.
+func HostsOf(policy *inforce.Policy) []Host { return membersOf(policy.All, policy.Member) }
+
+func membersOf(policy *acl.File, member func(record.PublicKey) bool) (hosts []Host) {
+	groups := map[string][]string{}
+	for _, g := range policy.Groups {
+		for _, alias := range g.Members {
+			groups[alias] = append(groups[alias], g.Name)
+		}
+	}
+	for _, id := range policy.Identities {
+		if member(id.Key) {
+			hosts = append(hosts, Host{id, groups[id.Alias]})
+		}
+	}
+	return hosts
 }

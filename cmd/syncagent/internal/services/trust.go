@@ -99,10 +99,8 @@ func (t *trust) name(guestLines string) string {
 	if err != nil || t.policy == nil {
 		return ""
 	}
-	for _, id := range t.policy.File.Identities {
-		if id.Key == self {
-			return id.Alias
-		}
+	if alias := t.policy.File.AliasOf(self); alias != "" {
+		return alias
 	}
 	ending := strings.TrimPrefix(acl.GuestAlias("x", self), "x")
 	for line := range strings.Lines(guestLines) {

@@ -6,12 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/services"
 )
-
-// maxNamed is how many files or hosts one line of the plan names.
-const maxNamed = 10
 
 // edit is what happens to the definitions of one group. Old is nil for an addition, next for a removal.
 type edit struct{ old, next *services.Definition }
@@ -120,13 +118,13 @@ func (p *planner) show(ctx context.Context, e edit) {
 		p.say(p.env.Note, "%s: its files at %s stay, except those that it wrote of values with a TTL", e.old, e.old.To)
 		return
 	case len(had.Lasting) > 0:
-		p.say(p.env.Note, "%s: these files stay, and get no more changes: %s", e.old, some(had.Lasting))
+		p.say(p.env.Note, "%s: these files stay, and get no more changes: %s", e.old, cli.Some(had.Lasting))
 	}
 	if len(had.Shrinking) > 0 {
-		p.say(p.env.Warn, "%s: these files stay, and are rendered once more without their values with a TTL: %s", e.old, some(had.Shrinking))
+		p.say(p.env.Warn, "%s: these files stay, and are rendered once more without their values with a TTL: %s", e.old, cli.Some(had.Shrinking))
 	}
 	if len(had.Expiring) > 0 {
-		p.say(p.env.Warn, "%s: these files have values with a TTL, and are removed: %s", e.old, some(had.Expiring))
+		p.say(p.env.Warn, "%s: these files have values with a TTL, and are removed: %s", e.old, cli.Some(had.Expiring))
 	}
 }
 
@@ -135,24 +133,13 @@ func (p *planner) warnOfNothing(d *services.Definition, has services.Content) {
 		p.say(p.env.Warn, "%s cannot be rendered: %s", d, has.Problem)
 	}
 	if len(has.Empty) > 0 {
-		p.say(p.env.Warn, "%s has no values: nothing for it lies at or below %s", d, some(has.Empty))
+		p.say(p.env.Warn, "%s has no values: nothing for it lies at or below %s", d, cli.Some(has.Empty))
 	}
 }
 
 func countOf(c services.Content) string {
-	switch {
-	case c.Unknown != "":
+	if c.Unknown != "" {
 		return "an unknown number of values: " + c.Unknown
-	case c.Values == 1:
-		return "1 value"
 	}
-	return fmt.Sprintf("%d values", c.Values)
-}
-
-// some names the first of a list.
-func some(all []string) string {
-	if len(all) <= maxNamed {
-		return strings.Join(all, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(all[:maxNamed], ", "), len(all)-maxNamed)
+	return api.Counted(c.Values, "value")
 }

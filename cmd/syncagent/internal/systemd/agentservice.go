@@ -106,16 +106,9 @@ func (s Service) Unreadable(ctx context.Context, cfg *config.Config) (closed []s
 			files = append(files, [2]string{fmt.Sprintf("templates[%d].source", i), t.Source})
 		}
 	}
-	denied := func(file string) bool {
-		f, err := os.OpenFile(file, os.O_RDONLY|unix.O_NONBLOCK, 0) // it may be a pipe
-		if err == nil {
-			_ = f.Close()
-		}
-		return errors.Is(err, fs.ErrPermission)
-	}
 	err = withFileRights(u, groups, func() error {
 		for _, f := range files {
-			if denied(f[1]) {
+			if errors.Is(tryOpen(f[1]), fs.ErrPermission) {
 				closed = append(closed, fmt.Sprintf("%s: the user %s cannot read %s", f[0], s.User, f[1]))
 			}
 		}
@@ -131,6 +124,15 @@ func (s Service) Unreadable(ctx context.Context, cfg *config.Config) (closed []s
 		return s.cannotRead(err)
 	})
 	return closed, err
+}
+
+// tryOpen returns why a file cannot be opened for reading. It does not wait for the writer of a pipe.
+func tryOpen(name string) error {
+	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	return f.Close()
 }
 
 // cannotRead words an error that the service's user has met. It returns nil for nil.

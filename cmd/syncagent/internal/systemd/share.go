@@ -56,13 +56,7 @@ func (s Service) Share(file string) error {
 
 // share lets a user read a file, if the user cannot and check agrees. Check may be nil.
 func share(name string, u *user.User, check func(*os.File) error) error {
-	readable := withFileRights(u, nil, func() error {
-		f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0)
-		if err != nil {
-			return err
-		}
-		return f.Close()
-	})
+	readable := withFileRights(u, nil, func() error { return tryOpen(name) })
 	if !errors.Is(readable, fs.ErrPermission) {
 		return readable
 	}

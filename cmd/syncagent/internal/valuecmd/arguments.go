@@ -18,31 +18,22 @@ import (
 	"syncagent/internal/shell"
 )
 
-// parseMode reads permission bits such as 0600. Empty means none. The error does not quote s: if arguments are in the wrong
-// order, s may be a secret.
-func parseMode(s string) (*uint32, error) {
-	if s == "" {
-		return nil, nil
+// setMode sets the permission bits of a put, such as 0600. Empty keeps the mode of the path, "default" removes it. The error does not
+// quote s: if arguments are in the wrong order, s may be a secret.
+func setMode(r *apiv1.PutRequest, s string) error {
+	r.DefaultMode = s == "default"
+	if s == "" || r.DefaultMode {
+		return nil
 	}
 	if err := api.CheckDecimalMode(s); err != nil {
-		return nil, cli.Usagef("mode %v", err)
+		return cli.Usagef("mode %v", err)
 	}
 	bits, err := api.ParseMode(s)
 	if err != nil {
-		return nil, cli.Usagef("mode: want permission bits in octal such as 0600, at most 0777")
+		return cli.Usagef("mode: want permission bits in octal such as 0600, at most 0777")
 	}
-	mode := uint32(bits)
-	return &mode, nil
-}
-
-// setMode sets the permission bits of a put. Empty keeps the mode of the path, "default" removes it.
-func setMode(r *apiv1.PutRequest, s string) (err error) {
-	if s == "default" {
-		r.DefaultMode = true
-		return nil
-	}
-	r.Mode, err = parseMode(s)
-	return err
+	r.Mode = new(uint32(bits))
+	return nil
 }
 
 // setTTL sets the time to live of an entry. Empty means no expiry.

@@ -95,7 +95,7 @@ func (o copyOptions) places(source, target string) (from, to string, err error) 
 	case !o.recursive && strings.HasSuffix(source, "/"):
 		return "", "", cli.Usagef("%s is a prefix, not a path", source).WithHint("-r takes all paths below it")
 	case !o.recursive && strings.HasSuffix(target, "/"):
-		to = cli.PathBelow(to, path.Base(from))
+		to = record.Join(to, path.Base(from))
 	}
 	if record.Covers(from, to) {
 		return "", "", cli.Usagef("cannot copy or move %s onto or into itself", from)

@@ -110,15 +110,10 @@ func fetch(ctx context.Context, env *cli.Env, e *apiv1.Entry, to io.Writer) erro
 	if e == nil {
 		return nil
 	}
-	ctx, cancel := env.WithStreamTimeout(ctx)
-	defer cancel()
-	_, content, err := env.Agent().Download(ctx, e.GetPath(), e.GetVersion())
-	if err != nil {
+	return env.Download(ctx, e.GetPath(), e.GetVersion(), func(_ *apiv1.Entry, content io.Reader) error {
+		_, err := io.Copy(to, content)
 		return err
-	}
-	defer content.Close() //nolint:errcheck // read only
-	_, err = io.Copy(to, content)
-	return err
+	})
 }
 
 // saveDraft writes the edited text in place of the entry that was opened.

@@ -82,7 +82,7 @@ func earlierVersion(ctx context.Context, env *cli.Env, args []string, at string)
 	case len(args) > 1:
 		return "", cli.Usagef("name a VERSION or --at TIME, not both")
 	}
-	moment, err := cli.ParseAt("--at", at, time.Now())
+	moment, err := cli.ParseAt(at, time.Now())
 	if err != nil {
 		return "", err
 	}
@@ -159,14 +159,7 @@ func checkArrived(ctx context.Context, env *cli.Env, at string, moment time.Time
 
 // download prints a version of any size while it is received. The empty version is the current one.
 func download(ctx context.Context, env *cli.Env, at, version string) error {
-	ctx, cancel := env.WithStreamTimeout(ctx)
-	defer cancel()
-	e, content, err := env.Agent().Download(ctx, at, version)
-	if err != nil {
-		return err
-	}
-	defer content.Close() //nolint:errcheck // read only
-	return printValue(env, e, content)
+	return env.Download(ctx, at, version, func(e *apiv1.Entry, content io.Reader) error { return printValue(env, e, content) })
 }
 
 func printValue(env *cli.Env, e *apiv1.Entry, content io.Reader) (err error) {

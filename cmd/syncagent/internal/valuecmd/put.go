@@ -151,7 +151,7 @@ func checkPrefix(ctx context.Context, env *cli.Env, at, file string) error {
 		return nil
 	}
 	return env.WarnAndAsk(false, []string{fmt.Sprintf("%s has other paths below it, such as %s, so mirrors cannot write a file of this name", at, first)},
-		fmt.Sprintf("`syncagent put %s @%s` stores the file below it", shell.Quote(cli.PathBelow(at, filepath.Base(file))), shell.Quote(file)), "store the file at "+at+" itself")
+		fmt.Sprintf("`syncagent put %s @%s` stores the file below it", shell.Quote(record.Join(at, filepath.Base(file))), shell.Quote(file)), "store the file at "+at+" itself")
 }
 
 var errFirst = errors.New("the first entry is enough")

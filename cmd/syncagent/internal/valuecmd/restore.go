@@ -122,7 +122,7 @@ func restoreTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix str
 	now := time.Now()
 	at := now
 	if !o.deleted {
-		at, err = cli.ParseAt("--at", o.at, now)
+		at, err = cli.ParseAt(o.at, now)
 		if err != nil {
 			return err
 		}

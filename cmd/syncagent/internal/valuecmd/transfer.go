@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -181,15 +182,10 @@ func (t *transfer) writeInParts(ctx context.Context) error {
 }
 
 func (t *transfer) copyLarge(ctx context.Context, p pair) error {
-	ctx, cancel := t.env.WithStreamTimeout(ctx)
-	defer cancel()
-	_, content, err := t.env.Agent().Download(ctx, p.source.GetPath(), p.source.GetVersion())
-	if err != nil {
+	return t.env.Download(ctx, p.source.GetPath(), p.source.GetVersion(), func(_ *apiv1.Entry, content io.Reader) error {
+		_, err := t.writer.Write(ctx, writer.PutOps(t.put(p)), content)
 		return err
-	}
-	defer content.Close() //nolint:errcheck // read only
-	_, err = t.writer.Write(ctx, writer.PutOps(t.put(p)), content)
-	return err
+	})
 }
 
 // keeps reports whether the target needs no write. A move writes a small value anyway, so that no host sees the delete without it.
@@ -255,8 +251,8 @@ func (t *transfer) eachPair(ctx context.Context, fn func(pair) error) error {
 	}
 	_, err := t.env.Agent().CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {
 		path := t.to
-		if name := cli.NameBelow(t.from, e.GetPath()); name != "" {
-			path = cli.PathBelow(t.to, name)
+		if name := record.Relative(t.from, e.GetPath()); name != "" {
+			path = record.Join(t.to, name)
 		}
 		if err := checkNewPath(path); err != nil {
 			return err

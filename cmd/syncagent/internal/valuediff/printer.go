@@ -53,19 +53,15 @@ func (p Printer) Print(path string, before, after Side) bool {
 }
 
 // Stored reads a version from the agent. Nil and a delete have no value.
-func (p Printer) Stored(ctx context.Context, e *apiv1.Entry) (Side, error) {
+func (p Printer) Stored(ctx context.Context, e *apiv1.Entry) (s Side, err error) {
 	if e == nil || e.GetDeleted() {
 		return Side{}, nil
 	}
-	ctx, cancel := p.env.WithStreamTimeout(ctx)
-	defer cancel()
-	e, content, err := p.env.Agent().Download(ctx, e.GetPath(), e.GetVersion())
-	if err != nil {
-		return Side{}, err
-	}
-	defer content.Close() //nolint:errcheck // read only
-	s, err := Read(content)
-	s.Version, s.Mode, s.Expires = cli.ShortVersion(e.GetVersion()), e.GetMode(), e.GetExpires() != nil
+	err = p.env.Download(ctx, e.GetPath(), e.GetVersion(), func(e *apiv1.Entry, content io.Reader) (err error) {
+		s, err = Read(content)
+		s.Version, s.Mode, s.Expires = cli.ShortVersion(e.GetVersion()), e.GetMode(), e.GetExpires() != nil
+		return err
+	})
 	return s, err
 }
 

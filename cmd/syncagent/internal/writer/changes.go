@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
+	"syncagent/crdtstore/record"
 	"syncagent/internal/shell"
 )
 
@@ -56,7 +57,7 @@ func ChangesFrom(ctx context.Context, env *cli.Env, prefix, from string, remove 
 		for at := range have {
 			if strings.HasPrefix(at, target+"/") {
 				return "", nil, cli.Usagef("%s has values below it, and %s is one file", target, from).
-					WithHint("name the path of the file: %s", cli.PathBelow(target, filepath.Base(from)))
+					WithHint("name the path of the file: %s", record.Join(target, filepath.Base(from)))
 			}
 		}
 		err = files.File(filepath.Base(from), func(v *convert.Value) error {

@@ -21,17 +21,6 @@ func (i *Importer) diffPut(ctx context.Context, put *apiv1.PutRequest, v *conver
 	return i.Printer(i.env).Put(ctx, valuediff.Put{Path: put.GetPath(), Content: content, Mode: put.Mode, Secret: v.Secret})
 }
 
-// diffLarge prints and counts what a value over 256 KiB would change.
-func (i *Importer) diffLarge(ctx context.Context, put *apiv1.PutRequest, v *convert.Value, content io.Reader) error {
-	differs, err := i.diffPut(ctx, put, v, content)
-	if differs {
-		i.report.Written++
-	} else {
-		i.report.Unchanged++
-	}
-	return err
-}
-
 // maxUnwritten is how many bytes of an archive --diff keeps in memory for the sake of hard links.
 const maxUnwritten = 64 << 20
 

@@ -171,7 +171,7 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 	if !i.selects(ctx, v) {
 		return nil
 	}
-	path := cli.PathBelow(i.prefix, strings.TrimPrefix(v.Name, "/"))
+	path := record.Join(i.prefix, strings.TrimPrefix(v.Name, "/"))
 	if i.leavesRendered(v) {
 		i.skipped = append(i.skipped, path)
 		return nil
@@ -229,7 +229,7 @@ func (i *Importer) leavesRendered(v *convert.Value) bool {
 func (i *Importer) has(ctx context.Context, name string) bool {
 	has, asked := i.tools[name]
 	if !asked {
-		r, err := cli.Ask(ctx, i.env, i.env.Agent().KV.Count, &apiv1.CountRequest{Prefix: cli.PathBelow(i.prefix, name)})
+		r, err := cli.Ask(ctx, i.env, i.env.Agent().KV.Count, &apiv1.CountRequest{Prefix: record.Join(i.prefix, name)})
 		has = err == nil && r.GetCount() > 0
 		i.tools[name] = has
 	}
@@ -310,7 +310,7 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 
 // link imports a file of an archive whose content came before under another name. The store has it by now.
 func (i *Importer) link(ctx context.Context, path string, v *convert.Value) error {
-	target := cli.PathBelow(i.prefix, v.Link)
+	target := record.Join(i.prefix, v.Link)
 	err := i.compareBatch(ctx)
 	if err == nil {
 		err = i.writer.Flush(ctx)
@@ -351,7 +351,7 @@ func (i *Importer) unreadable(path string, v *convert.Value, err error) error {
 
 // covers reports whether an import can replace a path. What stands at the prefix itself is no file below DIR.
 func (i *Importer) covers(path string) bool {
-	name := cli.NameBelow(i.prefix, path)
+	name := record.Relative(i.prefix, path)
 	return name != "" && i.filter.Takes(name)
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/convert"
 	"syncagent/crdtstore/record"
 	"syncagent/internal/filter"
@@ -36,10 +35,10 @@ type scope struct{ only, except []string }
 func scopeOf(prefix string, selection *filter.Filter) (s scope) {
 	only, except := selection.Bounds()
 	for _, name := range only {
-		s.only = append(s.only, cli.PathBelow(prefix, name))
+		s.only = append(s.only, record.Join(prefix, name))
 	}
 	for _, name := range except[:min(len(except), api.MaxListed)] {
-		s.except = append(s.except, cli.PathBelow(prefix, name))
+		s.except = append(s.except, record.Join(prefix, name))
 	}
 	invalid := func(path string) bool { return checkWritable(strings.TrimSuffix(path, "/")) != nil }
 	if len(s.only) > api.MaxListed || slices.ContainsFunc(s.only, invalid) {
@@ -81,7 +80,7 @@ func (i *Importer) gapsIn(ctx context.Context, in Input) (count int64, err error
 	seen := map[[16]byte]bool{} // a stream may repeat a path
 	err = in.Read(func(v *convert.Value) error {
 		name := strings.TrimPrefix(v.Name, "/")
-		path := cli.PathBelow(i.prefix, name)
+		path := record.Join(i.prefix, name)
 		leftOut := v.Remark != "" || filter.LeftOut(name) != "" || strings.Contains("/"+name, "/.syncagent") || checkWritable(path) != nil
 		inScope := len(within.only) == 0 || slices.ContainsFunc(within.only, func(prefix string) bool { return record.Covers(prefix, path) })
 		if leftOut || !inScope || seen[hashOf(path)] {

@@ -36,7 +36,13 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	next := after(put, v, old, old.sum)
 	if i.Diff {
 		i.modes.add(path, v, old.mode, next.mode)
-		return i.diffLarge(ctx, put, v, value)
+		differs, err := i.diffPut(ctx, put, v, value)
+		if differs {
+			i.report.Written++
+		} else {
+			i.report.Unchanged++
+		}
+		return err
 	}
 	if next == old && old != (shown{}) {
 		content = &unlessSame{Reader: value, sum: old.sum}
