@@ -114,7 +114,7 @@ type Config struct {
 	// Indexes for `syncagent ls --index NAME=VALUE` on this host. They cost memory in proportion to the values that they find. An
 	// entry looks like this:
 	//   - name: owner
-	//     prefix: /services                # what is indexed
+	//     prefix: /apps                    # what is indexed
 	//     json: meta.owner                 # by a field of values that are JSON: text, a number, true or false, or a list of them
 	//   - name: host
 	//     prefix: /hosts

@@ -109,6 +109,12 @@ func detailOf(c *connect.Error) *Error {
 	return nil
 }
 
+// startError comes from a transport that may know the command that starts its agent.
+type startError interface {
+	error
+	StartCommand() string // empty: unknown
+}
+
 // unreachable recognises that nobody answered.
 func unreachable(err error) *Error {
 	if e := tlsFailure(err); e != nil {
@@ -129,8 +135,12 @@ func unreachable(err error) *Error {
 	if op.Addr != nil {
 		at = op.Addr.Network() + ":" + op.Addr.String()
 	}
+	start := "syncagent agent (systemctl start syncagent)"
+	if known, ok := errors.AsType[startError](err); ok {
+		start = cmp.Or(known.StartCommand(), start)
+	}
 	e := &Error{Code: CodeUnreachable, Err: err, Message: "no agent at " + at + ": " + op.Err.Error(),
-		Hint: "start it with syncagent agent (systemctl start syncagent), or name another with --config, --socket or --server; " +
+		Hint: "start it with " + start + ", or name another with --config, --socket or --server; " +
 			"on a new host, run syncagent init or syncagent join first"}
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		e.Message = "no agent at " + at + ": " + errno.Error()

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -98,9 +99,9 @@ func (d dialer) dialTLS(ctx context.Context, network, address string, config *tl
 		_ = plain.Close() // it is of no use
 		return nil, err
 	}
-	p := &peekedConn{Conn: c, first: make([]byte, 1)}
+	p := &peekedConn{Conn: c, in: bufio.NewReader(c)}
 	stop := context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(time.Unix(1, 0)) })
-	_, err = c.Read(p.first)
+	_, err = p.in.Peek(1)
 	if stop() && err == nil {
 		return p, nil
 	}
@@ -108,17 +109,10 @@ func (d dialer) dialTLS(ctx context.Context, network, address string, config *tl
 	return nil, cmp.Or(err, ctx.Err())
 }
 
-// peekedConn is a connection from which a first byte was read.
+// peekedConn is a connection whose first bytes wait in a buffer.
 type peekedConn struct {
 	net.Conn
-	first []byte // until it is read again
+	in *bufio.Reader
 }
 
-func (p *peekedConn) Read(b []byte) (int, error) {
-	if len(p.first) > 0 && len(b) > 0 {
-		n := copy(b, p.first)
-		p.first = p.first[n:]
-		return n, nil
-	}
-	return p.Conn.Read(b)
-}
+func (p *peekedConn) Read(b []byte) (int, error) { return p.in.Read(b) }

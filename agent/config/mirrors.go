@@ -315,10 +315,9 @@ func (c *Config) LoadTriggers(dir string) ([]trigger.Spec, error) {
 	specs, err := trigger.Load(dir)
 	errs := []error{err}
 	specs = slices.DeleteFunc(specs, func(s trigger.Spec) bool {
-		for i := range c.Mirrors {
-			if m := &c.Mirrors[i]; m.TriggersDir == dir && prefixesOverlap(m.Prefix, s.Path) {
-				return false
-			}
+		covers := func(m MirrorConfig) bool { return m.TriggersDir == dir && prefixesOverlap(m.Prefix, s.Path) }
+		if slices.ContainsFunc(c.Mirrors, covers) {
+			return false
 		}
 		errs = append(errs, fmt.Errorf("read trigger %s: no mirror with this triggers_dir covers %s, so it would never run", filepath.Join(dir, s.Name), s.Path))
 		return true

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -44,15 +45,42 @@ func (u failingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func (env *Env) Dial() (*client.Client, error) {
 	env.dialed = true
 	client, err := env.dialAgent()
-	if err == nil && env.Program.Transport != nil {
-		client.HTTP().Transport = env.Program.Transport
+	if err != nil {
+		return nil, err
 	}
-	if err == nil && env.Timeout > 0 {
-		h := client.HTTP()
+	h := client.HTTP()
+	if env.Program.Transport != nil {
+		h.Transport = env.Program.Transport
+	}
+	h.Transport = startable{h.Transport, env.startCommand}
+	if env.Timeout > 0 {
 		h.Transport = idleTimeout{h.Transport, env.Timeout}
 	}
-	return client, err
+	return client, nil
 }
+
+// startable is a transport whose network errors tell api.ErrorOf how the agent is started.
+type startable struct {
+	http.RoundTripper
+	command func() string
+}
+
+// RoundTrip implements http.RoundTripper.
+func (s startable) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer, err := s.RoundTripper.RoundTrip(r)
+	if op, ok := err.(*net.OpError); ok { //nolint:errorlint // a wrapped one has a message of its own
+		err = startError{op, s.command}
+	}
+	return answer, err
+}
+
+type startError struct {
+	*net.OpError
+	command func() string
+}
+
+func (e startError) Unwrap() error        { return e.OpError }
+func (e startError) StartCommand() string { return e.command() }
 
 func (env *Env) dialAgent() (*client.Client, error) {
 	if env.Server.Address != "" {

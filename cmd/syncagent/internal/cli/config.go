@@ -78,15 +78,15 @@ func (env *Env) dialConfigured() (*client.Client, error) {
 	return client.Dial(cfg.API.Socket)
 }
 
-// sayHowToStart makes the hint of an error name the command that starts the agent of this host.
-func (env *Env) sayHowToStart(e *api.Error) {
-	const eitherStart = "syncagent agent (systemctl start syncagent)"
+// startCommand returns the command that starts the agent of this host, or nothing if that is unknown.
+func (env *Env) startCommand() string {
 	switch file := env.ConfigFile; {
 	case systemd.Agent.Reads(config.Find(file)):
-		e.Hint = strings.Replace(e.Hint, eitherStart, systemd.Agent.Prepare()+"systemctl start syncagent", 1)
+		return systemd.Agent.Prepare() + "systemctl start syncagent"
 	case file != "" && env.Socket == "" && env.Server.Address == "":
-		e.Hint = strings.Replace(e.Hint, eitherStart, "syncagent agent --config "+shell.Quote(file), 1)
+		return "syncagent agent --config " + shell.Quote(file)
 	}
+	return ""
 }
 
 // ConfiguredNetwork returns the network of this host's configuration, or nothing if it has none.

@@ -2,10 +2,7 @@
 
 package cli
 
-import (
-	"syncagent/agent/api"
-	"syncagent/agent/client"
-)
+import "syncagent/agent/client"
 
 // ClientOnly says that the program was built without the agent and its configuration.
 const ClientOnly = true
@@ -18,7 +15,7 @@ func (env *Env) dialConfigured() (*client.Client, error) {
 // ConfiguredNetwork returns nothing: a client has no configuration.
 func (env *Env) ConfiguredNetwork() (string, error) { return "", nil }
 
-func (env *Env) sayHowToStart(*api.Error) {}
+func (env *Env) startCommand() string { return "" }
 
 func settingVariables(bool) []string { return nil }
 

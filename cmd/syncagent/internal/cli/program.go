@@ -50,7 +50,6 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 	if e.Code == "usage" && e.Hint == "" {
 		e = e.WithHint("see `%s --help`", cmd.CommandPath())
 	}
-	env.sayHowToStart(e)
 	hosts, _ := errors.AsType[HostProgressError](err)
 	printError(env.Stderr, e, hosts, env.wantsJSON(args))
 	return ExitCode(e)

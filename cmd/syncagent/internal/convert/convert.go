@@ -18,6 +18,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
@@ -163,12 +164,7 @@ func newStart(raw []byte) *start {
 
 // has reports whether the input begins with a JSON object that has one of these keys.
 func (s *start) has(keys ...string) bool {
-	for _, key := range keys {
-		if s.keys[key] != nil {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(keys, func(key string) bool { return s.keys[key] != nil })
 }
 
 // ErrInput is what every error about the content of an input is, by errors.Is. FILE, PREFIX and PATH in its hint stand for what the user

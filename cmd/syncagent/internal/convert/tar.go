@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"path"
 	"strings"
 
@@ -49,13 +50,13 @@ func readTar(in *bufio.Reader, fn func(*Value) error) error {
 }
 
 func readArchive(in io.Reader, fn func(*Value) error) error {
-	counted := &counter{Reader: in}
+	counted := &io.LimitedReader{R: in, N: math.MaxInt64} // N counts down
 	t := tar.NewReader(counted)
 	for {
-		before := counted.n
+		before := counted.N
 		h, err := t.Next()
 		if errors.Is(err, io.EOF) {
-			if counted.n-before < tarBlock { // no block of zeros, which ends an archive
+			if before-counted.N < tarBlock { // no block of zeros, which ends an archive
 				return errorf("tar: it is cut off")
 			}
 			return nil
@@ -129,18 +130,6 @@ func Irregular(mode fs.FileMode) error {
 		return errors.New("a device")
 	}
 	return errors.New("not a regular file")
-}
-
-// counter counts the bytes that were read.
-type counter struct {
-	io.Reader
-	n int64
-}
-
-func (c *counter) Read(p []byte) (int, error) {
-	n, err := c.Reader.Read(p)
-	c.n += int64(n)
-	return n, err
 }
 
 // part is a value in an archive. If it cannot be read, the whole input is invalid.

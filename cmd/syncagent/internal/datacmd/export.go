@@ -152,22 +152,20 @@ func runExport(ctx context.Context, env *cli.Env, args []string, o exportOptions
 	if err := cli.CheckOrder("export", prefix, dest); err != nil {
 		return err
 	}
-	list := listAgent(env, o.partial)
 	if o.backup == "-" {
 		return cli.Usagef("--backup -: want a file, because the backup is read more than once")
 	}
-	rest := unlisted{report: func() error { return nil }}
-	if o.backup != "" {
-		list = listBackup(env, o, &rest)
-	} else {
+	if o.backup == "" {
 		env.Ignored("it decrypts the file of --backup", "identity")
 	}
 	prefix, err := env.CleanPrefix(prefix)
 	if err != nil {
 		return err
 	}
+	list, rest := listAgent(env, o.partial), unlisted{report: func() error { return nil }}
 	if o.backup != "" {
-		if err := checkExportOfBackup(env, o, prefix); err != nil {
+		list, err = listBackup(env, o, prefix, &rest)
+		if err != nil {
 			return err
 		}
 	}

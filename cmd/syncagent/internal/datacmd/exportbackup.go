@@ -14,13 +14,25 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
-// listBackup lists a backup. Each call opens the file again, because a backup can be read only once. It sets rest.
-func listBackup(env *cli.Env, o exportOptions, rest *unlisted) lister {
+// listBackup returns a lister of a backup, which sets rest. Each of its calls opens the file again, because a backup can be read only
+// once. It fails at once if the beginning of the file shows that the backup is foreign, or does not cover the prefix.
+func listBackup(env *cli.Env, o exportOptions, prefix string, rest *unlisted) (lister, error) {
+	cfg, err := env.OptionalConfig()
+	if err != nil {
+		return nil, err
+	}
+	head, err := openBackup(env, o.backup, o.identity)
+	if err != nil {
+		return nil, err
+	}
+	defer head.Close()
+	if err := checkOrigin(env, cfg, head, o.foreign); err != nil {
+		return nil, err
+	}
+	if err := checkCovered(head, prefix); err != nil && !o.partial {
+		return nil, err
+	}
 	return func(ctx context.Context, prefix string, _ bool, fn func(*apiv1.Entry, io.Reader) error) error {
-		cfg, err := env.OptionalConfig()
-		if err != nil {
-			return err
-		}
 		b, err := openBackup(env, o.backup, o.identity)
 		if err != nil {
 			return err
@@ -40,27 +52,7 @@ func listBackup(env *cli.Env, o exportOptions, rest *unlisted) lister {
 		omitted := b.Omitted()
 		*rest = unlisted{report: func() error { return reportOmitted(env, omitted) }, deletes: b.HasDeletes()}
 		return nil
-	}
-}
-
-// checkExportOfBackup fails if the backup is foreign, or does not cover the prefix. It reads only the beginning of the file.
-func checkExportOfBackup(env *cli.Env, o exportOptions, prefix string) error {
-	cfg, err := env.OptionalConfig()
-	if err != nil {
-		return err
-	}
-	b, err := openBackup(env, o.backup, o.identity)
-	if err != nil {
-		return err
-	}
-	defer b.Close()
-	if err := checkOrigin(env, cfg, b, o.foreign); err != nil {
-		return err
-	}
-	if o.partial {
-		return nil
-	}
-	return checkCovered(b, prefix)
+	}, nil
 }
 
 // checkOrigin refuses a backup that no admin of this host has signed, unless that is accepted. A host without a network cannot tell.

@@ -13,7 +13,6 @@ func watchImport(context.Context, *cli.Env, string, string, writer.ImportOptions
 	return cli.NeedsLinux("--watch")
 }
 
-func checkExportOfBackup(*cli.Env, exportOptions, string) error { return cli.NeedsLinux("--backup") }
-
-// listBackup returns nothing: the export ends at the check.
-func listBackup(*cli.Env, exportOptions, *unlisted) lister { return nil }
+func listBackup(*cli.Env, exportOptions, string, *unlisted) (lister, error) {
+	return nil, cli.NeedsLinux("--backup")
+}

@@ -26,6 +26,9 @@ type mirrorOptions struct {
 	once, dryRun bool
 }
 
+// follows reports whether this process keeps the files until it is stopped.
+func (f *mirrorOptions) follows() bool { return !f.once && !f.dryRun && f.service == "" }
+
 // newMirrorOptions returns the options with the defaults that the help shows.
 func newMirrorOptions() (f mirrorOptions) {
 	f.settings = config.DefaultMirror()
@@ -100,7 +103,7 @@ func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions
 	if err := checkSettings(env, &f.settings); err != nil {
 		return err
 	}
-	if !f.once && !f.dryRun && f.service == "" {
+	if f.follows() {
 		env.BecomeDaemon(ctx)
 	}
 	return keepDirectory(ctx, env, args[0], args[1], f)
@@ -128,7 +131,7 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	} else {
 		mirrors.ForPublishing(client)
 	}
-	if !f.once && !f.dryRun && f.service == "" {
+	if f.follows() {
 		return followPrefix(ctx, env, client, prefix, dir, f, nil)
 	}
 	if f.service != "" {

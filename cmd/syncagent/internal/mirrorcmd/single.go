@@ -30,7 +30,7 @@ func singleFile(ctx context.Context, client *client.Client, empty *mirrors.Mirro
 		return prefix, dir, nil
 	}
 	single, err := isSingle(ctx, client, prefix, dir)
-	for e := api.ErrorOf(err); e != nil && e.Code == api.CodeUnreachable && !f.once && !f.dryRun && f.service == ""; e = api.ErrorOf(err) {
+	for f.follows() && api.CodeOf(err) == api.CodeUnreachable {
 		if !pause.For(ctx, time.Second) { // a service may start before the agent
 			return "", "", ctx.Err()
 		}
