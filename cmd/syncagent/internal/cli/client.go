@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -68,18 +69,18 @@ type startable struct {
 // RoundTrip implements http.RoundTripper.
 func (s startable) RoundTrip(r *http.Request) (*http.Response, error) {
 	answer, err := s.RoundTripper.RoundTrip(r)
-	if op, ok := err.(*net.OpError); ok { //nolint:errorlint // a wrapped one has a message of its own
-		err = startError{op, s.command}
+	if _, ofNetwork := errors.AsType[*net.OpError](err); ofNetwork {
+		err = startError{err, s.command}
 	}
 	return answer, err
 }
 
 type startError struct {
-	*net.OpError
+	error
 	command func() string
 }
 
-func (e startError) Unwrap() error        { return e.OpError }
+func (e startError) Unwrap() error        { return e.error }
 func (e startError) StartCommand() string { return e.command() }
 
 func (env *Env) dialAgent() (*client.Client, error) {

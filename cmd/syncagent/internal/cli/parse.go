@@ -87,7 +87,7 @@ func CheckOrder(command, prefix, dir string) error {
 
 // DurationVar adds a flag that reads durations as the configuration does, such as 500ms or 7d. The value of *to is the default.
 func DurationVar(f *pflag.FlagSet, to *time.Duration, name, usage string) {
-	f.TextVar((*duration)(to), name, duration(*to), usage)
+	f.Var((*duration)(to), name, usage)
 	shown := "" // zero is none
 	if *to != 0 {
 		shown = to.String()
@@ -98,14 +98,14 @@ func DurationVar(f *pflag.FlagSet, to *time.Duration, name, usage string) {
 // duration is the value of such a flag.
 type duration time.Duration
 
-func (d *duration) UnmarshalText(text []byte) error {
-	parsed, err := api.ParseDuration(string(text))
+func (d *duration) Set(text string) error {
+	parsed, err := api.ParseDuration(text)
 	if err == nil {
 		*d = duration(parsed)
 	}
 	return err
 }
 
-func (d duration) MarshalText() ([]byte, error) {
-	return []byte(usertext.FormatDuration(time.Duration(d))), nil
-}
+func (d *duration) String() string { return usertext.FormatDuration(time.Duration(*d)) }
+
+func (d *duration) Type() string { return "duration" }

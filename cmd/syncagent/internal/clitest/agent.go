@@ -83,8 +83,10 @@ func (f *Agent) Upload(_ context.Context, s *connect.ClientStream[apiv1.UploadRe
 	return nil, Error(connect.CodeInvalidArgument, "too_large", "over the fake's limits.value")
 }
 
-// write applies ops as one write, or none of them. The caller holds mu.
+// write applies ops as one write, or none of them.
 func (f *Agent) write(ops []*apiv1.Op) (*connect.Response[apiv1.WriteResponse], error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	for _, op := range ops {
 		path, ifVersion := op.GetPut().GetPath(), op.GetPut().GetIfVersion()
 		if d := op.GetDelete(); d != nil {
@@ -131,22 +133,16 @@ func (f *Agent) write(ops []*apiv1.Op) (*connect.Response[apiv1.WriteResponse], 
 
 // Put implements apiv1connect.KVHandler.
 func (f *Agent) Put(_ context.Context, r *connect.Request[apiv1.PutRequest]) (*connect.Response[apiv1.WriteResponse], error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	return f.write([]*apiv1.Op{{Op: &apiv1.Op_Put{Put: r.Msg}}})
 }
 
 // Delete implements apiv1connect.KVHandler.
 func (f *Agent) Delete(_ context.Context, r *connect.Request[apiv1.DeleteRequest]) (*connect.Response[apiv1.WriteResponse], error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	return f.write([]*apiv1.Op{{Op: &apiv1.Op_Delete{Delete: r.Msg}}})
 }
 
 // Batch implements apiv1connect.KVHandler.
 func (f *Agent) Batch(_ context.Context, r *connect.Request[apiv1.BatchRequest]) (*connect.Response[apiv1.WriteResponse], error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	return f.write(r.Msg.GetOps())
 }
 
