@@ -48,9 +48,11 @@ func (m *memChunks) Get(ref chunks.Ref, _ []byte) ([]byte, error) {
 }
 
 func (m *memChunks) ReadAt(ref chunks.Ref, buf []byte, from int64) (int, error) {
-	data, err := m.Get(ref, nil)
-	if err != nil {
-		return 0, err
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	data, ok := m.files[ref]
+	if !ok {
+		return 0, fs.ErrNotExist
 	}
 	return bytes.NewReader(data).ReadAt(buf, from)
 }
