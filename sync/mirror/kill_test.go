@@ -265,13 +265,15 @@ func watchStates(t *testing.T, dir string) (stop func()) {
 		for !enough.Load() {
 			open, err := os.Open(filepath.Join(dir, layout.LiveLink)) // once, as a program has to that reads several files
 			if err != nil {
-				continue // before the first
+				time.Sleep(time.Millisecond) // before the first; go test would log millions of looks, and read them at every run
+				continue
 			}
 			at := fmt.Sprintf("/proc/self/fd/%d/", open.Fd())
 			got, err := readTree(at)
 			_ = open.Close()
 			if len(got) == 0 && err == nil {
-				continue // the first, which is empty
+				time.Sleep(time.Millisecond) // the first, which is empty
+				continue
 			}
 			step := -1
 			if _, scanErr := fmt.Sscanf(got["step"], "step %d", &step); scanErr != nil || err != nil || !maps.Equal(got, stateAt(step)) {
