@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"syncagent/internal/bubble"
+	"syncagent/internal/testslow"
 )
 
 // The tests here put the hosts of the simulation into situations that its seeds do not draw.
@@ -252,6 +253,28 @@ func (w *world) restartAll() {
 		h.stop()
 		h.start()
 	}
+}
+
+// The old generation is the backup of a mirror that swaps. The other mirror cleans the same state directory.
+func TestG14_OtherMirrorLeavesTheGenerationOfATrial(t *testing.T) {
+	testslow.Mark(t)
+	withHosts(t, func(w *world) {
+		h := w.hosts[0]
+		w.boot(h)
+		time.Sleep(simSettle / 4)
+		w.write(map[string]string{"site": "bad"})
+		w.killWhenBad(h, (*simHost).switchOff)
+		old, _ := filepath.Glob(filepath.Join(h.top, "data", "mirrors", "*.syncagent-data-*"))
+		for _, dir := range old {
+			w.must(os.Chtimes(dir, time.Time{}, time.Now().AddDate(0, -2, 0)))
+		}
+		h.start()
+		time.Sleep(simSettle / 2)
+		states := slices.Compact(h.saw("ran")) // good, bad, and good again
+		if len(old) == 0 || len(states) != 3 {
+			w.t.Errorf("with the generations %q its command saw %q: %s", old, states, h)
+		}
+	}, hostKind{probe: true, rollback: true, swap: true, second: true})
 }
 
 // Files have real times here, so the backup is decades old when the host returns.

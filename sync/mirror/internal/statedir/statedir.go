@@ -169,10 +169,12 @@ func (s State) DropLeftovers(rootPath string) error {
 
 // DropExpired removes what any mirror has kept in a state directory for longer than ReplacedFor. Backups must be false while
 // mirrors may be starting: one that was stopped during a trial needs its backup to roll back, however long the host was off.
+// That of a mirror that swaps is an old generation.
 func DropExpired(disk fsys.FS, stateDir string, backups bool) error {
 	err := State{disk: disk, dir: stateDir}.With(func(dir fsys.Dir) error {
 		return expire(dir, ReplacedFor, func(e fs.DirEntry) time.Time {
-			if strings.Contains(e.Name(), layout.GenerationPrefix) || backups && strings.HasSuffix(e.Name(), layout.PrevDir) { // of a killed mirror
+			isBackup := strings.Contains(e.Name(), layout.GenerationPrefix) || strings.HasSuffix(e.Name(), layout.PrevDir)
+			if backups && isBackup { // of a killed mirror
 				return modified(e)
 			}
 			_, stamp, _ := strings.Cut(e.Name(), replacedMiddle)
