@@ -122,11 +122,14 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	if !visible || v.IsZero() { // a delete, or without a version the removal by a rollout
 		behind = !used.IsZero() && (behind || v.IsZero())
 	}
+	const outOfDate = "its file is not up to date; syncagent status there says why"
 	switch {
+	case behind && one.template.AwaitsRepair(path):
+		s.Fault = outOfDate
 	case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
 		s.Fault = ""
 	case s.Fault != "" && !s.Kind.Holds(): // it may name values that the asking host may not read
-		s.Fault = "its file is not up to date; syncagent status there says why"
+		s.Fault = outOfDate
 	}
 	s = one.WithAside(path, s)
 	s.Version, s.FaultOf = used, record.Version{}

@@ -276,9 +276,20 @@ func TestBackendsPassAnEditThatCannotBeParsed(t *testing.T) {
 		h.edit = "{{ range }"
 		h.configure()
 		time.Sleep(simSettle / 4)
-		w.register("backend2", "good")
-		time.Sleep(simSettle / 2)
-		w.settle(map[string]string{"logo": "new"})
+		stageOf := func(op crdtstore.Op) (progress.Stage, string) {
+			placed := []progress.PathVersion{{Path: op.Path, Version: write(w.t, w.store, op)}}
+			time.Sleep(simSettle)
+			p, _ := h.follow(w.t.Context(), h.key, placed, progress.StageTriggered)
+			return p.Of[0].Stage, p.Fault
+		}
+		lease := putOp("backend2", "good")
+		lease.Expires, w.values["backend2"], w.values["logo"] = time.Now().Add(24*time.Hour), "good", "new"
+		if stage, fault := stageOf(lease); stage != progress.StageTriggered {
+			w.t.Errorf("the backend has reached stage %d: %s", stage, fault)
+		}
+		if stage, fault := stageOf(putOp("logo", "new")); stage >= progress.StageMirrored || fault == "" {
+			w.t.Errorf("a value without a TTL has reached stage %d: %q", stage, fault)
+		}
 		w.restartAll()
 		w.register("backend1", "")
 		time.Sleep(simSettle)

@@ -281,6 +281,9 @@ func (s *session) lacksFiles() (f finding, lacks bool) {
 	status, refusal := s.board.get(), s.j.Summary().Refused
 	excused := refusal.Change != "" && refusal.Change == s.settings.record.Excused && status.Files > 0
 	detail := status.LastError + "\n" + status.LastOutput
+	if s.sourceFault() != "" {
+		return refusalOf("it is incomplete", 0, detail), true
+	}
 	for path, why := range s.fileReasons() {
 		_, edited := s.drifted[path]
 		switch {

@@ -47,6 +47,9 @@ func (s *session) result() error {
 // reasons returns why paths are not as wanted, by path.
 func (s *session) reasons() map[string]string {
 	reasons := s.fileReasons()
+	if why := s.sourceFault(); why != "" {
+		reasons[s.o.File] = why
+	}
 	if s.loader.lastFailure() != "" {
 		for _, p := range s.loader.owed() {
 			reasons[p] = cmp.Or(reasons[p], owedFails(s.loader.lastFailure()))
@@ -66,13 +69,10 @@ func (s *session) fileReasons() map[string]string {
 		reasons[p] = "there are paths below it: the directory has the name"
 	}
 	maps.Copy(reasons, s.drifted)
-	if why := s.sourceFault(); why != "" {
-		reasons[s.o.File] = why
-	}
 	return reasons
 }
 
-// sourceFault returns File.Fault, which only the source of a single file sets.
+// sourceFault returns File.Fault, which only the source of a single file sets. It keeps no version out of the file.
 func (s *session) sourceFault() string { return s.desired.Files[s.o.File].Fault }
 
 func owedFails(why string) string {
@@ -108,9 +108,6 @@ func (s *session) pathFaults() map[string]pathFault {
 		if _, drifted := s.drifted[p]; !drifted {
 			faults[p] = pathFault{reason: why, version: s.desired.Files[p].Version}
 		}
-	}
-	if why := s.sourceFault(); why != "" { // it keeps any later value out
-		faults[s.o.File] = pathFault{reason: why}
 	}
 	for p := range now.Pending.Files {
 		if f, fails := faults[p]; fails && s.stepper.Held() != "" {

@@ -14,6 +14,15 @@ import (
 // made of the template before the edit, the present values with a TTL, and the other values of the last text. These wait, for they may
 // belong to the edit. The file carries the error of the edit as mirror.File.Fault.
 
+// AwaitsRepair reports whether the present value of a path stays out of the text until an edit of the template is repaired.
+func (s *Source) AwaitsRepair(path string) bool {
+	last := s.latest()
+	_, held := last.held[path]
+	_, inText := last.Used.Version(path)
+	_, read := last.version(path)
+	return held || (read && !inText)
+}
+
 // beforeEdit returns a rendering in place of one that an edit has made fail. It returns that one if there was no edit, or no text can be made.
 func (s *Source) beforeEdit(ctx context.Context, store Reader, candidates []listedValue, failed *rendering) *rendering {
 	history, hasHistory := s.store.(archive)
@@ -32,7 +41,7 @@ func (s *Source) beforeEdit(ctx context.Context, store Reader, candidates []list
 		return failed
 	}
 	for { // each round holds more values
-		next := &rendering{edit: failed, edition: good.version()}
+		next := &rendering{edit: failed, edition: good.version(), held: earlier.values}
 		earlier.keepingReader = newKeepingReader(store, candidates)
 		next.Result, next.err = s.from(ctx, earlier)
 		next.listed, next.added = earlier.result()

@@ -115,6 +115,7 @@ type rendering struct {
 	// See broken.go.
 	edit    *rendering     // of the present template, which has failed; nil: this one is of the present template
 	edition record.Version // with edit: that of this text
+	held    mirror.Values  // with edit: the earlier versions in this text
 }
 
 // failure returns why the present template gives no text.
