@@ -51,6 +51,7 @@ func (s *Stepper) Explain(i *plan.Item) {
 // FindCauses asks, before a plan, why the source does not show the versions that these paths have. Usually that matters only if a
 // file would go, or return to an earlier version.
 func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
+	s.plannedAt = time.Now()
 	if err := s.forgetRollouts(ctx); err != nil {
 		return err
 	}
@@ -100,7 +101,7 @@ func (s *Stepper) overdue(files map[string]record.Version) (paths []string) {
 		if b.Expires.IsZero() {
 			continue
 		}
-		if last := s.lifetimes[abs].Expires; last.After(b.Expires) {
+		if last := s.lifetimes[abs].Expires; last.UnixMilli() > b.Expires.UnixMilli() { // the journal has milliseconds
 			b.Expires = last
 			s.o.Journal.Renew(path, v, last)
 		}
@@ -111,9 +112,9 @@ func (s *Stepper) overdue(files map[string]record.Version) (paths []string) {
 	return paths
 }
 
-// expectExpiry has the next pass come when a value in the last good state expires.
+// expectExpiry has the next pass come when a value in the last good state expires, also if it has done so since the plan.
 func (s *Stepper) expectExpiry(at time.Time) {
-	if at.After(time.Now()) && (s.now.NextExpiry.IsZero() || at.Before(s.now.NextExpiry)) {
+	if at.After(s.plannedAt) && (s.now.NextExpiry.IsZero() || at.Before(s.now.NextExpiry)) {
 		s.now.NextExpiry = at
 	}
 }

@@ -104,6 +104,7 @@ type Stepper struct {
 
 	split bool // a rollout hides a part of the change in the last plan
 
+	plannedAt  time.Time           // when the last plan began
 	causes     map[string]Cause    // of the last plan, by path
 	lifetimes  map[string]Lifetime // of the last plan, by the source's paths
 	confirmed  layout.Set          // removals that an operator agreed to before this pass
