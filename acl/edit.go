@@ -22,8 +22,8 @@ format   1
 %s
 group    @hosts %s
 
-# Every host of the group replicates, and reads and writes everything. To narrow that, replace the last rule, for
-# example by
+# "peer" makes the hosts of the group members. At first they read and write everything. To narrow that, replace the
+# last rule, for example by
 #   @hosts      /hosts/{self}  rw       each host writes below its own name
 #   @hosts      /certs         read     all of them read the certificates
 #   NAME        /certs         write    one of them writes these
@@ -38,7 +38,7 @@ const FleetPolicy = `
 # The invitation adds each host to this group, under its name and the end of its key.
 group    @hosts
 
-# Every host of the group replicates, and reads and writes everything.
+# "peer" makes the hosts of the group members. The rules with a path say what they may read and write.
 @hosts   peer
 @hosts   /  rw
 

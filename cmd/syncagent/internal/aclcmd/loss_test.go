@@ -22,11 +22,11 @@ func TestLossLines(t *testing.T) {
 		want  string
 	}{
 		{"nothing", nil, ""},
-		{"all hosts", []acl.ReadLoss{at("/certs/web", 3, 0, hosts...)}, "web01 and 18 others would lose 3 paths of /certs/web"},
-		{"two", []acl.ReadLoss{at("/a", 1, 0, "x", "y")}, "x and y would lose 1 path of /a"},
-		{"unseen", []acl.ReadLoss{at("/b", 4, 1, "x")}, "x would lose 4 paths of /b; this agent cannot read 1 of them, some of which may be deleted"},
-		{"cut off", []acl.ReadLoss{at("/a", 1, 0, "x"), at("", 0, 0, "x")}, "x would lose 1 path of /a\nx would get no more changes: no `peer` rule covers them"},
-		{"too many", []acl.ReadLoss{at("/a", 3, 0, "x"), at("/b", 2, 0, "y"), at("/c", 1, 0, "z")}, "x would lose 3 paths of /a\ny would lose 2 paths of /b\nmore read rights would be lost"},
+		{"all hosts", []acl.ReadLoss{at("/certs/web", 3, 0, hosts...)}, "web01 and 18 others would lose read access to 3 paths of /certs/web"},
+		{"two", []acl.ReadLoss{at("/a", 1, 0, "x", "y")}, "x and y would lose read access to 1 path of /a"},
+		{"unseen", []acl.ReadLoss{at("/b", 4, 1, "x")}, "x would lose read access to 4 paths of /b; this agent cannot read 1 of them, some of which may be deleted"},
+		{"cut off", []acl.ReadLoss{at("/a", 1, 0, "x"), at("", 0, 0, "x")}, "x would lose read access to 1 path of /a\nx would get no more changes: no `peer` rule covers them"},
+		{"too many", []acl.ReadLoss{at("/a", 3, 0, "x"), at("/b", 2, 0, "y"), at("/c", 1, 0, "z")}, "x would lose read access to 3 paths of /a\ny would lose read access to 2 paths of /b\nmore read rights would be lost"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if got := strings.Join(lossLines(c.reads, 2), "\n"); got != c.want {

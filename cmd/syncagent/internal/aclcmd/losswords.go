@@ -50,7 +50,7 @@ func lossLines(reads []acl.ReadLoss, limit int) (lines []string) {
 		if len(l.Who) > 2 {
 			who = fmt.Sprintf("%s and %d others", l.Who[0], len(l.Who)-1)
 		}
-		line := fmt.Sprintf("%s would lose %s of %s", who, api.Counted(l.Paths, "path"), l.Prefix)
+		line := fmt.Sprintf("%s would lose read access to %s of %s", who, api.Counted(l.Paths, "path"), l.Prefix)
 		if l.Prefix == "" {
 			line = who + " would get no more changes: no `peer` rule covers them"
 		}
