@@ -14,7 +14,7 @@ groups:
           summary: "syncagent on {{ $labels.instance }} does not answer"
           description: "Not scraped for 5 minutes. On the host: systemctl status syncagent, journalctl -u syncagent."
 
-      # Alarms about one host. Only agents of earlier releases raise those of mirrors without syncagent_mirror_alarm.
+      # Alarms about one host. An alarm of a mirror counts here only if syncagent_mirror_alarm does not report it.
       - alert: SyncagentAlarm
         # Generated: urgent on one host
         expr: >-
@@ -88,7 +88,7 @@ groups:
         labels: {severity: warning}
         annotations: *mirror
 
-      # Earlier releases do not have the alarm.
+      # The numbers of peers cover an agent that does not raise the alarm itself.
       - alert: SyncagentIsolated
         expr: >-
           max without (code) (syncagent_alarm{code="isolated"} > 0 or syncagent_peers_connected == 0 and syncagent_peers_known > 0)

@@ -65,17 +65,16 @@ var (
 			"peer not taken\" in their logs",
 	})
 	Refused = define(Kind{
-		Code: "refused",
-		Means: "other hosts refuse this one, although it showed them its policy: they run an older version, or do not know the admin " +
-			"who signed it",
+		Code:  "refused",
+		Means: "other hosts refuse this one, although it showed them its policy; they may not know the admin who signed it",
 		Hint: "on the host that refuses: syncagent join TOKEN --peer HOST:PORT, with the token that syncagent token prints here, and " +
-			"an address of this host; compare `admins` in both configurations",
+			"an address of this host; compare `admins` in both configurations; upgrade that host if it runs an older version",
 	})
 	PeerUnknown = define(Kind{
-		Code: "peer-unknown",
-		Means: "this host is connected only to hosts that it cannot take for members, so it gets no values; they may be invited hosts " +
-			"that run an older version",
-		Hint: "name another member: syncagent join TOKEN --peer HOST:PORT, then syncagent reload; or install this version on that host",
+		Code:  "peer-unknown",
+		Means: "this host is connected only to hosts that it cannot take for members, so it gets no values",
+		Hint: "name another member: syncagent join TOKEN --peer HOST:PORT, then syncagent reload; or upgrade the connected hosts if " +
+			"they run an older version",
 	})
 	Invitation = define(Kind{
 		Code:  "invitation",
