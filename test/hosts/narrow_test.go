@@ -401,11 +401,10 @@ func TestKeysWithNarrowRights(t *testing.T) {
 		t.Skip("takes minutes: -long")
 	}
 	const (
-		edits    = "syncagent acl show >policy.txt; sed -i '/^serial/a "
-		newKey   = "rm -f new.key; syncagent id new --out new.key >new.id"
-		spreads  = "lab: for i in 1 2 3 4; do install -m 600 /mnt/HERE/root/root/new.key /mnt/web$i/root/safe/admin.key; cp /mnt/HERE/root/root/new.id /mnt/web$i/root/safe/admin.id; done\n"
-		isAdmin  = "here: " + edits + "# the new key signs' policy.txt; syncagent acl apply policy.txt" + withKey
-		pinsKeys = `all: id=$(grep -o '12D3KooW\w*' /safe/admin.id); sed -i "/^admins:/,/^[a-z#]/{/^ *- /d}; s/^admins:.*/admins: [$id]/" /etc/syncagent/syncagent.yaml; systemctl restart syncagent`
+		edits   = "syncagent acl show >policy.txt; sed -i '/^serial/a "
+		newKey  = "rm -f new.key; syncagent id new --out new.key >new.id"
+		spreads = "lab: for i in 1 2 3 4; do install -m 600 /mnt/HERE/root/root/new.key /mnt/web$i/root/safe/admin.key; cp /mnt/HERE/root/root/new.id /mnt/web$i/root/safe/admin.id; done\n"
+		isAdmin = "here: " + edits + "# the new key signs' policy.txt; syncagent acl apply policy.txt" + withKey
 	)
 	n := newNarrowNetwork(t)
 	n.must("serve TLS", "", "all: "+servesTLS)
@@ -432,7 +431,7 @@ func TestKeysWithNarrowRights(t *testing.T) {
 			typed:  "here: " + newKey + "; syncagent acl log; syncagent acl handover new.key --from $(cat good) -y" + withKey,
 		},
 		procedure{
-			name: "pin a key by hand", before: "all: syncagent acl show | awk '/^serial/ {print $2}' >good\nhere: " + newKey + "\n" + spreads + pinsKeys,
+			name: "pin a key by hand", before: "all: syncagent acl show | awk '/^serial/ {print $2}' >good\nhere: " + newKey + "\n" + spreads + "all: " + pins("/safe/admin.id"),
 			typed: "here: syncagent acl log; syncagent acl revert $(cat good) -y" + withKey,
 		},
 	)

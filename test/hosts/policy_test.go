@@ -2,7 +2,7 @@ package hosts
 
 import "testing"
 
-// TestPolicy narrows the policy of web1 to web3. web4 joins on the way, and then web4 and web3 are revoked.
+// TestPolicy narrows the policy of web1 to web3. web4 joins on the way, web2 is retired and replaced, and then web4 and web3 are revoked.
 func TestPolicy(t *testing.T) {
 	network(t, 4, 3).read("docs/policy.md",
 		example{begins: "@hosts   peer", except: "the commands below replace one of these lines"},
@@ -21,7 +21,15 @@ func TestPolicy(t *testing.T) {
 			begins: "syncagent acl pending", on: "web1", before: "web4: syncagent join TOKEN --name web4; systemctl enable --now syncagent",
 			then: "web4: syncagent put /both/x one --wait web1",
 		},
-		example{begins: "web1$ syncagent acl revoke", then: "web2: ! syncagent get /both/x"},
+		example{begins: "web2$ syncagent compact"},
+		example{
+			begins: "web1$ syncagent acl retire", before: "web2: " + lost,
+			then: "web3: ! syncagent acl can web2 read /certs\nweb3: syncagent get /certs/late | grep yes",
+		},
+		example{
+			begins: "web1$ syncagent acl revoke", then: "web2: syncagent get /both/y && ! syncagent get /both/x",
+			before: "web2: syncagent join TOKEN --name web2; systemctl enable --now syncagent\nweb1: syncagent acl admit 'identity web2 12D3KooW...' --replace",
+		},
 		example{
 			begins: "syncagent acl revoke web3 --since", on: "web1", with: map[string]string{"$EDITOR written": "sed -i '/both/!d' written"},
 			then: "web2: ! syncagent get /certs/early\nweb2: syncagent get /both/y | grep two",

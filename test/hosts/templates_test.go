@@ -1,6 +1,9 @@
 package hosts
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestTemplates(t *testing.T) {
 	r := network(t, 2, 2)
@@ -16,7 +19,7 @@ func TestTemplates(t *testing.T) {
 	)
 }
 
-// TestBackends: web1 is the balancer for web2 and web3.
+// TestBackends: web1 is the balancer for web2 and web3. Once web3 is no backend any more, it becomes a second balancer.
 func TestBackends(t *testing.T) {
 	const serves = "web1: curl -sS localhost:8080 | grep 'Welcome to nginx'\n"
 	r := network(t, 3, 3)
@@ -29,18 +32,34 @@ func TestBackends(t *testing.T) {
 			begins: "cat > /usr/local/bin/check-haproxy", on: "web1",
 			then: `web1: syncagent put /backends/web/closed 10.77.0.2:81 --ttl 10m; syncagent status | grep 'port 81'
 				web1: ! grep closed /etc/haproxy/haproxy.cfg
-				web1: syncagent rm -f /backends/web/closed --wait web1 --for triggered`,
+				web1: syncagent rm -f /backends/web/closed --wait web1 --for triggered
+				web1: syncagent put /backends/web/bad 'no address'
+				web1: syncagent status | grep "unknown keyword 'address'"
+				web1: ! grep 'no address' /etc/haproxy/haproxy.cfg
+				web1: syncagent put /backends/web/bad 10.77.0.1:80 --wait web1 --for triggered
+				web1: grep 'bad 10.77.0.1:80' /etc/haproxy/haproxy.cfg && systemctl is-active haproxy`,
 		},
 		example{begins: "systemctl stop", on: "web3", then: "web1: ! grep web3 /etc/haproxy/haproxy.cfg\n" + serves},
+		example{
+			begins: "syncagent render", on: "web1 web3", with: map[string]string{"--waves": "--hold 4s --waves"},
+			before: "lab: cp -r /mnt/web1/root/etc/syncagent/templates /mnt/web3/root/etc/syncagent/\n" +
+				"lab: cp /mnt/web1/root/usr/local/bin/check-haproxy /mnt/web3/root/usr/local/bin/",
+			then: "web3: curl -sS localhost:8080 | grep 'Welcome to nginx'",
+		},
 	)
 
-	// The check refuses what haproxy does not understand. The file stays, and what comes afterwards is written.
+	// This backend passes the check, and fails the requests that come through haproxy. Only one balancer tries it.
 	proxy := r.host("web1")
-	proxy.must("syncagent put /backends/web/bad 'no address'")
-	proxy.soon("syncagent status | grep \"unknown keyword 'address'\"")
-	proxy.must(`! grep "no address" /etc/haproxy/haproxy.cfg &&
-syncagent put /backends/web/bad 10.77.0.1:80 --wait web1 --for triggered &&
-grep bad /etc/haproxy/haproxy.cfg && systemctl is-active haproxy`)
+	proxy.must(`echo 'server { listen 82; if ($host = localhost) { return 500; } return 200; }' >/etc/nginx/conf.d/odd.conf; systemctl reload nginx`)
+	proxy.soon("curl -fsS 10.77.0.1:82")
+	proxy.must("syncagent put /backends/web/odd 10.77.0.1:82")
+	first := strings.Fields(proxy.soon("syncagent hosts >hosts 2>/dev/null; grep -q mirror-held hosts; grep '^web.*mirror-incomplete' hosts"))[0]
+	r.run(first, "syncagent status | grep 'the probe failed'")
+	r.each(`web1: ! grep odd /etc/haproxy/haproxy.cfg
+		web3: ! grep odd /etc/haproxy/haproxy.cfg
+		web1: syncagent put /backends/web/odd 10.77.0.3:80 --wait web1,web3 --for triggered
+		web1: grep odd /etc/haproxy/haproxy.cfg
+		web3: grep odd /etc/haproxy/haproxy.cfg`, r.run)
 
 	// A backend whose application is down stops renewing, and leaves the list when its value expires.
 	r.run("web2", "systemctl stop nginx")
