@@ -20,10 +20,15 @@ func FlagName(key string) string {
 	return strings.ReplaceAll(key, "_", "-")
 }
 
-// Flags returns the settings that are not empty by their flags, as `syncagent mirror` and `syncagent render` read them from variables.
-// It leaves out a setting without a meaning if its flag would be refused.
-func Flags[T MirrorConfig | TemplateConfig](settings *T) map[string]string {
-	flags, e := map[string]string{}, entryOf(reflect.ValueOf(settings).Elem())
+// MirrorFlags returns the settings that are not empty by their flags, as `syncagent mirror` reads them from variables.
+func MirrorFlags(m *MirrorConfig) map[string]string { return flagsOf(reflect.ValueOf(m).Elem()) }
+
+// TemplateFlags is MirrorFlags for `syncagent render`.
+func TemplateFlags(t *TemplateConfig) map[string]string { return flagsOf(reflect.ValueOf(t).Elem()) }
+
+// flagsOf leaves out a setting without a meaning if its flag would be refused.
+func flagsOf(of reflect.Value) map[string]string {
+	flags, e := map[string]string{}, entryOf(of)
 	for key, s := range e {
 		refused := e.meaningless(s) != "" && !s.toleratedFrom(fromFlags)
 		if s.tag.Get("flag") == "" || s.value.IsZero() || refused {

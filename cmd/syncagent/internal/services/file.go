@@ -48,12 +48,12 @@ func Parse(name string, text []byte) (f File, err error) {
 			m := &g.Mirrors[n]
 			prefix, _ := record.CleanPrefix(m.Prefix) // faults has the error
 			s := unit.Service{Kind: unit.Mirror, Name: m.Name, From: prefix, To: filepath.Clean(m.Dir)}
-			add(fmt.Sprintf("mirrors[%d]", n), Definition{Service: s, Flags: config.Flags(m), closed: m.Closed})
+			add(fmt.Sprintf("mirrors[%d]", n), Definition{Service: s, Flags: config.MirrorFlags(m), closed: m.Closed})
 		}
 		for n := range g.Templates {
 			t := &g.Templates[n]
 			s := unit.Service{Kind: unit.Render, Name: t.Name, From: t.Source, To: filepath.Clean(t.Destination)}
-			add(fmt.Sprintf("templates[%d]", n), Definition{Service: s, Flags: config.Flags(t), closed: t.Closed})
+			add(fmt.Sprintf("templates[%d]", n), Definition{Service: s, Flags: config.TemplateFlags(t), closed: t.Closed})
 		}
 	}
 	return f, faults.ServicesErr(name)
