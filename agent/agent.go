@@ -411,7 +411,7 @@ func (r *running) newServer(ctx context.Context) *server.Server {
 	s := server.New(ctx, server.Options{
 		Members: r.responder(), Name: c.AgentName(), Version: a.options.Version, Indexes: r.indexes,
 		Files: r.ownStore().Files(), Steady: r.ownStore().Steady(),
-		DiskHangs: r.disk().Hangs, Now: r.store.AgentTime, Reload: a.reload, JoinToken: c.TokenText, PeersFile: c.PeersFile(),
+		DiskHangs: r.disk().Hangs, Now: r.store.AgentTime, Reload: a.reload, TokenText: c.TokenText, PeersFile: c.PeersFile(),
 		Page: server.PageOptions{Socket: c.API.Socket, DataDir: c.DataDir, Token: r.api.Token},
 		Log:  a.log.With("part", "api"), Registry: r.metrics.registry,
 	})

@@ -76,14 +76,12 @@ func lacking(c *crdtstore.Coverage) error {
 // token returns the text of the token by which this host knows its network, if it has one. After the loss of all hosts the
 // first new one is set up with it.
 func (s *service) token() string {
-	if s.JoinToken == nil {
-		return ""
+	if s.TokenText != nil {
+		text, _ := s.TokenText() // a host that was set up by hand has none
+		return text
 	}
-	text, err := s.JoinToken()
-	if err != nil {
-		return "" // a host that was set up by hand
-	}
-	return text
+	text, _ := os.ReadFile(s.JoinToken)
+	return strings.TrimSpace(string(text))
 }
 
 // backupStream is an io.Writer that sends messages. The compressor writes to it from a goroutine of its own.

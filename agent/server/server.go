@@ -41,7 +41,8 @@ type Options struct {
 	Now       func() time.Time // agent time
 	Reload    func() (*apiv1.ReloadResponse, error)
 
-	JoinToken func() (string, error) // returns the token by which this host joined, for backups; may be nil
+	TokenText func() (string, error) // returns the token by which this host joined, for backups; may be nil
+	JoinToken string                 // without TokenText: the file of that token, which may be missing
 	PeersFile string                 // of the node, for backups, too
 	Page      PageOptions
 
