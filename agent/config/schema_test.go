@@ -3,6 +3,8 @@ package config
 import (
 	"encoding/json"
 	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,6 +19,8 @@ type schema struct {
 	Type        []string           `json:"type"`
 	Enum        []*string          `json:"enum,omitempty"`
 	Pattern     string             `json:"pattern,omitempty"`
+	Minimum     *int               `json:"minimum,omitempty"`
+	Maximum     *int               `json:"maximum,omitempty"`
 	Default     json.RawMessage    `json:"default,omitempty"`
 	Items       *schema            `json:"items,omitempty"`
 	Required    []string           `json:"required,omitempty"`
@@ -38,18 +42,47 @@ func (c comments) schemaText(t *testing.T) string {
 	return out.String()
 }
 
+// wordSchemas say how the types that are not texts are written. A pattern holds for a string, and the bounds hold for a number.
+var wordSchemas = map[reflect.Type]schema{
+	reflect.TypeFor[bool](): {
+		Type: []string{"boolean", "string", "integer"}, Pattern: `^([01tTfF]|true|True|TRUE|false|False|FALSE)$`, Minimum: new(0), Maximum: new(1),
+	},
+	reflect.TypeFor[Duration](): {
+		Type: []string{"string", "integer"}, Pattern: `^[-+]?(0|[0-9]+[dw]|([0-9.]+(ns|us|µs|μs|ms|s|m|h))+)$`, Minimum: new(0), Maximum: new(0),
+	},
+	reflect.TypeFor[int]():      {Type: []string{"integer", "string"}, Pattern: `^[-+]?[0-9]+$`},
+	reflect.TypeFor[Size]():     {Type: []string{"string", "integer"}, Pattern: `^\s*[0-9]+\s*([KMGT](iB?)?|B)?$`, Minimum: new(0)},
+	reflect.TypeFor[FileMode](): {Type: []string{"string", "integer"}, Pattern: `^((0o)?[0-9]{3,4})?$`, Minimum: new(0)},
+	reflect.TypeFor[Share]():    {Type: []string{"string", "number"}, Pattern: `^\+?[0-9.]+([eE][-+]?[0-9]+)?%?$`, Minimum: new(0), Maximum: new(1)},
+	reflect.TypeFor[Retries]():  {Type: []string{"string", "integer"}, Pattern: `^([0-9]+|forever)$`, Minimum: new(0)},
+}
+
+// An editor must mark no word that the agent reads, and should mark those that are of another type.
+func TestSchemaHasTheWordsThatAreRead(t *testing.T) {
+	t.Parallel()
+	samples := strings.Fields(`0 1 T true FALSE yes banana 30s 1h30m 1.5s .5h -1s 5µs 7d +2w 1d12h 1.5d 5x 4096 256MiB 256M 2Gi 1B 2GB 1.5GiB
+		0640 0o640 416 rw-r--r-- 50% 0.5 1e-1 50%% forever never`)
+	for of, s := range wordSchemas {
+		for _, word := range samples {
+			reads, matches := setWord(reflect.New(of).Elem(), word) == nil, regexp.MustCompile(s.Pattern).MatchString(word)
+			onlyOutOfRange := matches && strings.Trim(word, "0123456789") == ""
+			if reads != matches && !onlyOutOfRange {
+				t.Errorf("%s %q: the agent reads it: %t, the schema takes it: %t", of, word, reads, matches)
+			}
+		}
+	}
+}
+
 // schemaOf returns what the reader takes for a type: null for any setting, any scalar for a text, and a single word for a list of words.
 func (c comments) schemaOf(of reflect.Type) *schema {
 	scalar := []string{"string", "number", "boolean", "null"}
+	if word, known := wordSchemas[of]; known {
+		word.Type = slices.Concat(word.Type, []string{"null"})
+		return &word
+	}
 	switch {
-	case of == reflect.TypeFor[bool]():
-		return &schema{Type: []string{"boolean", "string", "integer", "null"}, Pattern: "^([01tTfF]|true|True|TRUE|false|False|FALSE)$"}
-	case of == reflect.TypeFor[int]():
-		return &schema{Type: []string{"integer", "string", "null"}, Pattern: "^[-+]?[0-9]+$"}
-	case of == reflect.TypeFor[string]():
+	case isWord(of):
 		return &schema{Type: scalar}
-	case isWord(of): // a duration, a size or the like
-		return &schema{Type: []string{"string", "number", "null"}}
 	case of == words:
 		return &schema{Type: append([]string{"array"}, scalar...), Items: &schema{Type: scalar}}
 	case of.Kind() == reflect.Slice:
