@@ -155,8 +155,7 @@ type StoreConfig struct {
 	// The agent refuses writes while the disk of data_dir has less free space than this. Reads and mirrors continue.
 	MinFree Size `yaml:"min_free" default:"256MiB"`
 	// How long replaced and deleted values can be brought back, at least 7d. If a value changes more often than every half minute,
-	// the last one of each half minute is kept. Each costs its size and some 450 bytes on every host that may read it: a value of
-	// 1 KB that changes every minute takes 15 MB a week.
+	// the last one of each half minute is kept. Each takes disk space like a current value, on every host that may read it.
 	History Duration `yaml:"history" default:"7d"`
 	// How long deletes made through this agent are remembered, at least 30d. A host that was away for longer can bring deleted
 	// values back. Until then each delete costs some 300 bytes on every host.

@@ -259,8 +259,8 @@ var (
 	})
 	MirrorHalted = define(Kind{
 		Code: "mirror-halted", Urgency: filesNeeded,
-		Means: "the directory of a mirror was removed or replaced, or was emptied while the mirror publishes it: nothing is written or " +
-			"removed",
+		Means: "the directory of a mirror was unmounted or replaced, or was removed or emptied while the mirror publishes it: " +
+			"nothing is written or removed",
 		Hint: "restore the directory; if it moved, set `dir` to the one in the message; to accept it as it is: syncagent mirror reset " +
 			"NAME",
 		ByCause: map[string]string{
