@@ -199,11 +199,8 @@ func (s *Signed) Contemporaries(texts []*Signed) []*Signed {
 // Effective returns the text that is in force: of the highest serial, and among those of the highest hash. It returns nil
 // for no texts. All of them must have passed SignedBy.
 func Effective(texts []*Signed) *Signed {
-	var in *Signed
-	for _, s := range texts {
-		if in == nil || s.Serial > in.Serial || s.Serial == in.Serial && bytes.Compare(s.Hash[:], in.Hash[:]) > 0 {
-			in = s
-		}
+	if len(texts) == 0 {
+		return nil
 	}
-	return in
+	return slices.MinFunc(texts, Descending)
 }

@@ -104,7 +104,7 @@ var guards = []guard{
 		`if slices.Equal(h.From, next.keys) {`, "TestAdminsFollow", ""},
 	{"pinned admins", `if slices.Contains(admins, sig.Admin) && sig`, `if sig`,
 		"TestG6_AttacksByPolicies", "signed_by_a_member"},
-	{"highest serial", `if in == nil || s.Serial > in.Serial ||`, `if true ||`,
+	{"highest serial", `slices.SortFunc(all, acl.Descending)`, `all = append([]*acl.Signed{p}, s.texts...)`,
 		"TestG6_AttacksByPolicies", "rollback"},
 	{"revocations of all texts", `w != nil && !w.revoked && v.HLC`, `w != nil && v.HLC`,
 		"TestG6_AttacksByPolicies|TestG6_G10_AttacksByBlocks", "revo"},
