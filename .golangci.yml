@@ -3,7 +3,7 @@
 version: "2"
 
 run:
-  timeout: 9m
+  timeout: 30m # in .ci/run it shares two cores with the tests
   build-tags: [browser]
 
 linters:

@@ -33,7 +33,7 @@ syncagent acl apply policy.txt; echo new >tls.key`)
 		example{begins: "require syncagent", except: "TestDocumentModule uses it"},
 		example{begins: "c, err :=", except: "agent/client has examples that run"},
 		example{begins: "store, err :=", except: "agent/client/datastore has an example that runs"},
-		example{begins: "indexes:", on: "web1", before: "web1: rm /etc/syncagent/as-written; echo '{\"meta\":{\"owner\":\"ann\"}}' | syncagent put /services/shop -", then: "web1: syncagent ls --index owner=ann | grep shop"},
+		example{begins: "indexes:", on: "web1", before: "web1: rm /etc/syncagent/as-written; echo '{\"meta\":{\"owner\":\"ann\"}}' | syncagent put /apps/shop -", then: "web1: syncagent ls --index owner=ann | grep shop"},
 		example{begins: "syncagent ls --index", on: "web1", with: map[string]string{"grpcurl": ": grpcurl", "$S": socket}},
 		example{begins: "curl --unix-socket $S -o cpu.pb", on: "web1", with: map[string]string{"$S": socket, "seconds=10": "seconds=1", "go tool pprof": "test -s"}},
 	)
