@@ -30,7 +30,7 @@ gotest = $(if $(race),CGO_ENABLED=1) $(GO) test $(if $(race),$(race) -exec 'env 
 gobuild = CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -buildid= -X main.version=$(version)'
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all system hosts lint fuzz simulate chaos faults bench bench-all build install deb rpm tar macos packages proto clean
+.PHONY: help demo test test-all system hosts lint fuzz simulate chaos faults bench bench-all build install deb rpm tar macos packages proto protobuf clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z -]+:.*## /{printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -131,9 +131,12 @@ packages: ## all packages for amd64 and arm64, with SHA256SUMS
 	@for arch in amd64 arm64; do for kind in deb rpm tar macos; do $(MAKE) --no-print-directory $$kind GOARCH=$$arch || exit; done; done
 	cd dist && sha256sum *.deb *.rpm *.tar.gz syncagent-darwin-* >SHA256SUMS && cat SHA256SUMS
 
-proto: ## generate the API code from its .proto file, what follows from the settings, and the lists of alarms
+proto: protobuf ## generate the API code from its .proto file, what follows from the settings, the lists of alarms, and the reference
 	$(GO) test ./internal/alarmcode -update
 	$(GO) test ./agent/config -run 'TestExample$$|TestReleasedTypes' -update
+	$(GO) test ./cmd/syncagent -run 'TestReference$$' -update
+
+protobuf:
 	$(GO) run -modfile=tools/go.mod tools/protogen/main.go agent/api/v1/syncagent.proto agent/api/health/v1/health.proto agent/api/reflection/v1/reflection.proto
 
 clean: ## remove what make built

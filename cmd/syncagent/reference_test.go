@@ -31,7 +31,7 @@ func TestReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Error("docs/reference.md is not up to date: go test ./cmd/syncagent -run TestReference -update")
+		t.Error("docs/reference.md is not up to date: make proto")
 	}
 }
 

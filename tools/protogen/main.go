@@ -98,6 +98,9 @@ func run(ctx context.Context, plugin string, request []byte) error {
 		return errors.New(response.GetError())
 	}
 	for _, f := range response.File {
+		if old, _ := os.ReadFile(f.GetName()); string(old) == f.GetContent() {
+			continue // a compiler may be reading it
+		}
 		if err := os.MkdirAll(filepath.Dir(f.GetName()), 0o755); err != nil {
 			return err
 		}
