@@ -91,6 +91,7 @@ func (a *Agent) reload() (*apiv1.ReloadResponse, error) {
 		a.alarms.Raise(alarmcode.BadReload, "", "the old settings stay in force: "+a.currentConfig().File+": "+stall.ErrHangs.Error())
 	})
 	c, err := a.options.Load()
+	withoutEffect := config.Warnings(c.File)
 	late.Stop()
 	if err == nil {
 		r, err = a.apply(c.own())
@@ -101,6 +102,9 @@ func (a *Agent) reload() (*apiv1.ReloadResponse, error) {
 	}
 	a.alarms.Clear(alarmcode.BadReload, "")
 	a.checkNames(time.Now())
+	for _, warning := range withoutEffect {
+		r.Warnings = append(r.Warnings, warning.String())
+	}
 	for _, alarm := range a.alarms.List() { // an error here would hold up what else changed
 		if alarm.Code == alarmcode.TLSFiles || alarm.Code == alarmcode.PartClosed {
 			r.Warnings = append(r.Warnings, strings.TrimPrefix(alarm.Subject+": "+alarm.Message, ": "))
