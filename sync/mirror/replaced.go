@@ -11,6 +11,7 @@ import (
 	"syncagent/crdtstore/record"
 	"syncagent/sync/mirror/internal/displaced"
 	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/statedir"
@@ -184,12 +185,21 @@ func (k *keeper) restoreDisplaced() error { return k.displaced.Restore(k.dir.tre
 
 // findReplaced sets Status.Replaced to the newest directory of replaced files, after those are removed whose time is over.
 func (k *keeper) findReplaced() {
-	if err := statedir.DropExpired(k.disk, k.o.StateDir, false); err != nil {
+	if err := statedir.DropExpired(k.disk, k.o.StateDir, k.needsBackup); err != nil {
 		k.o.Log.Warn("replaced files that were kept for a month cannot be removed", "dir", k.o.Dir, "error", err)
 	}
 	keptIn := k.state.NewestReplaced()
 	k.board.set(func(st *Status) { st.Replaced = keptIn })
 }
 
-// DropReplaced removes what mirrors have kept for a month in a state directory, also those that are not configured any more.
-func DropReplaced(stateDir string) error { return statedir.DropExpired(fsys.OS{}, stateDir, true) }
+// needsBackup reports whether the mirror of a journal may have been stopped during a change. It rolls that back however long the host was off.
+func (k *keeper) needsBackup(journalPath string) bool {
+	j, err := journal.Peek(k.disk, journalPath)
+	return err != nil || j.Summary().Unfinished()
+}
+
+// DropReplaced removes what mirrors have kept for a month in a state directory, also those that are not configured any more. Do not
+// call it while mirrors start: it also removes the backup of a trial that was interrupted.
+func DropReplaced(stateDir string) error {
+	return statedir.DropExpired(fsys.OS{}, stateDir, func(string) bool { return false })
+}

@@ -92,6 +92,19 @@ func TestReplacedFilesOfGoneMirrorsEnd(t *testing.T) {
 	}
 }
 
+// No agent cleans the state directory of mirrors that run by themselves.
+func TestOldGenerationOfAnotherMirrorEnds(t *testing.T) {
+	t.Parallel()
+	b, month := newBench(t), time.Now().Add(-31*24*time.Hour)
+	old := filepath.Join(b.state, "web-1"+layout.GenerationPrefix+"0123456789abcdef")
+	must(t, os.MkdirAll(old, 0o700), os.Chtimes(old, month, month))
+	b.src.write(put("/p/a", "1"))
+	b.mustOnce()
+	if _, err := os.Stat(old); !os.IsNotExist(err) {
+		t.Errorf("it is still there: %v", err)
+	}
+}
+
 // keptFiles returns the contents of all replaced files that the mirror keeps, oldest first.
 func (b *bench) keptFiles() (texts []string) {
 	b.t.Helper()

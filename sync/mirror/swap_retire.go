@@ -71,7 +71,7 @@ func (g *generations) retireOthers() error {
 func (g *generations) dropRetired(root fsys.Dir) {
 	now := g.j.Summary()
 	needed := layout.NewSet(now.Generation)
-	if now.Swap != nil || len(now.Undo) > 0 { // the next start finishes that change, or rolls it back
+	if now.Unfinished() {
 		needed[now.PrevGeneration] = true
 	}
 	if err := g.state.DropGenerations(root, g.grace, needed); err != nil {

@@ -40,6 +40,9 @@ type Summary struct {
 	absent
 }
 
+// Unfinished reports whether there is a change that the next start finishes, or rolls back.
+func (s Summary) Unfinished() bool { return s.Swap != nil || len(s.Undo) > 0 }
+
 // Mark is a change that a trigger has not seen.
 type Mark struct {
 	Seq   uint64

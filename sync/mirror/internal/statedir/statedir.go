@@ -167,14 +167,13 @@ func (s State) DropLeftovers(rootPath string) error {
 	return errors.Join(err, root.RemoveAll(layout.NextDir))
 }
 
-// DropExpired removes what any mirror has kept in a state directory for longer than ReplacedFor. Backups must be false while
-// mirrors may be starting: one that was stopped during a trial needs its backup to roll back, however long the host was off.
-// That of a mirror that swaps is an old generation.
-func DropExpired(disk fsys.FS, stateDir string, backups bool) error {
+// DropExpired removes what any mirror has kept in a state directory for longer than ReplacedFor, also the old generations and the
+// backup of one that was killed. These stay if needs says so for its journal.
+func DropExpired(disk fsys.FS, stateDir string, needs func(journalPath string) bool) error {
 	err := State{disk: disk, dir: stateDir}.With(func(dir fsys.Dir) error {
 		return expire(dir, ReplacedFor, func(e fs.DirEntry) time.Time {
-			isBackup := strings.Contains(e.Name(), layout.GenerationPrefix) || strings.HasSuffix(e.Name(), layout.PrevDir)
-			if backups && isBackup { // of a killed mirror
+			owner, isBackup := ownerOfBackup(e.Name())
+			if isBackup && time.Since(modified(e)) > ReplacedFor && !needs(filepath.Join(stateDir, owner+journalEnd)) {
 				return modified(e)
 			}
 			_, stamp, _ := strings.Cut(e.Name(), replacedMiddle)
@@ -185,6 +184,14 @@ func DropExpired(disk fsys.FS, stateDir string, backups bool) error {
 		return nil // there never was a mirror
 	}
 	return err
+}
+
+// ownerOfBackup returns how the names of a mirror's entries begin; false unless the entry is a backup or an old generation.
+func ownerOfBackup(entry string) (start string, ok bool) {
+	if start, _, ok := strings.Cut(entry, layout.GenerationPrefix); ok {
+		return start, true
+	}
+	return strings.CutSuffix(entry, layout.PrevDir)
 }
 
 // expire removes the entries of a directory that are older than so much. Since returns the time of one; zero: it stays.
